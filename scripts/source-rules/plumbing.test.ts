@@ -13,7 +13,7 @@ test('musterd starts programs with runProgram and startProgram', () => {
   expect(filesWith(/^import (?!type)[^;]*'node:child_process'/m, musterd)).toEqual([
     'systemd/programs/run-program.ts',
     // It needs the file descriptors of a pseudo terminal.
-    'systemd/runs/run-terminal.ts',
+    'systemd/runs/run-streams.ts',
   ]);
 });
 

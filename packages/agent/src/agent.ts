@@ -12,8 +12,8 @@ import { Applier } from './act/applier.ts';
 import { AutoPortAllocator } from './act/auto-ports.ts';
 import type { AutoPortOptions } from './act/auto-ports.ts';
 import { CheckpointCache } from './act/checkpoints.ts';
-import { DrainController } from './act/drain-controller.ts';
-import type { DrainControllerOptions } from './act/drain-controller.ts';
+import { ClientDrainController } from './act/drain-controller.ts';
+import type { ClientDrainOptions } from './act/drain-controller.ts';
 import { UnitFileComparer } from './act/file-comparison.ts';
 import { JobTracker } from './act/job-tracker.ts';
 import { NewUnitFastPath } from './act/new-unit-fast-path.ts';
@@ -29,7 +29,7 @@ import type { PassInputs } from './act/pass-inputs.ts';
 import { TaskPlanner } from './act/task-planner.ts';
 import { UnitHealthMonitor } from './checks/unit-health.ts';
 import { HealingPolicy } from './decide/healing.ts';
-import { isStartRequested, isUp } from './decide/predicates.ts';
+import { isStartRequested, isRunningOrChanging } from './decide/predicates.ts';
 import { planUnit } from './decide/plan.ts';
 import type { MachineFacts, UnitFileReader, UnitInput, UnitTask } from './decide/unit-task.ts';
 import type { KeptUnitFileCollector } from './outages/kept-files.ts';
@@ -37,7 +37,7 @@ import { planOffline } from './outages/offline-start.ts';
 import type { AssignmentReader, OfflineStart } from './outages/offline-start.ts';
 import { clearFencedMarks, SelfFencing } from './outages/self-fencing.ts';
 import { withFileAwareProber } from './prepare/placed-unit.ts';
-import { Preparations } from './prepare/preparations.ts';
+import { PrerequisiteFetcher } from './prepare/preparations.ts';
 import type { Provider } from './prepare/provider.ts';
 import { createProviders } from './prepare/providers.ts';
 import type { ProviderOptions } from './prepare/providers.ts';
@@ -52,7 +52,7 @@ const filesEveryMs = 30_000;
 
 const maxRestMs = 50;
 
-export interface AgentOptions extends AutoPortOptions, ProviderOptions, DrainControllerOptions {
+export interface AgentOptions extends AutoPortOptions, ProviderOptions, ClientDrainOptions {
   readonly registry: AgentRegistry;
   readonly systemd: Systemd;
   readonly prober: Prober;
@@ -110,12 +110,12 @@ interface Plan {
  */
 export class Agent {
   /** Drains clients from a unit before it stops, and from all units before a shutdown. */
-  readonly leaving: DrainController;
+  readonly leaving: ClientDrainController;
   readonly #options: AgentOptions;
   readonly #loop: ReconcileLoop;
   readonly #applier: Applier;
   readonly #providers: readonly Provider[];
-  readonly #preparations: Preparations;
+  readonly #preparations: PrerequisiteFetcher;
   readonly #ports: AutoPortAllocator;
   readonly #states: ObservedStates;
   readonly #publisher: Publisher;
@@ -173,11 +173,11 @@ export class Agent {
       this.#hasNews = true;
       this.#loop.kick();
     };
-    this.#preparations = new Preparations(this.#providers, unsettle);
+    this.#preparations = new PrerequisiteFetcher(this.#providers, unsettle);
     this.#ports = new AutoPortAllocator(options, unsettle);
     const prober = this.#ports.resolving(options.prober);
     this.#health = new UnitHealthMonitor(withFileAwareProber({ ...options, prober }), unsettle);
-    this.leaving = new DrainController(options, this.#health, unsettle);
+    this.leaving = new ClientDrainController(options, this.#health, unsettle);
     this.#states = new ObservedStates(options, this.#health);
     this.#publisher = new Publisher(options, this.#states, this.#health);
     this.#healing = new HealingPolicy(log);
@@ -232,7 +232,7 @@ export class Agent {
 
   /** Returns the units that were up in the last pass. */
   unitsUp(): readonly string[] {
-    return this.#states.unitsWhere(isUp);
+    return this.#states.unitsWhere(isRunningOrChanging);
   }
 
   /** Changes `AgentOptions.pollMs`. */
@@ -328,7 +328,7 @@ export class Agent {
     this.#healing.observe(ended, loaded);
     await this.#jobs.record(ended, checkpoints);
     await this.#jobs.recordLost(loaded, checkpoints);
-    this.#applier.forgetEnded((unit) => isUp(loaded.get(unit) ?? null));
+    this.#applier.forgetEnded((unit) => isRunningOrChanging(loaded.get(unit) ?? null));
     if (this.#areFilesDue()) await this.#readFiles();
     await this.#inputs.readMarks(snapshot, checkpoints, systemd);
     const inputs = this.#inputs.read(snapshot, loaded, checkpoints, this.#files);
@@ -490,5 +490,5 @@ export class Agent {
 
 function mayNeedStart({ assignment, checkpoint, loaded }: UnitInput): boolean {
   if (assignment?.desiredState !== 'launched') return false;
-  return !isUp(loaded) || isStartRequested(assignment, checkpoint);
+  return !isRunningOrChanging(loaded) || isStartRequested(assignment, checkpoint);
 }

@@ -13,4 +13,4 @@ export { checkConfinedUnit } from './prepare/confinement.ts';
 export type { HostConflictCheck } from './prepare/confinement.ts';
 export { resolveUnitFiles } from './prepare/placed-unit.ts';
 export { wouldKeepAfterRestore } from './decide/kept.ts';
-export type { LocalProxy, ProxyUnit } from './prepare/proxy.ts';
+export type { LocalProxy, LocalProxyUnitState } from './prepare/proxy.ts';

@@ -1,6 +1,6 @@
 import type { TimerState, SystemdTimers } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
-import { emptyTask } from './decide/unit-task.ts';
+import { noOpTask } from './decide/unit-task.ts';
 import type { UnitInput } from './decide/unit-task.ts';
 import { timerStampProvider } from './prepare/stamps.ts';
 import { TimerStates } from './report/timer-states.ts';
@@ -27,7 +27,7 @@ function scene() {
   };
   const provide = (stamp: number) =>
     timerStampProvider(options).needForWritten?.({
-      ...emptyTask(unit, { modRevision: 1 }, ''),
+      ...noOpTask(unit, { modRevision: 1 }, ''),
       stamp,
     })?.({
       hash: '',

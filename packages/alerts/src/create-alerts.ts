@@ -1,11 +1,11 @@
 import { findCauses } from '@muster/api';
-import type { NotifyTest } from '@muster/api';
+import type { TestWebhookSender } from '@muster/api';
 import { machineDisplayNames, snapshotOrNull } from '@muster/core';
 import type {
   AccessRegistry,
   Clock,
   ClusterView,
-  Explainer,
+  PlacementExplainer,
   Leadership,
   Log,
   UnitRegistry,
@@ -41,7 +41,7 @@ interface Leading {
 }
 
 export interface Alerts {
-  readonly test: NotifyTest;
+  readonly test: TestWebhookSender;
   /** Reports the causes, and exports them as a metric, until the signal aborts. Never rejects. */
   whileLeading(access: Leading, signal: AbortSignal): Promise<void>;
 }
@@ -57,7 +57,7 @@ export function createAlerts(options: AlertsOptions): Alerts {
     test: async (signal) => {
       const { hasWebhook, unit, hasHeartbeat } = (await units.notify.read())?.settings ?? {};
       const { open } = (await units.cluster()).snapshot().notified ?? emptyNotifiedRecord;
-      const calls: Awaited<ReturnType<NotifyTest>>[number][] = [];
+      const calls: Awaited<ReturnType<TestWebhookSender>>[number][] = [];
       if (hasWebhook || unit) {
         const failure = await sender.send({ ...emptyNotifiedRecord, open }, signal);
         calls.push({ target: hasWebhook ? 'webhook' : 'unit', failure });
@@ -69,7 +69,7 @@ export function createAlerts(options: AlertsOptions): Alerts {
       const full = createExplainer();
       // `pending` computes a full plan, which during a large launch can block the leader until it
       // loses its lease. So skip it if the scheduler has found a machine for every unit.
-      const explainer: Explainer = {
+      const explainer: PlacementExplainer = {
         ...full,
         pending: (snapshot) => (placesAll() ? [] : full.pending(snapshot)),
       };
@@ -90,7 +90,7 @@ export function createAlerts(options: AlertsOptions): Alerts {
 
 async function observeCauses(
   view: View,
-  explainer: Explainer,
+  explainer: PlacementExplainer,
   { access, servers, clock }: AlertsOptions,
 ): Promise<CauseObservation> {
   const seen = await servers.recent(surveyTimeoutMs);

@@ -12,7 +12,7 @@ export interface CauseObservation {
  * For each subject key: the total time for which the problem has been present, and the time since
  * it disappeared. `goneMs` is null while the problem is present.
  */
-export type CauseTimes = ReadonlyMap<
+export type ProblemDurations = ReadonlyMap<
   string,
   { readonly heldMs: number; readonly goneMs: number | null }
 >;
@@ -35,12 +35,12 @@ const maxChangesAtOnce = 25;
 const maxOpen = { units: 500, all: 1000 };
 
 /** Advances each problem's timers by `ms`, assuming no change since the previous observation. */
-export function updateCauseTimes(
-  times: CauseTimes,
+export function advanceProblemTimes(
+  times: ProblemDurations,
   observation: CauseObservation,
   open: readonly OngoingAlert[],
   ms: number,
-): CauseTimes {
+): ProblemDurations {
   const openKeys = new Set(open.map(({ key }) => key));
   const keys = new Set([...times.keys(), ...openKeys, ...observation.subjects.keys()]);
   return new Map(
@@ -61,7 +61,7 @@ export function updateCauseTimes(
 
 interface Moment {
   readonly observation: CauseObservation;
-  readonly times: CauseTimes;
+  readonly times: ProblemDurations;
   readonly afterMs: number;
   /** The snapshot's revision. It prefixes the ids of changes, and is higher for each write. */
   readonly revision: Revision;
@@ -69,7 +69,7 @@ interface Moment {
 }
 
 /** Queues the `began` and `ended` changes that are due. Returns `record` itself if none is. */
-export function addDueChanges(record: AlertState, moment: Moment): AlertState {
+export function queueDueAlerts(record: AlertState, moment: Moment): AlertState {
   const { observation, times, afterMs, revision, now } = moment;
   const open = new Map(record.open.map((cause) => [cause.key, cause]));
   const changes: AlertEvent[] = [];

@@ -9,12 +9,12 @@ import type {
 } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
 import {
-  addDueChanges,
+  queueDueAlerts,
   applyDeliveryResult,
   emptyNotifiedRecord,
-  updateCauseTimes,
+  advanceProblemTimes,
 } from './plan-changes.ts';
-import type { CauseObservation, CauseTimes, DeliveryResult } from './plan-changes.ts';
+import type { CauseObservation, ProblemDurations, DeliveryResult } from './plan-changes.ts';
 import type { AlertSender } from './sender.ts';
 
 interface ReporterOptions {
@@ -56,7 +56,7 @@ class Reporter {
   readonly #options: ReporterOptions;
   readonly #signal: AbortSignal;
   #last: { observation: CauseObservation; snapshot: ClusterSnapshot; at: number } | null = null;
-  #times: CauseTimes = new Map();
+  #times: ProblemDurations = new Map();
   #countedAt = 0;
   #isSending = false;
   /** The result of the last delivery, until a pass has stored it in etcd. */
@@ -120,10 +120,10 @@ class Reporter {
     // Cap the elapsed time, because nothing was observed while passes were failing.
     const ms = Math.min(clock.monotonic() - this.#countedAt, 3 * passMs);
     this.#countedAt = clock.monotonic();
-    this.#times = updateCauseTimes(this.#times, observation, stored.open, ms);
+    this.#times = advanceProblemTimes(this.#times, observation, stored.open, ms);
     const moment = { observation, times: this.#times, afterMs: notify.afterMs, revision, now };
     const delivered = result === null ? stored : applyDeliveryResult(stored, result, now);
-    const next = addDueChanges(delivered, moment);
+    const next = queueDueAlerts(delivered, moment);
     if (next !== stored) {
       const written = await leadership.writeNotified(next, notify.modRevision);
       if (written === null) throw new ConflictError('the notifications or the leader have changed');

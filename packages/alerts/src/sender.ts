@@ -1,4 +1,4 @@
-import type { OwnCommand } from '@muster/api';
+import type { UnitCommandRequest } from '@muster/api';
 import { httpRequestOnce } from '@muster/client';
 import { messageOf } from '@muster/core';
 import type { AlertState, NotifyRegistry, ExecResult } from '@muster/core';
@@ -7,7 +7,7 @@ import { formatAlertBody } from './message.ts';
 interface SenderOptions {
   readonly registry: Pick<NotifyRegistry, 'read'>;
   readonly clusterName: () => Promise<string>;
-  readonly runUnit: (command: OwnCommand) => Promise<ExecResult>;
+  readonly runUnit: (command: UnitCommandRequest) => Promise<ExecResult>;
 }
 
 /** Each method resolves with null on success, or else with a reason that never reveals the URL. */

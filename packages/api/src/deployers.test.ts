@@ -5,15 +5,15 @@ import { createServer } from 'node:http';
 import { createApiClient, joinCluster, openRemoteRun } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { makeManifest, selectFiles } from '@muster/core/files';
-import type { JournalRequest, ProjectRequest } from '@muster/protocol';
+import type { JournalRequest, ProjectApplyRequest } from '@muster/protocol';
 import { createKey } from '@muster/trust';
 import { remove } from '../../registry/src/store/store.ts';
-import { operations } from './operations.ts';
+import { apiOperations } from './operations.ts';
 import { requestAt } from './testing/fixture.ts';
 import { TestTree } from './testing/keepers.ts';
 import { firstId, TrustedCluster } from './testing/trusted-cluster.ts';
 import type { Served } from './testing/trusted-cluster.ts';
-import type { Operations } from './v1/openapi.ts';
+import type { OperationsByPath } from './v1/openapi.ts';
 
 jest.setTimeout(120_000);
 
@@ -27,7 +27,7 @@ let cluster: TrustedCluster;
 let worker: Served;
 let ci: ApiClient;
 
-function unitsWith(name: string, more = ''): ProjectRequest {
+function unitsWith(name: string, more = ''): ProjectApplyRequest {
   const file = `[Service]\nExecStart=/bin/true\nMemoryMax=64M\nCPUQuota=10%\n${more}\n`;
   return { units: [{ name, file, desiredState: 'launched' }] };
 }
@@ -37,7 +37,11 @@ function mounting({ digest }: TestTree): string {
 }
 
 /** Applies, and then plays the leader, which puts the units on the worker. */
-async function deploy(client: ApiClient, project: string, request: ProjectRequest): Promise<void> {
+async function deploy(
+  client: ApiClient,
+  project: string,
+  request: ProjectApplyRequest,
+): Promise<void> {
   const { placed } = cluster;
   const { revision, number } = await client.applyProject(project, request);
   const { projectRevisions, files } = await (await placed.units.cluster()).atLeast(revision, 5000);
@@ -87,7 +91,7 @@ async function beyondReaders(project: string, name: string): Promise<string[]> {
     'POST /v1/projects/{project}/revisions': unitsWith(name, 'Restart=always'),
     'PUT /v1/credentials/{credential}': { value: 'YQ==' },
   };
-  const all: Operations = operations;
+  const all: OperationsByPath = apiOperations;
   const found: string[] = [];
   for (const [pattern, methods] of Object.entries(all)) {
     for (const method of Object.keys(methods)) {

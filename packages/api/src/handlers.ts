@@ -1,77 +1,77 @@
-import { aboutHandlers } from './about/handlers.ts';
+import { apiInfoHandlers } from './about/handlers.ts';
 import { accessHandlers } from './access/handlers.ts';
 import { backupHandlers } from './backups/handlers.ts';
-import type { BackupSource } from './backups/handlers.ts';
+import type { BackupStreamFactory } from './backups/handlers.ts';
 import { causeHandlers } from './causes/handlers.ts';
-import { changeHandlers } from './changes/handlers.ts';
+import { failedChangeHandlers } from './changes/handlers.ts';
 import { clusterHandlers } from './cluster/handlers.ts';
 import { credentialHandlers } from './credentials/handlers.ts';
 import { eventHandlers } from './events/handlers.ts';
 import { fileHandlers } from './files/handlers.ts';
-import { inspectHandlers } from './inspect/handlers.ts';
+import { systemdQueryHandlers } from './inspect/handlers.ts';
 import { journalHandlers } from './journals/handlers.ts';
 import { limitsHandlers } from './limits/handlers.ts';
-import { localStoreHandlers } from './local/handlers.ts';
-import type { LocalStore } from './local/handlers.ts';
+import { localEtcdStatusHandlers } from './local/handlers.ts';
+import type { LocalEtcdStatusApi } from './local/handlers.ts';
 import { machineHandlers } from './machines/handlers.ts';
-import { nameHandlers } from './names/handlers.ts';
+import { dnsNameHandlers } from './names/handlers.ts';
 import { notifyHandlers } from './notify/handlers.ts';
-import type { NotifyTest } from './notify/handlers.ts';
+import type { TestWebhookSender } from './notify/handlers.ts';
 import { projectHandlers } from './projects/handlers.ts';
-import { serverHandlers } from './servers/handlers.ts';
+import { etcdServerHandlers } from './servers/handlers.ts';
 import { restoreHandlers } from './restores/handlers.ts';
-import { routeHandlers } from './routes/handlers.ts';
+import { ingressRouteHandlers } from './routes/handlers.ts';
 import { runHandlers } from './runs/handlers.ts';
 import { timerHandlers } from './timers/handlers.ts';
 import { unitHandlers } from './units/handlers.ts';
-import { updateHandlers } from './updates/handlers.ts';
+import { osUpdateHandlers } from './updates/handlers.ts';
 import { usageHandlers } from './use/handlers.ts';
-import type { ClusterAccess } from './access/cluster-access.ts';
+import type { ClusterAuthServices } from './access/cluster-access.ts';
 import type { ApiContext } from './http/context.ts';
 import type { HttpExchange } from './http/exchange.ts';
-import type { HandlersOf, Route } from './http/router.ts';
-import { operations } from './operations.ts';
+import type { HandlersOf, ApiRoute } from './http/router.ts';
+import { apiOperations } from './operations.ts';
 
-export interface RoutesOptions extends ApiContext {
+export interface ApiRoutesOptions extends ApiContext {
   /** Tokens, certificates and revocations. Absent if the cluster was set up by hand. */
-  readonly access?: ClusterAccess;
+  readonly access?: ClusterAuthServices;
   /** Serves `/v1/local/store`. Absent if the cluster was set up by hand. */
-  readonly localStore?: LocalStore | undefined;
+  readonly localStore?: LocalEtcdStatusApi | undefined;
   /** Absent if muster does not run the etcd of this cluster. */
-  readonly backups?: BackupSource;
-  readonly testNotify?: NotifyTest;
+  readonly backups?: BackupStreamFactory;
+  readonly testNotify?: TestWebhookSender;
   /** Renders `/metrics`. If absent, that path does not exist. */
-  readonly metrics?: MetricsPage;
+  readonly metrics?: PrometheusExporter;
 }
 
 /** The metrics of this musterd, for Prometheus. */
-export interface MetricsPage {
+export interface PrometheusExporter {
   readonly contentType: string;
   readonly render: () => Promise<string>;
 }
 
 /** Creates all routes under `/v1`, and `/metrics`. The first route that matches a path counts. */
-export function createRoutes(options: RoutesOptions): readonly Route[] {
-  const handlers: HandlersOf<typeof operations> = {
-    ...aboutHandlers(options, operations),
+export function createApiRoutes(options: ApiRoutesOptions): readonly ApiRoute[] {
+  const handlers: HandlersOf<typeof apiOperations> = {
+    ...apiInfoHandlers(options, apiOperations),
     ...accessHandlers(options, options.access),
     ...clusterHandlers(options),
     ...causeHandlers(options),
     ...notifyHandlers(options, options.testNotify),
     ...machineHandlers(options, options.access),
-    ...serverHandlers(options),
+    ...etcdServerHandlers(options),
     ...unitHandlers(options),
-    ...inspectHandlers(options),
+    ...systemdQueryHandlers(options),
     ...journalHandlers(options),
-    ...localStoreHandlers(options.localStore),
+    ...localEtcdStatusHandlers(options.localStore),
     ...projectHandlers(options),
     ...limitsHandlers(options, options.access),
-    ...changeHandlers(options),
-    ...updateHandlers(options, options.access),
+    ...failedChangeHandlers(options),
+    ...osUpdateHandlers(options, options.access),
     ...usageHandlers(options),
-    ...nameHandlers(options),
+    ...dnsNameHandlers(options),
     ...timerHandlers(options),
-    ...routeHandlers(options, options.access),
+    ...ingressRouteHandlers(options, options.access),
     ...runHandlers(options),
     ...credentialHandlers(options),
     ...fileHandlers(options),
@@ -83,7 +83,7 @@ export function createRoutes(options: RoutesOptions): readonly Route[] {
   return options.metrics === undefined ? routes : [...routes, metricsRoute(options.metrics)];
 }
 
-function metricsRoute({ contentType, render }: MetricsPage): Route {
+function metricsRoute({ contentType, render }: PrometheusExporter): ApiRoute {
   const answer = async ({ res }: HttpExchange): Promise<void> => {
     const text = Buffer.from(await render());
     res.writeHead(200, { 'Content-Type': contentType, 'Content-Length': text.length });

@@ -10,13 +10,13 @@ import {
   renewCertificate,
 } from '../../client/src/join-cluster.ts';
 import type { JoinOptions } from '../../client/src/join-cluster.ts';
-import { get, keysUnder } from '../../registry/src/store/store.ts';
+import { get, prefixRange } from '../../registry/src/store/store.ts';
 import {
   createAuthorities,
   storeClusterAuthorities,
-  issueFirstServer,
+  issueFirstServerCerts,
 } from '../../trust/src/certificates.ts';
-import { parseToken, readAuthorities } from '../../trust/src/tokens.ts';
+import { splitJoinToken, readAuthorities } from '../../trust/src/tokens.ts';
 import { certificateStartOf, certificateExpiryOf, isRenewalDue } from '../../trust/src/validity.ts';
 import { createSigningRequest } from '../../trust/src/x509.ts';
 import type { TlsMaterial } from './http/peers.ts';
@@ -93,9 +93,9 @@ test('during the hold after a restore, only a server with an older musterd canno
 test('no secret is stored or logged, and no key is where workers read', async () => {
   const token = await tokenFor('worker');
   await join(token, { machine });
-  const success = [get(keysUnder('/')), get(keysUnder('/muster/'))];
+  const success = [get(prefixRange('/')), get(prefixRange('/muster/'))];
   const { gets } = await cluster.placed.store.connect('this test').txn({ success });
-  expect(JSON.stringify([gets, cluster.audit])).not.toContain(parseToken(token).secret);
+  expect(JSON.stringify([gets, cluster.audit])).not.toContain(splitJoinToken(token).secret);
   expect(gets.map((page) => JSON.stringify(page).includes('PRIVATE KEY'))).toEqual([true, false]);
 });
 
@@ -115,7 +115,7 @@ describe('a wrong server gets no byte', () => {
   async function foreign(): Promise<TlsMaterial> {
     const [key, now] = [createKey(), Date.now()];
     const authorities = await createAuthorities('other', now);
-    const { ca, cert } = await issueFirstServer(authorities, { key, machine, now });
+    const { ca, cert } = await issueFirstServerCerts(authorities, { key, machine, now });
     return { ca, cert, key };
   }
   const withOurCa = async (): Promise<TlsMaterial> => {
@@ -196,7 +196,7 @@ describe('limits', () => {
   });
 
   test('a large body, and a request that its key has not signed', async () => {
-    const { secret } = parseToken(await tokenFor('admin', 'kim'));
+    const { secret } = splitJoinToken(await tokenFor('admin', 'kim'));
     const client = cluster.client({ ca: cluster.first.tls.ca });
     const send = (request: string): Promise<unknown> => client.join({ secret, request, time: 0 });
     await expect(send('x'.repeat(16_384))).rejects.toHaveProperty('status', 413);

@@ -6,7 +6,7 @@ import { errorCodes } from '@muster/protocol/schemas/error-codes';
 import type { errorResponse } from '@muster/protocol/schemas/error-codes';
 import type { eventResponse } from '@muster/protocol/schemas/event-schemas';
 import type { BodyOf } from '@muster/protocol/schemas/schema';
-import { operations } from './operations.ts';
+import { apiOperations } from './operations.ts';
 import { ApiFixture } from './testing/fixture.ts';
 import { buildOpenApi } from './v1/openapi.ts';
 
@@ -19,7 +19,7 @@ test('the document is valid OpenAPI 3.1', () => {
     console.log(valid ? 'valid' : JSON.stringify(errors, null, 1));`;
   const output = execFileSync(process.execPath, ['--input-type=module', '--eval', program], {
     cwd: __dirname,
-    input: JSON.stringify(buildOpenApi(operations, '1.2.3')),
+    input: JSON.stringify(buildOpenApi(apiOperations, '1.2.3')),
     encoding: 'utf8',
   });
   expect(output.trim()).toBe('valid');
@@ -31,8 +31,8 @@ test('musterd serves the document, and each route in it', async () => {
     const { status, text } = await ground.request('GET', '/v1/openapi.json');
     expect(status).toBe(200);
     const { paths } = JSON.parse(text);
-    expect(Object.keys(paths)).toEqual(Object.keys(operations));
-    for (const path of Object.keys(operations)) {
+    expect(Object.keys(paths)).toEqual(Object.keys(apiOperations));
+    for (const path of Object.keys(apiOperations)) {
       const target = path.replace('{name}', 'a.service').replace('{id}', 'b'.repeat(32));
       const { headers } = await ground.request('OPTIONS', target);
       expect(headers.allow?.split(', ')).toEqual(
@@ -64,7 +64,7 @@ describe('docs/reference/api.md', () => {
     .join('');
 
   test('has each route, and no other', () => {
-    const routes = Object.entries(operations).flatMap(([path, methods]) => {
+    const routes = Object.entries(apiOperations).flatMap(([path, methods]) => {
       const shown = path.replace(/\{(\w+)\}/g, (_, name: string) => name.toUpperCase());
       return Object.keys(methods).map((method) => `${method} ${shown}`);
     });
@@ -73,7 +73,7 @@ describe('docs/reference/api.md', () => {
   });
 
   test('names only fields that the schemas have', () => {
-    const { schemas } = schemasOf(buildOpenApi(operations, '0'));
+    const { schemas } = schemasOf(buildOpenApi(apiOperations, '0'));
     const sections = [...page.matchAll(/^### ([A-Z]\w+)\n(.*?)(?=^#)/gms)].filter(
       ([, title = '']) => title in schemas,
     );

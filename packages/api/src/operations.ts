@@ -1,50 +1,50 @@
-import { aboutOperations } from './about/operations.ts';
+import { apiInfoOperations } from './about/operations.ts';
 import { accessOperations } from './access/operations.ts';
 import { backupOperations } from './backups/operations.ts';
 import { causeOperations } from './causes/operations.ts';
-import { changeOperations } from './changes/operations.ts';
+import { failedChangeOperations } from './changes/operations.ts';
 import { clusterOperations } from './cluster/operations.ts';
 import { credentialOperations } from './credentials/operations.ts';
 import { eventOperations } from './events/operations.ts';
 import { fileOperations } from './files/operations.ts';
-import { inspectOperations } from './inspect/operations.ts';
+import { systemdQueryOperations } from './inspect/operations.ts';
 import { journalOperations } from './journals/operations.ts';
 import { limitsOperations } from './limits/operations.ts';
-import { localStoreOperations } from './local/operations.ts';
+import { localEtcdStatusOperations } from './local/operations.ts';
 import { machineOperations } from './machines/operations.ts';
-import { nameOperations } from './names/operations.ts';
+import { dnsNameOperations } from './names/operations.ts';
 import { notifyOperations } from './notify/operations.ts';
 import { projectOperations } from './projects/operations.ts';
-import { serverOperations } from './servers/operations.ts';
+import { etcdServerOperations } from './servers/operations.ts';
 import { restoreOperations } from './restores/operations.ts';
-import { routeOperations } from './routes/operations.ts';
+import { ingressRouteOperations } from './routes/operations.ts';
 import { runOperations } from './runs/operations.ts';
 import { timerOperations } from './timers/operations.ts';
 import { unitOperations } from './units/operations.ts';
-import { updateOperations } from './updates/operations.ts';
+import { osUpdateOperations } from './updates/operations.ts';
 import { usageOperations } from './use/operations.ts';
 
 /** All routes of /v1 with their methods. `handlers.ts` has the handlers. */
-export const operations = {
-  ...aboutOperations,
+export const apiOperations = {
+  ...apiInfoOperations,
   ...accessOperations,
   ...clusterOperations,
   ...causeOperations,
   ...notifyOperations,
   ...machineOperations,
-  ...serverOperations,
+  ...etcdServerOperations,
   ...unitOperations,
-  ...inspectOperations,
+  ...systemdQueryOperations,
   ...journalOperations,
-  ...localStoreOperations,
+  ...localEtcdStatusOperations,
   ...projectOperations,
   ...limitsOperations,
-  ...changeOperations,
-  ...updateOperations,
+  ...failedChangeOperations,
+  ...osUpdateOperations,
   ...usageOperations,
-  ...nameOperations,
+  ...dnsNameOperations,
   ...timerOperations,
-  ...routeOperations,
+  ...ingressRouteOperations,
   ...runOperations,
   ...credentialOperations,
   ...fileOperations,

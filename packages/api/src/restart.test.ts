@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { UnitRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol';
 import { PlacedCluster } from '../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../scheduler/src/explain/explainer.ts';
 import { createApiServer } from './server.ts';
@@ -59,7 +59,7 @@ async function counters(name = 'all.service'): Promise<string> {
   return [`${unit?.restarts}`, ...own].join(' ');
 }
 
-const write = async (unit: Omit<UnitRequest, 'name'>): Promise<string | undefined> =>
+const write = async (unit: Omit<UnitWriteRequest, 'name'>): Promise<string | undefined> =>
   (await client.writeUnits([{ name: 'all.service', ...unit }])).units[0]?.result;
 const start = { desiredState: 'launched', startFailed: true } as const;
 

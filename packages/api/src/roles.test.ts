@@ -7,7 +7,7 @@ import { encodeLeader } from '../../registry/src/records/leader-codec.ts';
 import { publicKeyOf } from '../../trust/src/keys.ts';
 import { readAuthorities } from '../../trust/src/tokens.ts';
 import { signCertificate } from '../../trust/src/x509.ts';
-import { operations } from './operations.ts';
+import { apiOperations } from './operations.ts';
 import { requestAt } from './testing/fixture.ts';
 import { firstId, statusAt, TrustedCluster } from './testing/trusted-cluster.ts';
 import type { Served } from './testing/trusted-cluster.ts';
@@ -18,7 +18,7 @@ const fleet = (paths: string[]): string[] =>
 // Even a machine gets a value only for a unit of its own, see credentials.test.ts.
 const forNobody = 'GET /v1/credentials/{credential}';
 const requests = [
-  ...Object.entries(operations).flatMap(([path, methods]) =>
+  ...Object.entries(apiOperations).flatMap(([path, methods]) =>
     Object.keys(methods).map((method) => `${method} ${path}`),
   ),
   ...['/metrics', ...fleet(fleetPaths)].flatMap((path) =>

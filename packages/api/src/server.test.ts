@@ -7,7 +7,7 @@ import path from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { UnitInspector } from '@muster/core';
-import type { WaitLine } from '@muster/protocol';
+import type { WaitProgressLine } from '@muster/protocol';
 import { realClock } from '../../registry/src/store/real-clock.ts';
 import { PlacedCluster } from '../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../scheduler/src/explain/explainer.ts';
@@ -100,8 +100,8 @@ function raw(
   });
 }
 
-async function linesOf(lines: AsyncIterable<WaitLine>): Promise<WaitLine[]> {
-  const all: WaitLine[] = [];
+async function linesOf(lines: AsyncIterable<WaitProgressLine>): Promise<WaitProgressLine[]> {
+  const all: WaitProgressLine[] = [];
   for await (const line of lines) all.push(line);
   return all;
 }

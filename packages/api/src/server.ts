@@ -2,14 +2,14 @@ import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { linkSignals, StoreUnavailableError } from '@muster/core';
 import type { Log, ExecResult } from '@muster/core';
-import { fingerprintOf } from '@muster/trust';
+import { caFingerprintOf } from '@muster/trust';
 import { DeployerGate } from './access/deployer-scopes.ts';
 import { AccessGate } from './access/gate.ts';
 import { fleetErrorBody } from './fleet/errors.ts';
 import { FleetApi } from './fleet/fleet-api.ts';
-import { fleetPermission, fleetRoute, resolveFleetPath } from './fleet/paths.ts';
-import { createRoutes } from './handlers.ts';
-import type { RoutesOptions } from './handlers.ts';
+import { fleetPermission, fleetRoutePattern, resolveFleetPath } from './fleet/paths.ts';
+import { createApiRoutes } from './handlers.ts';
+import type { ApiRoutesOptions } from './handlers.ts';
 import { AuditLog } from './http/audit.ts';
 import { callerOf } from './http/caller.ts';
 import { httpStatusOfError, sendError } from './http/exchange.ts';
@@ -17,20 +17,20 @@ import { HttpError } from './http/http-error.ts';
 import { createPeers } from './http/peers.ts';
 import type { Peers } from './http/peers.ts';
 import { isMutatingRequest } from './http/permission.ts';
-import type { Permission } from './http/permission.ts';
+import type { EndpointAccessRule } from './http/permission.ts';
 import { BodyMemoryLimit } from './http/request-body.ts';
-import { observeRequest } from './http/request-observer.ts';
-import type { ApiObserver } from './http/request-observer.ts';
+import { recordRequestMetrics } from './http/request-observer.ts';
+import type { ApiMetricsObserver } from './http/request-observer.ts';
 import { splitPathAndQuery } from './http/request-target.ts';
 import { matchRoute, routePatternOf } from './http/router.ts';
 import { ListenerSet } from './listen/listener-set.ts';
 import type { ListenOptions } from './listen/listener-set.ts';
-import { operations } from './operations.ts';
-import { runOwnCommand } from './runs/run-own-command.ts';
-import type { OwnCommand } from './runs/run-own-command.ts';
-import type { Operations } from './v1/openapi.ts';
+import { apiOperations } from './operations.ts';
+import { runUnitCommand } from './runs/run-own-command.ts';
+import type { UnitCommandRequest } from './runs/run-own-command.ts';
+import type { OperationsByPath } from './v1/openapi.ts';
 
-export interface ApiServerOptions extends Omit<RoutesOptions, 'peers'> {
+export interface ApiServerOptions extends Omit<ApiRoutesOptions, 'peers'> {
   /** If absent, other machines are called over plain HTTP. */
   readonly peers?: Peers;
   readonly log: Log;
@@ -38,7 +38,7 @@ export interface ApiServerOptions extends Omit<RoutesOptions, 'peers'> {
   readonly fleetTokenLimit?: number;
   /** Writes one line for each change and each refusal. */
   readonly audit?: (fields: object) => void;
-  readonly observer?: ApiObserver;
+  readonly observer?: ApiMetricsObserver;
   /**
    * Returns why the cluster refuses this machine, or null. While it is refused, the server only
    * answers requests about this musterd itself.
@@ -68,7 +68,7 @@ export interface ApiServer {
    */
   setFleetTokenLimit(limit: number): void;
   /** Runs the command of a loaded unit for this musterd, wherever the unit is. It never rejects. */
-  runOwnCommand(command: OwnCommand): Promise<ExecResult>;
+  runOwnCommand(command: UnitCommandRequest): Promise<ExecResult>;
   /**
    * Ends all streams and listeners at once. Other requests still get a response, see
    * `ListenerSet.close`.
@@ -91,7 +91,7 @@ const localPaths: ReadonlySet<string> = new Set(['/v1/version', '/v1/servers', '
 export function createApiServer(given: ApiServerOptions): ApiServer {
   const options = { peers: createPeers(null), ...given };
   const { log, self, clock, access = null, fleetTokenLimit: tokenLimit = 100 } = options;
-  const routes = createRoutes(options);
+  const routes = createApiRoutes(options);
   const bodies = new BodyMemoryLimit();
   const closing = new AbortController();
   // Each request adds a listener, and Node would warn about more than 10 of them.
@@ -112,8 +112,8 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
     // A client that is refused on a socket uses this header to find its login for the same cluster.
     if (fingerprint !== null) res.setHeader('Muster-Cluster', fingerprint);
     const target = resolveFleetPath(path);
-    const route = target === null ? routePatternOf(routes, path) : fleetRoute(target);
-    observeRequest(options.observer, { req, res, route: route ?? 'none' });
+    const route = target === null ? routePatternOf(routes, path) : fleetRoutePattern(target);
+    recordRequestMetrics(options.observer, { req, res, route: route ?? 'none' });
     const permission =
       target === null ? permissionOf(method, route) : fleetPermission(method, target);
     try {
@@ -166,22 +166,22 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
       const bound = await listeners.set(addresses, { ...defaults, ...more });
       if (access !== null && more?.tls) {
         ca = more.tls.ca;
-        fingerprint = fingerprintOf(ca);
+        fingerprint = caFingerprintOf(ca);
       }
       return bound;
     },
-    runOwnCommand: (command) => runOwnCommand(options, command),
+    runOwnCommand: (command) => runUnitCommand(options, command),
     setFleetTokenLimit: (limit) => fleet.setTokenLimit(limit),
     close,
   };
 }
 
-function permissionOf(method: string, route: string | null): Permission {
+function permissionOf(method: string, route: string | null): EndpointAccessRule {
   const effective = method === 'HEAD' ? 'GET' : method;
   // Readers get 404, not 403, for an unknown path, by which clients recognise an older musterd.
   const isOpen = route === null || route === '/metrics';
   if (isOpen) return effective === 'GET' ? { roles: ['reader'] } : {};
-  const declared: Operations = operations;
+  const declared: OperationsByPath = apiOperations;
   return declared[route]?.[effective] ?? {};
 }
 

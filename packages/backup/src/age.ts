@@ -15,7 +15,7 @@ interface Encryption {
 }
 
 /** Whether a file starts like age's. @throws {InvalidInputError} for its unstreamable text form */
-export function isEncrypted(start: Buffer, label: string): boolean {
+export function isAgeEncrypted(start: Buffer, label: string): boolean {
   const text = start.toString('latin1');
   if (text.startsWith('-----BEGIN AGE')) {
     throw new InvalidInputError(

@@ -1,5 +1,5 @@
 export { createBackupEncryption } from './age.ts';
-export { backupFormat } from './manifest.ts';
+export { backupFormatVersion } from './manifest.ts';
 export type { BackupManifest, MissingTree } from './manifest.ts';
 export { packBackup } from './pack.ts';
 export type { TreeToPack } from './pack.ts';

@@ -4,7 +4,7 @@ import type { Digest, FileEntry, Manifest } from '@muster/core/files';
  * The files in a backup's archive, in order. Each tree has a manifest and contents, which are its
  * files concatenated, without those that the backup already contains.
  */
-export const archiveNames = {
+export const archiveEntryNames = {
   manifest: 'manifest.json',
   snapshot: 'etcd.db',
   treeManifest: (digest: Digest): string => `files/${digest}/manifest`,
@@ -24,7 +24,7 @@ export function checksumLine(sha256: string, name: string): string {
 }
 
 /** Tracks the offset of each distinct file in the concatenated contents of all trees. */
-export class ContentIndex {
+export class FileOffsetIndex {
   readonly #offsets = new Map<string, number>();
   #bytes = 0;
 

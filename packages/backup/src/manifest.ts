@@ -1,7 +1,7 @@
 import type { Digest } from '@muster/core/files';
 
 /** The version of the layout of a backup. A backup with a newer one is refused. */
-export const backupFormat = 1;
+export const backupFormatVersion = 1;
 
 /** The content of `manifest.json`, the first file of a backup. */
 export interface BackupManifest {
@@ -27,7 +27,7 @@ export interface MissingTree {
 }
 
 /** Returns the format version in a parsed `manifest.json`, or null if it has none. */
-export function backupFormatOf(json: unknown): number | null {
+export function backupVersionOf(json: unknown): number | null {
   const { format } = fieldsOf(json);
   return typeof format === 'number' ? format : null;
 }
@@ -38,7 +38,7 @@ export function isBackupManifest(json: unknown): json is BackupManifest {
   const { id, name } = fieldsOf(cluster);
   const { muster, etcd } = fieldsOf(versions);
   return (
-    format === backupFormat &&
+    format === backupFormatVersion &&
     Number.isSafeInteger(savedAt) &&
     areTexts(parts) &&
     areTexts([id, name, prefix, muster, etcd]) &&

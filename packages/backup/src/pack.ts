@@ -6,9 +6,9 @@ import type { Manifest, FileSelection } from '@muster/core/files';
 import { inflate } from '@muster/files';
 import { Header } from 'tar/header';
 import {
-  archiveNames,
+  archiveEntryNames,
   checksumLine,
-  ContentIndex,
+  FileOffsetIndex,
   tarBlockBytes,
   tarPaddingAfter,
 } from './layout.ts';
@@ -67,18 +67,18 @@ async function* archiveOf(
   const small = (path: string, content: Uint8Array): Chunks =>
     file(path, content.length, [content]);
 
-  yield* small(archiveNames.manifest, Buffer.from(`${JSON.stringify(manifest, null, 2)}\n`));
-  yield* file(archiveNames.snapshot, snapshot.bytes, snapshot.chunks);
-  const index = new ContentIndex();
+  yield* small(archiveEntryNames.manifest, Buffer.from(`${JSON.stringify(manifest, null, 2)}\n`));
+  yield* file(archiveEntryNames.snapshot, snapshot.bytes, snapshot.chunks);
+  const index = new FileOffsetIndex();
   for await (const tree of trees) {
     const { digest, encoded } = tree.manifest;
-    yield* small(archiveNames.treeManifest(digest), encoded);
+    yield* small(archiveEntryNames.treeManifest(digest), encoded);
     const { files, bytes } = index.add(tree.manifest);
     const wanted = new Set(files);
     const selection = selectFiles(tree.manifest, (entry) => wanted.has(entry));
     const contents = inflate(tree.send(selection), files, signal);
-    yield* file(archiveNames.treeContents(digest), bytes, contents);
+    yield* file(archiveEntryNames.treeContents(digest), bytes, contents);
   }
-  yield* small(archiveNames.sums, Buffer.from(sums));
+  yield* small(archiveEntryNames.sums, Buffer.from(sums));
   yield Buffer.alloc(2 * tarBlockBytes);
 }

@@ -7,16 +7,16 @@ import { InvalidInputError, messageOf, MusterError } from '@muster/core';
 import { parseManifest, treeLimits } from '@muster/core/files';
 import type { Digest, Manifest } from '@muster/core/files';
 import { Header } from 'tar/header';
-import { decryptBackup, isEncrypted } from './age.ts';
+import { decryptBackup, isAgeEncrypted } from './age.ts';
 import { ByteReader, concatChunks } from './byte-reader.ts';
 import {
-  archiveNames,
+  archiveEntryNames,
   checksumLine,
-  ContentIndex,
+  FileOffsetIndex,
   tarBlockBytes,
   tarPaddingAfter,
 } from './layout.ts';
-import { backupFormat, backupFormatOf, isBackupManifest } from './manifest.ts';
+import { backupFormatVersion, backupVersionOf, isBackupManifest } from './manifest.ts';
 import type { BackupManifest } from './manifest.ts';
 import { verifySnapshotStream, isEtcdSnapshot } from './snapshot-check.ts';
 
@@ -102,7 +102,7 @@ export async function readBackup(
   try {
     const whole = new ByteReader(layer(raw()));
     let reader = whole;
-    if (isEncrypted(await reader.peek(tarBlockBytes), label)) {
+    if (isAgeEncrypted(await reader.peek(tarBlockBytes), label)) {
       reader = new ByteReader(layer(decryptBackup(reader, identities, label)));
     }
     if ((await reader.peek(2)).toString('hex') === '1f8b') {
@@ -146,18 +146,18 @@ async function readSnapshot(
 }
 
 async function readArchive(tar: TarReader, sink: PartSink, label: string): Promise<Parts> {
-  if ((await tar.nextName()) !== archiveNames.manifest) throw notBackup(label);
-  const manifest = manifestIn(await tar.small(archiveNames.manifest), label);
-  const snapshot = await tar.open(archiveNames.snapshot);
+  if ((await tar.nextName()) !== archiveEntryNames.manifest) throw notBackup(label);
+  const manifest = manifestIn(await tar.small(archiveEntryNames.manifest), label);
+  const snapshot = await tar.open(archiveEntryNames.snapshot);
   const checked = verifySnapshotStream(snapshot.chunks, () => damaged(label));
   await sink.snapshot(checked, snapshot.bytes);
-  const index = new ContentIndex();
+  const index = new FileOffsetIndex();
   const trees = [];
   for (;;) {
     const [, digest] = /^files\/([0-9a-f]{64})\//.exec((await tar.nextName()) ?? '') ?? [];
     if (digest === undefined) break;
-    const tree = treeIn(await tar.small(archiveNames.treeManifest(digest)), digest, label);
-    const { chunks, bytes } = await tar.open(archiveNames.treeContents(digest));
+    const tree = treeIn(await tar.small(archiveEntryNames.treeManifest(digest)), digest, label);
+    const { chunks, bytes } = await tar.open(archiveEntryNames.treeContents(digest));
     const added = index.add(tree);
     if (bytes !== added.bytes) throw damaged(label);
     await sink.tree(tree, chunks, bytes);
@@ -167,7 +167,7 @@ async function readArchive(tar: TarReader, sink: PartSink, label: string): Promi
     trees.push({ digest, bytes: tree.bytes, diskBytes: bytes + encoded.length + overhead });
   }
   const { sums } = tar;
-  if ((await tar.small(archiveNames.sums)).toString() !== sums) throw damaged(label);
+  if ((await tar.small(archiveEntryNames.sums)).toString() !== sums) throw damaged(label);
   return { manifest, snapshotBytes: snapshot.bytes, trees };
 }
 
@@ -234,10 +234,10 @@ function manifestIn(text: Buffer, label: string): BackupManifest {
     throw damaged(label);
   }
   if (isBackupManifest(json)) return json;
-  const format = backupFormatOf(json) ?? 0;
-  if (format <= backupFormat) throw notBackup(label);
+  const format = backupVersionOf(json) ?? 0;
+  if (format <= backupFormatVersion) throw notBackup(label);
   throw new InvalidInputError(
-    `${label} has format ${format}, and this muster reads only format ${backupFormat}: install a newer muster`,
+    `${label} has format ${format}, and this muster reads only format ${backupFormatVersion}: install a newer muster`,
   );
 }
 

@@ -3,9 +3,9 @@ import { mkdir, readFile, rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { formatBytes } from '@muster/core';
 import { FilesNoSpaceError, parseManifest, selectedFiles } from '@muster/core/files';
-import type { FileEntry, FileStream, FileSelection, TreeStore } from '@muster/core/files';
-import { packFiles } from '@muster/files';
-import { ContentIndex } from './layout.ts';
+import type { FileEntry, TreeContentStream, FileSelection, TreeStore } from '@muster/core/files';
+import { gzipFileStream } from '@muster/files';
+import { FileOffsetIndex } from './layout.ts';
 import { readBackup } from './read.ts';
 import type { CheckedBackup, ReadBackupOptions } from './read.ts';
 
@@ -82,7 +82,7 @@ export async function restoreTrees(
   signal: AbortSignal = new AbortController().signal,
 ): Promise<void> {
   if (trees.length === 0) return;
-  const index = new ContentIndex();
+  const index = new FileOffsetIndex();
   const contents = openSync(join(treesDirectory, 'contents'), 'r');
   function* read(file: FileEntry): Generator<Uint8Array> {
     for (let done = 0; done < file.size; done += pieceBytes) {
@@ -95,8 +95,11 @@ export async function restoreTrees(
       const encoded = await readFile(join(treesDirectory, String(position)));
       const manifest = parseManifest(encoded, digest);
       index.add(manifest);
-      const open = (selection: FileSelection): Promise<FileStream> =>
-        Promise.resolve({ selection, chunks: packFiles(selectedFiles(manifest, selection), read) });
+      const open = (selection: FileSelection): Promise<TreeContentStream> =>
+        Promise.resolve({
+          selection,
+          chunks: gzipFileStream(selectedFiles(manifest, selection), read),
+        });
       await store.add(manifest, open, { signal });
     }
   } finally {

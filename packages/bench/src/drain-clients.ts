@@ -1,7 +1,7 @@
 import { quote } from '@muster/lab/cluster';
 import type { Cluster } from '@muster/lab/cluster';
 import { waitFor } from '@muster/lab/lab';
-import type { UnitRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol';
 import { machinesOf } from './shape.ts';
 
 const firstPort = 10_000;
@@ -55,7 +55,7 @@ const clientProgram = String.raw`
 const log = '/run/drain-attempts';
 
 /** Returns the service `drain-I`, which answers each connection. It needs `installPrograms`. */
-export function listener(i: number, fleet: string): UnitRequest {
+export function listener(i: number, fleet: string): UnitWriteRequest {
   const service = `Type=notify\nExecStart=/usr/bin/perl /run/drain-listener.pl ${firstPort + i}`;
   const file = `[Service]\n${service}\n[X-Fleet]\nPorts=${firstPort + i}\n${fleet}\n`;
   return { name: `drain-${i}.service`, file };

@@ -1,7 +1,7 @@
 import { ApiError, createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { Cluster } from '@muster/lab/cluster';
-import type { UnitRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol';
 import { monotonicMs } from './evidence.ts';
 import type { Request, RequestContent } from './evidence.ts';
 import type { Clients, TimedRequest } from './plan-requests.ts';
@@ -124,7 +124,11 @@ async function changeMachine(
   }
 }
 
-function unitRequest(cast: readonly CastUnit[], wish: RequestContent, id: string): UnitRequest {
+function unitRequest(
+  cast: readonly CastUnit[],
+  wish: RequestContent,
+  id: string,
+): UnitWriteRequest {
   if ('machine' in wish) throw new Error(`${wish.action} does not write a unit`);
   const file = cast.find(({ name }) => name === wish.unit)?.file ?? '';
   const name = wish.unit;

@@ -1,6 +1,6 @@
 import { createApiClient } from '@muster/client';
 import type { ChangeFailure, CheckState } from '@muster/core';
-import { encodeChange } from '../../registry/src/records/change-codec.ts';
+import { encodeRollingChange } from '../../registry/src/records/change-codec.ts';
 import { idOf, MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
 import { useCliCluster } from './testing/cli-cluster.ts';
 import type { Ended } from './testing/cli-cluster.ts';
@@ -94,7 +94,10 @@ test('a stored failure is a cause while all copies are up, and has events until 
   };
   const write = (...failures: ChangeFailure[]): void => {
     const record = { good: new Map(webs.map((name) => [name, good])), failures };
-    const text = encodeChange({ ...record, requests: [], trials: [], forgiven: [] }, 'nonce');
+    const text = encodeRollingChange(
+      { ...record, requests: [], trials: [], forgiven: [] },
+      'nonce',
+    );
     store.put('/muster/change/web@.service', text);
   };
   write();

@@ -1,11 +1,11 @@
-import { keysOf } from '../../registry/src/records/keys.ts';
+import { createKeyBuilder } from '../../registry/src/records/keys.ts';
 import { encodeKeepers, encodeTree } from '../../registry/src/records/tree-codec.ts';
 import { encodeUnit } from '../../registry/src/records/codec.ts';
 import { hashUnitFile, parseUnitFile } from '@muster/core';
 import { m1, m2, simple, useCliCluster } from './testing/cli-cluster.ts';
 
 const current = useCliCluster();
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 const [old, shop] = ['1'.repeat(64), '2'.repeat(64)];
 
 test('files lists the trees that units use first', async () => {

@@ -5,14 +5,14 @@ import {
   ExitStatusError,
   InterruptedError,
   NothingToDoError,
-  OperationError,
+  CommandFailedError,
   UsageError,
 } from './args/errors.ts';
-import { fileProblem } from './args/file-problem.ts';
+import { describeFsError } from './args/file-problem.ts';
 import { normalizeArguments } from './args/normalize-arguments.ts';
 import { programNameOf } from './args/program-name.ts';
 import type { ProgramName } from './args/program-name.ts';
-import { createContext } from './connection/create-context.ts';
+import { createCommandContext } from './connection/create-context.ts';
 import { openTerminal } from './output/terminal.ts';
 import type { Terminal } from './output/terminal.ts';
 import { defineProgram } from './program.ts';
@@ -22,14 +22,18 @@ async function main(): Promise<void> {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     // The process reading our output has exited, as in `musterctl … | head`.
     if (error.code === 'EPIPE') process.exit(exitStatus.ok);
-    terminal.printError(`error: cannot write the output: ${fileProblem(error).text}`);
+    terminal.printError(`error: cannot write the output: ${describeFsError(error).text}`);
     process.exit(exitStatus.failed);
   });
   // If standard error is closed, messages are lost, but the exit status is still right.
   process.stderr.on('error', () => {});
   const programName = programNameOf(process.argv[1]);
   const program = new Command();
-  const context = createContext(program, { terminal, environment: process.env, programName });
+  const context = createCommandContext(program, {
+    terminal,
+    environment: process.env,
+    programName,
+  });
   try {
     await defineProgram(program, context, process.argv.slice(2));
     const words = normalizeArguments(program, process.argv.slice(2), programName);
@@ -66,7 +70,7 @@ function reportError(error: unknown, terminal: Terminal, programName: ProgramNam
     const status = programName === 'fleetctl' ? exitStatus.failed : exitStatus.unreachable;
     return report(`${prefix}${error.message}`, status);
   }
-  if (error instanceof OperationError || error instanceof ApiError) {
+  if (error instanceof CommandFailedError || error instanceof ApiError) {
     return report(`${prefix}${error.message}`, exitStatus.failed);
   }
   // This is a bug in the program, so the stack trace is printed.

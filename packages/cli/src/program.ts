@@ -1,7 +1,7 @@
 import { Command, Option } from 'commander';
 import { parseProjectName, parseSeconds } from './args/option-values.ts';
 import { versionLine } from './args/program-name.ts';
-import type { Context } from './connection/context.ts';
+import type { CommandContext } from './connection/context.ts';
 import { defaultEndpoints } from './connection/endpoint-option.ts';
 import { addSshOptions } from './connection/ssh-arguments.ts';
 import {
@@ -32,7 +32,7 @@ Exit status:
  */
 export async function defineProgram(
   program: Command,
-  context: Context,
+  context: CommandContext,
   argv: readonly string[] = [],
 ): Promise<Command> {
   const { programName } = context;

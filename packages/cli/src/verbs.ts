@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import type { Context } from './connection/context.ts';
+import type { CommandContext } from './connection/context.ts';
 
-type AddVerb = (program: Command, context: Context) => void;
+type AddVerb = (program: Command, context: CommandContext) => void;
 
 /** The verbs in the order in which the help lists them. Each is loaded when it is needed. */
 export const verbs: Readonly<Record<string, () => Promise<AddVerb>>> = {
@@ -16,7 +16,7 @@ export const verbs: Readonly<Record<string, () => Promise<AddVerb>>> = {
   destroy: async () => (await import('./commands/units/destroy.ts')).addDestroyCommand,
   plan: async () => (await import('./commands/projects/plan.ts')).addPlanCommand,
   apply: async () => (await import('./commands/projects/apply.ts')).addApplyCommand,
-  sync: async () => (await import('./commands/projects/sync.ts')).addSyncCommand,
+  sync: async () => (await import('./commands/projects/sync.ts')).addGitSyncCommand,
   rollout: async () => (await import('./commands/projects/rollout.ts')).addRolloutCommand,
   limits: async () => (await import('./commands/projects/limits.ts')).addLimitsCommand,
   cat: async () => (await import('./commands/units/cat.ts')).addCatCommand,
@@ -33,7 +33,7 @@ export const verbs: Readonly<Record<string, () => Promise<AddVerb>>> = {
   files: async () => (await import('./commands/files.ts')).addFilesCommand,
   'list-machines': async () =>
     (await import('./commands/machines/list-machines.ts')).addListMachinesCommand,
-  accept: async () => (await import('./commands/servers/accept.ts')).addAcceptCommand,
+  accept: async () => (await import('./commands/servers/accept.ts')).addAcceptRestoreCommand,
   servers: async () => (await import('./commands/servers/servers.ts')).addServersCommand,
   metadata: async () => (await import('./commands/machines/metadata.ts')).addMetadataCommand,
   cordon: async () => (await import('./commands/machines/cordon.ts')).addCordonCommand,
@@ -41,19 +41,19 @@ export const verbs: Readonly<Record<string, () => Promise<AddVerb>>> = {
   drain: async () => (await import('./commands/machines/drain.ts')).addDrainCommand,
   move: async () => (await import('./commands/units/move.ts')).addMoveCommand,
   reboot: async () => (await import('./commands/machines/reboot.ts')).addRebootCommand,
-  updates: async () => (await import('./commands/machines/updates.ts')).addUpdatesCommand,
+  updates: async () => (await import('./commands/machines/updates.ts')).addOsUpdatesCommand,
   machine: async () => (await import('./commands/machines/machine.ts')).addMachineCommand,
   brake: async () => (await import('./commands/machines/brake.ts')).addBrakeCommand,
   cluster: async () => (await import('./commands/cluster.ts')).addClusterCommand,
   notify: async () => (await import('./commands/notify.ts')).addNotifyCommand,
   rebalance: async () => (await import('./commands/machines/rebalance.ts')).addRebalanceCommand,
   ssh: async () => (await import('./commands/machines/ssh.ts')).addSshCommand,
-  names: async () => (await import('./commands/names.ts')).addNamesCommand,
+  names: async () => (await import('./commands/names.ts')).addDnsNamesCommand,
   routes: async () => (await import('./commands/routes.ts')).addRoutesCommand,
   credential: async () => (await import('./commands/credential.ts')).addCredentialCommand,
   token: async () => (await import('./commands/access/token.ts')).addTokenCommand,
   login: async () => (await import('./commands/access/login.ts')).addLoginCommand,
-  context: async () => (await import('./commands/access/context.ts')).addContextCommand,
+  context: async () => (await import('./commands/access/context.ts')).addClusterContextCommand,
   certificate: async () => (await import('./commands/access/certificate.ts')).addCertificateCommand,
   init: async () => (await import('./commands/access/init.ts')).addInitCommand,
   join: async () => (await import('./commands/access/join.ts')).addJoinCommand,

@@ -3,20 +3,21 @@ import type {
   IdentityBody,
   JoinRequest,
   NewTokenBody,
-  TokenBody,
-  TokenRequest,
+  TokenInfoBody,
+  CreateTokenRequest,
 } from '@muster/protocol';
 import type { RequestFunctions } from './calls.ts';
 
 /** The part of `ApiClient` about tokens and certificates. */
-export function accessClient({ json }: RequestFunctions) {
+export function tokenAndCertClient({ json }: RequestFunctions) {
   return {
     /** Sends the token's secret. Prefer `joinCluster`, which verifies the server first. */
     join: (request: JoinRequest) => json<IssuedCertificates>('POST', '/v1/join', request),
     renewCertificate: () => json<IssuedCertificates>('POST', '/v1/renew'),
-    createToken: (request: TokenRequest) => json<NewTokenBody>('POST', '/v1/tokens', request),
-    tokens: () => json<{ readonly tokens: readonly TokenBody[] }>('GET', '/v1/tokens'),
-    revokeToken: (id: string) => json<TokenBody>('DELETE', `/v1/tokens/${encodeURIComponent(id)}`),
+    createToken: (request: CreateTokenRequest) => json<NewTokenBody>('POST', '/v1/tokens', request),
+    tokens: () => json<{ readonly tokens: readonly TokenInfoBody[] }>('GET', '/v1/tokens'),
+    revokeToken: (id: string) =>
+      json<TokenInfoBody>('DELETE', `/v1/tokens/${encodeURIComponent(id)}`),
     certificates: () =>
       json<{ readonly certificates: readonly IdentityBody[] }>('GET', '/v1/certificates'),
     /** Revokes all certificates and tokens with this name or machine-id. */

@@ -6,28 +6,28 @@ import type {
   ExplanationBody,
   JournalLine,
   JournalRequest,
-  NotifyBody,
-  NotifyRequest,
+  NotifySettingsBody,
+  NotifySettingsPatch,
   NotifyTestBody,
-  PlanRequest,
+  UnitsDryRunRequest,
   PolicyBody,
   ServersBody,
   StatesBody,
   UnitDetailBody,
-  UnitRequest,
+  UnitWriteRequest,
   UnitsDestroyedBody,
-  UnitsPlannedBody,
+  UnitsDryRunBody,
   UnitsWrittenBody,
   VersionBody,
-  WaitLine,
+  WaitProgressLine,
   WaitRequest,
 } from '@muster/protocol';
-import { accessClient } from './access-client.ts';
+import { tokenAndCertClient } from './access-client.ts';
 import { ApiError } from './api-error.ts';
 import type { RequestFunctions } from './calls.ts';
 import { discoveryClient } from './discovery-client.ts';
 import { UnreachableError } from './endpoint.ts';
-import { listClient } from './list-client.ts';
+import { clusterListClient } from './list-client.ts';
 import { maintenanceClient } from './maintenance-client.ts';
 import { sendRequiringFilesSupport, sendWithLegacyFallback } from './older-daemon.ts';
 import { projectClient } from './project-client.ts';
@@ -37,15 +37,15 @@ import {
   collectBody,
   parseErrorBody,
   parseJsonResponse,
-  readSilentSince,
+  readEtcdOutageStart,
   streamResponseBody,
 } from './read-response.ts';
-import { createGetRelay } from './relay.ts';
+import { createGetProxy } from './relay.ts';
 import { restoreClient } from './restore-client.ts';
-import { runClient } from './run-client.ts';
-import { storeClient } from './store-client.ts';
+import { remoteRunClient } from './run-client.ts';
+import { restoreNoticeClient } from './store-client.ts';
 import { createTransport, getViaLocalSocket, sendRequest } from './transport.ts';
-import type { ApiClientOptions, HttpCall, TransportOptions } from './transport.ts';
+import type { ApiClientOptions, HttpRequestSpec, TransportOptions } from './transport.ts';
 import { treeClient } from './tree-client.ts';
 
 export interface JournalOptions {
@@ -104,7 +104,7 @@ function clientOver(
   let silentSince: number | null = null;
   const parseResponse = async <T>(text: string): Promise<T> => {
     const value = parseJsonResponse<T>(transport, text);
-    silentSince = readSilentSince(value) ?? silentSince;
+    silentSince = readEtcdOutageStart(value) ?? silentSince;
     await afterResponse?.();
     return value;
   };
@@ -122,18 +122,18 @@ function clientOver(
   const calls = { json, longPoll };
   const trees = treeClient(calls, transport, { timeoutMs, isPeer });
   return {
-    ...accessClient(calls),
+    ...tokenAndCertClient(calls),
     ...discoveryClient(calls),
     ...maintenanceClient(calls),
     ...projectClient(calls, trees.trees),
     ...restoreClient(calls),
     ...trees,
-    ...runClient(calls, transport, timeoutMs),
-    ...storeClient(transport),
+    ...remoteRunClient(calls, transport, timeoutMs),
+    ...restoreNoticeClient(transport),
 
-    ...listClient(calls, false),
+    ...clusterListClient(calls, false),
     /** Returns list readers that fetch only changed rows on later calls. Calls must not overlap. */
-    followLists: () => listClient(calls, true),
+    followLists: () => clusterListClient(calls, true),
     /**
      * Returns the start of an etcd outage that a response has reported since the last call, in ms
      * since the epoch, or null. Those responses show the cluster as it was at that time.
@@ -143,9 +143,9 @@ function clientOver(
       silentSince = null;
       return since;
     },
-    relay: createGetRelay(transport, timeoutMs),
+    relay: createGetProxy(transport, timeoutMs),
     /** Sends a GET request and returns the raw response, also if it has an error status. */
-    rawGet: (call: Pick<HttpCall, 'path' | 'signal' | 'usesPool'>) =>
+    rawGet: (call: Pick<HttpRequestSpec, 'path' | 'signal' | 'usesPool'>) =>
       sendRequest(transport, { ...call, method: 'GET', silenceMs: null, deadlineMs: timeoutMs }),
     version: () => json<VersionBody>('GET', '/v1/version'),
     /** Yields the bytes of a backup, which the caller must verify. The first read sends the request. */
@@ -155,9 +155,10 @@ function clientOver(
         path: `/v1/backup?files=${files}`,
         silenceMs: timeoutMs,
       }),
-    notify: () => json<NotifyBody>('GET', '/v1/notify'),
-    setNotify: (request: NotifyRequest) => json<NotifyBody>('PATCH', '/v1/notify', request),
-    removeNotify: () => json<NotifyBody>('DELETE', '/v1/notify'),
+    notify: () => json<NotifySettingsBody>('GET', '/v1/notify'),
+    setNotify: (request: NotifySettingsPatch) =>
+      json<NotifySettingsBody>('PATCH', '/v1/notify', request),
+    removeNotify: () => json<NotifySettingsBody>('DELETE', '/v1/notify'),
     testNotify: async () => {
       const call = { method: 'POST', path: '/v1/notify/test', silenceMs: timeoutMs + notifyTestMs };
       return parseResponse<NotifyTestBody>(await jsonTextOf(transport, call));
@@ -186,9 +187,9 @@ function clientOver(
     /** Explains why a unit is on its machine, or why no machine can take it. It must exist. */
     explain: (name: string) => json<ExplanationBody>('GET', `${unitPath(name)}/explanation`),
     /** Returns what a write of these units would do, without writing. */
-    planUnits: (request: PlanRequest) => json<UnitsPlannedBody>('POST', '/v1/plan', request),
+    planUnits: (request: UnitsDryRunRequest) => json<UnitsDryRunBody>('POST', '/v1/plan', request),
     /** Writes all units, or none of them if one is refused. */
-    writeUnits: (requests: readonly UnitRequest[]) =>
+    writeUnits: (requests: readonly UnitWriteRequest[]) =>
       sendWithLegacyFallback(requests, (units) => {
         const write = (guard: object) =>
           json<UnitsWrittenBody>('POST', '/v1/units', { units, ...guard });
@@ -219,7 +220,7 @@ function clientOver(
     },
     /**
      * Reads events over one connection. If the query does not follow, the last line is `end`.
-     * Otherwise it rejects when the signal aborts or the connection breaks, see `resumeEvents`.
+     * Otherwise it rejects when the signal aborts or the connection breaks, see `streamEventsWithRetry`.
      * @throws {ApiError} also after some events. With the code `compacted`, go on after its `oldest`.
      */
     events: (query: EventsQuery, signal?: AbortSignal) => {
@@ -231,14 +232,14 @@ function clientOver(
   };
 }
 
-async function jsonTextOf(transport: TransportOptions, call: HttpCall): Promise<string> {
+async function jsonTextOf(transport: TransportOptions, call: HttpRequestSpec): Promise<string> {
   const local = await getViaLocalSocket(transport, call);
   if (local === null) return textOf(transport, call);
   if (local.status >= 200 && local.status < 300) return local.text;
   throw new ApiError(local.status, parseErrorBody(local.status, local.text));
 }
 
-function textOf(transport: TransportOptions, call: HttpCall): Promise<string> {
+function textOf(transport: TransportOptions, call: HttpRequestSpec): Promise<string> {
   const run = async () => (await collectBody(streamResponseBody(transport, call))).toString();
   return transport.agent === null ? run() : transport.agent.inTurn(run);
 }
@@ -247,12 +248,12 @@ async function* waitLines(
   transport: TransportOptions,
   request: WaitRequest,
   signal: AbortSignal | undefined,
-): AsyncGenerator<WaitLine> {
+): AsyncGenerator<WaitProgressLine> {
   const call = { method: 'POST', path: '/v1/wait', body: request, silenceMs: waitSilenceMs };
   const chunks = streamResponseBody(transport, { ...call, signal });
   for await (const lines of splitLines(chunks, Infinity)) {
     for (const line of lines) {
-      const read = parseJsonResponse<WaitLine>(transport, line ?? '');
+      const read = parseJsonResponse<WaitProgressLine>(transport, line ?? '');
       yield read;
       if (read.type === 'end' || read.type === 'error') return;
     }

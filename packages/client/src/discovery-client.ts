@@ -3,9 +3,9 @@ import type {
   CredentialValueBody,
   CredentialWrittenBody,
   HomesBody,
-  NamesBody,
-  RestartsBody,
-  RouteAuthorityBody,
+  DnsNamesBody,
+  CredentialRestartsBody,
+  RouteCaBody,
   RoutesBody,
   TimersBody,
 } from '@muster/protocol';
@@ -16,9 +16,9 @@ import type { RequestFunctions } from './calls.ts';
 export function discoveryClient({ json }: RequestFunctions) {
   const pathOf = (name: string): string => `/v1/credentials/${encodeURIComponent(name)}`;
   return {
-    names: () => json<NamesBody>('GET', '/v1/names'),
+    names: () => json<DnsNamesBody>('GET', '/v1/names'),
     routes: () => json<RoutesBody>('GET', '/v1/routes'),
-    routeAuthority: () => json<RouteAuthorityBody>('GET', '/v1/routes/ca'),
+    routeAuthority: () => json<RouteCaBody>('GET', '/v1/routes/ca'),
     timers: () => json<TimersBody>('GET', '/v1/timers'),
     /** Lists the machines to which sticky units are bound. Empty for an older musterd. */
     homes: async () =>
@@ -41,7 +41,10 @@ export function discoveryClient({ json }: RequestFunctions) {
     removeCredential: (name: string) => json<CredentialWrittenBody>('DELETE', pathOf(name)),
     /** @param afterRevision - the response is at least as new as this revision */
     credentialRestarts: (name: string, afterRevision: number) =>
-      json<RestartsBody>('GET', `${pathOf(name)}/restarts?afterRevision=${afterRevision}`),
+      json<CredentialRestartsBody>(
+        'GET',
+        `${pathOf(name)}/restarts?afterRevision=${afterRevision}`,
+      ),
     /**
      * Needs the certificate of a machine. Returns null if the credential is not set.
      * @throws {ApiError} 403 when the server knows of no unit of the machine that names it

@@ -48,7 +48,7 @@ export function parseEndpoint(text: string): Endpoint {
 }
 
 /** Creates an error that says in one sentence why musterd cannot be reached. */
-export function unreachable(endpoint: Endpoint, cause: unknown): UnreachableError {
+export function unreachableError(endpoint: Endpoint, cause: unknown): UnreachableError {
   const message = `cannot reach musterd at ${endpoint.shown}: ${explain(endpoint, cause)}`;
   return new UnreachableError(message, { cause });
 }

@@ -1,7 +1,7 @@
 export { ApiError, isTooOld, nullOnErrorCode } from './api-error.ts';
 export { createApiClient } from './client.ts';
 export type { ApiClient, JournalOptions } from './client.ts';
-export { BadEndpointError, unreachable, UnreachableError } from './endpoint.ts';
+export { BadEndpointError, unreachableError, UnreachableError } from './endpoint.ts';
 export type { ClientTls, Endpoint, ConnectionTarget } from './endpoint.ts';
 export {
   findServerAcceptingCertificate,
@@ -10,12 +10,12 @@ export {
   urlOfAddress,
   WrongClusterError,
 } from './join-cluster.ts';
-export { maxPackedManifestBytes, packManifest, unpackManifest } from './tree-bodies.ts';
+export { maxGzippedManifestBytes, gzipManifest, gunzipManifest } from './tree-bodies.ts';
 export type { EventsQuery } from './read-events.ts';
-export { resumeEvents } from './resume-events.ts';
+export { streamEventsWithRetry } from './resume-events.ts';
 export { openRemoteRun } from './remote-run.ts';
 export type { RemoteRunResult, RemoteRun } from './remote-run.ts';
-export { RunChannel, runProtocol } from './run-channel.ts';
+export { RunChannel, runUpgradeProtocol } from './run-channel.ts';
 export { fetchServerTime } from './server-time.ts';
 export type { Dialer } from './stream-agent.ts';
 export type { ApiClientOptions } from './transport.ts';

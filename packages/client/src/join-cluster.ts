@@ -4,14 +4,14 @@ import type { JoiningMachine, IssuedCertificates } from '@muster/protocol';
 import {
   apiPort,
   createSigningRequest,
-  fingerprintOf,
+  caFingerprintOf,
   nodeCrypto,
-  parseToken,
+  splitJoinToken,
   serverName,
   serverUrl,
 } from '@muster/trust';
 import { createApiClient } from './client.ts';
-import { nodeErrorCodeOf, parseEndpoint, unreachable, UnreachableError } from './endpoint.ts';
+import { nodeErrorCodeOf, parseEndpoint, unreachableError, UnreachableError } from './endpoint.ts';
 import type { ClientTls } from './endpoint.ts';
 import { fetchServerTime } from './server-time.ts';
 
@@ -28,7 +28,7 @@ export interface JoinOptions {
   readonly key: string;
   /** The machine that joins. Absent if a person or program logs in. */
   readonly machine?: JoiningMachine;
-  /** Passed to `MachineHooks.admit` on the server. */
+  /** Passed to `EtcdAccessHooks.admit` on the server. */
   readonly details?: Readonly<Record<string, unknown>>;
   readonly timeoutMs?: number;
 }
@@ -42,7 +42,7 @@ const handshakeMs = { withOthersLeft: 2000, last: 10_000 };
  */
 export async function joinCluster(options: JoinOptions): Promise<IssuedCertificates> {
   const { addresses, key, machine, details, timeoutMs = 60_000 } = options;
-  const { fingerprint, secret } = parseToken(options.token);
+  const { fingerprint, secret } = splitJoinToken(options.token);
   const { url, ca } = await findServer(addresses, { fingerprint, owner: 'this token' });
   const client = createApiClient({ endpoint: url, tls: { ca, servername: serverName }, timeoutMs });
   try {
@@ -75,7 +75,7 @@ export async function findServerAcceptingCertificate(
   addresses: readonly string[],
   { tls, owner }: { readonly tls: ClientTls & { readonly ca: string }; readonly owner: string },
 ): Promise<{ url: string; servers: readonly string[] }> {
-  const { url } = await findServer(addresses, { fingerprint: fingerprintOf(tls.ca), owner });
+  const { url } = await findServer(addresses, { fingerprint: caFingerprintOf(tls.ca), owner });
   let servers: readonly string[] = [];
   await createApiClient({
     endpoint: url,
@@ -143,7 +143,7 @@ function findAuthority(
   address: string,
 ): string {
   const [own, ...issuers] = chain.map((der) => new (nodeCrypto().X509Certificate)(der));
-  const ca = issuers.find((cert) => fingerprintOf(cert.toString()) === fingerprint);
+  const ca = issuers.find((cert) => caFingerprintOf(cert.toString()) === fingerprint);
   if (own === undefined || ca === undefined || !own.verify(ca.publicKey)) {
     throw new WrongClusterError(`${address} does not belong to the cluster of ${owner}`);
   }
@@ -165,7 +165,7 @@ function fetchChain(url: string, limitMs: number): Promise<Buffer[]> {
       void socket.destroy(new Error(`no answer within ${limitMs / 1000} s`));
     const timer = setTimeout(giveUp, limitMs);
     socket.once('close', () => clearTimeout(timer));
-    socket.on('error', (cause) => reject(unreachable(endpoint, cause)));
+    socket.on('error', (cause) => reject(unreachableError(endpoint, cause)));
     socket.once('secureConnect', () => {
       const chain = new Set<Buffer>();
       let cert: Partial<DetailedPeerCertificate> | undefined = socket.getPeerCertificate(true);

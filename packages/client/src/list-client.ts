@@ -1,4 +1,4 @@
-import { ListCache, rowKeys } from '@muster/protocol';
+import { ListCache, listRowKeyFunctions } from '@muster/protocol';
 import type {
   MachineBody,
   MachinesBody,
@@ -9,7 +9,7 @@ import type {
 } from '@muster/protocol';
 import type { RequestFunctions } from './calls.ts';
 
-export type ListClient = ReturnType<typeof listClient>;
+export type ClusterListClient = ReturnType<typeof clusterListClient>;
 
 /** Fills in the fields of a machine that older versions of musterd do not send. */
 function withDefaults(
@@ -27,10 +27,10 @@ function withDefaults(
  * The part of `ApiClient` that reads the long lists of machines, units and states.
  * @param keepsCopies - caches each list, and then asks only for its changes
  */
-export function listClient({ json, longPoll }: RequestFunctions, keepsCopies: boolean) {
-  const machines = new ListCache<MachineBody>(rowKeys.machines);
-  const units = new ListCache<UnitBody>(rowKeys.units);
-  const states = new ListCache<UnitStateBody>(rowKeys.states);
+export function clusterListClient({ json, longPoll }: RequestFunctions, keepsCopies: boolean) {
+  const machines = new ListCache<MachineBody>(listRowKeyFunctions.machines);
+  const units = new ListCache<UnitBody>(listRowKeyFunctions.units);
+  const states = new ListCache<UnitStateBody>(listRowKeyFunctions.states);
   const since = ({ revision }: { revision: number }): string =>
     keepsCopies ? `?since=${revision}` : '';
   const allMachines = async (): Promise<MachinesBody> => {

@@ -3,11 +3,11 @@ import type {
   CordonBody,
   CordonRequest,
   DrainBegunBody,
-  DrainBody,
+  DrainProgressBody,
   DrainRequest,
   MachineForgottenBody,
   UpdateGroupPatch,
-  LossesAcceptedBody,
+  MachinesDeclaredLostBody,
   MachineNamesBody,
   MachinesBody,
   MachineUsageBody,
@@ -22,7 +22,7 @@ import type {
   RebalanceStoppedBody,
   RebootBegunBody,
   UpdateGroupWrittenBody,
-  UpdatesBody,
+  OsUpdatesBody,
   UsageBody,
   UsageQuery,
 } from '@muster/protocol';
@@ -51,7 +51,7 @@ export function maintenanceClient({ json, longPoll }: RequestFunctions) {
     brake: () => json<BrakeBody & Pick<MachinesBody, 'absent'>>('GET', '/v1/brake'),
     /** Declares absent machines as lost: the brake no longer stops failover of their units. */
     acceptLosses: (machines: readonly string[]) =>
-      json<LossesAcceptedBody>('POST', '/v1/brake/release', { machines }),
+      json<MachinesDeclaredLostBody>('POST', '/v1/brake/release', { machines }),
     /** Makes a machine take no new units. */
     cordon: (machine: string, request: CordonRequest) =>
       json<CordonBody>('PUT', `${path(machine)}/cordon`, request),
@@ -66,7 +66,7 @@ export function maintenanceClient({ json, longPoll }: RequestFunctions) {
      */
     drainStatus: (machine: string, { isForced = false, afterRevision = 0 } = {}) => {
       const query = `force=${isForced}&afterRevision=${afterRevision}`;
-      return json<DrainBody>('GET', `${path(machine)}/drain?${query}`);
+      return json<DrainProgressBody>('GET', `${path(machine)}/drain?${query}`);
     },
     /** Asks the leader to drain, reboot and check a machine. Does not wait for it. */
     reboot: (machine: string, request: DrainRequest) =>
@@ -77,11 +77,11 @@ export function maintenanceClient({ json, longPoll }: RequestFunctions) {
       { isForced, all }: { isForced: boolean; all: readonly string[] },
     ) => {
       const query = `force=${isForced}&with=${encodeURIComponent(all.join(','))}`;
-      return json<DrainBody>('GET', `${path(machine)}/reboot?${query}`);
+      return json<DrainProgressBody>('GET', `${path(machine)}/reboot?${query}`);
     },
     /** @param afterRevision - the response is at least as new as this revision */
     updates: (afterRevision = 0) =>
-      json<UpdatesBody>('GET', `/v1/updates?afterRevision=${afterRevision}`),
+      json<OsUpdatesBody>('GET', `/v1/updates?afterRevision=${afterRevision}`),
     /** @param patch - null turns the updates of the group off */
     setUpdates: (
       group: string,

@@ -1,11 +1,11 @@
-import type { UnitRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol';
 import { ApiError } from './api-error.ts';
 import { sendWithLegacyFallback } from './older-daemon.ts';
 
 const units = [{ name: 'a.service', desiredState: 'loaded', stop: true }] as const;
 
 /** Answers like release c0c6acb, which does not know the key `stop`. */
-function olderDaemon(requests: readonly UnitRequest[]): Promise<readonly UnitRequest[]> {
+function olderDaemon(requests: readonly UnitWriteRequest[]): Promise<readonly UnitWriteRequest[]> {
   if (requests.every((unit) => !('stop' in unit))) return Promise.resolve(requests);
   const message = `units[0] has the unknown key "stop"; known are name, file, desiredState, restart, startFailed, replace`;
   return Promise.reject(new ApiError(400, { error: { code: 'invalid-input', message } }));

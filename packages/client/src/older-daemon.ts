@@ -1,5 +1,5 @@
 import { mayHaveTrees } from '@muster/core/files';
-import type { UnitRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol';
 import { ApiError } from './api-error.ts';
 
 /**
@@ -8,8 +8,8 @@ import { ApiError } from './api-error.ts';
  * own, so any invalid request is retried, which is harmless: it is refused again.
  */
 export async function sendWithLegacyFallback<T>(
-  units: readonly UnitRequest[],
-  send: (units: readonly UnitRequest[]) => Promise<T>,
+  units: readonly UnitWriteRequest[],
+  send: (units: readonly UnitWriteRequest[]) => Promise<T>,
 ): Promise<T> {
   try {
     return await send(units);

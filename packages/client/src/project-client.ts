@@ -5,9 +5,9 @@ import type {
   LimitsRequest,
   LimitsWrittenBody,
   ProjectPlanBody,
-  ProjectRequest,
+  ProjectApplyRequest,
   ProjectsBody,
-  RetryBody,
+  ChangeRetryBody,
   RevisionsBody,
   RolloutBody,
 } from '@muster/protocol';
@@ -22,10 +22,10 @@ export function projectClient(
   const path = (project: string): string => `/v1/projects/${encodeURIComponent(project)}`;
   return {
     /** Returns what an apply would do. Nothing is written. */
-    planProject: (project: string, request: ProjectRequest) =>
+    planProject: (project: string, request: ProjectApplyRequest) =>
       json<ProjectPlanBody>('POST', `${path(project)}/plan`, request),
     /** Stores a new revision, unless there is nothing to do. Does not wait for its rollout. */
-    applyProject: (project: string, request: ProjectRequest) =>
+    applyProject: (project: string, request: ProjectApplyRequest) =>
       sendRequiringFilesSupport(
         request.units ?? [],
         (guard) =>
@@ -46,10 +46,10 @@ export function projectClient(
       json<LimitsWrittenBody>('DELETE', `/v1/limits/${encodeURIComponent(project)}`),
     failedChanges: () => json<FailedChangesBody>('GET', '/v1/failed-changes'),
     /** Retries the failed changes of a project's rollout. Does not wait for the result. */
-    retryProject: (project: string) => json<RetryBody>('POST', `${path(project)}/retry`),
+    retryProject: (project: string) => json<ChangeRetryBody>('POST', `${path(project)}/retry`),
     /** Like `retryProject`, for the rolling change of a unit or template. */
     retryUnit: (name: string) =>
-      json<RetryBody>('POST', `/v1/units/${encodeURIComponent(name)}/retry`),
+      json<ChangeRetryBody>('POST', `/v1/units/${encodeURIComponent(name)}/retry`),
     revisions: (project: string) => json<RevisionsBody>('GET', `${path(project)}/revisions`),
   };
 }

@@ -23,7 +23,7 @@ export interface EventsQuery {
 }
 
 /** One item of the event stream. Pass `id` as `after` to resume the stream behind it. */
-export type EventsLine =
+export type EventStreamItem =
   | { readonly type: 'event'; readonly id: string; readonly event: EventBody }
   | { readonly type: 'position'; readonly id: string }
   | { readonly type: 'end'; readonly id: string };
@@ -45,7 +45,7 @@ export function eventsQueryString({ after, follow, units, machines, types }: Eve
 export async function* readEvents(
   pieces: AsyncIterable<Uint8Array>,
   shown: string,
-): AsyncGenerator<EventsLine> {
+): AsyncGenerator<EventStreamItem> {
   for await (const sent of parseSse(pieces)) {
     const line = lineOf(sent);
     if (line === null) continue;
@@ -56,7 +56,7 @@ export async function* readEvents(
 }
 
 /** Returns null for an event without an id, which musterd does not send. */
-function lineOf({ id, event, data }: ServerSentEvent): EventsLine | null {
+function lineOf({ id, event, data }: ServerSentEvent): EventStreamItem | null {
   if (event === 'error' && data !== null) throw toApiError(JSON.parse(data));
   if (id === null) return null;
   if (data === null) return { type: 'position', id };

@@ -3,7 +3,7 @@ import type { ErrorBody } from '@muster/protocol';
 import { ApiError } from './api-error.ts';
 import { UnreachableError } from './endpoint.ts';
 import { readResponseBody, sendRequest } from './transport.ts';
-import type { HttpCall, TransportOptions } from './transport.ts';
+import type { HttpRequestSpec, TransportOptions } from './transport.ts';
 
 /** Large enough for an error that refuses every unit of the largest allowed request. */
 const maxErrorBytes = 32 * 1024 * 1024;
@@ -11,7 +11,7 @@ const maxErrorBytes = 32 * 1024 * 1024;
 /** Sends a request and yields the body of its response. @throws {ApiError} if that is an error */
 export async function* streamResponseBody(
   transport: TransportOptions,
-  call: HttpCall,
+  call: HttpRequestSpec,
   onBegin?: () => void,
 ): AsyncGenerator<Uint8Array> {
   const response = await sendRequest(transport, call);
@@ -62,7 +62,7 @@ export function parseJsonResponse<T>({ endpoint }: TransportOptions, text: strin
 }
 
 /** Responses that show the cluster contain `silentSince` while musterd has no contact with etcd. */
-export function readSilentSince(value: unknown): number | null {
+export function readEtcdOutageStart(value: unknown): number | null {
   if (typeof value !== 'object' || value === null || !('silentSince' in value)) return null;
   return typeof value.silentSince === 'number' ? value.silentSince : null;
 }

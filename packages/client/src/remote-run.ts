@@ -1,7 +1,7 @@
-import { parseRecord, readExit } from '@muster/core';
+import { parseRecord, parseProcessExit } from '@muster/core';
 import type { JsonFields, ExecHandle, ExecOutput, ExecRequest, ExecResult } from '@muster/core';
 import { ApiError } from './api-error.ts';
-import { maxMessageBytes } from './run-channel.ts';
+import { maxRunMessageBytes } from './run-channel.ts';
 import type { RunChannel } from './run-channel.ts';
 
 /** `lost` means that a connection on the way has broken. The machine may still know the result. */
@@ -21,7 +21,7 @@ export function openRemoteRun(channel: RunChannel, request: ExecRequest): Promis
       reject(new ApiError(status, { error: { code, message } }));
       channel.close();
     };
-    if (Buffer.byteLength(JSON.stringify(request)) > maxMessageBytes) {
+    if (Buffer.byteLength(JSON.stringify(request)) > maxRunMessageBytes) {
       return refuse(413, 'too-large', 'the command is longer than 1 MiB: pass the data as input');
     }
     let told: RemoteRunResult | null = null;
@@ -70,7 +70,7 @@ function readResult(f: JsonFields): RemoteRunResult {
   if (type !== 'exited') return { type, reason: f.text('reason') };
   return {
     type,
-    exit: readExit(f.object('exit')),
+    exit: parseProcessExit(f.object('exit')),
     ...(f.has('stopped') ? { stopped: f.oneOf('stopped', ['request', 'timeout', 'hangup']) } : {}),
   };
 }

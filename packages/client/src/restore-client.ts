@@ -3,17 +3,17 @@ import type {
   KeptCopiesReleasedBody,
   KeptFilesBody,
   RestoreAcceptedBody,
-  RestoreBody,
+  RestoreStatusBody,
 } from '@muster/protocol';
 import type { RequestFunctions } from './calls.ts';
 
 /** The part of `ApiClient` about the hold after a restore, and about kept units. */
 export function restoreClient({ json, longPoll }: RequestFunctions) {
   return {
-    restore: () => json<RestoreBody>('GET', '/v1/restore'),
+    restore: () => json<RestoreStatusBody>('GET', '/v1/restore'),
     /** Long-polls the status of the restore, like `statesAfter`. */
     restoreAfter: (revision: number, signal?: AbortSignal) =>
-      longPoll<RestoreBody>('/v1/restore', revision, signal),
+      longPoll<RestoreStatusBody>('/v1/restore', revision, signal),
     /** Asks the leader to end the hold. Does not wait for it. */
     acceptRestore: (request: AcceptRestoreRequest) =>
       json<RestoreAcceptedBody>('POST', '/v1/restore/accept', request),

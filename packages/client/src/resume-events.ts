@@ -1,9 +1,9 @@
 import { backoffMs, realTimer } from '@muster/core';
 import { ApiError } from './api-error.ts';
 import { UnreachableError } from './endpoint.ts';
-import type { EventsLine, EventsQuery } from './read-events.ts';
+import type { EventStreamItem, EventsQuery } from './read-events.ts';
 
-export interface ResumeOptions {
+export interface EventReconnectOptions {
   readonly signal?: AbortSignal;
   /** Called once when the stream is interrupted, not again for each failed attempt to reconnect. */
   readonly onInterruption?: (error: Error) => void;
@@ -23,11 +23,11 @@ const maxRetryMs = 5000;
  * @throws {UnreachableError} when the first connection fails
  * @throws {ApiError} when the API refuses the query, and another attempt would not help
  */
-export async function* resumeEvents(
-  open: (query: EventsQuery, signal: AbortSignal) => AsyncIterable<EventsLine>,
+export async function* streamEventsWithRetry(
+  open: (query: EventsQuery, signal: AbortSignal) => AsyncIterable<EventStreamItem>,
   query: EventsQuery,
-  options: ResumeOptions = {},
-): AsyncGenerator<EventsLine> {
+  options: EventReconnectOptions = {},
+): AsyncGenerator<EventStreamItem> {
   const { signal = new AbortController().signal, sleep = realTimer.sleep } = options;
   let position: string | null = null;
   let failures = 0;

@@ -1,20 +1,20 @@
 import type { RunTargetBody, RunsStoppedBody } from '@muster/protocol';
 import type { RequestFunctions } from './calls.ts';
-import { unreachable } from './endpoint.ts';
+import { unreachableError } from './endpoint.ts';
 import {
   collectBody,
   parseJsonResponse,
   streamResponseBody,
   throwIfError,
 } from './read-response.ts';
-import { RunChannel, runProtocol } from './run-channel.ts';
+import { RunChannel, runUpgradeProtocol } from './run-channel.ts';
 import { sendRequest } from './transport.ts';
 import type { TransportOptions } from './transport.ts';
 
 /** The timeout for stopping runs. It exceeds the 90 s that systemd gives a process to exit. */
 const stopMs = 120_000;
 
-export function runClient(
+export function remoteRunClient(
   { json }: RequestFunctions,
   transport: TransportOptions,
   timeoutMs: number,
@@ -24,12 +24,18 @@ export function runClient(
     return `/v1/units/${encodeURIComponent(unit)}/${what}${query}`;
   };
   const connect = async (path: string, signal?: AbortSignal): Promise<RunChannel> => {
-    const call = { method: 'POST', path, upgrade: runProtocol, silenceMs: timeoutMs, signal };
+    const call = {
+      method: 'POST',
+      path,
+      upgrade: runUpgradeProtocol,
+      silenceMs: timeoutMs,
+      signal,
+    };
     const response = await sendRequest(transport, call);
     if (response.statusCode === 101) return new RunChannel(response.socket);
     await throwIfError(transport, response);
     response.destroy();
-    throw unreachable(transport.endpoint, new Error('what answers there is not musterd'));
+    throw unreachableError(transport.endpoint, new Error('what answers there is not musterd'));
   };
   const stop = async <T>(path: string, silenceMs: number, signal?: AbortSignal): Promise<T> => {
     const call = { method: 'DELETE', path, silenceMs, signal };

@@ -1,7 +1,7 @@
 import type { SignedRestoreNotice } from '@muster/core/recovery';
 import { UnreachableError } from './endpoint.ts';
 import { collectBody, streamResponseBody } from './read-response.ts';
-import type { HttpCall, TransportOptions } from './transport.ts';
+import type { HttpRequestSpec, TransportOptions } from './transport.ts';
 
 /** This is enough for the addresses of 10,000 machines. */
 const maxAnswerBytes = 1 << 20;
@@ -10,8 +10,8 @@ const maxAnswerBytes = 1 << 20;
  * The part of `ApiClient` with which a server polls a machine and tells it of a restore, without
  * etcd. It returns JSON texts, which the caller must validate, because workers are not trusted.
  */
-export function storeClient(transport: TransportOptions) {
-  const textOf = async (call: Omit<HttpCall, 'path' | 'silenceMs'>): Promise<string> => {
+export function restoreNoticeClient(transport: TransportOptions) {
+  const textOf = async (call: Omit<HttpRequestSpec, 'path' | 'silenceMs'>): Promise<string> => {
     const path = '/v1/local/store';
     const answer = streamResponseBody(transport, { ...call, path, silenceMs: null });
     const tooLong = (): Error => new UnreachableError('the answer is too long');

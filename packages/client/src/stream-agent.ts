@@ -30,7 +30,7 @@ const idleMs = 3000;
  * for the next request, and `inTurn` runs short requests one after the other. So a command needs a
  * single connection, and one more for each stream that it reads at the same time.
  */
-export class StreamAgent {
+export class DialerHttpAgent {
   /** The agent for node:http. This class wraps it, so that this file need not load that module. */
   readonly http = new Agent({ keepAlive: true });
   readonly #dial: () => Connection;

@@ -1,10 +1,10 @@
 import { request as httpRequest } from 'node:http';
 import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
-import { DeployerCheck } from './deployer-check.ts';
-import { parseEndpoints, unreachable, UnreachableError } from './endpoint.ts';
+import { DeployerSupportProbe } from './deployer-check.ts';
+import { parseEndpoints, unreachableError, UnreachableError } from './endpoint.ts';
 import type { ClientTls, Endpoint, ConnectionTarget } from './endpoint.ts';
 import { isPlainAsciiRequest, responseTimeoutError, socketGet } from './socket-get.ts';
-import { StreamAgent } from './stream-agent.ts';
+import { DialerHttpAgent } from './stream-agent.ts';
 import type { Dialer } from './stream-agent.ts';
 
 export interface ApiClientOptions extends ConnectionTarget {
@@ -50,21 +50,21 @@ export interface TransportOptions extends Destination {
   /** The value of the header `Muster-User`, or null to omit the header. */
   readonly user: string | null;
   /** Set if the caller has limited itself to a deployer's rights with `--as-deployer`. */
-  readonly deployer?: DeployerCheck;
+  readonly deployer?: DeployerSupportProbe;
   /** If not null, it is called with one log line for each response. */
   readonly trace: ((text: string) => void) | null;
   /** Opens and reuses the connections. If null, each request opens a socket of its own. */
-  readonly agent: StreamAgent | null;
+  readonly agent: DialerHttpAgent | null;
 }
 
-export interface HttpCall {
+export interface HttpRequestSpec {
   readonly method: string;
   /** The path from `/v1` on, with the query. */
   readonly path: string;
   /** The request body, if any. It is sent as JSON. */
   readonly body?: unknown;
   /** A binary body, sent instead of `body`. It is read only once a server accepts the request. */
-  readonly upload?: Upload;
+  readonly upload?: UploadChunks;
   /** The protocol to upgrade to. After status 101, the response's socket speaks it. */
   readonly upgrade?: string;
   /** The request fails when the server sends nothing for this long. Null means no timeout. */
@@ -83,7 +83,8 @@ export interface HttpCall {
 /** @throws {BadEndpointError} */
 export function createTransport(options: ApiClientOptions): TransportOptions {
   const { user = null, trace = null, fallback, dialer, asDeployer, pool } = options;
-  const limited = asDeployer === undefined ? {} : { deployer: new DeployerCheck(asDeployer) };
+  const limited =
+    asDeployer === undefined ? {} : { deployer: new DeployerSupportProbe(asDeployer) };
   const destination = destinationOf(options);
   const direct = { ...destination, ...limited, user, trace, fallback, pool, agent: null };
   if (dialer === undefined) return direct;
@@ -94,8 +95,8 @@ export function createTransport(options: ApiClientOptions): TransportOptions {
 }
 
 /** Creates an agent that opens its connections to the endpoint with the dialer. */
-function createAgent({ dial }: Dialer, endpoint: Endpoint, tls: ClientTls | null): StreamAgent {
-  return new StreamAgent(
+function createAgent({ dial }: Dialer, endpoint: Endpoint, tls: ClientTls | null): DialerHttpAgent {
+  return new DialerHttpAgent(
     () => dial(endpoint),
     (socket) => {
       if (endpoint.type !== 'https') return socket;
@@ -124,7 +125,7 @@ class NotSentError extends UnreachableError {}
 /** Sends a request, and resolves when the response begins. It is never carried out twice. */
 export async function sendRequest(
   options: TransportOptions,
-  call: HttpCall,
+  call: HttpRequestSpec,
 ): Promise<IncomingMessage> {
   const { endpoint, fallback, onServers } = options;
   const response = await sendToFirst(options, call);
@@ -155,7 +156,7 @@ function switchToFallback(
 /** The fast path for a GET on the local socket. Returns null if the call needs `sendRequest` instead. */
 export async function getViaLocalSocket(
   options: TransportOptions,
-  { method, path, silenceMs, signal }: HttpCall,
+  { method, path, silenceMs, signal }: HttpRequestSpec,
 ): Promise<{ readonly status: number; readonly text: string } | null> {
   const { endpoint, fallback, others, agent, trace, user } = options;
   if (endpoint.type !== 'unix' || others.length > 0 || agent !== null) return null;
@@ -165,7 +166,7 @@ export async function getViaLocalSocket(
   if (method !== 'GET' || signal !== undefined || !isPlainAsciiRequest(request)) return null;
   const begun = process.uptime();
   const { status, headers, text } = await socketGet(request).catch((cause: unknown) => {
-    throw unreachable(endpoint, cause);
+    throw unreachableError(endpoint, cause);
   });
   trace?.(`GET ${path} ${status} after ${Math.round((process.uptime() - begun) * 1000)} ms`);
   return switchToFallback(options, { endpoint, fallback }, status, headers.get('muster-cluster'))
@@ -173,7 +174,10 @@ export async function getViaLocalSocket(
     : { status, text };
 }
 
-async function sendToFirst(options: TransportOptions, call: HttpCall): Promise<IncomingMessage> {
+async function sendToFirst(
+  options: TransportOptions,
+  call: HttpRequestSpec,
+): Promise<IncomingMessage> {
   const { remedy } = options;
   if (options.others.length === 0 && remedy === undefined) return sendChecked(options, call, null);
   const all = [options.endpoint, ...options.others];
@@ -199,7 +203,7 @@ async function sendToFirst(options: TransportOptions, call: HttpCall): Promise<I
 
 async function sendChecked(
   current: TransportOptions,
-  call: HttpCall,
+  call: HttpRequestSpec,
   limitMs: number | null,
 ): Promise<IncomingMessage> {
   if (current.deployer === undefined) return sendOnce(current, call, limitMs);
@@ -216,10 +220,10 @@ async function sendChecked(
   return sendOnce(options, call, limitMs);
 }
 
-function setTimeouts(request: ClientRequest, endpoint: Endpoint, call: HttpCall): void {
+function setTimeouts(request: ClientRequest, endpoint: Endpoint, call: HttpRequestSpec): void {
   const { responseMs, silenceMs, deadlineMs } = call;
   const timeOut = (ms: number): void =>
-    void request.destroy(unreachable(endpoint, responseTimeoutError(ms)));
+    void request.destroy(unreachableError(endpoint, responseTimeoutError(ms)));
   const timer = deadlineMs === undefined ? undefined : setTimeout(timeOut, deadlineMs, deadlineMs);
   let allowedMs = responseMs ?? silenceMs ?? 0;
   request.setTimeout(allowedMs).on('timeout', () => timeOut(allowedMs));
@@ -252,7 +256,7 @@ function whenConnected(request: ClientRequest, limitMs: number, then: () => void
  */
 function sendOnce(
   options: TransportOptions,
-  call: HttpCall,
+  call: HttpRequestSpec,
   limitMs: number | null,
 ): Promise<IncomingMessage> {
   const { endpoint, trace } = options;
@@ -323,7 +327,7 @@ export async function* readResponseBody(
 
 function connectionError({ endpoint, agent }: TransportOptions, cause: unknown): UnreachableError {
   if (cause instanceof UnreachableError) return cause;
-  return unreachable(endpoint, agent?.failure ?? cause);
+  return unreachableError(endpoint, agent?.failure ?? cause);
 }
 
 function open({ endpoint, agent }: TransportOptions, options: RequestOptions): ClientRequest {
@@ -334,7 +338,7 @@ function open({ endpoint, agent }: TransportOptions, options: RequestOptions): C
 
 function requestOptions(
   { endpoint, user, tls, agent, pool, deployer }: TransportOptions,
-  { method, path, signal, acceptEncoding, upload, upgrade, usesPool }: HttpCall,
+  { method, path, signal, acceptEncoding, upload, upgrade, usesPool }: HttpRequestSpec,
   body: Buffer | null,
 ): RequestOptions & { servername?: string } {
   const target =
@@ -366,7 +370,7 @@ function callerHeaders(user: string | null): Record<string, string> {
   return { 'User-Agent': 'musterctl', ...(user === null ? {} : { 'Muster-User': user }) };
 }
 
-export type Upload = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+export type UploadChunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
 /**
  * A failed write could hide the server's error response. So the body waits for `100 Continue`, and
@@ -380,7 +384,7 @@ const uploadHeaders = {
 } as const;
 
 /** Writes a body no faster than the server reads it, until the response begins. */
-async function writeUpload(request: ClientRequest, upload: Upload): Promise<void> {
+async function writeUpload(request: ClientRequest, upload: UploadChunks): Promise<void> {
   let isAnswered = false;
   let wake = (): void => undefined;
   request.once('response', () => (isAnswered = true));

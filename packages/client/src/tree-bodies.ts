@@ -2,11 +2,11 @@ import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import { InvalidInputError } from '@muster/core';
 import { parseManifest, selectedFiles, treeLimits } from '@muster/core/files';
-import type { Digest, FileStream, Manifest, FileSelection } from '@muster/core/files';
+import type { Digest, TreeContentStream, Manifest, FileSelection } from '@muster/core/files';
 import { collectBody } from './read-response.ts';
 
 /** A manifest is text, half of it hex digits, so gzip always makes a large one smaller. */
-export const maxPackedManifestBytes = treeLimits.manifestBytes;
+export const maxGzippedManifestBytes = treeLimits.manifestBytes;
 
 /** The size limit for a file selection or a JSON response, which is more than either needs. */
 const maxShortBytes = 1024 * 1024;
@@ -15,14 +15,14 @@ const maxShortBytes = 1024 * 1024;
 const packed = new WeakMap<Manifest, Promise<Uint8Array>>();
 
 /** Compresses a manifest with gzip for sending. */
-export function packManifest(manifest: Manifest): Promise<Uint8Array> {
+export function gzipManifest(manifest: Manifest): Promise<Uint8Array> {
   const bytes = packed.get(manifest) ?? promisify(gzip)(manifest.encoded, { level: 1 });
   packed.set(manifest, bytes);
   return bytes;
 }
 
 /** @throws {InvalidInputError} unless the bytes are a valid manifest with this digest */
-export async function unpackManifest(bytes: Uint8Array, digest: Digest): Promise<Manifest> {
+export async function gunzipManifest(bytes: Uint8Array, digest: Digest): Promise<Manifest> {
   const options = { maxOutputLength: treeLimits.manifestBytes, chunkSize: 256 * 1024 };
   const encoded = await promisify(gunzip)(bytes, options).catch((cause: unknown) => {
     throw new InvalidInputError('the manifest is not in gzip, or is larger than 64M', { cause });
@@ -34,7 +34,7 @@ export async function readManifest(
   answer: AsyncIterable<Uint8Array>,
   digest: Digest,
 ): Promise<Manifest> {
-  return unpackManifest(await collectLimitedBody(answer, maxPackedManifestBytes), digest);
+  return gunzipManifest(await collectLimitedBody(answer, maxGzippedManifestBytes), digest);
 }
 
 /** @throws {InvalidInputError} if the answer does not fit the manifest */
@@ -49,7 +49,7 @@ export async function readFileSelection(
 
 export async function* encodeTreeUpload(
   manifest: Uint8Array,
-  files: FileStream,
+  files: TreeContentStream,
 ): AsyncGenerator<Uint8Array> {
   const length = Buffer.alloc(4);
   length.writeUInt32BE(manifest.length);

@@ -1,11 +1,11 @@
-import type { Digest, FileStream, Manifest, FileSelection } from '@muster/core/files';
+import type { Digest, TreeContentStream, Manifest, FileSelection } from '@muster/core/files';
 import type { TreeBody, TreesBody, TreeStoredBody } from '@muster/protocol';
 import { ApiError, nullOnErrorCode } from './api-error.ts';
 import type { RequestFunctions } from './calls.ts';
 import { parseJsonResponse, streamResponseBody } from './read-response.ts';
-import type { HttpCall, TransportOptions } from './transport.ts';
+import type { HttpRequestSpec, TransportOptions } from './transport.ts';
 
-export interface PutOptions {
+export interface TreeUploadOptions {
   /** The `downloadKey` of each URL from which the tree was downloaded. */
   readonly downloads?: readonly string[];
   readonly signal?: AbortSignal | undefined;
@@ -28,7 +28,7 @@ export function treeClient(
     const message = `the musterd at ${transport.endpoint.shown} is too old to keep files for units: upgrade it first`;
     throw new ApiError(409, { error: { code: 'older-version', message } });
   };
-  async function* stream(call: Omit<HttpCall, 'silenceMs'>): AsyncGenerator<Uint8Array> {
+  async function* stream(call: Omit<HttpRequestSpec, 'silenceMs'>): AsyncGenerator<Uint8Array> {
     try {
       yield* streamResponseBody(transport, { ...call, silenceMs: timeoutMs });
     } catch (error) {
@@ -60,8 +60,8 @@ export function treeClient(
     /** Returns the files that the cluster lacks, which `putTree` must upload. Stores nothing. */
     missingFiles: async (manifest: Manifest, signal?: AbortSignal): Promise<FileSelection> => {
       const path = pathOf(manifest.digest, '/missing');
-      const { packManifest, readFileSelection } = await bodies();
-      const upload = [await packManifest(manifest)];
+      const { gzipManifest, readFileSelection } = await bodies();
+      const upload = [await gzipManifest(manifest)];
       return readFileSelection(stream({ method: 'POST', path, upload, signal }), manifest);
     },
     /**
@@ -69,16 +69,20 @@ export function treeClient(
      * @throws {ApiError} `tree-missing` if other files are missing by now: call `missingFiles`
      *   again
      */
-    putTree: async (manifest: Manifest, files: FileStream, options: PutOptions = {}) => {
+    putTree: async (
+      manifest: Manifest,
+      files: TreeContentStream,
+      options: TreeUploadOptions = {},
+    ) => {
       const { downloads, signal } = options;
       const path = pathOf(manifest.digest, '', downloads);
-      const { collectLimitedBody, packManifest, encodeTreeUpload } = await bodies();
-      const upload = encodeTreeUpload(await packManifest(manifest), files);
+      const { collectLimitedBody, gzipManifest, encodeTreeUpload } = await bodies();
+      const upload = encodeTreeUpload(await gzipManifest(manifest), files);
       const answer = await collectLimitedBody(stream({ method: 'PUT', path, upload, signal }));
       return parseJsonResponse<TreeStoredBody>(transport, answer.toString());
     },
     /**
-     * Yields the chunks of a `FileStream`, which the caller has to check. The first read sends the request.
+     * Yields the chunks of a `TreeContentStream`, which the caller has to check. The first read sends the request.
      * @throws {ApiError} `busy` if the machine sends enough streams already; `not-found`
      */
     readTree: (digest: Digest, selection: FileSelection, signal?: AbortSignal) =>

@@ -2,7 +2,7 @@
 
 export { FilesMismatchError, FilesNoSpaceError, FilesUnavailableError } from './files/errors.ts';
 export { architectureMismatch, whyFilesMayBeUnsupported } from './files/file-needs.ts';
-export { hostPaths } from './files/host-paths.ts';
+export { hostPathsInUnitFile } from './files/host-paths.ts';
 export type { HostPath } from './files/host-paths.ts';
 export {
   comparePaths,
@@ -56,13 +56,13 @@ export {
 export type { ImageInTree } from './files/tree-mounts.ts';
 export type {
   TreeCopyRegistry,
-  TreeRecords,
+  ClusterTreeRecords,
   TreeSourceMachine,
 } from './interfaces/copy-registry.ts';
 export type { TreeRegistry } from './interfaces/tree-registry.ts';
 export type {
   AddTreeOptions,
-  FileStream,
+  TreeContentStream,
   TreeStore,
   TreeProvider,
   TreeMountHost,

@@ -7,7 +7,7 @@ import { parseRequirements } from './options/requirements.ts';
 import { reservedNameProblem } from './unit-file/reserved-names.ts';
 import {
   hashUnitFile,
-  optionProblem,
+  jsonOptionProblem,
   parseUnitFile,
   serializeUnitFile,
 } from './unit-file/parser.ts';
@@ -138,7 +138,7 @@ test('every text that can be in a unit file survives encoding and decoding', () 
   fc.assert(
     fc.property(text, text, (name, value) => {
       const option = { section: 'A', name, value };
-      fc.pre(optionProblem(option) === null);
+      fc.pre(jsonOptionProblem(option) === null);
       const written = Buffer.from(serializeUnitFile({ options: [option] }), 'utf8');
       expect(parseUnitFile(written.toString('utf8')).options).toEqual([option]);
     }),

@@ -35,9 +35,9 @@ export { decodeLeniently, decodeText } from './text/decode-text.ts';
 export { firstFewSentences, shortList } from './text/first-few.ts';
 export { compileGlob, escapeGlob, globMatches } from './text/glob.ts';
 export type { Glob } from './text/glob.ts';
-export { groupByReason, reasonGroupText, summarizeRefusals } from './text/group-reasons.ts';
+export { groupByReason, representativeReason, summarizeRefusals } from './text/group-reasons.ts';
 export { parseRecord } from './text/json-fields.ts';
-export type { JsonFields, Parsed } from './text/json-fields.ts';
+export type { JsonFields, ParseResult } from './text/json-fields.ts';
 export { escapeControls } from './text/printable.ts';
 export {
   formatBytes,
@@ -46,7 +46,7 @@ export {
   parseMilliCpus,
 } from './text/quantities.ts';
 export type { ResourceAmount } from './text/quantities.ts';
-export { closestWithin, closestWord } from './text/suggestions.ts';
+export { closestWordWithin, closestWord } from './text/suggestions.ts';
 export { formatTimeSpan, parseTimeSpan } from './text/time-span.ts';
 export { yamlAliasTargets, yamlLimitProblem } from './text/yaml-limits.ts';
 
@@ -77,12 +77,12 @@ export type {
 export { changeFailureCodes, waitsForTurn } from './model/change.ts';
 export type {
   RollingChange,
-  ChangeContent,
+  RollingChangeFields,
   ChangeFailure,
   ChangeWrite,
-  RollingRequest,
+  RollingRequestGroup,
 } from './model/change.ts';
-export { checkStatuses, readCheckState, readCrash } from './model/check-state.ts';
+export { checkStatuses, parseCheckState, parseCrashRecord } from './model/check-state.ts';
 export type { ProbeFailure, CheckState, Crash, Probe } from './model/check-state.ts';
 export { packingStrategies } from './model/cluster.ts';
 export type { Brake, CorruptRecord, Leader, PackingStrategy, Policy } from './model/cluster.ts';
@@ -92,12 +92,22 @@ export {
   credentialRestartRevision,
 } from './model/credential.ts';
 export type { Credential } from './model/credential.ts';
-export { exitCodes, formatProcessExit, formatUnitFailure, readExit } from './model/exit-status.ts';
+export {
+  processExitKinds,
+  formatProcessExit,
+  formatUnitFailure,
+  parseProcessExit,
+} from './model/exit-status.ts';
 export type { ProcessExit } from './model/exit-status.ts';
 export { knowsFeature, machinesTooOldFor } from './model/feature-versions.ts';
 export type { Feature } from './model/feature-versions.ts';
-export type { StickyHome, StickyHomeContent } from './model/home.ts';
-export { describeFailedJobRun, isJobDone, jobRunOutcomes, jobRunStages } from './model/job-run.ts';
+export type { StickyHome, StickyHomeFields } from './model/home.ts';
+export {
+  describeFailedJobRun,
+  isOnceJobDone,
+  jobRunOutcomes,
+  jobRunStages,
+} from './model/job-run.ts';
 export type { JobRun, JobRunMark, JobRuns, JobRunStage } from './model/job-run.ts';
 export { earlierDeadlines, hasLease, leaseDeadlines } from './model/lease-term.ts';
 export type { LeaseDeadlines, LeaseTerm } from './model/lease-term.ts';
@@ -107,7 +117,7 @@ export type {
   ClockSkew,
   MachineLoss,
   Machine,
-  MachineSettings,
+  OperatorMetadata,
   Metadata,
 } from './model/machine.ts';
 export { machineDisplayNames } from './model/machine-names.ts';
@@ -160,7 +170,7 @@ export {
   unknownNextOsVersion,
   defaultUpdateSettings,
   rebootNeedValues,
-  updateGroupKey,
+  updateGroupMetadataKey,
 } from './model/update.ts';
 export type { EtcdMember, MachineOsStatus, UpdateGroup } from './model/update.ts';
 export { usageSampleCacheMs, usageBetweenSamples } from './model/usage.ts';
@@ -181,7 +191,7 @@ export type {
   CredentialRegistry,
   CredentialWrite,
   WatchedRecords,
-  WatchedSnapshot,
+  RecordCacheSnapshot,
 } from './interfaces/discovery.ts';
 export type { EtcdMemberProber } from './interfaces/etcd-members.ts';
 export { ExecRefusedError } from './interfaces/exec.ts';
@@ -200,8 +210,8 @@ export {
   machineVerdicts,
 } from './interfaces/explainer.ts';
 export type {
-  Explainer,
-  Explanation,
+  PlacementExplainer,
+  UnitExplanation,
   MachineVerdict,
   PendingUnit,
   PlacementPreview,
@@ -212,7 +222,7 @@ export type {
 } from './interfaces/explainer.ts';
 export { HistoryCompactedError } from './interfaces/history.ts';
 export type {
-  AuditEntry,
+  RemovalAuditEntry,
   ChangeBatch,
   History,
   HistoryQuery,
@@ -231,15 +241,15 @@ export type {
   RebootTaskChange,
 } from './interfaces/leadership.ts';
 export type {
-  AssignmentStore,
+  AssignmentDiskStore,
   CachedAssignments,
   CheckpointStore,
   HealthCheckTally,
   LeaseRecord,
   LeaseStore,
   InvocationNote,
-  StoreIdentityRecord,
-  StoreIdentityStore,
+  EtcdIdentityRecord,
+  EtcdIdentityStore,
   RaftLogIdentity,
   UnitCheckpoint,
 } from './interfaces/local-state.ts';
@@ -256,12 +266,12 @@ export type {
 } from './interfaces/setup.ts';
 export { conditionNotMet } from './interfaces/systemd.ts';
 export type {
-  UnitFileWrite,
+  UnitFileWriteResult,
   JobEnd,
   LoadedUnit,
   InvocationTimes,
   Systemd,
-  TimerReading,
+  SystemdTimerStatus,
   SystemdTimers,
   UnitDetails,
   UnitInvocation,
@@ -270,7 +280,7 @@ export type { UnitLinter } from './interfaces/unit-linter.ts';
 export type {
   StickyHomeWrite,
   MachineLossWrite,
-  UnitDetail,
+  StoredUnitDetail,
   UnitRegistry,
   UnitWrite,
   UnitWriteResult,
@@ -280,7 +290,7 @@ export type {
 export { changedOptions, needsRestart, runtimeOptionsHash } from './unit-file/compare.ts';
 export { readInstallSection } from './unit-file/install-section.ts';
 export type { InstallLink, MachineSpecifiers } from './unit-file/install-section.ts';
-export { refuseManualOptions } from './unit-file/manual-jobs.ts';
+export { findRefuseManual } from './unit-file/manual-jobs.ts';
 export {
   loadedCredentials,
   mayNameCredentials,
@@ -345,11 +355,11 @@ export type { ResourceAmounts } from './options/capacity.ts';
 export {
   companionUnitNames,
   companionWarnings,
-  isTrigger,
+  isTriggerUnit,
   onceJobMisuses,
   triggeredUnit,
 } from './options/companions.ts';
-export type { KnownUnit } from './options/companions.ts';
+export type { CompanionUnit } from './options/companions.ts';
 export { lacksHealthCheck } from './options/health-check.ts';
 export type { HealthCheck } from './options/health-check.ts';
 export { matchesMachineOf, parseMachineOf } from './options/machine-of.ts';
@@ -358,24 +368,24 @@ export {
   metadataMismatch,
   metadataValue,
 } from './options/metadata-expression.ts';
-export { networkNames, reachablePorts } from './options/network-name.ts';
+export { unitDnsNames, reachablePorts } from './options/network-name.ts';
 export { describePort, portsConflict } from './options/ports.ts';
 export type { PortClaim } from './options/ports.ts';
 export type { Preferences, SpreadPreference } from './options/preferences.ts';
 export { misspeltOptions, parseRequirements, unknownFleetOptions } from './options/requirements.ts';
 export type { Requirements } from './options/requirements.ts';
 export { rescheduleDelayMs } from './options/reschedule.ts';
-export type { Reschedule } from './options/reschedule.ts';
+export type { ReschedulePolicy } from './options/reschedule.ts';
 export { resourceKinds } from './options/resources.ts';
 export type { ResourceNeed, ResourceKind, UnitResources } from './options/resources.ts';
-export { endsWhenDone, mayEndNormally } from './options/service-type.ts';
+export { isInactiveWhenDone, mayEndNormally } from './options/service-type.ts';
 export { checkUnitFile } from './lint/check-unit-file.ts';
 export { jobRunContentHash } from './unit-facts/run-content.ts';
-export { factsOf, clearUnitFactsCache, unitFactsIn } from './unit-facts/unit-facts.ts';
+export { unitFactsOf, clearUnitFactsCache, unitFactsIn } from './unit-facts/unit-facts.ts';
 export type { UnitFacts } from './unit-facts/unit-facts.ts';
 
 // The condition of units and of the cluster, and the host names of units.
-export { activityOf, isActive, isDown } from './status/activity.ts';
+export { processActivityOf, isActive, isDown } from './status/activity.ts';
 export type { SystemdState } from './status/activity.ts';
 export { causeCodes, causesOf, compactionRemedy } from './status/causes.ts';
 export {
@@ -398,7 +408,7 @@ export {
   changeFailureOfFile,
   failureBlockingNewFile,
   fileForUnplacedUnit,
-  storedLastGoodFile,
+  availableLastGoodFile,
   fileDuringHaltedChange,
   blockingFailure,
   isInUnfinishedChange,
@@ -423,22 +433,22 @@ export { buildHostNameTable } from './names/name-table.ts';
 export { planEarlyDestroys } from './projects/early-destroys.ts';
 export {
   describeBudgetExcess,
-  instanceCounter,
+  makeInstanceCounter,
   splitHandoverStep,
   handoverStepBudget,
 } from './projects/handovers.ts';
 export {
   dueUnitWrites,
-  isDropped,
+  isDroppedByRevision,
   isRolledOut,
   describeUnitOwner,
-  wantedRevision,
+  currentProjectRevision,
 } from './projects/pending-writes.ts';
 export type { DueUnitWrite, DueUnitWrites } from './projects/pending-writes.ts';
 export {
   renamedUnitsOf,
   homesOfRenamedUnits,
-  dataPredecessorsOf,
+  previousDataOwners,
 } from './projects/renamed-units.ts';
 export { findRolloutBlockers } from './projects/rollout-blockers.ts';
 export { unitsWaitingForOrder } from './projects/rollout-order.ts';
@@ -450,5 +460,5 @@ export {
   removalProgress,
   unitProgress,
 } from './projects/unit-progress.ts';
-export { rebootMachineInfo, updateGroupOf } from './updates/reboot-facts.ts';
+export { rebootFactsOf, updateGroupOf } from './updates/reboot-facts.ts';
 export { parseUpdateWindow, windowState } from './updates/window.ts';

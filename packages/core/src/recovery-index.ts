@@ -30,14 +30,14 @@ export type {
 } from './recovery/kept.ts';
 export { isSameRestore, evaluateRestoreNotice, restoreNoticeOutcomes } from './recovery/notice.ts';
 export type {
-  RestoreNoticeRecipient,
+  NoticeReceiverState,
   EtcdLogPosition,
   RestoreNotice,
   RestoreNoticeOutcome,
   RestoreIdentity,
   SignedRestoreNotice,
-  StoreReport,
-  StoreState,
+  LocalEtcdReport,
+  EtcdAvailability,
 } from './recovery/notice.ts';
 export {
   restoreHoldStates,
@@ -57,7 +57,7 @@ export type {
   BackupHealth,
   DueEtcdMaintenance,
   EtcdMemberHealth,
-  ServerHealthExtras,
+  ExtraServerHealth,
   ServerHealth,
   MaintenanceTurn,
   StrayMachine,

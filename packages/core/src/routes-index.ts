@@ -2,13 +2,13 @@
 
 export type { CertificateStore } from './interfaces/certificate-store.ts';
 export type { ProxyRegistry } from './interfaces/proxy-registry.ts';
-export type { AutoPortStore, AssignedPorts } from './interfaces/unit-ports.ts';
+export type { AutoPortStore, AutoPortFiles } from './interfaces/unit-ports.ts';
 export { isProxyCredential, proxyCredentialPrefixes } from './model/credential.ts';
 export { autoPort, autoPortRange, routeHostProblem, routePathProblem } from './model/route.ts';
 export type {
   AcmeAccount,
   CertificateOrder,
-  HostClaim,
+  RouteClaimWrite,
   ProxyReport,
   Route,
   RouteCertificate,

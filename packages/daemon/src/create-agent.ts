@@ -14,11 +14,11 @@ import {
   MachineProber,
   openUnitHost,
 } from '@muster/provision';
-import type { MachineFacts } from '@muster/registry';
+import type { MachineSelfReport } from '@muster/registry';
 import { FileCheckpointStore, openSystemd, Podman } from '@muster/systemd';
 import { OutageLog } from '@muster/telemetry';
 import { createOsUpdates } from '@muster/updates';
-import type { ApiBackends } from './create-api.ts';
+import type { ApiComponents } from './create-api.ts';
 import type { OfflineStartComponent } from './create-offline-start.ts';
 import type { DaemonContext } from './daemon-context.ts';
 import {
@@ -27,7 +27,7 @@ import {
   waitForUnitsOnShutdown,
 } from './presence/leave-cluster.ts';
 import { registerMachine } from './presence/register.ts';
-import { MachineRetirement } from './presence/retirement.ts';
+import { DisabledAgentEvictor } from './presence/retirement.ts';
 
 /** Registers this machine, and runs its units. */
 export interface AgentComponent {
@@ -35,7 +35,7 @@ export interface AgentComponent {
   /** Resolves after the signal has aborted and the cluster knows whether the units keep running. */
   readonly run: (signal: AbortSignal) => Promise<void>;
   /** Publishes the machine's record, and updates the environment file for units. Never rejects. */
-  readonly publish: (machine: MachineFacts) => Promise<void>;
+  readonly publish: (machine: MachineSelfReport) => Promise<void>;
   /**
    * Makes all units leave this machine; `run` resolves after that. The caller has to publish the
    * changed machine record afterwards.
@@ -43,7 +43,7 @@ export interface AgentComponent {
   readonly retire: () => void;
 }
 
-interface AgentOptions extends Pick<ApiBackends, 'files' | 'runner'> {
+interface AgentOptions extends Pick<ApiComponents, 'files' | 'runner'> {
   readonly offline: OfflineStartComponent;
   /** Called with the reason when this process can no longer register the machine. */
   readonly fail: (error: unknown) => void;
@@ -78,7 +78,7 @@ function assembleAgent(context: DaemonContext, { files, runner, offline }: Agent
   const environment = new MachineEnvUpdater(config.runtime, { ...shared, machine });
   const checkpoints = openCheckpoints(config, machine.bootId, log);
   const openView = () => registry.units.cluster();
-  const retirement = new MachineRetirement({ ...shared, openView, systemd, checkpoints });
+  const retirement = new DisabledAgentEvictor({ ...shared, openView, systemd, checkpoints });
   const local = { manager: config.agent.manager, env, directory: config.runtime };
   const containers = new Podman(local);
   const address = (): string | null => running.machine.address;

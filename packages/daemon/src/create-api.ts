@@ -14,7 +14,7 @@ import type { DaemonContext } from './daemon-context.ts';
 const lintTimeoutMs = 10_000;
 
 /** The components that the API serves. They are created before it. */
-export interface ApiBackends {
+export interface ApiComponents {
   readonly files: TreeService;
   readonly health: ServerHealthComponent;
   readonly member: MembershipComponent | null;
@@ -25,7 +25,7 @@ export interface ApiBackends {
 
 export function createApi(
   context: DaemonContext,
-  { files, health, member, runner, meter, alerts }: ApiBackends,
+  { files, health, member, runner, meter, alerts }: ApiComponents,
 ): DaemonApi {
   const { config, registry, metrics, admission, status, inherited, env, clock, log } = context;
   const { id, version } = context.running.machine;

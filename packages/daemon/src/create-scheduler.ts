@@ -1,6 +1,6 @@
 import { createCertificateController } from '@muster/ingress';
 import { Scheduler } from '@muster/scheduler';
-import type { ApiBackends } from './create-api.ts';
+import type { ApiComponents } from './create-api.ts';
 import type { DaemonContext } from './daemon-context.ts';
 
 /**
@@ -15,7 +15,7 @@ function leaderTtlSeconds(machineTtlSeconds: number): number {
 /** Creates the scheduler. While it leads, it also runs the certificate controller and alerts. */
 export function createScheduler(
   context: DaemonContext,
-  { member, alerts }: Pick<ApiBackends, 'member' | 'alerts'>,
+  { member, alerts }: Pick<ApiComponents, 'member' | 'alerts'>,
   stopSignal: AbortSignal,
 ): Scheduler {
   const { config, running, registry, metrics, status, clock, log } = context;

@@ -3,7 +3,7 @@ import type {
   ApiServer,
   ApiServerOptions,
   InheritedSocket,
-  OwnCommand,
+  UnitCommandRequest,
   Peers,
   TlsMaterial,
 } from '@muster/api';
@@ -66,7 +66,7 @@ export class DaemonApi {
     return advertisedApiUrl(this.bound, address, this.#tls !== null);
   }
 
-  runOwnCommand(command: OwnCommand): Promise<ExecResult> {
+  runOwnCommand(command: UnitCommandRequest): Promise<ExecResult> {
     return this.#server.runOwnCommand(command);
   }
 

@@ -3,7 +3,7 @@ import { createAlerts } from '@muster/alerts';
 import { linkSignals, untilAborted } from '@muster/core';
 import type { ExecResult } from '@muster/core';
 import { readCapacity, readSystemFacts, readMachineFeatures } from '@muster/host';
-import type { SystemFacts, UpdateMachine } from '@muster/host';
+import type { SystemFacts, MachineRecordUpdater } from '@muster/host';
 import { createHostsController, createTreeService } from '@muster/provision';
 import { createMembershipComponent, createServerHealth, startDevEtcd } from '@muster/servers';
 import { UsageMeter } from '@muster/systemd';
@@ -16,7 +16,7 @@ import {
 } from './certificate-warnings.ts';
 import { createAgent } from './create-agent.ts';
 import { createApi } from './create-api.ts';
-import type { ApiBackends } from './create-api.ts';
+import type { ApiComponents } from './create-api.ts';
 import { createOfflineStart, openAssignmentFile } from './create-offline-start.ts';
 import { createRunner } from './create-runner.ts';
 import { createScheduler } from './create-scheduler.ts';
@@ -27,7 +27,7 @@ import { openStore } from './open-store.ts';
 import { serveReloads } from './serve-reloads.ts';
 import { watchMachineFacts, watchMachineProblems } from './watch-machine.ts';
 
-interface Services extends ApiBackends {
+interface Services extends ApiComponents {
   readonly api: DaemonApi;
 }
 
@@ -131,7 +131,7 @@ async function runLoops(
   meter.units = () => agent?.agent.unitNames() ?? [];
   const statusLine = createStatusLine(context, { api, offlineStart });
   // A machine without an agent has no record in etcd, so nothing is published there.
-  const updateMachine: UpdateMachine = (changes) => {
+  const updateMachine: MachineRecordUpdater = (changes) => {
     running.machine = { ...running.machine, ...changes };
     void agent?.publish(running.machine);
   };

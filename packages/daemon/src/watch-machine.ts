@@ -6,19 +6,19 @@ import {
   readApiTls,
   readHaproxyVersion,
 } from '@muster/host';
-import type { UpdateMachine } from '@muster/host';
-import type { MachineFacts } from '@muster/registry';
+import type { MachineRecordUpdater } from '@muster/host';
+import type { MachineSelfReport } from '@muster/registry';
 import { fallbackAddress, watchForAddressLoss } from '@muster/setup';
 import { watchClock } from './presence/clock-watch.ts';
 import { watchDisks } from './presence/disk-watch.ts';
 import { watchFacts } from './presence/facts-watch.ts';
-import type { ApiBackends } from './create-api.ts';
+import type { ApiComponents } from './create-api.ts';
 import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext } from './daemon-context.ts';
 
-interface WatchOptions extends Pick<ApiBackends, 'member' | 'health'> {
+interface WatchOptions extends Pick<ApiComponents, 'member' | 'health'> {
   readonly api: DaemonApi;
-  readonly updateMachine: UpdateMachine;
+  readonly updateMachine: MachineRecordUpdater;
 }
 
 /** Publishes problems with this machine's disks, clock and address, until the signal aborts. */
@@ -46,7 +46,7 @@ export async function watchMachineProblems(
       return fetchServerTime(url, { signal, ...(tls !== null && { tls: await readApiTls(tls) }) });
     },
     onStep: () => member?.checkCertificates(),
-    onSkew: (clockSkew: MachineFacts['clockSkew']) => updateMachine({ clockSkew }),
+    onSkew: (clockSkew: MachineSelfReport['clockSkew']) => updateMachine({ clockSkew }),
   };
   const watches = [
     watchDisks({ ...disks, clock, log }, signal),
@@ -75,7 +75,7 @@ export async function watchMachineProblems(
 /** Publishes changes of this machine's address, host name and programs, until the signal aborts. */
 export function watchMachineFacts(
   { config, running, clock, log }: DaemonContext,
-  { api, publish }: { api: DaemonApi; publish: (machine: MachineFacts) => Promise<void> },
+  { api, publish }: { api: DaemonApi; publish: (machine: MachineSelfReport) => Promise<void> },
   signal: AbortSignal,
 ): Promise<void> {
   const urlAt = (address: string | null): string | null => api.urlAt(address);

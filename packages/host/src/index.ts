@@ -36,7 +36,11 @@ export {
   currentListenAddress,
 } from './config/own-address.ts';
 export type { DaemonFlags } from './config/resolve-config.ts';
-export type { ComponentContext, RunningConfig, UpdateMachine } from './config/running-config.ts';
+export type {
+  ComponentContext,
+  RunningConfig,
+  MachineRecordUpdater,
+} from './config/running-config.ts';
 export { readApiTls, readEtcdTls } from './config/tls-files.ts';
 export { readBootId } from './machine/boot-id.ts';
 export { readCapacity } from './machine/capacity.ts';

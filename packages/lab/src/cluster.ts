@@ -1,6 +1,6 @@
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { UnitRequest, UnitStateBody, WaitTarget } from '@muster/protocol';
+import type { UnitWriteRequest, UnitStateBody, AwaitedUnitState } from '@muster/protocol';
 import { Lab, waitFor } from './lab.ts';
 import type { LabStatus, MachineIdentity, Probed, UpOptions } from './lab.ts';
 import { probeSettled } from './settled.ts';
@@ -79,8 +79,8 @@ export class Cluster {
    * Submits units and waits until all are in the state. @throws with the reasons if some are not
    */
   async launch(
-    units: readonly UnitRequest[],
-    until: WaitTarget = 'launched',
+    units: readonly UnitWriteRequest[],
+    until: AwaitedUnitState = 'launched',
     via = 1,
   ): Promise<void> {
     const api = await this.api(via);
@@ -98,7 +98,7 @@ export class Cluster {
       until,
       afterRevision = 0,
       via = 1,
-    }: { until: WaitTarget; afterRevision?: number; via?: number },
+    }: { until: AwaitedUnitState; afterRevision?: number; via?: number },
   ): Promise<void> {
     const api = await this.api(via);
     const lines: string[] = [];
@@ -210,7 +210,7 @@ export function quote(word: string): string {
 }
 
 /** A service that runs until it is stopped. */
-export function sleeper(name: string, fleet = ''): UnitRequest {
+export function sleeper(name: string, fleet = ''): UnitWriteRequest {
   const placement = fleet === '' ? '' : `[X-Fleet]\n${fleet}\n`;
   return { name, file: `[Service]\nExecStart=/bin/sleep infinity\n${placement}` };
 }

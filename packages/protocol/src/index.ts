@@ -18,16 +18,16 @@ import type * as wait from './schemas/wait-line.ts';
 
 export { eventTypes } from './schemas/event.ts';
 export type {
-  AssignmentFacts,
+  AssignmentEventFields,
   EventBody,
   EventContent,
   EventsEnd,
   EventsError,
   EventType,
-  MachineFacts,
+  MachineEventFields,
   MaintenanceEventType,
-  StateFacts,
-  UnitFacts,
+  UnitStateEventFields,
+  UnitEventFields,
 } from './schemas/event.ts';
 export { journalPositionAfter, splitLines } from './journal.ts';
 export type {
@@ -37,26 +37,26 @@ export type {
   JournalRequest,
   LocalJournalLine,
 } from './journal.ts';
-export { formatSse, parseSse, sseComment, sseRetry } from './sse.ts';
+export { formatSse, parseSse, sseKeepAlive, sseRetry } from './sse.ts';
 export type { ServerSentEvent } from './sse.ts';
 export { recordTransition, shortHash, shortMachineId } from './schemas/transition.ts';
-export { ListCache, longPollTimeoutMs, rowKeys } from './list-changes.ts';
+export { ListCache, longPollTimeoutMs, listRowKeyFunctions } from './list-changes.ts';
 export type {
   CredentialListBody,
   CredentialValueBody,
   CredentialWrittenBody,
   HomesBody,
-  NamesBody,
-  RestartsBody,
+  DnsNamesBody,
+  CredentialRestartsBody,
 } from './schemas/discovery-schemas.ts';
-export type { RouteAuthorityBody, RoutesBody } from './schemas/route-responses.ts';
+export type { RouteCaBody, RoutesBody } from './schemas/route-responses.ts';
 export type { TimersBody } from './schemas/timer-responses.ts';
 export type { TreeBody, TreesBody, TreeStoredBody } from './schemas/tree-schemas.ts';
 export type {
   UpdateGroupPatch,
   RebootBegunBody,
   UpdateGroupWrittenBody,
-  UpdatesBody,
+  OsUpdatesBody,
 } from './schemas/update-schemas.ts';
 
 /*
@@ -66,10 +66,10 @@ export type {
 
 /** The JSON body of every error response under `/v1`. */
 export type ErrorBody = BodyOf<typeof errorResponse>;
-export type UnitRequest = BodyOf<typeof requests.unitRequest>;
-export type PlanRequest = BodyOf<typeof requests.planRequest>;
+export type UnitWriteRequest = BodyOf<typeof requests.unitWriteRequest>;
+export type UnitsDryRunRequest = BodyOf<typeof requests.unitsDryRunRequest>;
 export type WaitRequest = BodyOf<typeof requests.waitRequest>;
-export type WaitTarget = WaitRequest['until'];
+export type AwaitedUnitState = WaitRequest['until'];
 export type CordonRequest = BodyOf<typeof requests.cordonRequest>;
 export type PolicyPatch = BodyOf<typeof requests.policyPatch>;
 
@@ -86,7 +86,7 @@ export type MachinesBody = BodyOf<typeof machines.machinesResponse>;
 export type AbsentMachineBody = BodyOf<typeof machines.absentMachine>;
 export type BrakeBody = BodyOf<typeof machines.brakeResponse>;
 export type BrakeStatusBody = BodyOf<typeof machines.brakeStatusResponse>;
-export type LossesAcceptedBody = BodyOf<typeof machines.lossesAcceptedResponse>;
+export type MachinesDeclaredLostBody = BodyOf<typeof machines.declaredLostResponse>;
 export type MachineForgottenBody = BodyOf<typeof machines.machineForgottenResponse>;
 export type MachineUsageBody = BodyOf<typeof machines.machineUsageResponse>;
 export type UsageBody = BodyOf<typeof use.usageResponse>;
@@ -97,40 +97,40 @@ export type MetadataBody = BodyOf<typeof machines.metadataResponse>;
 export type UnitBody = BodyOf<typeof units.unitResponse>;
 export type UnitsBody = BodyOf<typeof units.unitsResponse>;
 export type UnitDetailBody = BodyOf<typeof units.unitDetailResponse>;
-export type UnitStateBody = BodyOf<typeof units.stateResponse>;
-export type StatesBody = BodyOf<typeof units.statesResponse>;
+export type UnitStateBody = BodyOf<typeof units.unitStateResponse>;
+export type StatesBody = BodyOf<typeof units.unitStatesResponse>;
 export type RescheduleFailuresBody = NonNullable<UnitBody['failures']>;
-export type UnitResultBody = BodyOf<typeof units.unitResult>;
+export type UnitWriteResultBody = BodyOf<typeof units.unitWriteResult>;
 export type UnitsWrittenBody = BodyOf<typeof units.unitsWrittenResponse>;
 export type DestroyResultBody = BodyOf<typeof units.destroyResult>;
 export type UnitsDestroyedBody = BodyOf<typeof units.unitsDestroyedResponse>;
 export type ExplanationBody = BodyOf<typeof units.explanationResponse>;
-export type UnitsPlannedBody = BodyOf<typeof units.unitsPlannedResponse>;
+export type UnitsDryRunBody = BodyOf<typeof units.unitsDryRunResponse>;
 
 export type FailedChangeBody = BodyOf<typeof changes.failedChange>;
 export type FailedChangesBody = BodyOf<typeof changes.failedChangesResponse>;
-export type RetryBody = BodyOf<typeof changes.retryResponse>;
-export type WaitLine = BodyOf<typeof wait.waitLine>;
+export type ChangeRetryBody = BodyOf<typeof changes.changeRetryResponse>;
+export type WaitProgressLine = BodyOf<typeof wait.waitProgressLine>;
 
 /** A machine that asks to join. */
 export type JoiningMachine = BodyOf<typeof access.joiningMachine>;
 export type JoinRequest = BodyOf<typeof access.joinRequest>;
 export type IssuedCertificates = BodyOf<typeof access.issuedCertificatesResponse>;
-export type TokenRequest = BodyOf<typeof access.tokenRequest>;
-export type TokenBody = BodyOf<typeof access.tokenResponse>;
+export type CreateTokenRequest = BodyOf<typeof access.createTokenRequest>;
+export type TokenInfoBody = BodyOf<typeof access.tokenInfoResponse>;
 export type NewTokenBody = BodyOf<typeof access.newTokenResponse>;
 export type IdentityBody = BodyOf<typeof access.identityResponse>;
 
 export type DrainRequest = BodyOf<typeof requests.drainRequest>;
-export type DrainBody = BodyOf<typeof moves.drainResponse>;
+export type DrainProgressBody = BodyOf<typeof moves.drainProgressResponse>;
 export type DrainBegunBody = BodyOf<typeof moves.drainBegunResponse>;
 export type MoveRequest = BodyOf<typeof requests.moveRequest>;
 export type MovesBody = BodyOf<typeof moves.movesResponse>;
 export type MoveBegunBody = BodyOf<typeof moves.moveBegunResponse>;
 
-export type ProjectRequest = BodyOf<typeof projects.projectRequest>;
+export type ProjectApplyRequest = BodyOf<typeof projects.projectApplyRequest>;
 export type ProjectPlanBody = BodyOf<typeof projects.projectPlanResponse>;
-export type UnitChangeBody = ProjectPlanBody['changes'][number];
+export type PlannedUnitChangeBody = ProjectPlanBody['changes'][number];
 export type ProjectAppliedBody = BodyOf<typeof projects.projectAppliedResponse>;
 export type ProjectsBody = BodyOf<typeof projects.projectsResponse>;
 export type RolloutBody = BodyOf<typeof projects.rolloutResponse>;
@@ -148,11 +148,11 @@ export type RunsStoppedBody = BodyOf<typeof runs.runsStoppedResponse>;
 export type LimitsBody = BodyOf<typeof limits.limitsResponse>;
 export type LimitsRequest = BodyOf<typeof limits.limitsRequest>;
 export type LimitsWrittenBody = BodyOf<typeof limits.limitsWrittenResponse>;
-export type NotifyBody = BodyOf<typeof notify.notifyResponse>;
-export type NotifyRequest = BodyOf<typeof notify.notifyRequest>;
+export type NotifySettingsBody = BodyOf<typeof notify.notifySettingsResponse>;
+export type NotifySettingsPatch = BodyOf<typeof notify.notifySettingsPatch>;
 export type NotifyTestBody = BodyOf<typeof notify.notifyTestResponse>;
 
-export type RestoreBody = BodyOf<typeof restores.restoreResponse>;
+export type RestoreStatusBody = BodyOf<typeof restores.restoreStatusResponse>;
 export type AcceptRestoreRequest = BodyOf<typeof restores.acceptRestoreRequest>;
 export type RestoreAcceptedBody = BodyOf<typeof restores.restoreAcceptedResponse>;
 export type KeptCopiesReleasedBody = BodyOf<typeof restores.keptCopiesReleasedResponse>;

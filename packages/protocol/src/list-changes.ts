@@ -4,7 +4,7 @@
 export const longPollTimeoutMs = 20_000;
 
 /** The key of a row in each long list. The lists are sorted by it. */
-export const rowKeys = {
+export const listRowKeyFunctions = {
   machines: ({ id }: { readonly id: string }): string => id,
   units: ({ name }: { readonly name: string }): string => name,
   states: (row: { readonly unit: string; readonly machine: string }): string =>

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { formatSse, parseSse, sseComment, sseRetry } from './sse.ts';
+import { formatSse, parseSse, sseKeepAlive, sseRetry } from './sse.ts';
 import type { ServerSentEvent } from './sse.ts';
 
 async function parse(pieces: readonly Uint8Array[]): Promise<ServerSentEvent[]> {
@@ -27,7 +27,7 @@ test.each<[string, string, ServerSentEvent[]]>([
     [{ id: null, event: 'message', data: 'a\n\nb' }],
   ],
   ['an id alone', 'id: 8\n\n', [{ id: '8', event: 'message', data: null }]],
-  ['comments, retry and unknown fields', `${sseComment}${sseRetry(5)}x: y\n\n\n`, []],
+  ['comments, retry and unknown fields', `${sseKeepAlive}${sseRetry(5)}x: y\n\n\n`, []],
   [
     'other line ends',
     'id: 1\r\ndata: a\r\n\r\ndata: b\n\n',
@@ -50,7 +50,7 @@ test('formatted events are parsed, whatever the size of the chunks', async () =>
   const event = fc.record({ id: word, event: word, data: fc.json() });
   await fc.assert(
     fc.asyncProperty(fc.array(event), fc.array(fc.nat({ max: 40 })), async (events, sizes) => {
-      let rest = Buffer.from(events.map(formatSse).join(sseComment));
+      let rest = Buffer.from(events.map(formatSse).join(sseKeepAlive));
       const pieces: Buffer[] = [];
       for (const size of sizes) {
         pieces.push(rest.subarray(0, size));

@@ -24,7 +24,7 @@ export function formatSse({ id, event, data }: Partial<ServerSentEvent>): string
 }
 
 /** An empty comment, which serves as a keep-alive. */
-export const sseComment = ':\n';
+export const sseKeepAlive = ':\n';
 
 /** Tells an EventSource how long to wait before it reconnects. */
 export function sseRetry(ms: number): string {

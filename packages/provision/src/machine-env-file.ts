@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { Mutex } from '@muster/core';
-import type { AgentRegistry, Log, Machine, MachineSettings } from '@muster/core';
+import type { AgentRegistry, Log, Machine, OperatorMetadata } from '@muster/core';
 import { readFileIfPresent, writeFileAtomically } from '@muster/host';
-import type { MachineFacts } from '@muster/registry';
+import type { MachineSelfReport } from '@muster/registry';
 
 /**
  * Returns the content of `machine.env`, which units load with `EnvironmentFile=`. It defines
@@ -13,7 +13,7 @@ import type { MachineFacts } from '@muster/registry';
  */
 export function formatMachineEnvFile(
   machine: Pick<Machine, 'id' | 'hostname' | 'address' | 'metadata'>,
-  settings: Pick<MachineSettings, 'metadata'> | null,
+  settings: Pick<OperatorMetadata, 'metadata'> | null,
 ): string {
   const variables = new Map([
     ['MUSTER_MACHINE_ID', machine.id],
@@ -58,15 +58,15 @@ export class MachineEnvUpdater {
   readonly #file: MachineEnvFile;
   readonly #registry: AgentRegistry;
   readonly #log: Log;
-  #machine: MachineFacts;
+  #machine: MachineSelfReport;
   /** The inputs of the last successful write. */
-  #written: { machine: MachineFacts; settings: MachineSettings | null } | null = null;
+  #written: { machine: MachineSelfReport; settings: OperatorMetadata | null } | null = null;
   readonly #mutex = new Mutex();
 
   /** @param runtime - the runtime directory, which contains the file */
   constructor(
     runtime: string,
-    parts: { registry: AgentRegistry; machine: MachineFacts; log: Log },
+    parts: { registry: AgentRegistry; machine: MachineSelfReport; log: Log },
   ) {
     this.#file = new MachineEnvFile(runtime);
     this.#machine = parts.machine;
@@ -75,7 +75,7 @@ export class MachineEnvUpdater {
   }
 
   /** Updates the file with a new record of this machine. Never rejects. */
-  setMachine(machine: MachineFacts): Promise<void> {
+  setMachine(machine: MachineSelfReport): Promise<void> {
     this.#machine = machine;
     return this.update();
   }
@@ -100,7 +100,7 @@ export class MachineEnvUpdater {
     }
   }
 
-  #settings(): MachineSettings | null {
+  #settings(): OperatorMetadata | null {
     try {
       return this.#registry.snapshot().settings;
     } catch (err) {

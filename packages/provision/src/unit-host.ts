@@ -1,12 +1,12 @@
 import type { HostConflictCheck } from '@muster/agent';
-import { factsOf, parseUnitFile } from '@muster/core';
+import { unitFactsOf, parseUnitFile } from '@muster/core';
 import { unitOwnedDirectories } from '@muster/core/confinement';
 import type { TreeMountHost } from '@muster/core/files';
 import { readMissingSandboxFeatures } from '@muster/host';
 import type { ComponentContext } from '@muster/host';
 import {
   findHostDirectoryConflict,
-  localUnitHost,
+  createTreeMountHost,
   findUnitWithProjectPrefix,
 } from '@muster/systemd';
 import { openCredentialFiles } from './credentials/credential-files.ts';
@@ -16,7 +16,7 @@ import { treeRootHostsPath } from './names/write-names.ts';
 export function openUnitHost(context: Pick<ComponentContext, 'running' | 'env'>): TreeMountHost {
   const { running, env } = context;
   const { config } = running;
-  return localUnitHost({
+  return createTreeMountHost({
     manager: config.agent.manager,
     env,
     ownDirectories: [config.state, config.runtime],
@@ -33,7 +33,7 @@ export function createHostClashCheck({ config, env }: ComponentContext): HostCon
   return async (project, unit, text) => {
     if ((await readMissingSandboxFeatures(config.agent.manager)).cannotConfine)
       return "the systemd of this machine is a user's, or too old for confined units";
-    for (const { name } of factsOf(unit, text).credentials) {
+    for (const { name } of unitFactsOf(unit, text).credentials) {
       if (await openCredentialFiles(config, env)?.isOfHost(name))
         return `this machine has a credential ${name} of its own: choose another name`;
     }

@@ -5,18 +5,18 @@ import type {
   Identity,
   IdentityView,
   JoinToken,
-  Parsed,
+  ParseResult,
   Unsubscribe,
 } from '@muster/core';
-import { encodeHolder, parseAuthorities, parseHolder, parseToken } from './records/access-codec.ts';
+import { encodeIdentity, parseCaRecord, parseHolder, parseToken } from './records/access-codec.ts';
 import { newNonce } from './store/nonce.ts';
-import { get, oneKey, put, remove, unchanged } from './store/store.ts';
+import { get, singleKeyRange, put, remove, unchanged } from './store/store.ts';
 import type { KeyRange, StoredKey } from './store/store.ts';
 import type { KeyChange } from './view/diff.ts';
 import { Informer } from './view/informer.ts';
 import type { WatchContext } from './view/informer.ts';
 
-type Parse<T> = (stored: StoredKey) => Parsed<T>;
+type Parse<T> = (stored: StoredKey) => ParseResult<T>;
 
 export class StoreAccessRegistry implements AccessRegistry {
   readonly #options: WatchContext;
@@ -28,7 +28,7 @@ export class StoreAccessRegistry implements AccessRegistry {
   }
 
   authorities(): Promise<Authorities | null> {
-    return this.#one(this.#options.keys.authorities, parseAuthorities);
+    return this.#one(this.#options.keys.authorities, parseCaRecord);
   }
 
   async found(authorities: Authorities, firstServer: Identity): Promise<Authorities> {
@@ -38,12 +38,12 @@ export class StoreAccessRegistry implements AccessRegistry {
       compare: [{ target: 'create', key: keys.authorities, equals: 0 }],
       success: [
         put(keys.authorities, JSON.stringify(authorities)),
-        put(keys.holder(firstServer.name), encodeHolder(firstServer, newNonce())),
+        put(keys.holder(firstServer.name), encodeIdentity(firstServer, newNonce())),
       ],
-      failure: [get(oneKey(keys.authorities))],
+      failure: [get(singleKeyRange(keys.authorities))],
     });
     const stored = gets[0]?.keys[0];
-    return stored === undefined ? authorities : parseOrThrow(stored, parseAuthorities);
+    return stored === undefined ? authorities : parseOrThrow(stored, parseCaRecord);
   }
 
   token(hash: string): Promise<JoinToken | null> {
@@ -75,11 +75,11 @@ export class StoreAccessRegistry implements AccessRegistry {
   async writeHolder(holder: Identity): Promise<boolean> {
     const { store, keys } = this.#options;
     const key = keys.holder(holder.name);
-    const value = encodeHolder(holder, newNonce());
+    const value = encodeIdentity(holder, newNonce());
     const { succeeded, gets } = await store.txn({
       compare: [unchanged(key, holder.modRevision)],
       success: [put(key, value)],
-      failure: [get(oneKey(key))],
+      failure: [get(singleKeyRange(key))],
     });
     // A retried transaction fails because of its own first write, which counts as success.
     return succeeded || gets[0]?.keys[0]?.value === value;
@@ -98,7 +98,7 @@ export class StoreAccessRegistry implements AccessRegistry {
   }
 
   async #one<T>(key: string, parse: Parse<T>): Promise<T | null> {
-    const [stored] = await this.#read(oneKey(key));
+    const [stored] = await this.#read(singleKeyRange(key));
     return stored === undefined ? null : parseOrThrow(stored, parse);
   }
 
@@ -138,7 +138,7 @@ class StoreHolderView implements IdentityView {
     this.#options = options;
     this.#informer = new Informer({
       ...options,
-      ranges: [oneKey(keys.cluster), keys.range('holder')],
+      ranges: [singleKeyRange(keys.cluster), keys.range('holder')],
       clusterKey: keys.cluster,
       apply: (changes) => changes.forEach((change) => this.#apply(change)),
     });

@@ -4,7 +4,7 @@ import type {
   AgentSnapshot,
   Assignment,
   LeaseTerm,
-  MachineSettings,
+  OperatorMetadata,
   Maintenance,
   Revision,
   StateReport,
@@ -19,14 +19,14 @@ import { Informer } from './view/informer.ts';
 import type { WatchContext } from './view/informer.ts';
 import { UnitFileCache } from './view/unit-file-cache.ts';
 import type { KeyChange } from './view/diff.ts';
-import type { Presence } from './presence/presence.ts';
-import { StateWriter } from './presence/state-writer.ts';
-import { get, inChunks, oneKey } from './store/store.ts';
+import type { PresenceHeartbeat } from './presence/presence.ts';
+import { UnitStateWriter } from './presence/state-writer.ts';
+import { get, inChunks, singleKeyRange } from './store/store.ts';
 import type { StoredKey } from './store/store.ts';
 
 interface AgentRegistryOptions extends WatchContext {
   readonly machineId: string;
-  readonly presence: Presence;
+  readonly presence: PresenceHeartbeat;
 }
 
 const filesPerTxn = 50;
@@ -38,14 +38,14 @@ const filesPerTxn = 50;
 export class StoreAgentRegistry implements AgentRegistry {
   readonly #options: AgentRegistryOptions;
   readonly #informer: Informer;
-  readonly #states: StateWriter;
+  readonly #states: UnitStateWriter;
   readonly #recentFiles = new UnitFileCache();
   readonly #changed = new Listeners();
   readonly #assignments = new Map<string, Assignment>();
   readonly #unreadable = new Set<string>();
   /** The assigned units with `OnPartition=stop`. */
   readonly #leaseBound = new Set<string>();
-  #settings: MachineSettings | null = null;
+  #settings: OperatorMetadata | null = null;
   #maintenance: Maintenance | null = null;
   #restore: Restore | null = null;
   /** Maps each unit to the mod revision of its `Release` record. */
@@ -57,16 +57,16 @@ export class StoreAgentRegistry implements AgentRegistry {
 
   constructor(options: AgentRegistryOptions) {
     this.#options = options;
-    this.#states = new StateWriter(options);
+    this.#states = new UnitStateWriter(options);
     const { keys, machineId, identity, presence } = options;
     this.#informer = new Informer({
       ...options,
       ranges: [
-        oneKey(keys.cluster),
+        singleKeyRange(keys.cluster),
         keys.range('assignment', machineId),
-        oneKey(keys.settings(machineId)),
-        oneKey(keys.maintenance(machineId)),
-        oneKey(keys.restore),
+        singleKeyRange(keys.settings(machineId)),
+        singleKeyRange(keys.maintenance(machineId)),
+        singleKeyRange(keys.restore),
         keys.range('release', machineId),
       ],
       clusterKey: keys.cluster,
@@ -151,7 +151,7 @@ export class StoreAgentRegistry implements AgentRegistry {
     }
     for (const chunk of inChunks(missing, filesPerTxn)) {
       const { gets } = await store.txn({
-        success: chunk.map((hash) => get(oneKey(keys.file(hash)))),
+        success: chunk.map((hash) => get(singleKeyRange(keys.file(hash)))),
       });
       for (const [n, hash] of chunk.entries()) {
         const stored = gets[n]?.keys[0];

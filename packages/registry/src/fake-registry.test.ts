@@ -14,7 +14,7 @@ import { describeLeaseContract } from './contract/lease.contract.ts';
 import { describePresenceContract } from './contract/presence.contract.ts';
 import type { Registry } from './registry.ts';
 import { describeRegistryContract } from './contract/registry.contract.ts';
-import { keysUnder, oneKey } from './store/store.ts';
+import { prefixRange, singleKeyRange } from './store/store.ts';
 import { describeKeys } from './testing/fixture.ts';
 import type { StoreFixture } from './testing/fixture.ts';
 
@@ -39,7 +39,7 @@ function makeFixture(): Promise<StoreFixture> {
     put: (path, value) => Promise.resolve(store.put(`/muster/${path}`, value)),
     remove: async (path) => {
       const key = `/muster/${path}`;
-      const range = path === '' ? keysUnder(key) : oneKey(key);
+      const range = path === '' ? prefixRange(key) : singleKeyRange(key);
       const { gets } = await direct.txn({ success: [{ type: 'get', range }] });
       const keys = gets[0]?.keys ?? [];
       await direct.txn({ success: keys.map((stored) => ({ type: 'delete', key: stored.key })) });
@@ -51,7 +51,7 @@ function makeFixture(): Promise<StoreFixture> {
     compact: (revision) => direct.compact(revision),
     contents: async () => {
       const { gets } = await direct.txn({
-        success: [{ type: 'get', range: keysUnder('/muster/') }],
+        success: [{ type: 'get', range: prefixRange('/muster/') }],
       });
       return describeKeys(gets[0]?.keys ?? []);
     },

@@ -1,16 +1,16 @@
 import type {
-  AssignmentStore,
+  AssignmentDiskStore,
   CachedAssignments,
   Clock,
   LeaseRecord,
   LeaseStore,
   Log,
-  StoreIdentityRecord,
-  StoreIdentityStore,
+  EtcdIdentityRecord,
+  EtcdIdentityStore,
 } from '@muster/core';
 import type { KeptFile, KeptFileStore } from '@muster/core/recovery';
 import type { MemoryStore } from './memory/memory-store.ts';
-import type { RegistryObserver } from './store/observed-store.ts';
+import type { StoreMetricsObserver } from './store/observed-store.ts';
 import { realClock } from './store/real-clock.ts';
 import { openRegistryOn } from './registry.ts';
 import type { Registry } from './registry.ts';
@@ -23,8 +23,8 @@ interface FakeRegistryOptions {
   readonly log?: Log;
   readonly prefix?: string;
   /** Defaults to the state of a machine that has never belonged to a cluster. */
-  readonly knownStore?: StoreIdentityStore;
-  readonly observer?: RegistryObserver;
+  readonly knownStore?: EtcdIdentityStore;
+  readonly observer?: StoreMetricsObserver;
 }
 
 /** Opens the registry of one machine on a store in memory. Several machines can share the store. */
@@ -38,14 +38,14 @@ export function openFakeRegistry(store: MemoryStore, options: FakeRegistryOption
   });
 }
 
-export class MemoryIdentityStore implements StoreIdentityStore {
-  known: StoreIdentityRecord | null = null;
+export class MemoryIdentityStore implements EtcdIdentityStore {
+  known: EtcdIdentityRecord | null = null;
 
-  async load(): Promise<StoreIdentityRecord | null> {
+  async load(): Promise<EtcdIdentityRecord | null> {
     return this.known;
   }
 
-  async save(known: StoreIdentityRecord): Promise<void> {
+  async save(known: EtcdIdentityRecord): Promise<void> {
     this.known = known;
   }
 }
@@ -62,7 +62,7 @@ export class MemoryLeaseStore implements LeaseStore {
   }
 }
 
-export class MemoryAssignmentStore implements AssignmentStore {
+export class MemoryAssignmentStore implements AssignmentDiskStore {
   noted: CachedAssignments | null = null;
   /** The number of calls of `save`. */
   saves = 0;

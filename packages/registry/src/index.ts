@@ -10,16 +10,16 @@ export {
 export { openEtcdAdmin } from './members/etcd-admin.ts';
 export type { EtcdAdmin } from './members/etcd-admin.ts';
 export type { MemberStatus } from './members/etcd-maintenance.ts';
-export { readHealth } from './members/roster.ts';
+export { parseServerHealth } from './members/roster.ts';
 export type { SurveyedMember } from './members/member-survey.ts';
 export { hostOfEndpoint } from './etcd/member-probe.ts';
 export type { EtcdSnapshot, MemberDataReader } from './members/member-data.ts';
-export { isPermissionDenied, eventKey, NoAnswerError } from './store/store.ts';
+export { isPermissionDenied, eventKey, MemberUnavailableError } from './store/store.ts';
 export type { RaftMember } from './members/raft-members.ts';
 export type { DepartureStep, Roster, Server } from './members/roster.ts';
 export { MemoryStore } from './memory/memory-store.ts';
-export type { RegistryObserver } from './store/observed-store.ts';
-export type { MachineFacts, SystemReporter } from './presence/presence-record.ts';
+export type { StoreMetricsObserver } from './store/observed-store.ts';
+export type { MachineSelfReport, OsStatusPublisher } from './presence/presence-record.ts';
 export type { RegisterOptions } from './presence/presence-options.ts';
 export { openRegistry, openRegistryOn } from './registry.ts';
 export type { Registry } from './registry.ts';
@@ -37,7 +37,7 @@ export type {
   WatchRange,
 } from './store/store.ts';
 export { commitWholeRaftLog } from './members/commit-log.ts';
-export { RestoredData } from './members/restored-data.ts';
-export type { BackedUpCluster } from './members/restored-data.ts';
+export { RestoredEtcdEditor } from './members/restored-data.ts';
+export type { BackupClusterInfo } from './members/restored-data.ts';
 export { peekAtStore } from './view/peek-at-store.ts';
-export type { StorePeek } from './view/peek-at-store.ts';
+export type { UnverifiedStoreRead } from './view/peek-at-store.ts';

@@ -1,14 +1,14 @@
 import type { ProjectRegistry, UnitWriteResult } from '@muster/core';
 import { projectLimitsIn } from '@muster/core/confinement';
-import type { HostClaim } from '@muster/core/routes';
+import type { RouteClaimWrite } from '@muster/core/routes';
 import type { ConditionalWrite } from './records/conditional-writes.ts';
 import { parseLimits } from './records/project-codec.ts';
 import {
   projectLimitsWrite,
-  revisionSwitchWrite,
+  activateRevisionWrite,
   unitFileWrites,
 } from './records/project-writes.ts';
-import { get, oneKey } from './store/store.ts';
+import { get, singleKeyRange } from './store/store.ts';
 import type { KeyRange } from './store/store.ts';
 import type { SharedClusterView } from './view/cluster-view.ts';
 import type { StoreContext } from './view/store-context.ts';
@@ -19,7 +19,7 @@ interface Writes {
   /** Makes writes that change units. These are refused during the hold after a restore. */
   readonly ofUnits: (
     changes: ConditionalWrite[],
-    claim?: HostClaim,
+    claim?: RouteClaimWrite,
     passesHold?: boolean,
   ) => Promise<readonly UnitWriteResult[]>;
 }
@@ -37,13 +37,15 @@ export function projectRegistry(
     result?.type === 'written' ? result.revision : null;
   return {
     modRevision: async (name) => {
-      const found = await read([keys.project(name), keys.limits(name), keys.lastClaim].map(oneKey));
+      const found = await read(
+        [keys.project(name), keys.limits(name), keys.lastClaim].map(singleKeyRange),
+      );
       return Math.max(0, ...found.map(({ modRevision }) => modRevision));
     },
     storeFiles: async (files) => void (await writes.plain(unitFileWrites(keys, files))),
     switchTo: async (change, claim) =>
       revisionOf(
-        await writes.ofUnits([revisionSwitchWrite(keys, change)], claim, change.passesHold),
+        await writes.ofUnits([activateRevisionWrite(keys, change)], claim, change.passesHold),
       ),
     limits: async () => {
       if (view.isLoaded()) return projectLimitsIn((await view.open()).snapshot());

@@ -18,7 +18,7 @@ import { describePresenceContract } from './contract/presence.contract.ts';
 import { openRegistry } from './registry.ts';
 import type { Registry } from './registry.ts';
 import { describeRegistryContract } from './contract/registry.contract.ts';
-import { get, keysUnder, oneKey } from './store/store.ts';
+import { get, prefixRange, singleKeyRange } from './store/store.ts';
 import { startEtcd } from './testing/etcd.ts';
 import type { TestEtcd } from './testing/etcd.ts';
 import { describeKeys } from './testing/fixture.ts';
@@ -57,7 +57,7 @@ function makeFixture(): Promise<StoreFixture> {
     },
     expire: async (machineId) => {
       const { gets } = await direct.txn({
-        success: [get(oneKey(`${prefix}/machine/${machineId}`))],
+        success: [get(singleKeyRange(`${prefix}/machine/${machineId}`))],
       });
       const lease = gets[0]?.keys[0]?.lease ?? null;
       if (lease === null) throw new Error(`machine ${machineId} is on no lease`);
@@ -69,7 +69,7 @@ function makeFixture(): Promise<StoreFixture> {
     },
     remove: async (path) => {
       const key = `${prefix}/${path}`;
-      const range = path === '' ? keysUnder(key) : oneKey(key);
+      const range = path === '' ? prefixRange(key) : singleKeyRange(key);
       const { gets } = await direct.txn({ success: [get(range)] });
       const keys = gets[0]?.keys ?? [];
       await direct.txn({ success: keys.map((stored) => ({ type: 'delete', key: stored.key })) });
@@ -81,7 +81,7 @@ function makeFixture(): Promise<StoreFixture> {
     },
     compact: (revision) => direct.compact(revision),
     contents: async () => {
-      const { gets } = await direct.txn({ success: [get(keysUnder(`${prefix}/`))] });
+      const { gets } = await direct.txn({ success: [get(prefixRange(`${prefix}/`))] });
       return describeKeys(gets[0]?.keys ?? []);
     },
     outage,

@@ -13,8 +13,8 @@ import type {
   Maintenance,
   Revision,
   StoreConnectivity,
-  StoreIdentityRecord,
-  StoreIdentityStore,
+  EtcdIdentityRecord,
+  EtcdIdentityStore,
   UnitRegistry,
   Unsubscribe,
   WatchedRecords,
@@ -23,24 +23,28 @@ import type { TreeCopyRegistry } from '@muster/core/files';
 import type { ProxyRegistry } from '@muster/core/routes';
 import { StoreAccessRegistry } from './access-registry.ts';
 import { StoreAgentRegistry } from './agent-registry.ts';
-import { StoreCopyRegistry } from './discovery/copy-registry.ts';
+import { StoreTreeCopyRegistry } from './discovery/copy-registry.ts';
 import { DiscoveryView } from './discovery/discovery-view.ts';
 import { StoreProxyRegistry } from './discovery/proxy-registry.ts';
-import { readLeader, StoreCampaign } from './leader/campaign.ts';
+import { readLeader, LeaderElector } from './leader/campaign.ts';
 import type { LeaderCandidate } from './leader/campaign.ts';
 import { EtcdStore } from './etcd/etcd-store.ts';
 import type { EtcdOptions } from './etcd/etcd-store.ts';
 import { SharedClusterView } from './view/cluster-view.ts';
-import { ConnectivityTracker, renewalGraceMs, withConnectivity } from './store/connectivity.ts';
+import {
+  ConnectivityTracker,
+  leaseElectionGraceMs,
+  trackConnectivity,
+} from './store/connectivity.ts';
 import { StoreIdentityCheck } from './view/store-identity.ts';
 import { StoreHistory } from './history/history.ts';
-import { keysOf } from './records/keys.ts';
-import { readLeaseAges } from './presence/machine-leases.ts';
+import { createKeyBuilder } from './records/keys.ts';
+import { readLeaseTimesLeft } from './presence/machine-leases.ts';
 import type { Store, StoreMembers } from './store/store.ts';
 import { newNonce } from './store/nonce.ts';
 import { withObserver } from './store/observed-store.ts';
-import type { RegistryObserver } from './store/observed-store.ts';
-import { Presence } from './presence/presence.ts';
+import type { StoreMetricsObserver } from './store/observed-store.ts';
+import { PresenceHeartbeat } from './presence/presence.ts';
 import { withRenewalRetries } from './store/renewal-retries.ts';
 import { StoreUnitRegistry } from './unit-registry.ts';
 
@@ -57,7 +61,7 @@ export interface Registry {
   readonly proxy: ProxyRegistry;
   readonly contact: StoreConnectivity;
   readonly leases: MachineLeases;
-  readonly presence: Presence;
+  readonly presence: PresenceHeartbeat;
   readonly members: EtcdMemberProber &
     Pick<StoreMembers, 'locate'> & {
       /** See `StoreMembers.hostInUse`. Returns null if the store has no members. */
@@ -77,7 +81,7 @@ export interface Registry {
   isTrusted(): boolean;
   readonly identity: {
     /** Returns the locally saved identity of the store, which needs no connection to etcd. */
-    known(): Promise<StoreIdentityRecord | null>;
+    known(): Promise<EtcdIdentityRecord | null>;
     /** Checks the store now. @throws {StoreUntrustedError} and {StoreUnavailableError} */
     verify(): Promise<void>;
     /** Calls the listener after each response that needs a quorum, even from an untrusted store. */
@@ -85,7 +89,7 @@ export interface Registry {
   };
   /**
    * Ends watches, renewals and leadership. It does not revoke leases: for a graceful stop, call
-   * `Presence.park` and `Leadership.resign` first.
+   * `PresenceHeartbeat.park` and `Leadership.resign` first.
    */
   close(): Promise<void>;
 }
@@ -96,10 +100,10 @@ interface RegistryOptions {
   readonly machineId: string;
   readonly clock: Clock;
   readonly log: Log;
-  readonly knownStore: StoreIdentityStore;
+  readonly knownStore: EtcdIdentityStore;
   /** The TTL of machine leases. If absent, any unanswered renewal counts as an outage. */
   readonly machineTtlMs?: number;
-  readonly observer?: RegistryObserver;
+  readonly observer?: StoreMetricsObserver;
   /** See `StoreIdentityOptions.objection`. */
   readonly objection?: () => Promise<string | null>;
   /** See `StoreIdentityOptions.isEtcdManaged`. */
@@ -117,8 +121,12 @@ export function openRegistry(options: RegistryOptions & EtcdOptions): Registry {
 /** Like `openRegistry`, on any store. */
 export function openRegistryOn(bare: Store, options: RegistryOptions): Registry {
   const { clock, log, machineId, observer, machineTtlMs = 0 } = options;
-  const keys = keysOf(options.prefix);
-  const contact = new ConnectivityTracker(clock, observer?.contact, renewalGraceMs(machineTtlMs));
+  const keys = createKeyBuilder(options.prefix);
+  const contact = new ConnectivityTracker(
+    clock,
+    observer?.contact,
+    leaseElectionGraceMs(machineTtlMs),
+  );
   const closing = new AbortController();
   // Each reader of the history adds a listener to this signal.
   setMaxListeners(0, closing.signal);
@@ -126,7 +134,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
   // The leader's lease is always urgent: it is short, and there is only one in the cluster.
   const isUrgent = (lease: string): boolean => presence.isUrgent || lease !== presence.session();
   const retrying = withRenewalRetries(clock, seen, closing.signal, isUrgent);
-  const store = withConnectivity(contact, retrying);
+  const store = trackConnectivity(contact, retrying);
   const identity = new StoreIdentityCheck({
     ...options,
     store,
@@ -139,7 +147,12 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
   const renewals = observer === undefined ? {} : { onRenewal: observer.leaseRenewal };
   const probe: EtcdMemberProber['probe'] = async () =>
     (await bare.members?.probe(keys.cluster)) ?? [];
-  const presence = new Presence({ ...common, machineId, probeMembers: probe, ...renewals });
+  const presence = new PresenceHeartbeat({
+    ...common,
+    machineId,
+    probeMembers: probe,
+    ...renewals,
+  });
   const agent = new StoreAgentRegistry({ ...common, machineId, presence, ...reads });
   const view = new SharedClusterView({ ...common, ...reads });
   // The history uses the store without the connectivity tracker. Its readers must not affect
@@ -155,11 +168,11 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     agent,
     addresses: discovery.addresses,
     credentials: discovery.credentials,
-    copies: new StoreCopyRegistry(own),
+    copies: new StoreTreeCopyRegistry(own),
     proxy: new StoreProxyRegistry(own),
     units: new StoreUnitRegistry({ ...common, view, history }),
     contact,
-    leases: { ages: (machines) => readLeaseAges(store, keys, machines) },
+    leases: { ages: (machines) => readLeaseTimesLeft(store, keys, machines) },
     presence,
     members: {
       probe,
@@ -167,7 +180,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
       locate: async () => (await bare.members?.locate()) ?? [],
     },
     maintenance: () => agent.maintenance(),
-    campaign: (candidate) => new StoreCampaign({ ...common, candidate, closing: closing.signal }),
+    campaign: (candidate) => new LeaderElector({ ...common, candidate, closing: closing.signal }),
     leader: () => readLeader(seen, keys),
     revision: () => identity.revision(),
     isTrusted: () => identity.isTrusted(),

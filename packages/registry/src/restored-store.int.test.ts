@@ -1,5 +1,5 @@
 // needs: etcd etcdctl
-import type { StoreIdentityRecord } from '@muster/core';
+import type { EtcdIdentityRecord } from '@muster/core';
 import { StoreUntrustedError } from '@muster/core';
 import { EtcdStore } from './etcd/etcd-store.ts';
 import { MemoryIdentityStore, silentLog } from './fake-registry.ts';
@@ -65,7 +65,7 @@ async function isDistrusted(registry: Registry): Promise<boolean> {
 }
 
 /** Returns the record as release c0c6acb writes it. */
-function withoutLog({ clusterId, revision }: StoreIdentityRecord): StoreIdentityRecord {
+function withoutLog({ clusterId, revision }: EtcdIdentityRecord): EtcdIdentityRecord {
   return { clusterId, revision };
 }
 

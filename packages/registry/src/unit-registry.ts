@@ -1,5 +1,5 @@
 import type {
-  AuditEntry,
+  RemovalAuditEntry,
   RollingChange,
   ChangeWrite,
   ClusterView,
@@ -7,15 +7,15 @@ import type {
   StickyHomeWrite,
   MachineLossWrite,
   Machine,
-  MachineSettings,
+  OperatorMetadata,
   Maintenance,
-  Parsed,
+  ParseResult,
   Policy,
   ProjectRegistry,
   Rebalance,
   RequestedMove,
   Unit,
-  UnitDetail,
+  StoredUnitDetail,
   UnitRegistry,
   UnitWrite,
   UnitWriteResult,
@@ -24,10 +24,14 @@ import type {
 import { StoreUnavailableError, templateOf } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
 import type { KeptCopy, KeptReleaseWrite, Restore } from '@muster/core/recovery';
-import type { HostClaim } from '@muster/core/routes';
-import { writeWithHostClaim } from './records/claim-writes.ts';
-import { encodeChange, parseChange } from './records/change-codec.ts';
-import { recordWrite, unconditionalWrite, writeChanges } from './records/conditional-writes.ts';
+import type { RouteClaimWrite } from '@muster/core/routes';
+import { writeWithDomainClaim } from './records/claim-writes.ts';
+import { encodeRollingChange, parseRollingChange } from './records/change-codec.ts';
+import {
+  recordWrite,
+  unconditionalWrite,
+  commitWritesInBatches,
+} from './records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from './records/conditional-writes.ts';
 import type { SharedClusterView } from './view/cluster-view.ts';
 import {
@@ -42,15 +46,15 @@ import { encodeAudit } from './records/audit-codec.ts';
 import { StoreCredentialRegistry } from './discovery/credential-registry.ts';
 import { notifyRegistry } from './discovery/notify-registry.ts';
 import { StoreTreeRegistry } from './discovery/tree-registry.ts';
-import { readRouteAuthority } from './records/route-codec.ts';
-import { parseState } from './records/state-codec.ts';
+import { parseRouteCa } from './records/route-codec.ts';
+import { parseUnitState } from './records/state-codec.ts';
 import { encodeMaintenance } from './records/maintenance-codec.ts';
 import { encodeMoves, encodeRebalance } from './records/move-codec.ts';
 import { projectRegistry } from './project-registry.ts';
-import { encodeRestore, releaseWrite } from './records/restore-codec.ts';
+import { encodeRestore, keptCopyReleaseWrite } from './records/restore-codec.ts';
 import { homesWrite, machineLossWrite, unitRecordWrite } from './records/unit-writes.ts';
 import { encodeUpdateGroup } from './records/update-codec.ts';
-import { CompactedError, get, inChunks, oneKey, put } from './store/store.ts';
+import { CompactedError, get, inChunks, singleKeyRange, put } from './store/store.ts';
 import type { StoredKey } from './store/store.ts';
 import { RestoreHoldGuard } from './view/hold-guard.ts';
 import type { StoreContext } from './view/store-context.ts';
@@ -114,8 +118,9 @@ export class StoreUnitRegistry implements UnitRegistry {
 
   async routeCaCertificate(): Promise<string | null> {
     const { identity, keys } = this.#options;
-    const stored = (await identity.read([get(oneKey(keys.routeAuthority))])).gets[0]?.keys[0];
-    return stored === undefined ? null : readRouteAuthority(stored).cert;
+    const stored = (await identity.read([get(singleKeyRange(keys.routeAuthority))])).gets[0]
+      ?.keys[0];
+    return stored === undefined ? null : parseRouteCa(stored).cert;
   }
 
   async changes(units: readonly string[]): Promise<ReadonlyMap<string, RollingChange>> {
@@ -124,7 +129,8 @@ export class StoreUnitRegistry implements UnitRegistry {
     const names = [...new Set(units.map((unit) => templateOf(unit) ?? unit))];
     const found = await this.#read(names.map((name) => keys.change(name)));
     const changes = names.flatMap(
-      (name) => this.#parse(found.get(keys.change(name)), (each) => parseChange(name, each)) ?? [],
+      (name) =>
+        this.#parse(found.get(keys.change(name)), (each) => parseRollingChange(name, each)) ?? [],
     );
     return new Map(changes.map((change) => [change.name, change]));
   }
@@ -133,7 +139,7 @@ export class StoreUnitRegistry implements UnitRegistry {
     return this.#options.view.lacksUnit(name);
   }
 
-  async detail(name: string): Promise<UnitDetail | null> {
+  async detail(name: string): Promise<StoredUnitDetail | null> {
     await this.#options.identity.ensure();
     for (let attempt = 1; ; attempt += 1) {
       try {
@@ -146,7 +152,7 @@ export class StoreUnitRegistry implements UnitRegistry {
 
   async write(
     writes: readonly UnitWrite[],
-    claim?: HostClaim,
+    claim?: RouteClaimWrite,
   ): Promise<readonly UnitWriteResult[]> {
     const { keys } = this.#options;
     const texts = writes.map(
@@ -179,7 +185,7 @@ export class StoreUnitRegistry implements UnitRegistry {
   }
 
   async writeSettings(
-    settings: Omit<MachineSettings, 'modRevision'>,
+    settings: Omit<OperatorMetadata, 'modRevision'>,
     expect: number,
   ): Promise<UnitWriteResult> {
     const key = this.#options.keys.settings(settings.machine);
@@ -232,7 +238,7 @@ export class StoreUnitRegistry implements UnitRegistry {
     return this.#one(write, expect === 0);
   }
 
-  async noteRun(entry: AuditEntry): Promise<void> {
+  async noteRun(entry: RemovalAuditEntry): Promise<void> {
     await this.#one(unconditionalWrite([put(this.#options.keys.audit, encodeAudit([entry]))]));
   }
 
@@ -243,7 +249,7 @@ export class StoreUnitRegistry implements UnitRegistry {
 
   async writeChange({ name, expect, record }: ChangeWrite): Promise<UnitWriteResult> {
     const key = this.#options.keys.change(name);
-    return this.#one(recordWrite(key, expect, record, encodeChange), true);
+    return this.#one(recordWrite(key, expect, record, encodeRollingChange), true);
   }
 
   async kept(names: readonly string[]): Promise<ReadonlyMap<string, readonly KeptCopy[]>> {
@@ -267,7 +273,9 @@ export class StoreUnitRegistry implements UnitRegistry {
   }
 
   async releaseKept(releases: readonly KeptReleaseWrite[]): Promise<void> {
-    const outcomes = await this.#write(releases.map((r) => releaseWrite(this.#options.keys, r)));
+    const outcomes = await this.#write(
+      releases.map((r) => keptCopyReleaseWrite(this.#options.keys, r)),
+    );
     if (outcomes.some(({ type }) => type !== 'written')) throw storeReplaced();
   }
 
@@ -275,10 +283,10 @@ export class StoreUnitRegistry implements UnitRegistry {
     return this.#options.view.open();
   }
 
-  async #changeUnits(changes: ConditionalWrite[], claim?: HostClaim, onlyStops = false) {
+  async #changeUnits(changes: ConditionalWrite[], claim?: RouteClaimWrite, onlyStops = false) {
     const write = (some: readonly ConditionalWrite[]) => this.#write(some, true, onlyStops);
     const access = { keys: this.#options.keys, read: this.#read.bind(this), write };
-    const outcomes = await (claim ? writeWithHostClaim(access, changes, claim) : write(changes));
+    const outcomes = await (claim ? writeWithDomainClaim(access, changes, claim) : write(changes));
     return outcomes.map(toResult);
   }
 
@@ -297,7 +305,13 @@ export class StoreUnitRegistry implements UnitRegistry {
     await identity.ensure();
     const fence = identity.fence();
     const guard = changesUnits ? await this.#hold.compare(onlyStops) : undefined;
-    const outcomes = await writeChanges({ store, fence, guard, auditKey: keys.audit, changes });
+    const outcomes = await commitWritesInBatches({
+      store,
+      fence,
+      guard,
+      auditKey: keys.audit,
+      changes,
+    });
     if (outcomes.every(({ type }) => type !== 'fenced')) return outcomes;
     // `verify` and `read` throw an error that says what is wrong with the store.
     if (guard === undefined) await identity.verify();
@@ -306,10 +320,10 @@ export class StoreUnitRegistry implements UnitRegistry {
     return outcomes;
   }
 
-  async #detail(name: string): Promise<UnitDetail | null> {
+  async #detail(name: string): Promise<StoredUnitDetail | null> {
     const { store, keys } = this.#options;
     const head = await store.txn({
-      success: [get(oneKey(keys.unit(name))), get(oneKey(keys.placement(name)))],
+      success: [get(singleKeyRange(keys.unit(name))), get(singleKeyRange(keys.placement(name)))],
     });
     const unit = this.#parse(head.gets[0]?.keys[0], (stored) => parseUnit(name, stored));
     if (unit === null) return null;
@@ -328,7 +342,7 @@ export class StoreUnitRegistry implements UnitRegistry {
     );
     const each = <T>(
       key: (machine: string, unit: string) => string,
-      parse: (at: { machine: string; unit: string }, stored: StoredKey) => Parsed<T>,
+      parse: (at: { machine: string; unit: string }, stored: StoredKey) => ParseResult<T>,
     ): T[] =>
       machines.flatMap((machine) => {
         const at = { machine, unit: name };
@@ -339,9 +353,11 @@ export class StoreUnitRegistry implements UnitRegistry {
       unit,
       file: found.get(keys.file(unit.hash))?.value ?? null,
       failures: placement?.failures ?? null,
-      change: this.#parse(found.get(keys.change(group)), (stored) => parseChange(group, stored)),
+      change: this.#parse(found.get(keys.change(group)), (stored) =>
+        parseRollingChange(group, stored),
+      ),
       assignments: each(keys.assignment, parseAssignment),
-      states: each(keys.state, parseState),
+      states: each(keys.state, parseUnitState),
     };
   }
 
@@ -353,13 +369,15 @@ export class StoreUnitRegistry implements UnitRegistry {
     const at = revision === undefined ? {} : { revision };
     const found = new Map<string, StoredKey>();
     for (const chunk of inChunks(keys, getsPerTxn)) {
-      const { gets } = await store.txn({ success: chunk.map((key) => get(oneKey(key), at)) });
+      const { gets } = await store.txn({
+        success: chunk.map((key) => get(singleKeyRange(key), at)),
+      });
       for (const stored of gets.flatMap((page) => page.keys)) found.set(stored.key, stored);
     }
     return found;
   }
 
-  #parse<T>(stored: StoredKey | undefined, parse: (stored: StoredKey) => Parsed<T>): T | null {
+  #parse<T>(stored: StoredKey | undefined, parse: (stored: StoredKey) => ParseResult<T>): T | null {
     if (stored === undefined) return null;
     const parsed = parse(stored);
     if (parsed.type === 'parsed') return parsed.record;

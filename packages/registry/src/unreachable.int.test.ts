@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
 import { EtcdStore } from './etcd/etcd-store.ts';
-import { MemberStore } from './etcd/member-store.ts';
+import { SingleMemberStore } from './etcd/member-store.ts';
 
 jest.setTimeout(60_000);
 
@@ -79,7 +79,7 @@ test('if a connection attempt gets no answer, a new one is made', async () => {
   }
 });
 
-test.each<[string, (member: MemberStore) => Promise<unknown>]>([
+test.each<[string, (member: SingleMemberStore) => Promise<unknown>]>([
   ['transaction', (member) => member.txn({ success: [] })],
   ['renewal', (member) => member.renewLease('1', 2000)],
   [
@@ -103,7 +103,7 @@ test.each<[string, (member: MemberStore) => Promise<unknown>]>([
   const address = server.address() as AddressInfo;
   await once(server.close(), 'close');
   const endpoint = `http://127.0.0.1:${address.port}`;
-  const member = new MemberStore({ endpoint, tls: undefined, title: endpoint });
+  const member = new SingleMemberStore({ endpoint, tls: undefined, title: endpoint });
   try {
     await expect(ask(member)).rejects.toThrow('ECONNREFUSED');
     await once(server.listen(address.port, '127.0.0.1'), 'listening');

@@ -1,5 +1,5 @@
 import { HttpError } from '@muster/api';
-import type { BackupSource } from '@muster/api';
+import type { BackupStreamFactory } from '@muster/api';
 import { ReconcileLoop } from '@muster/core';
 import type { TreeStore, TreeProvider } from '@muster/core/files';
 import type { ComponentContext, Config } from '@muster/host';
@@ -33,7 +33,7 @@ export interface BackupApiDependencies extends StoreOptions {
 export function backupApiOptions(
   context: BackupContext,
   { files: { trees }, ...store }: BackupApiDependencies,
-): { backups?: BackupSource } {
+): { backups?: BackupStreamFactory } {
   if (context.config.membership?.etcd !== null) return {};
   const parts = backupParts(context, store);
   if (parts === null) return { backups: () => refuseOnWorker(store.admin) };

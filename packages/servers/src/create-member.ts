@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { ApiServerOptions, ClusterAccess } from '@muster/api';
+import type { ApiServerOptions, ClusterAuthServices } from '@muster/api';
 import { ReconcileLoop, untilAborted } from '@muster/core';
 import { currentListenAddress, serviceUrl, writeMembership } from '@muster/host';
 import type { ComponentContext, Membership } from '@muster/host';
@@ -107,7 +107,7 @@ export function createMembershipComponent(
 }
 
 /** Returns what the API needs to check the roles of callers, and to admit and revoke machines. */
-function clusterAccess({ registry, admin }: Context, membership: Membership): ClusterAccess {
+function clusterAccess({ registry, admin }: Context, membership: Membership): ClusterAuthServices {
   return {
     role: membership.role,
     registry: registry.access,

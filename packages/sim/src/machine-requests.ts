@@ -3,10 +3,10 @@ import type { Clock, UnitRegistry } from '@muster/core';
 import {
   beginRebalance,
   forgetMachine,
-  moveUnit,
+  requestUnitMove,
   writeCordon,
-  writeDrain,
-  writeReboot,
+  requestDrain,
+  requestReboot,
 } from '@muster/api';
 import type { Operation } from './plan.ts';
 
@@ -37,7 +37,7 @@ export async function requestForMachine(
   switch (type) {
     case 'drain':
     case 'forced-drain':
-      return (await writeDrain(writer, machine, { force: type === 'forced-drain' })).result;
+      return (await requestDrain(writer, machine, { force: type === 'forced-drain' })).result;
     case 'cordon':
       await writeCordon(writer, machine, {});
       return 'cordoned';
@@ -46,12 +46,12 @@ export async function requestForMachine(
       return 'uncordoned';
     case 'move':
       return (
-        await moveUnit({ ...writer, explainer: createExplainer() }, unit, machine, {
+        await requestUnitMove({ ...writer, explainer: createExplainer() }, unit, machine, {
           leaveData: true,
         })
       ).result;
     case 'reboot':
-      return (await writeReboot(writer, machine, {})).result;
+      return (await requestReboot(writer, machine, {})).result;
     case 'forget':
       return (await forgetMachine(writer, machine, { dropsHomes: true })).result;
     case 'rebalance':

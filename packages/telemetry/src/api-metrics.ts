@@ -1,7 +1,7 @@
-import type { ApiObserver } from '@muster/api';
+import type { ApiMetricsObserver } from '@muster/api';
 import type { MetricFactory } from './metric-factory.ts';
 
-export function apiMetrics(factory: MetricFactory): ApiObserver {
+export function apiMetrics(factory: MetricFactory): ApiMetricsObserver {
   const requests = factory.counter(
     'muster_api_requests_total',
     'Requests that were answered, by route, method and class of status.',

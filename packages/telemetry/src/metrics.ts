@@ -1,9 +1,9 @@
 import { Registry } from 'prom-client';
 import type { AgentObserver } from '@muster/agent';
-import type { ApiObserver, MetricsPage } from '@muster/api';
+import type { ApiMetricsObserver, PrometheusExporter } from '@muster/api';
 import type { Clock, JobEnd, StoreConnectivity } from '@muster/core';
 import { causeCodes, version } from '@muster/core';
-import type { RegistryObserver } from '@muster/registry';
+import type { StoreMetricsObserver } from '@muster/registry';
 import type { PlanCounts, SchedulerObserver } from '@muster/scheduler';
 import type { BusObserver } from '@muster/systemd';
 import { apiMetrics } from './api-metrics.ts';
@@ -15,7 +15,7 @@ import type { ServerMetricSource } from './server-metrics.ts';
 import { treeMetrics } from './tree-metrics.ts';
 import type { TreeObserver } from './tree-metrics.ts';
 import { unitMetrics } from './unit-metrics.ts';
-import type { UsageSource } from './unit-metrics.ts';
+import type { UsageMetricSource } from './unit-metrics.ts';
 
 /** Values that are read only when the metrics are requested. */
 interface MetricSources {
@@ -32,7 +32,7 @@ interface MetricSources {
     unhealthy(): number;
   } | null;
   readonly offlineStart: { units(): number | null };
-  readonly use: UsageSource;
+  readonly use: UsageMetricSource;
   /** Returns null on a machine that does not lead. */
   readonly causes: () => readonly { readonly code: string }[] | null;
   readonly servers: () => ServerMetricSource;
@@ -43,13 +43,13 @@ interface MetricSources {
  * describes them.
  */
 export interface Metrics {
-  readonly page: MetricsPage;
-  readonly registry: Omit<RegistryObserver, 'contact'>;
+  readonly page: PrometheusExporter;
+  readonly registry: Omit<StoreMetricsObserver, 'contact'>;
   readonly bus: BusObserver;
   readonly jobEnded: (end: JobEnd) => void;
   readonly agent: AgentObserver;
   readonly scheduler: SchedulerObserver;
-  readonly api: ApiObserver;
+  readonly api: ApiMetricsObserver;
   readonly trees: TreeObserver;
   /** @param waiting - the number of changed keys that need a restart */
   readonly reloaded: (result: 'applied' | 'refused', waiting: number) => void;

@@ -1,6 +1,6 @@
 import { RoutedCluster, shop } from '../../api/src/testing/routed-cluster.ts';
 import { realClock } from '../../registry/src/store/real-clock.ts';
-import { countMoves } from '../../scheduler/src/leader/plan-counts.ts';
+import { countMaintenanceAndMoves } from '../../scheduler/src/leader/plan-counts.ts';
 import { MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
 import { createMetrics } from './metrics.ts';
 
@@ -18,7 +18,7 @@ test('a leader has the metrics of routes, as long as it leads', async () => {
   const plan = async (): Promise<void> => {
     const snapshot = await routed.snapshot();
     const counts = { units: 4, machines: 3, unplaced: 0, absent: 0, isBraked: false };
-    metrics.scheduler.planned({ ...counts, ...countMoves(snapshot), snapshot });
+    metrics.scheduler.planned({ ...counts, ...countMaintenanceAndMoves(snapshot), snapshot });
   };
   routed.startShop();
   await plan();

@@ -2,7 +2,7 @@ import type { UsageSample } from '@muster/core';
 import type { MetricFactory } from './metric-factory.ts';
 import type { ProjectLookup } from './unit-projects.ts';
 
-export interface UsageSource {
+export interface UsageMetricSource {
   readonly meter: { sample(): Promise<UsageSample> };
   readonly projectsOf: ProjectLookup;
 }
@@ -18,7 +18,7 @@ const figures = [
 ] as const;
 
 /** Creates the usage metrics of units. Returns a function that samples them before a scrape. */
-export function unitMetrics(factory: MetricFactory): (source?: UsageSource) => Promise<void> {
+export function unitMetrics(factory: MetricFactory): (source?: UsageMetricSource) => Promise<void> {
   const metrics = figures.map(([field, type, name, help]) => ({
     field,
     metric: factory[type](name, help, ['unit', 'project']),

@@ -3,15 +3,15 @@ import type { AccessRegistry, Authorities, Authority, Identity, Origin } from '@
 import type { JoiningMachine, IssuedCertificates } from '@muster/protocol';
 import { createKey, publicKeyOf, sha256 } from './keys.ts';
 import {
-  anyMachineDnsName,
-  certificateDomain,
+  sharedMachineTlsName,
+  internalDnsSuffix,
   etcdUserOf,
   machineDnsName,
   serverName,
   serverUrl,
 } from './names.ts';
 import { certificateStartOf, certificateLifeMs } from './validity.ts';
-import { createAuthority, signCertificate, signWithStartTime } from './x509.ts';
+import { createAuthority, signCertificate, reissueWithStartTime } from './x509.ts';
 
 /** CAs are valid from 2000: they cannot be renewed, so a clock that is ahead must not matter. */
 const authorityBeginning = Date.UTC(2000, 0);
@@ -65,15 +65,19 @@ export function backdateCertificate(
   cert: string,
   now: number,
 ): Promise<string> {
-  return signWithStartTime(authority, cert, Math.min(certificateStartOf(cert), now - backdateMs));
+  return reissueWithStartTime(
+    authority,
+    cert,
+    Math.min(certificateStartOf(cert), now - backdateMs),
+  );
 }
 
 function dnsNamesOf({ name, role, hostname }: Identity): string[] {
   if (!isMachineRole(role)) return [];
-  const names = [machineDnsName(name), anyMachineDnsName];
+  const names = [machineDnsName(name), sharedMachineTlsName];
   if (role === 'worker') return names;
   const host = (hostname ?? '').toLowerCase();
-  const isUsable = /^[a-z\d-]+(\.[a-z\d-]+)*$/.test(host) && !host.endsWith(certificateDomain);
+  const isUsable = /^[a-z\d-]+(\.[a-z\d-]+)*$/.test(host) && !host.endsWith(internalDnsSuffix);
   return [...names, serverName, ...(isUsable ? [host] : [])];
 }
 
@@ -84,7 +88,7 @@ interface FirstServer {
 }
 
 /** Issues the certificates of the first server, which needs them before etcd exists. */
-export async function issueFirstServer(
+export async function issueFirstServerCerts(
   authorities: Authorities,
   server: FirstServer & { readonly now: number },
 ): Promise<IssuedCertificates> {
@@ -102,17 +106,20 @@ export async function issueFirstServer(
 export async function storeClusterAuthorities(
   registry: AccessRegistry,
   authorities: Authorities,
-  server: FirstServer & { readonly origin: TimedOrigin },
+  server: FirstServer & { readonly origin: RequesterAndTime },
 ): Promise<'founded' | 'taken'> {
   const stored = await registry.found(authorities, firstServerIdentity(server, server.origin));
   return stored.api.cert === authorities.api.cert ? 'founded' : 'taken';
 }
 
 /** Who made a request and when. What the request creates is valid from that time. */
-export type TimedOrigin = Origin & { readonly at: number };
+export type RequesterAndTime = Origin & { readonly at: number };
 
 /** Returns the certificate record of the first server, which joins without a token. */
-export function firstServerIdentity({ key, machine }: FirstServer, origin: TimedOrigin): Identity {
+export function firstServerIdentity(
+  { key, machine }: FirstServer,
+  origin: RequesterAndTime,
+): Identity {
   return {
     name: machine.id,
     role: 'server',

@@ -11,7 +11,7 @@ const maxCommonNameLength = 64;
  * Creates the internal CA for routes. It cannot be renewed, so a wrong clock must not shorten it.
  * Its name is unique, so that a client can trust those of several clusters.
  */
-export function createRouteAuthority(now: number): Promise<Authority> {
+export function createRouteCa(now: number): Promise<Authority> {
   return createAuthority(`muster routes CA ${nodeCrypto().randomBytes(4).toString('hex')}`, {
     from: Date.UTC(2000, 0),
     until: Math.max(now, Date.UTC(2026, 0)) + 20 * 365 * dayMs,
@@ -19,7 +19,7 @@ export function createRouteAuthority(now: number): Promise<Authority> {
 }
 
 /** Returns a web server's certificate as PEM. It is backdated a day, for clocks that are behind. */
-export async function issueHostCertificate(
+export async function issueDomainCertificate(
   authority: Authority,
   { publicKey: spki, host }: { readonly publicKey: Buffer; readonly host: string },
   now: number,
@@ -49,7 +49,7 @@ export async function issueHostCertificate(
 }
 
 /** Returns a PKCS #10 request for a host in DER. */
-export async function createHostSigningRequest(key: string, host: string): Promise<Buffer> {
+export async function createDomainCsr(key: string, host: string): Promise<Buffer> {
   const x509 = loadX509();
   const name = commonNameOf(host);
   const isCritical = name.length === 0;

@@ -4,18 +4,14 @@ export {
   firstServerIdentity,
   storeClusterAuthorities,
   issueCertificates,
-  issueFirstServer,
+  issueFirstServerCerts,
   issueTemporaryRootCertificate,
 } from './certificates.ts';
-export type { TimedOrigin } from './certificates.ts';
+export type { RequesterAndTime } from './certificates.ts';
+export { createDomainCsr, createRouteCa, issueDomainCertificate } from './host-certificates.ts';
+export { createKey, caFingerprintOf, nodeCrypto, publicKeyOf, sha256 } from './keys.ts';
 export {
-  createHostSigningRequest,
-  createRouteAuthority,
-  issueHostCertificate,
-} from './host-certificates.ts';
-export { createKey, fingerprintOf, nodeCrypto, publicKeyOf, sha256 } from './keys.ts';
-export {
-  anyMachineDnsName,
+  sharedMachineTlsName,
   apiPort,
   etcdUserOf,
   machineDnsName,
@@ -23,15 +19,15 @@ export {
   serverUrl,
 } from './names.ts';
 export {
-  assertSameRole,
+  assertOneRolePerName,
   createToken,
   idOfToken,
-  parseToken,
+  splitJoinToken,
   readAuthorities,
   renderToken,
   roleAndProjectOf,
   describeRole,
-  tokenId,
+  shortTokenId,
 } from './tokens.ts';
 export {
   certificateStartOf,

@@ -22,7 +22,7 @@ export function sha256(data: Buffer | string): string {
 }
 
 /** Returns the SHA-256 of a CA's public key, which each join token contains. */
-export function fingerprintOf(cert: string): string {
+export function caFingerprintOf(cert: string): string {
   return sha256(publicKeyOf(cert));
 }
 

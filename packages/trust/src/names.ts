@@ -2,12 +2,12 @@
 export const apiPort = 7450;
 
 /** These DNS names exist only in certificates. Nobody looks them up. */
-export const certificateDomain = 'muster.internal';
+export const internalDnsSuffix = 'muster.internal';
 export const serverName = 'server.muster.internal';
-export const anyMachineDnsName = 'machine.muster.internal';
+export const sharedMachineTlsName = 'machine.muster.internal';
 
 export function machineDnsName(id: string): string {
-  return `${id}.${certificateDomain}`;
+  return `${id}.${internalDnsSuffix}`;
 }
 
 export function serverUrl(address: string, port = apiPort): string {

@@ -1,13 +1,13 @@
 import { ConflictError, InvalidInputError, isMachineRole } from '@muster/core';
 import type { AccessRegistry, Authorities, Identity, JoinToken } from '@muster/core';
-import type { NewTokenBody, TokenBody } from '@muster/protocol';
-import type { TimedOrigin } from './certificates.ts';
-import { fingerprintOf, nodeCrypto, sha256 } from './keys.ts';
+import type { NewTokenBody, TokenInfoBody } from '@muster/protocol';
+import type { RequesterAndTime } from './certificates.ts';
+import { caFingerprintOf, nodeCrypto, sha256 } from './keys.ts';
 
 const defaultValidMs = 24 * 3600_000;
 
 /** Splits a token. @throws {InvalidInputError} that does not quote the possibly secret text */
-export function parseToken(text: string): { fingerprint: string; secret: string } {
+export function splitJoinToken(text: string): { fingerprint: string; secret: string } {
   const [, fingerprint, secret] = /^muster1_([\da-f]{64})_([\da-f]{32})$/.exec(text.trim()) ?? [];
   if (fingerprint !== undefined && secret !== undefined) return { fingerprint, secret };
   throw new InvalidInputError(
@@ -16,18 +16,24 @@ export function parseToken(text: string): { fingerprint: string; secret: string 
 }
 
 /** Returns the short id that names a token in lists and logs. It does not reveal the secret. */
-export function tokenId(hash: string): string {
+export function shortTokenId(hash: string): string {
   return hash.slice(0, 12);
 }
 
 /** Returns the id of a token from its full text. @throws {InvalidInputError} if it is malformed */
 export function idOfToken(text: string): string {
-  return tokenId(sha256(parseToken(text).secret));
+  return shortTokenId(sha256(splitJoinToken(text).secret));
 }
 
-export function renderToken(token: JoinToken): TokenBody {
+export function renderToken(token: JoinToken): TokenInfoBody {
   const { hash, name, expiresAt, origin } = token;
-  return { id: tokenId(hash), ...roleAndProjectOf(token), name, expiresAt, createdBy: origin.by };
+  return {
+    id: shortTokenId(hash),
+    ...roleAndProjectOf(token),
+    name,
+    expiresAt,
+    createdBy: origin.by,
+  };
 }
 
 type Rights = Pick<JoinToken, 'role' | 'project'>;
@@ -46,7 +52,7 @@ interface WantedToken extends Rights {
   readonly name: string | null;
   /** How long the token is valid. Defaults to 24 hours. */
   readonly validMs?: number;
-  readonly origin: TimedOrigin;
+  readonly origin: RequesterAndTime;
 }
 
 /** Stores a new token, and removes those that have expired. */
@@ -70,7 +76,7 @@ export async function createToken(
     );
   }
   const { api } = await readAuthorities(registry);
-  if (name !== null) assertSameRole(await registry.holder(name), wanted, origin.at);
+  if (name !== null) assertOneRolePerName(await registry.holder(name), wanted, origin.at);
   for (const { hash, expiresAt } of await registry.tokens()) {
     if (expiresAt <= origin.at) await registry.deleteToken(hash);
   }
@@ -83,11 +89,11 @@ export async function createToken(
     origin,
   };
   await registry.putToken(token);
-  return { ...renderToken(token), token: `muster1_${fingerprintOf(api.cert)}_${secret}` };
+  return { ...renderToken(token), token: `muster1_${caFingerprintOf(api.cert)}_${secret}` };
 }
 
 /** Refuses a second role for a name, so that the list of certificates shows what it may do. */
-export function assertSameRole(
+export function assertOneRolePerName(
   holder: Identity | null,
   { role, project }: Rights,
   now: number,

@@ -74,7 +74,7 @@ export async function signCertificate(
 }
 
 /** Returns a copy of a certificate of this CA that is valid from another time. */
-export async function signWithStartTime(
+export async function reissueWithStartTime(
   authority: Authority,
   pem: string,
   from: number,

@@ -3,7 +3,7 @@ import { release } from 'node:os';
 import { untilAborted } from '@muster/core';
 import type { ComponentContext } from '@muster/host';
 import type { Registry } from '@muster/registry';
-import { BusHostSystem } from '@muster/systemd';
+import { BusOsRebootServices } from '@muster/systemd';
 import type { MachineRunner } from '@muster/systemd';
 import { openBootStateFile, OsStateReporter, readOsVersion } from './os-state-reporter.ts';
 import { localEtcdMemberIds } from './local-members.ts';
@@ -46,7 +46,7 @@ export async function createOsUpdates(
     return command === null ? null : runShellCommand(command, commandTimeoutMs[key], env);
   };
   const run = async (signal: AbortSignal): Promise<void> => {
-    const host = new BusHostSystem({ env, clock, log });
+    const host = new BusOsRebootServices({ env, clock, log });
     const loop = new RebootController({
       state,
       host,

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { Log, MachineOsStatus, Revision } from '@muster/core';
 import { rebootNeedValues } from '@muster/core';
 import { isJsonObject, readFileIfPresent, StateFile } from '@muster/host';
-import type { SystemReporter } from '@muster/registry';
+import type { OsStatusPublisher } from '@muster/registry';
 import type { RebootNeedReport } from './reboot-need.ts';
 
 /** The facts that are not saved across restarts. Each is null if unknown or not applicable. */
@@ -20,7 +20,7 @@ interface OsStateReporterOptions {
   readonly kernel: string;
   readonly file: Pick<StateFile<BootState>, 'load' | 'save'>;
   readonly readVersion: () => Promise<string | null>;
-  readonly reporter: SystemReporter;
+  readonly reporter: OsStatusPublisher;
   readonly log: Log;
 }
 

@@ -2,7 +2,7 @@ import { SystemdRefusedError, SystemdUnavailableError } from '@muster/core';
 import type { MachineOsStatus, RebootTask } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { MemoryLeaseStore, MemoryStore, openFakeRegistry } from '@muster/registry';
-import type { Inhibitor } from '@muster/systemd';
+import type { LogindInhibitor } from '@muster/systemd';
 import type { BootState } from './os-state-reporter.ts';
 import type { ShellCommandResult } from './shell-command.ts';
 import { RebootController } from './reboot-controller.ts';
@@ -34,11 +34,11 @@ class TestMachine {
     },
   });
   version = '1';
-  runs = (): Inhibitor[] => [];
+  runs = (): LogindInhibitor[] => [];
   hasFile = false;
   staged: string | null = null;
   needed: ShellCommandResult | null = null;
-  blockers: Inhibitor[] = [];
+  blockers: LogindInhibitor[] = [];
   isGoingDown = false;
   failure: Error | null = null;
   /** For each request to reboot, what etcd had as `goesDown`. */

@@ -1,13 +1,13 @@
 import { ReconcileLoop, StoreUnavailableError } from '@muster/core';
 import type { AgentRegistry, Maintenance, Systemd } from '@muster/core';
-import type { HostSystem } from '@muster/systemd';
+import type { OsRebootServices } from '@muster/systemd';
 import { Rebooter, rebootPermissionOf } from './rebooter.ts';
 import { watchRebootNeed } from './reboot-need.ts';
 import type { RebootNeedReport, RebootNeedSources } from './reboot-need.ts';
 import type { RebooterOptions } from './rebooter.ts';
 
 export interface RebootControllerOptions extends RebooterOptions, RebootNeedSources {
-  readonly host: HostSystem;
+  readonly host: OsRebootServices;
   readonly agent: Pick<AgentRegistry, 'snapshot' | 'onChange'>;
   readonly systemd: Pick<Systemd, 'files'>;
   /** Returns this machine's maintenance record, which contains its reboot task, or null. */

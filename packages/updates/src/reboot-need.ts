@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { unknownNextOsVersion } from '@muster/core';
 import type { Clock, MachineOsStatus } from '@muster/core';
-import type { HostSystem } from '@muster/systemd';
+import type { OsRebootServices } from '@muster/systemd';
 import { toShortLine } from './short-line.ts';
 import type { ShellCommandResult } from './shell-command.ts';
 
@@ -13,7 +13,7 @@ type Finding = RebootNeedReport & { readonly cause?: string };
 export const rebootRequiredFile = '/run/reboot-required';
 
 export interface RebootNeedSources {
-  readonly host: Pick<HostSystem, 'stagedVersion'>;
+  readonly host: Pick<OsRebootServices, 'stagedVersion'>;
   /** Whether `rebootRequiredFile` exists. */
   readonly hasFile: () => boolean;
   /** Runs the command `updates.needed`. Returns null if none is configured. */

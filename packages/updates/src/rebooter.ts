@@ -9,7 +9,7 @@ import type {
   RebootTask,
   Revision,
 } from '@muster/core';
-import type { HostSystem, Inhibitor } from '@muster/systemd';
+import type { OsRebootServices, LogindInhibitor } from '@muster/systemd';
 import { toShortLine } from './short-line.ts';
 import type { ShellCommandResult } from './shell-command.ts';
 import type { OsStateReporter } from './os-state-reporter.ts';
@@ -18,9 +18,9 @@ export interface RebooterOptions {
   readonly state: OsStateReporter;
   readonly agent: Pick<AgentRegistry, 'snapshot'>;
   readonly clients: Pick<Agent['leaving'], 'mayGoDown' | 'staysUp'>;
-  readonly host: Pick<HostSystem, 'blockers' | 'isGoingDown' | 'reboot'>;
+  readonly host: Pick<OsRebootServices, 'blockers' | 'isGoingDown' | 'reboot'>;
   /** The running `musterctl run` commands, which block a reboot. None starts after `goesDown`. */
-  readonly runs?: () => readonly Inhibitor[];
+  readonly runs?: () => readonly LogindInhibitor[];
   /** Runs the command `updates.reboot`. Returns null if none is configured. */
   readonly rebootCommand: () => Promise<ShellCommandResult> | null;
   readonly clock: Clock;
@@ -77,7 +77,7 @@ export class Rebooter {
     else state.found({ staysUp: failure.text });
   }
 
-  #runs(): readonly Inhibitor[] {
+  #runs(): readonly LogindInhibitor[] {
     return this.#options.runs?.() ?? [];
   }
 
@@ -148,7 +148,7 @@ export function rebootPermissionOf(
 interface Circumstances extends Pick<AgentSnapshot, 'assignments'> {
   /** The time on this machine's clock, in ms since the epoch. */
   readonly now: number;
-  readonly blockers: readonly Inhibitor[];
+  readonly blockers: readonly LogindInhibitor[];
 }
 
 /** Returns why the machine must not reboot now, even if the reboot is forced. Null if it may. */

@@ -1,5 +1,5 @@
 import { useLayoutEffect } from 'preact/hooks';
-import type { LiveCluster } from './live/live-cluster.ts';
+import type { ClusterAutoRefresher } from './live/live-cluster.ts';
 import { formatNumber, formatTimeOfDay } from './model/text.ts';
 import { Header } from './parts/header.tsx';
 import { PageContext } from './parts/hooks.ts';
@@ -13,7 +13,7 @@ import { RoutesView } from './views/routes.tsx';
 import { UnitView } from './views/unit.tsx';
 import { UnitsView } from './views/units.tsx';
 
-export function App({ live }: { live: LiveCluster }) {
+export function App({ live }: { live: ClusterAutoRefresher }) {
   const { cluster, log, rights, problem, isLockedOut } = live;
   const page = cluster && log && rights && !isLockedOut ? { cluster, log, rights } : null;
   const wrong = cluster?.answers.causes?.total;
@@ -80,7 +80,7 @@ function viewOf(view: string, name: string, verdict: string) {
   }
 }
 
-function NoPicture({ live: { problem, isLockedOut } }: { live: LiveCluster }) {
+function NoPicture({ live: { problem, isLockedOut } }: { live: ClusterAutoRefresher }) {
   if (problem === null) return <p class="lead">Reading the cluster …</p>;
   return (
     <>

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import type { RequestOptions } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { operations } from '../../api/src/operations.ts';
+import { apiOperations } from '../../api/src/operations.ts';
 import { idOf, MadeUpCluster } from './testing/made-up-cluster.ts';
 import { pageBytes } from './testing/page-size.ts';
 import { startWeb } from './testing/web-process.ts';
@@ -95,7 +95,7 @@ test.each(['GET /', 'GET /v1/units', 'OPTIONS /v1/units'])(
 
 test('every route of the API that is not in the list is refused', async () => {
   const passed: string[] = [];
-  for (const route of [...Object.keys(operations), '/metrics', '/fleet/v1/units']) {
+  for (const route of [...Object.keys(apiOperations), '/metrics', '/fleet/v1/units']) {
     const path = route.replace('{id}', idOf(0)).replace(/\{\w+\}/, name);
     for (const method of ['GET', 'PUT', 'POST', 'PATCH', 'DELETE']) {
       const status = await site.status(

@@ -1,9 +1,9 @@
 import { render } from 'preact';
 import { App } from './app.tsx';
-import { LiveCluster } from './live/live-cluster.ts';
+import { ClusterAutoRefresher } from './live/live-cluster.ts';
 import { handleShortcutKey } from './parts/keys.tsx';
 
-const live = new LiveCluster(draw);
+const live = new ClusterAutoRefresher(draw);
 
 function draw(): void {
   render(<App live={live} />, document.body);

@@ -2,7 +2,7 @@ import {
   backoffMs,
   groupBy,
   HostUnitError,
-  isJobDone,
+  isOnceJobDone,
   MusterError,
   StoreUnavailableError,
   SystemdUnavailableError,
@@ -222,7 +222,7 @@ export class Applier {
     if (mark === undefined) return;
     const { systemd } = this.#options;
     // After an undo, systemd still remembers the failure of the other version of the job.
-    if (isJobDone(mark?.stage)) await systemd.resetFailed(unit);
+    if (isOnceJobDone(mark?.stage)) await systemd.resetFailed(unit);
     await systemd.setRunMark(unit, mark);
   }
 

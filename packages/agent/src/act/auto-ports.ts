@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { factsOf, StoreUnavailableError, waitsForRestart } from '@muster/core';
+import { unitFactsOf, StoreUnavailableError, waitsForRestart } from '@muster/core';
 import type { Clock, LoadedUnit, Log, Prober, Systemd } from '@muster/core';
 import { formatPortSpan } from '@muster/core/confinement';
 import type { PortSpan } from '@muster/core/confinement';
@@ -15,7 +15,7 @@ import {
 } from '../decide/choose-port.ts';
 import { holdBackBlockedTasks } from '../decide/hold-back.ts';
 import type { TaskBlocker, TasksByReadiness } from '../decide/hold-back.ts';
-import { isUp } from '../decide/predicates.ts';
+import { isRunningOrChanging } from '../decide/predicates.ts';
 import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { CheckpointCache } from './checkpoints.ts';
 
@@ -161,13 +161,13 @@ export class AutoPortAllocator {
 
   /** A healing task has no text, so it needs a port if its unit already has one. */
   #needsPort({ unit, text, job }: UnitTask): boolean {
-    return text ? factsOf(unit, text).hasAutoPort : job === 'start' && this.#given.has(unit);
+    return text ? unitFactsOf(unit, text).hasAutoPort : job === 'start' && this.#given.has(unit);
   }
 
   async #give(tasks: readonly UnitTask[], pass: Pass): Promise<void> {
     const { systemd, log } = this.#options;
     const yielding = pass.inputs.filter(
-      ({ unit, loaded }) => this.#yielding.has(unit) && !isUp(loaded),
+      ({ unit, loaded }) => this.#yielding.has(unit) && !isRunningOrChanging(loaded),
     );
     const due = [...tasks, ...yielding].map(({ unit }) => unit);
     const units = [...new Set([...due, ...this.#crashing(pass)])];
@@ -245,7 +245,7 @@ export class AutoPortAllocator {
     if (fileHash === null || this.#neededFor.get(unit) === fileHash) return false;
     const text = hasOneFile(input) ? health.textOf(input) : null;
     if (text === null) return false;
-    if (!factsOf(unit, text).hasAutoPort) return true;
+    if (!unitFactsOf(unit, text).hasAutoPort) return true;
     this.#neededFor.set(unit, fileHash);
     return false;
   }
@@ -283,7 +283,7 @@ export class AutoPortAllocator {
 }
 
 function mayListen(loaded: LoadedUnit): boolean {
-  return isUp(loaded) && !waitsForRestart(loaded.subState);
+  return isRunningOrChanging(loaded) && !waitsForRestart(loaded.subState);
 }
 
 /** Returns whether the assigned file is on disk, and no process of an older file can be running. */

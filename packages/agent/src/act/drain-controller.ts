@@ -2,20 +2,20 @@ import { isActive } from '@muster/core';
 import type { AgentRegistry } from '@muster/core';
 import {
   dnsClientsGoneAt,
-  planDrains,
+  planClientDrains,
   stopsOrRestartsUnit,
-  unknownVisibility,
+  unknownDnsVisibility,
 } from '../decide/drain.ts';
-import type { DrainingCopy, DrainPlan } from '../decide/drain.ts';
+import type { DrainingCopy, ClientDrainPlan } from '../decide/drain.ts';
 import type { TasksByReadiness } from '../decide/hold-back.ts';
 import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { CheckpointCache } from './checkpoints.ts';
-import { DrainSettingsCache, mayHaveRoutesOrProxy, mayNeedDrain } from './drain-settings.ts';
+import { DrainSettingsCache, mayHaveRoutesOrProxy, mayNeedClientDrain } from './drain-settings.ts';
 import type { DrainSettingsWithRoutes } from './drain-settings.ts';
 import { ProxyUsagePoller } from './proxy-usage.ts';
 import type { ProxyUsagePollerOptions } from './proxy-usage.ts';
 
-export interface DrainControllerOptions extends ProxyUsagePollerOptions {
+export interface ClientDrainOptions extends ProxyUsagePollerOptions {
   readonly registry: Pick<AgentRegistry, 'snapshot'>;
 }
 
@@ -39,14 +39,14 @@ interface Pass {
 const firstPassMs = 10_000;
 
 /**
- * Drains clients from units before they stop, as `planDrains` decides. It only writes `leavesUntil`
+ * Drains clients from units before they stop, as `planClientDrains` decides. It only writes `leavesUntil`
  * into checkpoints and delays tasks. `Publisher` then reports the unit as stopping, and the leader
  * removes its address from the cluster's names.
  */
-export class DrainController {
+export class ClientDrainController {
   /** The units whose drain has timed out while a proxy still had requests open to them. */
-  cut: DrainPlan['cut'] = new Set();
-  readonly #options: DrainControllerOptions;
+  cut: ClientDrainPlan['cut'] = new Set();
+  readonly #options: ClientDrainOptions;
   readonly #running: RunningFiles;
   readonly #onChange: () => void;
   readonly #files: DrainSettingsCache;
@@ -61,7 +61,7 @@ export class DrainController {
   #hasRecorded = false;
 
   /** @param onChange - called when a pass is due */
-  constructor(options: DrainControllerOptions, running: RunningFiles, onChange: () => void) {
+  constructor(options: ClientDrainOptions, running: RunningFiles, onChange: () => void) {
     this.#options = options;
     this.#running = running;
     this.#onChange = onChange;
@@ -142,21 +142,21 @@ export class DrainController {
     tasks: readonly UnitTask[],
     pass: Pass,
     { goesDown, drains }: { readonly goesDown: boolean; readonly drains: Drains },
-  ): Promise<DrainPlan> {
+  ): Promise<ClientDrainPlan> {
     const { addresses, registry, clock } = this.#options;
     const { inputs, serving } = pass;
     const bound = drains.size === 0 ? [] : inputs;
     await this.#files.read(bound, pass.texts);
     const bonds = bound.flatMap((input) => this.#files.bonds(input));
-    const visibility = (unit: string) => addresses?.visibility(unit) ?? unknownVisibility;
-    const planWith = (doubted: readonly string[]): DrainPlan => {
+    const visibility = (unit: string) => addresses?.visibility(unit) ?? unknownDnsVisibility;
+    const planWith = (doubted: readonly string[]): ClientDrainPlan => {
       const copies = new Map<string, DrainingCopy>();
       for (const [unit, drain] of drains) {
-        const known = doubted.includes(unit) ? unknownVisibility : visibility(unit);
+        const known = doubted.includes(unit) ? unknownDnsVisibility : visibility(unit);
         const proxies = drain.routes.length === 0 ? null : this.#proxies.usage(unit);
         copies.set(unit, { ...drain, proxies, isServing: serving.has(unit), ...known });
       }
-      return planDrains(tasks, inputs, { now: clock.monotonic(), goesDown, copies, bonds });
+      return planClientDrains(tasks, inputs, { now: clock.monotonic(), goesDown, copies, bonds });
     };
     const alone = [...drains.keys()].filter((unit) => !visibility(unit).isOtherUp);
     const cautious = planWith(alone);
@@ -165,7 +165,7 @@ export class DrainController {
     return planWith((await addresses?.isAsNewAs(registry.snapshot().revision)) ? [] : alone);
   }
 
-  #askProxies(leaving: DrainPlan['leaving'], drains: Drains): void {
+  #askProxies(leaving: ClientDrainPlan['leaving'], drains: Drains): void {
     const now = this.#options.clock.monotonic();
     const waiting = [...drains].filter(
       ([unit, { routes }]) => routes.length > 0 && (leaving.get(unit) ?? now) > now,
@@ -177,7 +177,7 @@ export class DrainController {
   async #readDrains(tasks: readonly UnitTask[], { inputs, texts }: Pass): Promise<Drains> {
     const { addresses, clock } = this.#options;
     if (addresses === undefined) return new Map();
-    const withDrain = tasks.filter(({ text = '' }) => mayNeedDrain(text));
+    const withDrain = tasks.filter(({ text = '' }) => mayNeedClientDrain(text));
     const getsDrain = new Set(withDrain.map(({ unit }) => unit));
     const used = inputs.filter(
       (input) =>
@@ -199,7 +199,7 @@ export class DrainController {
     const { addresses } = this.#options;
     if (addresses === undefined) return false;
     const text = this.#running.textOf(input);
-    if (text !== null) return mayNeedDrain(text);
+    if (text !== null) return mayNeedClientDrain(text);
     // A copy can lose its address while musterd is away, and still have open requests.
     return addresses.hasAddress(input.unit) || input.unit.endsWith('.service');
   }
@@ -211,7 +211,7 @@ export class DrainController {
     return dnsClientsGoneAt({ isServing, ...visibility }) > now;
   }
 
-  async #record(leaving: DrainPlan['leaving'], { inputs, checkpoints }: Pass): Promise<void> {
+  async #record(leaving: ClientDrainPlan['leaving'], { inputs, checkpoints }: Pass): Promise<void> {
     this.#hasRecorded = false;
     for (const { unit } of inputs) {
       const checkpoint = checkpoints.get(unit);

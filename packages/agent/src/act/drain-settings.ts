@@ -1,4 +1,4 @@
-import { expandSpecifiers, factsOf, reachablePorts } from '@muster/core';
+import { expandSpecifiers, unitFactsOf, reachablePorts } from '@muster/core';
 import type { Log } from '@muster/core';
 import { autoPort } from '@muster/core/routes';
 import type { Route } from '@muster/core/routes';
@@ -102,7 +102,7 @@ export class DrainSettingsCache {
 }
 
 /** A quick test without parsing. Returns false if a stop of this unit certainly needs no drain. */
-export function mayNeedDrain(text: string): boolean {
+export function mayNeedClientDrain(text: string): boolean {
   return /^(?:Check|DrainSec|Route|Proxy)=/m.test(text);
 }
 
@@ -118,7 +118,7 @@ function hashesOf({ checkpoint, assignment }: UnitInput): string[] {
 }
 
 function readFile(unit: string, text: string): Reading {
-  const { requirements, stopping } = factsOf(unit, text);
+  const { requirements, stopping } = unitFactsOf(unit, text);
   const { boundTo } = readHealingOptions(text);
   const causes = [...stopping.stoppedBy, ...boundTo.map((name) => expandSpecifiers(name, unit))];
   return {

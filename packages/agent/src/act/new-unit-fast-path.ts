@@ -1,5 +1,5 @@
 import type { AgentRegistry, AgentSnapshot, Assignment, JobEnd, Systemd } from '@muster/core';
-import { factsOf } from '@muster/core';
+import { unitFactsOf } from '@muster/core';
 import { fixedPortsInAutoRange } from '../decide/choose-port.ts';
 import { planUnit } from '../decide/plan.ts';
 import { readHealingOptions } from '../decide/unit-options.ts';
@@ -70,7 +70,8 @@ export class NewUnitFastPath {
     const tasks = inputs.filter(isUnknown).flatMap((input) => {
       const task = planUnit(input, facts);
       const text = texts?.get(task?.write ?? '');
-      if (task === null || text === undefined || factsOf(task.unit, text).hasAutoPort) return [];
+      if (task === null || text === undefined || unitFactsOf(task.unit, text).hasAutoPort)
+        return [];
       if (fixedPortsInAutoRange(task.unit, text).length > 0) return [];
       return needsCompletePass(text, this.#providers) ? [] : [{ text, ...task }];
     });

@@ -1,9 +1,9 @@
-import { groupBy, MusterError, networkNames } from '@muster/core';
+import { groupBy, MusterError, unitDnsNames } from '@muster/core';
 import type { Address, Clock, Revision, Unsubscribe, WatchedRecords } from '@muster/core';
 import { backendsByRoute, routeKey, activeBackends } from '@muster/core/routes';
 import type { Route, RouteBackend } from '@muster/core/routes';
-import { unknownVisibility } from '../decide/drain.ts';
-import type { NameVisibility } from '../decide/drain.ts';
+import { unknownDnsVisibility } from '../decide/drain.ts';
+import type { DnsVisibility } from '../decide/drain.ts';
 
 type Records = ReadonlyMap<string, Address>;
 
@@ -79,9 +79,9 @@ export class LocalAddressWatcher {
   }
 
   /** Returns whether names still resolve to the unit. The records may be stale: see `isAsNewAs`. */
-  visibility(unit: string): Omit<NameVisibility, 'isServing'> {
+  visibility(unit: string): Omit<DnsVisibility, 'isServing'> {
     const records = this.#records();
-    if (records === null) return unknownVisibility;
+    if (records === null) return unknownDnsVisibility;
     const up = records.size === 0 ? [] : (this.#up(records).get(sharedName(unit)) ?? []);
     const isOtherUp = up.some((other) => other.unit !== unit || other.machine !== this.#machine);
     return { outSince: isOtherUp ? this.#note(unit) : null, isOtherUp };
@@ -117,5 +117,5 @@ export class LocalAddressWatcher {
 
 /** Returns a key that is equal for interchangeable copies, such as a template's instances. */
 function sharedName(unit: string): string {
-  return networkNames(unit)?.group ?? unit;
+  return unitDnsNames(unit)?.group ?? unit;
 }

@@ -9,7 +9,7 @@ import type {
 import { markKeptOrAdopted } from '../decide/kept.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 import type { CheckpointCache } from './checkpoints.ts';
-import { isHealthRestartDue, isStartRequested, isUp } from '../decide/predicates.ts';
+import { isHealthRestartDue, isStartRequested, isRunningOrChanging } from '../decide/predicates.ts';
 
 /** The inputs of a pass. If they are all the same as in the last pass, there is nothing to do. */
 export interface PassInputs {
@@ -187,5 +187,5 @@ async function withRuns(
 function isDoubtful({ assignment, checkpoint, loaded }: UnitInput): boolean {
   // A pending start counts as done if the unit has been up since, even if it has ended by now.
   if (checkpoint?.pending === 'start') return false;
-  return isStartRequested(assignment, checkpoint) && isUp(loaded);
+  return isStartRequested(assignment, checkpoint) && isRunningOrChanging(loaded);
 }

@@ -1,4 +1,4 @@
-import { activityOf, isActive } from '@muster/core';
+import { processActivityOf, isActive } from '@muster/core';
 import type {
   Crash,
   LoadedUnit,
@@ -34,7 +34,7 @@ export function findNewlyEndedRun(
   { loaded, run }: ServiceObservation,
 ): UnitInvocation | null {
   if (loaded === null || run === null || run.invocationId === (note.ended ?? null)) return null;
-  const activity = activityOf(loaded);
+  const activity = processActivityOf(loaded);
   // A service whose main process has ended is stopped without a job.
   const isEnding = activity === 'stopping' && loaded.job === null;
   if (!isEnding && activity !== 'restarting' && activity !== 'failed') return null;
@@ -61,7 +61,8 @@ export function detectCrashes(
   if (active !== undefined && hasActiveRunEnded(note, look) && !isActiveRunShown) {
     // systemd has forgotten how that run ended. A restart on request sets its counter to 0.
     const wasReplaced = (times?.restarts ?? 0) > 0;
-    const isDown = loaded === null || (activityOf(loaded) === 'stopped' && loaded.job === null);
+    const isDown =
+      loaded === null || (processActivityOf(loaded) === 'stopped' && loaded.job === null);
     const upMs = span(active.since, times?.activeUntil ?? now);
     const result = wasReplaced ? 'unknown' : 'success';
     if (wasReplaced || (isDown && mayEndQuietly))

@@ -1,4 +1,4 @@
-import { factsOf } from '@muster/core';
+import { unitFactsOf } from '@muster/core';
 import type { InvocationNote, Unsubscribe } from '@muster/core';
 import { mayHaveTrees } from '@muster/core/files';
 import type { AssignmentProblem } from '../decide/states.ts';
@@ -29,7 +29,7 @@ export class LostMountDetector {
   async identify({ unit, assignment }: UnitInput, text: string | null): Promise<Mounted> {
     const { unitHost } = this.#options;
     if (unitHost === undefined || text === null || !mayHaveTrees(text)) return {};
-    if (assignment?.run !== undefined || factsOf(unit, text).isOneshot) return {};
+    if (assignment?.run !== undefined || unitFactsOf(unit, text).isOneshot) return {};
     const { sources, destinations } = mountedPaths(unit, text, this.#options);
     const identities = async (paths: readonly string[]): Promise<[string, string][]> => {
       const found = await Promise.all(paths.map((path) => unitHost.identityOf(path)));

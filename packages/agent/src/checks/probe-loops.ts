@@ -8,7 +8,7 @@ import {
   tallyAfterUnusableProbe,
 } from './probe-tally.ts';
 import type { ProbeTally } from './probe-tally.ts';
-import { advisoryCheckKey } from './service-files.ts';
+import { podmanHealthCheckKey } from './service-files.ts';
 import type { ServiceHealthCheck } from './service-files.ts';
 
 export interface ProbeOptions {
@@ -143,7 +143,7 @@ export class ProbeLoops {
     const { log } = this.#options;
     const { unit, checked, count: before } = run;
     if (result.type === 'passed') run.count = tallyAfterPassedProbe(before, now);
-    else if (checked.key !== advisoryCheckKey || result.fault.code === 'container')
+    else if (checked.key !== podmanHealthCheckKey || result.fault.code === 'container')
       run.count = tallyAfterFailedProbe(before, checked.check, result.fault, now);
     const { state } = run.count;
     if (state === before.state) return;

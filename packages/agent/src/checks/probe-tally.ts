@@ -140,6 +140,6 @@ export function probeTimeoutMs(
 }
 
 /** Returns the state to publish for podman's own health check. Only failures are published. */
-export function advisoryCheckState(state: CheckState): CheckState | undefined {
+export function podmanCheckState(state: CheckState): CheckState | undefined {
   return state.status === 'failing' ? { ...state, isAdvisory: true } : undefined;
 }

@@ -1,4 +1,4 @@
-import { factsOf, lastOption, tryParseUnitFile, quadletTypeIn } from '@muster/core';
+import { unitFactsOf, lastOption, tryParseUnitFile, quadletTypeIn } from '@muster/core';
 import type { HealthCheck, Log, ProbeRequest } from '@muster/core';
 import { verifyConfinedText, readConfinedMark } from '@muster/core/confinement';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
@@ -12,7 +12,7 @@ export interface ServiceHealthCheck extends Pick<ProbeRequest, 'route'> {
 }
 
 /** The `key` of a container that has `HealthCmd=` and no `Check=`. */
-export const advisoryCheckKey = 'advisory';
+export const podmanHealthCheckKey = 'advisory';
 
 const healthCommand: HealthCheck = {
   probe: { type: 'container' },
@@ -22,7 +22,7 @@ const healthCommand: HealthCheck = {
   restartMs: null,
 };
 
-export interface ServiceFile {
+export interface RunningServiceFile {
   readonly hash: string;
   /** Null if etcd no longer has the file. */
   readonly text: string | null;
@@ -32,14 +32,14 @@ export interface ServiceFile {
 /** Caches the unit file that each service of this machine runs with, and its health check. */
 export class ServiceFileCache {
   readonly #log: Pick<Log, 'debug'>;
-  readonly #files = new Map<string, ServiceFile>();
+  readonly #files = new Map<string, RunningServiceFile>();
 
   constructor(log: Pick<Log, 'debug'>) {
     this.#log = log;
   }
 
   /** Returns null if the file has not been read, and for a unit that is no service. */
-  get(input: UnitInput): ServiceFile | null {
+  get(input: UnitInput): RunningServiceFile | null {
     const file = this.#files.get(input.unit);
     return file?.hash === hashOf(input) ? file : null;
   }
@@ -80,14 +80,14 @@ function hashOf({ checkpoint, assignment }: UnitInput): string {
 function checkIn(unit: string, text: string): ServiceHealthCheck | null {
   // Never run the check command of an invalid confined unit, even if a unit of its name is active.
   if (readConfinedMark(text) !== null && verifyConfinedText(unit, text).length > 0) return null;
-  if (/^Check=/m.test(text) || factsOf(unit, text).routing.routes !== undefined) {
-    const { check, routes } = factsOf(unit, text).requirements;
+  if (/^Check=/m.test(text) || unitFactsOf(unit, text).routing.routes !== undefined) {
+    const { check, routes } = unitFactsOf(unit, text).requirements;
     const key = JSON.stringify([check?.probe, check?.timeoutMs]);
     return check && { check, text, key, route: routes?.[0] };
   }
   const file = text.includes('\nHealthCmd=') ? tryParseUnitFile(text) : null;
   if (file === null || quadletTypeIn(file) !== 'container') return null;
   const command = lastOption(file, 'Container', 'HealthCmd') ?? '';
-  if (command === '' || command === 'none' || factsOf(unit, text).isOneshot) return null;
-  return { check: healthCommand, text, key: advisoryCheckKey };
+  if (command === '' || command === 'none' || unitFactsOf(unit, text).isOneshot) return null;
+  return { check: healthCommand, text, key: podmanHealthCheckKey };
 }

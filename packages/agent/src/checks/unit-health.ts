@@ -1,4 +1,4 @@
-import { factsOf, isActive } from '@muster/core';
+import { unitFactsOf, isActive } from '@muster/core';
 import type {
   HealthCheckTally,
   Crash,
@@ -7,7 +7,7 @@ import type {
   UnitInvocation,
 } from '@muster/core';
 import type { CheckpointCache } from '../act/checkpoints.ts';
-import type { AssignmentProblem, HealthFields } from '../decide/states.ts';
+import type { AssignmentProblem, HealthStateFields } from '../decide/states.ts';
 import { readHealingOptions } from '../decide/unit-options.ts';
 import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { UnitFilesOptions } from '../prepare/placed-unit.ts';
@@ -23,22 +23,22 @@ import { LostMountDetector } from './lost-mounts.ts';
 import { ProbeLoops } from './probe-loops.ts';
 import type { ProbedServiceRun, ProbeOptions } from './probe-loops.ts';
 import {
-  advisoryCheckState,
+  podmanCheckState,
   markTallyOutdated,
   newPassingTally,
   newPendingTally,
   resumeProbeTally,
 } from './probe-tally.ts';
 import type { ProbeTally } from './probe-tally.ts';
-import { advisoryCheckKey, ServiceFileCache } from './service-files.ts';
-import type { ServiceFile, ServiceHealthCheck } from './service-files.ts';
+import { podmanHealthCheckKey, ServiceFileCache } from './service-files.ts';
+import type { RunningServiceFile, ServiceHealthCheck } from './service-files.ts';
 
 export interface HealthOptions extends ProbeOptions, UnitFilesOptions {
   readonly systemd: Pick<Systemd, 'runTimes' | 'pastRun' | 'fenced' | 'isStopping'>;
 }
 
 /** What `UnitHealthMonitor` needs from a pass, besides the units' inputs. */
-export interface HealthEvents {
+export interface HealthMonitorInput {
   /** Units with a job that has ended. */
   readonly ended: ReadonlySet<string>;
   /** Units with a job that has not ended. */
@@ -74,7 +74,7 @@ export class UnitHealthMonitor {
   }
 
   /** Reads the unit files of the services. Call this before `observe`. */
-  async readFiles(inputs: readonly UnitInput[], { texts }: HealthEvents): Promise<void> {
+  async readFiles(inputs: readonly UnitInput[], { texts }: HealthMonitorInput): Promise<void> {
     if (texts !== null) await this.#files.read(inputs, texts);
   }
 
@@ -101,7 +101,7 @@ export class UnitHealthMonitor {
   }
 
   /** Call this when a unit's state has been written to etcd. */
-  published({ crash }: HealthFields): void {
+  published({ crash }: HealthStateFields): void {
     if (crash !== undefined && !this.#publishedAt.has(crash))
       this.#publishedAt.set(crash, this.#options.clock.monotonic());
   }
@@ -121,7 +121,7 @@ export class UnitHealthMonitor {
   }
 
   /** Returns the problem of a service that has lost its mounts, or null. Call `observe` first. */
-  async lostFiles(input: UnitInput, events: HealthEvents): Promise<AssignmentProblem | null> {
+  async lostFiles(input: UnitInput, events: HealthMonitorInput): Promise<AssignmentProblem | null> {
     return this.#mounted.problemOf(input, events.checkpoints.noteOf(input.unit).active ?? {});
   }
 
@@ -133,8 +133,8 @@ export class UnitHealthMonitor {
   async observe(
     input: UnitInput,
     run: UnitInvocation | null,
-    events: HealthEvents,
-  ): Promise<HealthFields> {
+    events: HealthMonitorInput,
+  ): Promise<HealthStateFields> {
     const { unit, checkpoint, loaded } = input;
     const file = this.#files.get(input);
     const before = events.checkpoints.noteOf(unit);
@@ -163,7 +163,8 @@ export class UnitHealthMonitor {
     else this.#loops.start(probed);
     if (note !== before) await events.checkpoints.note(unit, note);
     const { check: noted, crash } = note;
-    const check = noted?.key === advisoryCheckKey ? advisoryCheckState(noted.state) : noted?.state;
+    const check =
+      noted?.key === podmanHealthCheckKey ? podmanCheckState(noted.state) : noted?.state;
     return {
       ...(check === undefined ? {} : { check }),
       ...(crash === undefined || checkpoint?.desiredState !== 'launched' ? {} : { crash }),
@@ -212,7 +213,7 @@ export class UnitHealthMonitor {
     const text = this.textOf(input);
     const isLaunched = checkpoint?.desiredState === 'launched' && checkpoint.pending === null;
     if (!isLaunched || input.assignment?.isLeaving === true) return [];
-    if (text === null || factsOf(unit, text).isOneshot) return [];
+    if (text === null || unitFactsOf(unit, text).isOneshot) return [];
     const times = loaded === null ? null : ((await systemd.runTimes([unit])).get(unit) ?? null);
     const mayEndQuietly = !readHealingOptions(text).restartsAlways;
     const crashes = detectCrashes(note, look, { times, mayEndQuietly });
@@ -230,7 +231,11 @@ export class UnitHealthMonitor {
   #noteCheck(
     unit: string,
     note: InvocationNote,
-    { file, run, wasSeen }: { file: ServiceFile; run: UnitInvocation | null; wasSeen: boolean },
+    {
+      file,
+      run,
+      wasSeen,
+    }: { file: RunningServiceFile; run: UnitInvocation | null; wasSeen: boolean },
   ): InvocationNote {
     const { checked } = file;
     if (checked === null) return this.#withoutCheck(unit, note);
@@ -258,8 +263,8 @@ function firstCount(
   now: number,
 ): ProbeTally {
   if (noted?.key === key) return resumeProbeTally(noted);
-  if (key === advisoryCheckKey) return newPassingTally(now);
-  if (noted !== null && noted.key !== advisoryCheckKey)
+  if (key === podmanHealthCheckKey) return newPassingTally(now);
+  if (noted !== null && noted.key !== podmanHealthCheckKey)
     return markTallyOutdated(resumeProbeTally(noted));
   return wasSeen ? markTallyOutdated(newPassingTally(now)) : newPendingTally(now);
 }

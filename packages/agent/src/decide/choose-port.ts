@@ -1,5 +1,5 @@
 import { hash as digest } from 'node:crypto';
-import { factsOf, tryParseUnitFile } from '@muster/core';
+import { unitFactsOf, tryParseUnitFile } from '@muster/core';
 import { readConfinedMark, readSandboxLimits } from '@muster/core/confinement';
 import type { PortSpan } from '@muster/core/confinement';
 import { autoPortRange } from '@muster/core/routes';
@@ -11,7 +11,7 @@ const maxFormer = 1_000;
 export function fixedPortsInAutoRange(unit: string, text = ''): number[] {
   if (!/^(?:Ports=(?!auto$)|PublishPort=|Listen)/m.test(text)) return [];
   const isConfined = readConfinedMark(text) !== null;
-  return (factsOf(unit, text).requirements.resources?.ports ?? [])
+  return (unitFactsOf(unit, text).requirements.resources?.ports ?? [])
     .flatMap(({ protocol, port }) => (protocol === 'tcp' ? port : []))
     .filter((port) => isConfined || isPortInRanges([autoPortRange], port));
 }

@@ -1,4 +1,4 @@
-import { planDrains, unknownVisibility } from './drain.ts';
+import { planClientDrains, unknownDnsVisibility } from './drain.ts';
 import type { UnitInput } from './unit-task.ts';
 
 test.each([
@@ -9,7 +9,7 @@ test.each([
   const loaded = { activeState: 'activating', subState: 'auto-restart', job: null };
   const input = { unit, loaded, checkpoint: { leavesUntil: 10_000 } } as UnitInput;
   const drain = { drainMs: 10_000, isDefault: true, hasName: true, isProxy };
-  const copy = { ...unknownVisibility, ...drain, isServing: false, proxies: null };
+  const copy = { ...unknownDnsVisibility, ...drain, isServing: false, proxies: null };
   const facts = { now: 1_000, goesDown: true, copies: new Map([[unit, copy]]), bonds: [] };
-  expect(planDrains([], [input], facts).waitsEnd).toEqual(waitsEnd);
+  expect(planClientDrains([], [input], facts).waitsEnd).toEqual(waitsEnd);
 });

@@ -1,5 +1,5 @@
 import { groupBy, isActive } from '@muster/core';
-import { isUp } from './predicates.ts';
+import { isRunningOrChanging } from './predicates.ts';
 import type { UnitInput, UnitTask } from './unit-task.ts';
 
 /** How long clients may cache a name. Go rereads the hosts file every 5 s; writing adds 1 s. */
@@ -11,7 +11,7 @@ const nameCacheMs = 6_000;
 const heldDrainMs = 10_000;
 
 /** Whether clients can find a copy by name, as far as its machine knows. */
-export interface NameVisibility {
+export interface DnsVisibility {
   /** The copy is active, and passes its check if it has one. */
   readonly isServing: boolean;
   /** When its address was withdrawn, in ms on the boot clock. Null if names still resolve to it. */
@@ -21,7 +21,7 @@ export interface NameVisibility {
 }
 
 /** The safe assumption while addresses are unknown: the copy is listed, and another one is up. */
-export const unknownVisibility: Omit<NameVisibility, 'isServing'> = {
+export const unknownDnsVisibility: Omit<DnsVisibility, 'isServing'> = {
   outSince: null,
   isOtherUp: true,
 };
@@ -47,12 +47,12 @@ export interface DrainSettings {
 }
 
 /** A copy whose clients get time to leave before it is stopped. */
-export interface DrainingCopy extends NameVisibility, DrainSettings {
+export interface DrainingCopy extends DnsVisibility, DrainSettings {
   /** Null if the unit has no routes. */
   readonly proxies: ProxyUsage | null;
 }
 
-export interface DrainFacts {
+export interface ClientDrainInput {
   /** The current time, in ms on the boot clock. */
   readonly now: number;
   /** Whether all units are about to stop, as for a reboot. */
@@ -64,7 +64,7 @@ export interface DrainFacts {
 
 export type StopDependency = readonly [cause: string, follower: string];
 
-export interface DrainPlan {
+export interface ClientDrainPlan {
   /** The units that must be withdrawn from the cluster's names, each with its drain deadline. */
   readonly leaving: ReadonlyMap<string, number>;
   /** The units whose tasks have to wait. */
@@ -91,7 +91,7 @@ function proxiesGoneAt({ proxies, isDefault }: DrainingCopy): number {
 }
 
 /** Returns the time from which no client reaches the copy through a name in `.muster`. */
-export function dnsClientsGoneAt({ isServing, outSince, isOtherUp }: NameVisibility): number {
+export function dnsClientsGoneAt({ isServing, outSince, isOtherUp }: DnsVisibility): number {
   if (!isOtherUp) return -Infinity;
   if (outSince === null) return Infinity;
   return isServing ? outSince + nameCacheMs : -Infinity;
@@ -106,11 +106,11 @@ export function stopsOrRestartsUnit({ job }: UnitTask): boolean {
  * drain of a unit that no task stops any more is canceled.
  * @param tasks - the tasks that nothing else blocks
  */
-export function planDrains(
+export function planClientDrains(
   tasks: readonly UnitTask[],
   inputs: readonly UnitInput[],
-  { now, goesDown, copies, bonds }: DrainFacts,
-): DrainPlan {
+  { now, goesDown, copies, bonds }: ClientDrainInput,
+): ClientDrainPlan {
   const stops = tasks.filter(stopsOrRestartsUnit);
   const alone = new Set(stops.filter((task) => task.stopsAlone === true).map(({ unit }) => unit));
   const passed = bonds.filter(([cause]) => !alone.has(cause));
@@ -123,7 +123,9 @@ export function planDrains(
     const copy = copies.get(unit);
     // A proxy that crashes during its drain is restarted before a load balancer notices.
     const comesBack =
-      copy?.isProxy === true && checkpoint?.leavesUntil !== undefined && isUp(loaded);
+      copy?.isProxy === true &&
+      checkpoint?.leavesUntil !== undefined &&
+      isRunningOrChanging(loaded);
     if (checkpoint === null || !(isActive(loaded) || comesBack)) continue;
     // The unit is still active while its stop waits in systemd's queue.
     const isQueued = loaded?.job === 'stop' || loaded?.job === 'restart';

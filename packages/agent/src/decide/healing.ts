@@ -1,6 +1,6 @@
 import { expandSpecifiers } from '@muster/core';
 import type { JobEnd, LoadedUnit, Log } from '@muster/core';
-import { isUnitStopping, isUp } from './predicates.ts';
+import { isUnitStopping, isRunningOrChanging } from './predicates.ts';
 import { readHealingOptions } from './unit-options.ts';
 import type { HealingOptions } from './unit-options.ts';
 import type { UnitFileReader, UnitInput } from './unit-task.ts';
@@ -42,7 +42,7 @@ export class HealingPolicy {
       if (isStart && !transientEnds.has(result)) this.#declined.add(unit);
     }
     for (const unit of this.#declined) {
-      if (isUp(loaded.get(unit) ?? null)) this.#declined.delete(unit);
+      if (isRunningOrChanging(loaded.get(unit) ?? null)) this.#declined.delete(unit);
     }
   }
 
@@ -120,7 +120,7 @@ export class HealingPolicy {
     const now = this.#listed.get(host);
     if (now !== undefined && (isUnitStopping(now) || now.activeState === 'failed'))
       return isUnitStopping(now);
-    return this.#upBefore.get(unit)?.has(host) === true && !isUp(now ?? null);
+    return this.#upBefore.get(unit)?.has(host) === true && !isRunningOrChanging(now ?? null);
   }
 
   #isActive(name: string): boolean {

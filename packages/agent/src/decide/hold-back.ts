@@ -1,6 +1,6 @@
 import { CredentialNotSetError, StoreUnavailableError } from '@muster/core';
 import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files';
-import { isUp } from './predicates.ts';
+import { isRunningOrChanging } from './predicates.ts';
 import { readDependencies } from './unit-options.ts';
 import type { UnitInput, UnitTask } from './unit-task.ts';
 
@@ -83,7 +83,11 @@ function withDependents(
 
 /** Returns whether the running copy is of a unit that has been destroyed and submitted again. */
 function runsDestroyed({ assignment, checkpoint, loaded }: UnitInput): boolean {
-  return isUp(loaded) && checkpoint !== null && checkpoint.incarnation !== assignment?.incarnation;
+  return (
+    isRunningOrChanging(loaded) &&
+    checkpoint !== null &&
+    checkpoint.incarnation !== assignment?.incarnation
+  );
 }
 
 /** Reduces a blocked task to its stop. The checkpoint keeps the old hash and the old revision. */
@@ -111,7 +115,8 @@ function onlyResume(task: UnitTask): UnitTask {
 }
 
 function withOutcome(error: Error, { loaded, fileHash }: UnitInput): Error {
-  if (error instanceof StoreUnavailableError || fileHash === null || !isUp(loaded)) return error;
+  if (error instanceof StoreUnavailableError || fileHash === null || !isRunningOrChanging(loaded))
+    return error;
   const message = `${error.message}. It runs on as it was`;
   if (error instanceof FilesNoSpaceError) return new FilesNoSpaceError(message);
   if (error instanceof FilesUnavailableError) return new FilesUnavailableError(message);

@@ -1,8 +1,8 @@
 import { isHolder } from '@muster/core';
 import type { AgentSnapshot, Assignment, JobRunMark, UnitCheckpoint } from '@muster/core';
-import { isUp } from './predicates.ts';
-import { credentialRevisions } from './new-credentials.ts';
-import { emptyTask } from './unit-task.ts';
+import { isRunningOrChanging } from './predicates.ts';
+import { credentialCheckpointFields } from './new-credentials.ts';
+import { noOpTask } from './unit-task.ts';
 import type { MachineFacts, UnitInput, UnitTask } from './unit-task.ts';
 
 /*
@@ -70,7 +70,7 @@ function wouldBeEnded(
   const { hash, desiredState } = lastRequestedState(checkpoint);
   if (!isHolder(assignment) || assignment.hash !== hash) return true;
   if (assignment.desiredState === 'loaded') return desiredState === 'launched';
-  if (checkpoint.runsWith !== undefined && isUp(loaded)) return true;
+  if (checkpoint.runsWith !== undefined && isRunningOrChanging(loaded)) return true;
   // The result of a `Once=yes` job can be carried over to a new run only after the job has ended.
   const hasOtherRun =
     assignment.run !== undefined && mark != null && mark.run !== assignment.run?.id;
@@ -103,7 +103,7 @@ function adopted(
     starts === (assignment.starts ?? 0) &&
     credential === (assignment.credentialRevision ?? 0);
   const { credentialRevision: _, stay: __, begins, ...rest } = checkpoint;
-  const counted = { restarts, ...credentialRevisions(credential) };
+  const counted = { restarts, ...credentialCheckpointFields(credential) };
   return {
     ...rest,
     ...counted,
@@ -120,7 +120,7 @@ function adopted(
 export function planAdoptionAfterRestore(input: UnitInput, checkpoint: UnitCheckpoint): UnitTask {
   const { unit, assignment } = input;
   const reason = 'it follows the restored store from now on';
-  const task = { ...emptyTask(unit, assignment ?? { modRevision: 0 }, reason), checkpoint };
+  const task = { ...noOpTask(unit, assignment ?? { modRevision: 0 }, reason), checkpoint };
   const mark = handedOn(input);
   if (mark !== null) return { ...task, mark, checkpoint: { ...checkpoint, run: mark.run } };
   if (assignment?.onPartition !== 'stop') return task;

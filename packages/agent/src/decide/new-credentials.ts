@@ -18,7 +18,7 @@ export function needsNewCredentials(
 }
 
 /** Returns the two credential revisions as checkpoint fields, omitting those that are 0. */
-export function credentialRevisions(
+export function credentialCheckpointFields(
   credentialRevision = 0,
   providedRevision = 0,
 ): CredentialRevisions {

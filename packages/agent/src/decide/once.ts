@@ -1,6 +1,6 @@
-import { describeFailedJobRun, failureStatusText, isHolder, isJobDone } from '@muster/core';
+import { describeFailedJobRun, failureStatusText, isHolder, isOnceJobDone } from '@muster/core';
 import type { Assignment, JobRun, JobRunMark, JobRunStage, StateReport } from '@muster/core';
-import { isStartRequested, isUp } from './predicates.ts';
+import { isStartRequested, isRunningOrChanging } from './predicates.ts';
 import type { JobType, MachineFacts, UnitInput } from './unit-task.ts';
 
 /*
@@ -71,7 +71,7 @@ export function systemdJobForOnceUnit(
     const isOtherAtWork = isNew && stage === undefined && input.mark?.stage === 'begun';
     return isOtherAtWork && loaded?.activeState === 'activating' ? 'restart' : null;
   }
-  const isDown = !isUp(loaded);
+  const isDown = !isRunningOrChanging(loaded);
   // If the permit is unused, an active unit must be left over from an earlier run.
   const isOfEarlierRun = isNew || stage === undefined || loaded?.activeState === 'active';
   if (isOfEarlierRun) return isDown ? 'start' : 'restart';
@@ -99,11 +99,11 @@ export function withOnceRunResult(plain: StateReport, input: UnitInput): StateRe
   const marked = mark == null ? plain : { ...plain, mark: { ...mark, stage: stage ?? mark.stage } };
   // Once the run has ended, a start job that another unit has queued cannot change its result.
   const mayBegin = loaded?.job != null && run?.outcome === 'open' && stage !== 'failed';
-  const isOver = (!isUp(loaded) || plain.subState === 'exited') && !mayBegin;
+  const isOver = (!isRunningOrChanging(loaded) || plain.subState === 'exited') && !mayBegin;
   if (run === null || !isCurrent || !isLaunched(assignment) || !isOver) return marked;
   if (plain.problem !== null) return marked;
   const { isSkipped: _, ...state } = marked;
-  if (isJobDone(stage)) {
+  if (isOnceJobDone(stage)) {
     if (plain.activeState === 'failed') return state;
     return { ...state, result: 'success', ...(stage === 'skipped' ? { isSkipped: true } : {}) };
   }

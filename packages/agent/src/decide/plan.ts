@@ -1,10 +1,15 @@
 import type { Assignment, UnitCheckpoint } from '@muster/core';
-import { mustWithholdUnitFile, isTrigger, waitsForRestart } from '@muster/core';
-import { isHealthRestartDue, isStartRequested, isUnitStopping, isUp } from './predicates.ts';
+import { mustWithholdUnitFile, isTriggerUnit, waitsForRestart } from '@muster/core';
+import {
+  isHealthRestartDue,
+  isStartRequested,
+  isUnitStopping,
+  isRunningOrChanging,
+} from './predicates.ts';
 import { fencingEpochOf, planAdoptionAfterRestore } from './kept.ts';
-import { credentialRevisions, needsNewCredentials } from './new-credentials.ts';
+import { credentialCheckpointFields, needsNewCredentials } from './new-credentials.ts';
 import { isAwaitingRunDecision, nextRunMark, systemdJobForOnceUnit } from './once.ts';
-import { emptyTask } from './unit-task.ts';
+import { noOpTask } from './unit-task.ts';
 import type { JobType, MachineFacts, UnitInput, UnitTask } from './unit-task.ts';
 
 /**
@@ -29,7 +34,7 @@ export function planUnit(input: UnitInput, facts: MachineFacts): UnitTask | null
 function withMark(task: UnitTask | null, input: UnitInput, facts: MachineFacts): UnitTask | null {
   const { unit, assignment } = input;
   if (assignment?.run === undefined) return task;
-  const plain = emptyTask(unit, assignment, 'its run has changed');
+  const plain = noOpTask(unit, assignment, 'its run has changed');
   if (isAwaitingRunDecision(input, facts.bootId)) return { ...plain, awaitsLeader: true };
   const mark = nextRunMark(input, facts.bootId);
   // Without a task, the file on disk may still be another version, which must not get the permit.
@@ -67,7 +72,7 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
     reload: loaded !== null && hasNewFile,
     resetsFailed: starts && !isHealing && loaded !== null,
     job,
-    ...(assignment.isPaused === true && isTrigger(unit) ? { stopsAlone: true } : {}),
+    ...(assignment.isPaused === true && isTriggerUnit(unit) ? { stopsAlone: true } : {}),
     ...(assignment.stamp !== undefined && starts ? { stamp: assignment.stamp } : {}),
     epoch: isBound && (needsWrite || !keepsEpoch) ? fencingEpochOf(assignment, facts) : null,
     remove: false,
@@ -112,7 +117,7 @@ function requestForLaunched(
   if (checkpoint === null) return request('start', 'launched here');
   // If a job is pending, musterd ended before it could save systemd's answer. The unit's state
   // shows whether systemd had accepted the job.
-  const isRunning = isUp(loaded) && loaded?.activeState !== 'deactivating';
+  const isRunning = isRunningOrChanging(loaded) && loaded?.activeState !== 'deactivating';
   const isStartDuringWait =
     waitsForRestart(loaded?.subState ?? '') && isStartRequested(assignment, checkpoint);
   if (checkpoint.pending === 'start' && isRunning && !isStartDuringWait)
@@ -132,7 +137,7 @@ function requestForLaunched(
     return request('restart', 'destroyed and submitted again');
   }
   if (checkpoint.desiredState === 'loaded') {
-    if (!isUp(loaded)) return request('start', 'desired state is launched');
+    if (!isRunningOrChanging(loaded)) return request('start', 'desired state is launched');
     if (isOutdated(input, checkpoint.runsWith ?? checkpoint.hash)) {
       return request('restart', 'desired state is launched, with new content');
     }
@@ -154,7 +159,7 @@ function requestForLaunched(
   if (wasReassigned(checkpoint, assignment) && !isRunning)
     return request('start', 'launched here again');
   const isDown = loaded === null || loaded.activeState === 'inactive';
-  if (!isUp(loaded) && loaded?.job == null && facts.fenced.has(input.unit)) {
+  if (!isRunningOrChanging(loaded) && loaded?.job == null && facts.fenced.has(input.unit)) {
     const reason = 'the lease is back, and the unit was stopped because it was lost';
     return { ...request('start', reason), isHealing: true };
   }
@@ -203,7 +208,7 @@ function requestForLoaded(input: UnitInput, assignment: Assignment): RunRequest 
   const wasLaunched = checkpoint.desiredState === 'launched' || checkpoint.pending !== null;
   const isSame = checkpoint.incarnation === assignment.incarnation;
   const isStopRequested = isSame && checkpoint.restarts < assignment.restarts;
-  if (!isUp(loaded) && loaded?.job == null) {
+  if (!isRunningOrChanging(loaded) && loaded?.job == null) {
     // A person or a timer may have started it since systemd was last asked.
     return isStopRequested ? request('stop', 'stop requested') : noJob;
   }
@@ -240,11 +245,11 @@ function planLeaving(
   // The unit is already stopping. The agent plans again when it has ended.
   if (loaded !== null && isUnitStopping(loaded)) return null;
   const isStarting = loaded?.job === 'start' || loaded?.job === 'restart';
-  const job = isUp(loaded) || isStarting ? 'stop' : null;
+  const job = isRunningOrChanging(loaded) || isStarting ? 'stop' : null;
   const checkpoint = checkpointAfter(input, assignment, facts, job);
   if (job === null && isSameCheckpoint(input.checkpoint, checkpoint)) return null;
   const reason = `it has to leave this machine: ${assignment.reason}`;
-  return { ...emptyTask(input.unit, assignment, reason), job, checkpoint };
+  return { ...noOpTask(input.unit, assignment, reason), job, checkpoint };
 }
 
 function checkpointAfter(
@@ -254,7 +259,8 @@ function checkpointAfter(
   job: JobType | null,
 ): UnitCheckpoint {
   const { checkpoint, loaded } = input;
-  const runsOn = assignment.desiredState === 'loaded' && job === null && isUp(loaded);
+  const runsOn =
+    assignment.desiredState === 'loaded' && job === null && isRunningOrChanging(loaded);
   const running = runsOn ? (checkpoint?.runsWith ?? checkpoint?.hash) : undefined;
   const isRestarted = job === null && pendingRestart(input) === 'done';
   const wasStartedBefore = checkpoint?.pending === 'start' || checkpoint?.wasStarted === true;
@@ -275,7 +281,7 @@ function checkpointAfter(
     ...(assignment.createRevision === undefined ? {} : { stay: assignment.createRevision }),
     ...(assignment.restartOf === undefined ? {} : { restartOf: assignment.restartOf }),
     ...(assignment.run == null ? {} : { run: assignment.run.id }),
-    ...credentialRevisions(assignment.credentialRevision, provided?.providedRevision),
+    ...credentialCheckpointFields(assignment.credentialRevision, provided?.providedRevision),
   };
 }
 
@@ -310,9 +316,10 @@ function pendingRestart(input: UnitInput): 'due' | 'queued' | 'done' {
   const before = checkpoint?.pending === 'restart' ? checkpoint.begins?.after : undefined;
   if (before === undefined || loaded === null) return 'due';
   // When the old run has ended, systemd turns the restart into a start.
-  if (loaded.job === 'restart' || (loaded.job === 'start' && !isUp(loaded))) return 'queued';
+  if (loaded.job === 'restart' || (loaded.job === 'start' && !isRunningOrChanging(loaded)))
+    return 'queued';
   const isEnding = loaded.job === 'stop' || loaded.activeState === 'deactivating';
-  const runs = isUp(loaded) && !isEnding && !waitsForRestart(loaded.subState);
+  const runs = isRunningOrChanging(loaded) && !isEnding && !waitsForRestart(loaded.subState);
   return runs && invocationId != null && invocationId !== before ? 'done' : 'due';
 }
 
@@ -328,7 +335,11 @@ export function checkpointBeforeJob(
 ): UnitCheckpoint | null {
   if (task.job === null || task.checkpoint === null) return previous;
   const { hash, restarts, credentialRevision, providedRevision } = task.checkpoint;
-  const begins = { hash, restarts, ...credentialRevisions(credentialRevision, providedRevision) };
+  const begins = {
+    hash,
+    restarts,
+    ...credentialCheckpointFields(credentialRevision, providedRevision),
+  };
   const pending = {
     pending: task.job,
     begins: after === undefined ? begins : { ...begins, after },
@@ -348,15 +359,15 @@ function planReleasedUnit(
 ): UnitTask | null {
   if (checkpoint === null || checkpoint.answers === assignment.modRevision) return null;
   return {
-    ...emptyTask(unit, assignment, 'released: it runs on until its replacement is ready'),
+    ...noOpTask(unit, assignment, 'released: it runs on until its replacement is ready'),
     checkpoint: { ...checkpoint, answers: assignment.modRevision },
   };
 }
 
 /** Stops a unit that is not assigned to this machine, and then removes its files. */
 function planRemoval({ unit, checkpoint, fileHash, loaded }: UnitInput): UnitTask | null {
-  const base = emptyTask(unit, { modRevision: 0 }, 'not assigned here');
-  if (isUp(loaded) || loaded?.job === 'start' || loaded?.job === 'restart') {
+  const base = noOpTask(unit, { modRevision: 0 }, 'not assigned here');
+  if (isRunningOrChanging(loaded) || loaded?.job === 'start' || loaded?.job === 'restart') {
     // The unit is already stopping. The agent plans again when it has ended.
     if (loaded !== null && isUnitStopping(loaded)) return null;
     // If the unit is assigned again before it has ended, the pending stop makes the agent start it.

@@ -2,7 +2,7 @@ import type { Assignment, LoadedUnit, UnitCheckpoint } from '@muster/core';
 import type { UnitInput } from './unit-task.ts';
 
 /** Returns whether the unit runs, starts or stops. */
-export function isUp(loaded: Pick<LoadedUnit, 'activeState'> | null): boolean {
+export function isRunningOrChanging(loaded: Pick<LoadedUnit, 'activeState'> | null): boolean {
   if (loaded === null) return false;
   return loaded.activeState !== 'inactive' && loaded.activeState !== 'failed';
 }

@@ -8,7 +8,7 @@ import {
 import type { ProblemDetails, ProcessExit, StateReport, UnitInvocation } from '@muster/core';
 import { FilesNoSpaceError, FilesUnavailableError, treeImageRepository } from '@muster/core/files';
 import type { PendingDownload } from '@muster/core/files';
-import { isUp } from './predicates.ts';
+import { isRunningOrChanging } from './predicates.ts';
 import { lastRequestedState } from './kept.ts';
 import { withOnceRunResult } from './once.ts';
 import type { UnitInput } from './unit-task.ts';
@@ -98,7 +98,7 @@ export function deriveUnitState(input: UnitInput, evidence: UnitStateInputs): St
  */
 function deriveProblem(input: UnitInput, { problem, unwritten }: UnitStateInputs): string | null {
   const { checkpoint, loaded } = input;
-  const hasEnded = checkpoint?.desiredState !== 'launched' && !isUp(loaded);
+  const hasEnded = checkpoint?.desiredState !== 'launched' && !isRunningOrChanging(loaded);
   if (problem !== null) return withShortDigests(problem.text);
   return hasEnded ? unwritten : null;
 }
@@ -145,7 +145,8 @@ function deriveExit({ loaded }: UnitInput, { run, previous }: UnitStateInputs): 
 /** Returns whether a condition skipped the unit's last start, and nobody has started it since. */
 function isSkipped({ checkpoint, loaded }: UnitInput, evidence: UnitStateInputs): boolean {
   const { previous, awaitsJob } = evidence;
-  if (checkpoint?.jobResult !== conditionNotMet || awaitsJob || isUp(loaded)) return false;
+  if (checkpoint?.jobResult !== conditionNotMet || awaitsJob || isRunningOrChanging(loaded))
+    return false;
   const isSameStart = previous?.answers === checkpoint.answers && previous.result !== null;
   return !isSameStart || previous.isSkipped === true;
 }
@@ -162,9 +163,9 @@ function deriveResult(input: UnitInput, evidence: UnitStateInputs): string | nul
     const ranAnyway = run !== null && run.invocationId !== null;
     return ranAnyway ? run.result : (previous?.result ?? null);
   }
-  if (isUp(loaded) && resultless.test(unit)) return null;
+  if (isRunningOrChanging(loaded) && resultless.test(unit)) return null;
   const job = checkpoint.jobResult ?? 'done';
-  const isDown = !isUp(loaded) && loaded?.activeState !== 'failed';
+  const isDown = !isRunningOrChanging(loaded) && loaded?.activeState !== 'failed';
   if (isDown && job !== 'done' && job !== conditionNotMet) return job;
   if (run !== null) return run.result ?? 'success';
   // systemd has unloaded the unit. If the checkpoint has no result, the job ended while musterd was
@@ -210,9 +211,9 @@ export function isSameDownload(a: PendingDownload, b: PendingDownload): boolean 
 }
 
 /** The fields of a unit's state that come from its health check and its crashes. */
-export type HealthFields = Pick<StateReport, 'check' | 'crash'>;
+export type HealthStateFields = Pick<StateReport, 'check' | 'crash'>;
 
-export function isSameHealth(a: HealthFields, b: HealthFields): boolean {
+export function isSameHealth(a: HealthStateFields, b: HealthStateFields): boolean {
   return (
     a.check?.status === b.check?.status &&
     a.check?.isOutdated === b.check?.isOutdated &&

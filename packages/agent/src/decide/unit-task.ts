@@ -99,7 +99,7 @@ export interface UnitTask {
 export type UnitFileReader = Pick<AgentRegistry, 'unitFiles'>;
 
 /** Returns a task that does nothing, as a base to which callers add a checkpoint or a job. */
-export function emptyTask(
+export function noOpTask(
   unit: string,
   { modRevision }: Pick<Assignment, 'modRevision'>,
   reason: string,

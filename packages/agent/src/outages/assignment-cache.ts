@@ -3,7 +3,7 @@ import { ReconcileLoop } from '@muster/core';
 import type {
   AgentRegistry,
   Assignment,
-  AssignmentStore,
+  AssignmentDiskStore,
   Clock,
   Log,
   CachedAssignments,
@@ -14,7 +14,7 @@ import type { KeptUnitFileCollector } from './kept-files.ts';
 
 export interface AssignmentCacheOptions {
   readonly registry: AgentRegistry;
-  readonly assignments: AssignmentStore;
+  readonly assignments: AssignmentDiskStore;
   readonly keptFiles?: Pick<KeptUnitFileCollector, 'hasCollected' | 'onChange'>;
   readonly clock: Clock;
   readonly log: Log;

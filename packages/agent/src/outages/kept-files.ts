@@ -7,7 +7,7 @@ import {
 } from '@muster/core';
 import type {
   AgentSnapshot,
-  AssignmentStore,
+  AssignmentDiskStore,
   Log,
   Revision,
   UnitCheckpoint,
@@ -22,7 +22,7 @@ import type { UnitFileReader } from '../decide/unit-task.ts';
 export interface KeptFilesOptions {
   readonly registry: UnitFileReader;
   readonly store: KeptFileStore;
-  readonly assignments: Pick<AssignmentStore, 'load'>;
+  readonly assignments: Pick<AssignmentDiskStore, 'load'>;
   readonly log: Log;
 }
 

@@ -1,5 +1,5 @@
 import type { Clock, LoadedUnit, Log, Systemd } from '@muster/core';
-import { isUp } from '../decide/predicates.ts';
+import { isRunningOrChanging } from '../decide/predicates.ts';
 
 export interface MachineShutdownOptions {
   readonly systemd: Pick<Systemd, 'isStopping' | 'files' | 'listUnits' | 'stop'>;
@@ -45,7 +45,7 @@ export async function waitForUnitsAtShutdown(
       if (!(await systemd.isStopping())) return 'cancelled';
       ownUnits ??= new Set((await systemd.files()).keys());
       const loaded = await systemd.listUnits();
-      const up = loaded.filter((unit) => isUp(unit) && ownUnits?.has(unit.name));
+      const up = loaded.filter((unit) => isRunningOrChanging(unit) && ownUnits?.has(unit.name));
       if (up.length === 0) return 'ended';
       answeredAt = clock.monotonic();
       const now = JSON.stringify(up);

@@ -2,7 +2,7 @@ import type {
   AgentRegistry,
   AgentSnapshot,
   Assignment,
-  AssignmentStore,
+  AssignmentDiskStore,
   CachedAssignments,
   Clock,
   LeaseRecord,
@@ -19,7 +19,7 @@ export type AssignmentReader = Pick<AgentRegistry, 'snapshot' | 'unitFiles'>;
 
 export interface OfflineStartOptions {
   readonly connectivity: StoreConnectivity;
-  readonly assignments: AssignmentStore;
+  readonly assignments: AssignmentDiskStore;
   readonly clock: Clock;
   readonly log: Log;
   /** `agent.offline`: how long etcd has to be silent first. Null disables offline starts. */
@@ -29,7 +29,7 @@ export interface OfflineStartOptions {
 }
 
 /** What the files of this machine say about the present boot. */
-export interface BootRecords {
+export interface LocalBootRecords {
   readonly bootId: string;
   readonly lease: LeaseRecord | null;
   /** The boot in which this machine was refused for having a duplicate machine-id, or null. */
@@ -42,7 +42,7 @@ export interface BootRecords {
  * The lease is written to disk before it is used. Without a lease of this boot, the machine was
  * therefore not registered in it, and cannot have got new assignments.
  */
-export function offlineStartBlocker({ bootId, lease, refusedIn }: BootRecords): string | null {
+export function offlineStartBlocker({ bootId, lease, refusedIn }: LocalBootRecords): string | null {
   if (refusedIn === bootId) return 'another machine with its id was seen alive';
   if (lease?.bootId === bootId) return 'it was registered in this boot, and its units run';
   return null;

@@ -1,6 +1,6 @@
 import { earlierDeadlines, leaseDeadlines } from '@muster/core';
 import type { AgentRegistry, Clock, LeaseDeadlines, LoadedUnit, Log, Systemd } from '@muster/core';
-import { isUnitStopping, isUp } from '../decide/predicates.ts';
+import { isUnitStopping, isRunningOrChanging } from '../decide/predicates.ts';
 
 export interface SelfFencingOptions {
   readonly registry: AgentRegistry;
@@ -81,7 +81,9 @@ export class SelfFencing {
     const { systemd, log } = this.#options;
     const bound = await systemd.leaseBoundUnits();
     if (bound.size === 0) return false;
-    const up = (await systemd.listUnits()).filter((unit) => bound.has(unit.name) && isUp(unit));
+    const up = (await systemd.listUnits()).filter(
+      (unit) => bound.has(unit.name) && isRunningOrChanging(unit),
+    );
     if (up.length === 0 || this.#timeLeft('stopAt') > 0) return false;
     const running = up.filter((unit) => !isUnitStopping(unit)).map(({ name }) => name);
     if (running.length > 0) {
@@ -113,6 +115,7 @@ export async function clearFencedMarks(
 ): Promise<void> {
   for (const [name, mark] of fenced) {
     const unit = loaded.get(name) ?? null;
-    if (unit !== null && isUp(unit) && !isUnitStopping(unit)) await systemd.clearFenced(name, mark);
+    if (unit !== null && isRunningOrChanging(unit) && !isUnitStopping(unit))
+      await systemd.clearFenced(name, mark);
   }
 }

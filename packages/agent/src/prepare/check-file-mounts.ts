@@ -12,7 +12,7 @@ import {
 } from '@muster/core/files';
 import type { TreeEntriesByPath, Manifest, TreeMountHost } from '@muster/core/files';
 import { mountDestinationsOnHost } from './placed-unit.ts';
-import type { PlacedUnit } from './placed-unit.ts';
+import type { UnitWithLocalPaths } from './placed-unit.ts';
 
 /** Returns the entries of a source's tree, indexed by path. */
 type EntryLookup = (place: string) => TreeEntriesByPath;
@@ -23,7 +23,7 @@ type EntryLookup = (place: string) => TreeEntriesByPath;
  * @param manifests - the manifest of each source, by its name
  */
 export async function checkFileMounts(
-  placed: PlacedUnit,
+  placed: UnitWithLocalPaths,
   manifests: ReadonlyMap<string, Manifest>,
   host: TreeMountHost | undefined,
 ): Promise<void> {
@@ -44,7 +44,7 @@ export async function checkFileMounts(
   if (problem !== undefined) throw new InvalidInputError(problem);
 }
 
-function hostPathProblems({ file, layout }: PlacedUnit, entriesAt: EntryLookup): string[] {
+function hostPathProblems({ file, layout }: UnitWithLocalPaths, entriesAt: EntryLookup): string[] {
   return layout.paths.flatMap((path) => {
     const { option, place, inside, index } = path;
     const line = optionLineAt(file, index);
@@ -70,7 +70,10 @@ const neededKinds: Readonly<Record<string, string>> = {
 };
 
 /** Finds missing mount points. musterctl adds them, but a specifier may expand differently here. */
-function mountPointProblems({ layout, digests }: PlacedUnit, entriesAt: EntryLookup): string[] {
+function mountPointProblems(
+  { layout, digests }: UnitWithLocalPaths,
+  entriesAt: EntryLookup,
+): string[] {
   return [...digests.keys()].flatMap((place) => {
     const missing = missingMountPoints(layout, place, entriesAt).at(-1);
     if (missing === undefined) return [];
@@ -80,7 +83,7 @@ function mountPointProblems({ layout, digests }: PlacedUnit, entriesAt: EntryLoo
 
 /** Finds bind mounts of host paths for which musterctl guessed the wrong kind of mount point. */
 async function bindProblems(
-  { layout }: PlacedUnit,
+  { layout }: UnitWithLocalPaths,
   entriesAt: EntryLookup,
   host: TreeMountHost,
 ): Promise<string[]> {
@@ -105,7 +108,7 @@ async function bindProblems(
 }
 
 async function destinationProblems(
-  placed: PlacedUnit,
+  placed: UnitWithLocalPaths,
   manifests: ReadonlyMap<string, Manifest>,
   host: TreeMountHost,
 ): Promise<string[]> {

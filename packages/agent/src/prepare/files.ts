@@ -11,7 +11,7 @@ import {
 import type { Digest, Manifest, TreeProvider } from '@muster/core/files';
 import { checkFileMounts } from './check-file-mounts.ts';
 import { resolveUnitFiles } from './placed-unit.ts';
-import type { PlacedUnit, UnitFilesOptions } from './placed-unit.ts';
+import type { UnitWithLocalPaths, UnitFilesOptions } from './placed-unit.ts';
 import type { PreparationAttempt, Provider } from './provider.ts';
 
 /** The minimum interval between progress reports, each of which is a write to etcd. */
@@ -69,7 +69,7 @@ function writtenTrees(unit: string, { trees, unitHost }: UnitFilesOptions): [str
  */
 async function readyForUse(
   unit: string,
-  { digests, file }: PlacedUnit,
+  { digests, file }: UnitWithLocalPaths,
   wasUp: boolean,
   options: UnitFilesOptions,
 ): Promise<void> {

@@ -38,7 +38,7 @@ export interface UnitFilesOptions {
 }
 
 /** A unit with `Files=`, with its paths resolved for this machine. */
-export interface PlacedUnit {
+export interface UnitWithLocalPaths {
   /** The unit file as it is stored in etcd. */
   readonly file: UnitFile;
   readonly layout: MountLayout;
@@ -54,7 +54,7 @@ export function resolveUnitFiles(
   unit: string,
   text: string,
   { trees, unitHost }: UnitFilesOptions,
-): PlacedUnit {
+): UnitWithLocalPaths {
   if (trees === undefined) throw new FilesUnavailableError('this musterd has no store for files');
   const file = parseUnitFile(text);
   const bound = sourcesWithDigests(file);
@@ -82,7 +82,7 @@ export function resolveUnitFiles(
 export function mountDestinationsOnHost({
   file,
   layout,
-}: PlacedUnit): { readonly destination: string; readonly path: string }[] {
+}: UnitWithLocalPaths): { readonly destination: string; readonly path: string }[] {
   const last = (option: string): string | null => lastOption(file, 'Service', option);
   if (quadletTypeIn(file) !== null || layout.root !== null || last('RootImage') !== null) return [];
   return layout.mounts.flatMap((mount) => {

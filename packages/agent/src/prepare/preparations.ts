@@ -3,7 +3,7 @@ import type { Revision } from '@muster/core';
 import type { PendingDownload } from '@muster/core/files';
 import { holdBackBlockedTasks } from '../decide/hold-back.ts';
 import type { TaskBlocker, TasksByReadiness } from '../decide/hold-back.ts';
-import { isUp } from '../decide/predicates.ts';
+import { isRunningOrChanging } from '../decide/predicates.ts';
 import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { PreparationAttempt, PreparationStep, Provider, UnitToPrepare } from './provider.ts';
 
@@ -31,7 +31,7 @@ interface Preparation extends PreparationAttempt {
  * no unit is stopped for a new version that cannot start. Nothing is stored: after a crash the same
  * tasks are planned and prepared again.
  */
-export class Preparations {
+export class PrerequisiteFetcher {
   readonly #providers: readonly Provider[];
   readonly #onChange: () => void;
   readonly #texts = new TaskTexts();
@@ -88,7 +88,7 @@ export class Preparations {
         blockers.set(unit, { error: outage, isNew: true });
         return task;
       }
-      const isRunning = isUp(inputs.get(unit)?.loaded ?? null);
+      const isRunning = isRunningOrChanging(inputs.get(unit)?.loaded ?? null);
       const assignment = inputs.get(unit)?.assignment ?? null;
       const needs = this.#needsOf(task, text, { isRunning, assignment });
       if (text === undefined && needs.length === 0) return task;

@@ -1,11 +1,11 @@
-import { factsOf } from '@muster/core';
+import { unitFactsOf } from '@muster/core';
 import type { AgentRegistry, Log } from '@muster/core';
-import { isUp } from '../decide/predicates.ts';
+import { isRunningOrChanging } from '../decide/predicates.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 import type { Provider } from './provider.ts';
 
 /** The state of this machine's unit with `Proxy=`. */
-export interface ProxyUnit {
+export interface LocalProxyUnitState {
   readonly isLaunched: boolean;
   readonly hasProcesses: boolean;
   /** Whether the proxy is draining, so that load balancers have to stop using it. */
@@ -18,7 +18,7 @@ export interface LocalProxy {
   /** Returns whether the machine has a proxy, or files of one. */
   isPresent(): Promise<boolean>;
   /** Passes the state of the proxy's unit, or null if the machine no longer has one. */
-  setUnit(unit: ProxyUnit | null): void;
+  setUnit(unit: LocalProxyUnitState | null): void;
   /** Resolves when the proxy can start. The message of an error is for the user. */
   provide(start: { readonly isOffline: boolean }, signal: AbortSignal): Promise<void>;
 }
@@ -51,7 +51,7 @@ function mayBeProxy(text: string): boolean {
 }
 
 function isProxy(unit: string, text: string): boolean {
-  return mayBeProxy(text) && factsOf(unit, text).routing.proxy !== undefined;
+  return mayBeProxy(text) && unitFactsOf(unit, text).routing.proxy !== undefined;
 }
 
 function hashesOf({ assignment, checkpoint }: UnitInput): string[] {
@@ -125,7 +125,7 @@ class UnitFinder {
     if (found.length > 0) {
       return this.#proxy.setUnit({
         isLaunched: found.some(({ assignment }) => assignment?.desiredState === 'launched'),
-        hasProcesses: found.some(({ loaded }) => isUp(loaded)),
+        hasProcesses: found.some(({ loaded }) => isRunningOrChanging(loaded)),
         isLeaving: found.some(({ checkpoint }) => checkpoint?.leavesUntil !== undefined),
       });
     }

@@ -2,9 +2,9 @@ import { isActive, sameTimer, waitsForRestart } from '@muster/core';
 import type { Clock, Log, StateReport, Systemd, UnitInvocation } from '@muster/core';
 import type { PendingDownload } from '@muster/core/files';
 import type { AwaitedJob } from '../act/applier.ts';
-import type { HealthEvents, UnitHealthMonitor } from '../checks/unit-health.ts';
+import type { HealthMonitorInput, UnitHealthMonitor } from '../checks/unit-health.ts';
 import { deriveUnitState, isSameHealth, isSameReport } from '../decide/states.ts';
-import type { AssignmentProblem, HealthFields } from '../decide/states.ts';
+import type { AssignmentProblem, HealthStateFields } from '../decide/states.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
 import {
   emptyRestartHistory,
@@ -17,7 +17,7 @@ import type { RestartHistory } from './flaps.ts';
 import { TimerStates } from './timer-states.ts';
 
 /** The events since the last pass that are not in the inputs. */
-export interface PassEvents extends HealthEvents {
+export interface PassEvents extends HealthMonitorInput {
   /** The units that the agent started again because it found them down. */
   readonly healed: ReadonlySet<string>;
   /** Whether the pass has new assignments. The search for restarted services is then postponed. */
@@ -95,7 +95,7 @@ export class ObservedStates {
     await this.#health.readFiles(inputs, events);
     const runs = await this.#runs(inputs, events);
     await this.#timers.update(inputs, events.ended);
-    const healths = new Map<string, HealthFields>();
+    const healths = new Map<string, HealthStateFields>();
     const problems = new Map(events.problems);
     for (const input of inputs) {
       const { unit } = input;

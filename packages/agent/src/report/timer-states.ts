@@ -1,5 +1,5 @@
-import type { Clock, Systemd, TimerReading, TimerState } from '@muster/core';
-import { isUp } from '../decide/predicates.ts';
+import type { Clock, Systemd, SystemdTimerStatus, TimerState } from '@muster/core';
+import { isRunningOrChanging } from '../decide/predicates.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
 
 interface Options {
@@ -39,7 +39,7 @@ export class TimerStates {
       ({ unit, checkpoint, loaded }) =>
         unit.endsWith('.timer') &&
         checkpoint !== null &&
-        (checkpoint.wasStarted || isUp(loaded) || this.#known.has(unit)),
+        (checkpoint.wasStarted || isRunningOrChanging(loaded) || this.#known.has(unit)),
     );
     if (timers.length === 0) return;
     const all = new Map(inputs.map((input) => [input.unit, input]));
@@ -63,7 +63,7 @@ export class TimerStates {
     if (!isAlike(known.input, input) || !isAlike(known.jobInput, job)) return false;
     if (systemd.timers.wasJobRequested(input.unit, known.job)) return false;
     if (input.loaded?.subState === 'waiting' && next <= clock.now()) return false;
-    if (run?.result === 'running' && !isUp(job?.loaded ?? null)) return false;
+    if (run?.result === 'running' && !isRunningOrChanging(job?.loaded ?? null)) return false;
     // A reload draws `RandomizedDelaySec=` anew, so a trigger can come before the known time.
     return stamp === undefined || stamp === systemd.timers.stamp(input.unit);
   }
@@ -78,7 +78,11 @@ function isAlike(a: UnitInput | undefined, b: UnitInput | undefined): boolean {
 }
 
 /** Merges a new reading of a timer with the previous one, to keep what systemd has forgotten. */
-function nextState(known: Known | undefined, reading: TimerReading, input: UnitInput): TimerState {
+function nextState(
+  known: Known | undefined,
+  reading: SystemdTimerStatus,
+  input: UnitInput,
+): TimerState {
   const isSameUnit = known?.input.checkpoint?.incarnation === input.checkpoint?.incarnation;
   const before = (isSameUnit ? known?.state : undefined) ?? {};
   const { stamp } = reading;

@@ -3,13 +3,13 @@ import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { buildOpenApi } from '../v1/openapi.ts';
-import type { Operations } from '../v1/openapi.ts';
-import type { aboutOperations } from './operations.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
+import type { apiInfoOperations } from './operations.ts';
 
-export function aboutHandlers(
+export function apiInfoHandlers(
   { self, standing }: ApiContext,
-  all: Operations,
-): HandlersOf<typeof aboutOperations> {
+  all: OperationsByPath,
+): HandlersOf<typeof apiInfoOperations> {
   const { version, machineId: machine, hostname } = self;
   return {
     '/v1/version': {

@@ -1,8 +1,8 @@
 import * as Type from '@sinclair/typebox';
 import { versionResponse } from '@muster/protocol/schemas/cluster-responses';
-import type { Operations } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
-export const aboutOperations = {
+export const apiInfoOperations = {
   '/v1/version': {
     GET: {
       roles: ['reader', 'worker', 'server'],
@@ -19,4 +19,4 @@ export const aboutOperations = {
       isLocal: true,
     },
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

@@ -3,11 +3,11 @@ import type { JoiningMachine } from '@muster/protocol';
 import { serverUrl } from '@muster/trust';
 
 /** The services that the API needs in a cluster that `musterctl init` has made. */
-export interface ClusterAccess {
+export interface ClusterAuthServices {
   /** The role of this machine. */
   readonly role: MachineRole;
   readonly registry: AccessRegistry;
-  readonly hooks?: MachineHooks;
+  readonly hooks?: EtcdAccessHooks;
   /** Returns the ids of the current servers. If null or absent, all server certificates count. */
   readonly listedServers?: () => readonly string[] | null;
   /** The port on which all servers have their API. Default: 7450. */
@@ -28,7 +28,7 @@ type Details = Readonly<Record<string, unknown>>;
 export type RevocationCause = 'revoked' | 'forgotten' | 'replaced';
 
 /** Grants and revokes a machine's access to etcd. Both calls are idempotent. */
-export interface MachineHooks {
+export interface EtcdAccessHooks {
   /**
    * Called when the token and the machine-id have been checked, before anything is stored. An error
    * refuses the machine.
@@ -42,7 +42,7 @@ export interface MachineHooks {
 }
 
 /** Returns the API URLs of the servers, without those from before a restore, whose data differs. */
-export function serverUrls(holders: Iterable<Identity>, access: ClusterAccess): string[] {
+export function serverApiUrls(holders: Iterable<Identity>, access: ClusterAuthServices): string[] {
   const listed = access.listedServers?.() ?? null;
   const urls = [...holders].flatMap(({ name, role, address, revoked }) => {
     const isServer = role === 'server' && revoked === undefined && (listed?.includes(name) ?? true);

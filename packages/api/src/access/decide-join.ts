@@ -2,8 +2,13 @@ import { isIP } from 'node:net';
 import { ConflictError, InvalidInputError } from '@muster/core';
 import type { Identity, Machine, JoinToken } from '@muster/core';
 import type { JoinRequest } from '@muster/protocol';
-import { assertSameRole, certificateLifeMs, roleAndProjectOf, tokenId } from '@muster/trust';
-import type { TimedOrigin } from '@muster/trust';
+import {
+  assertOneRolePerName,
+  certificateLifeMs,
+  roleAndProjectOf,
+  shortTokenId,
+} from '@muster/trust';
+import type { RequesterAndTime } from '@muster/trust';
 import { HttpError } from '../http/http-error.ts';
 
 export const maxClockSkewMs = 5 * 60_000;
@@ -41,14 +46,14 @@ interface JoinFacts {
   readonly before: Identity | null;
   /** The machine that is currently present with this id, if any. */
   readonly present: Machine | null;
-  readonly origin: TimedOrigin;
+  readonly origin: RequesterAndTime;
 }
 
 /**
  * Returns the identity record to store for a join.
  * @throws {ConflictError | HttpError}
  */
-export function decideJoin(facts: JoinFacts): Identity {
+export function decideJoinIdentity(facts: JoinFacts): Identity {
   const { name, token, machine, keyHash, before, origin } = facts;
   const { role } = token;
   // A person may log in from several computers. A machine has one key.
@@ -57,7 +62,7 @@ export function decideJoin(facts: JoinFacts): Identity {
     before.project === token.project &&
     before.revoked === undefined &&
     (machine === undefined || before.keyHash === keyHash);
-  if (machine === undefined) assertSameRole(before, token, origin.at);
+  if (machine === undefined) assertOneRolePerName(before, token, origin.at);
   else if (!isSame) assertIdIsFree(facts);
   return {
     name,
@@ -68,7 +73,7 @@ export function decideJoin(facts: JoinFacts): Identity {
     address: role === 'server' ? (machine?.address ?? null) : null,
     expiresAt: origin.at + certificateLifeMs,
     origin,
-    token: tokenId(token.hash),
+    token: shortTokenId(token.hash),
     modRevision: before?.modRevision ?? 0,
   };
 }

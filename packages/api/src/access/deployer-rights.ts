@@ -2,7 +2,7 @@ import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { hasProjectPrefix, readConfinedMark } from '@muster/core/confinement';
 import { treesNamedIn } from '@muster/core/files';
 import { HttpError } from '../http/http-error.ts';
-import { viewCatchUpMs } from '../http/retry.ts';
+import { viewCatchUpTimeoutMs } from '../http/retry.ts';
 
 /** Returns a snapshot that contains the project's limits, or null if the project has none. */
 export async function snapshotWithProjectLimits(
@@ -12,11 +12,14 @@ export async function snapshotWithProjectLimits(
   const view = await units.cluster();
   if (view.snapshot().limits.has(project)) return view.snapshot();
   // The limits may have been set a moment ago, so wait for the view to catch up.
-  const snapshot = await view.atLeast(await units.projects.modRevision(project), viewCatchUpMs);
+  const snapshot = await view.atLeast(
+    await units.projects.modRevision(project),
+    viewCatchUpTimeoutMs,
+  );
   return snapshot.limits.has(project) ? snapshot : null;
 }
 
-export function noLimitsError(project: string): HttpError {
+export function projectNotConfinedError(project: string): HttpError {
   const message = `project ${project} has no limits, so its deployers are only readers: ask an admin for "musterctl limits set ${project}"`;
   return new HttpError(403, 'forbidden', message);
 }

@@ -1,25 +1,25 @@
 import { NotFoundError } from '@muster/core';
 import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { isProjectOwnedName, projectPrefix } from '@muster/core/confinement';
-import { projectRequest } from '@muster/protocol/schemas/project-schemas';
+import { projectApplyRequest } from '@muster/protocol/schemas/project-schemas';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import type { ApiContext } from '../http/context.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { isMutatingRequest } from '../http/permission.ts';
-import type { DeployerScope, Permission } from '../http/permission.ts';
-import { peekJson } from '../http/request-body.ts';
-import { checkBody } from '../v1/check-body.ts';
+import type { ProjectNameSource, EndpointAccessRule } from '../http/permission.ts';
+import { peekJsonBody } from '../http/request-body.ts';
+import { validateBody } from '../v1/check-body.ts';
 import { readDestroyRequest, readUnitsRequest } from '../v1/read-request.ts';
 import {
   isFileConfinedToProject,
-  noLimitsError,
+  projectNotConfinedError,
   projectOwnsUnitName,
   snapshotWithProjectLimits,
   treeDigestsOfProject,
   wasUnitOnMachine,
 } from './deployer-rights.ts';
-import { bytesChargedPerRecord, DeployerWriteBudgets } from './hourly-budgets.ts';
+import { budgetBytesPerWrite, DeployerWriteBudgets } from './hourly-budgets.ts';
 
 interface Asked extends Pick<HttpExchange, 'params' | 'query'> {
   readonly snapshot: ClusterSnapshot;
@@ -35,12 +35,12 @@ interface Scope {
   readonly isRetreat?: (body: unknown) => boolean;
 }
 
-const scopes: Readonly<Record<DeployerScope, Scope>> = {
+const scopes: Readonly<Record<ProjectNameSource, Scope>> = {
   project: { check: checkProject },
   revision: {
     readsBody: true,
     check: checkRevision,
-    isRetreat: (body) => checkBody(projectRequest, body).units === undefined,
+    isRetreat: (body) => validateBody(projectApplyRequest, body).units === undefined,
   },
   unit: { check: (asked) => checkName(asked, asked.params['name'] ?? '') },
   copy: { check: (asked) => checkCopy(asked, originalOf(asked.params['name'] ?? '')) },
@@ -71,18 +71,17 @@ export class DeployerGate {
   }
 
   /** Returns the exchange with the project's budget. @throws {HttpError} 403 or 429 */
-  async admit(exchange: HttpExchange, permission: Permission): Promise<HttpExchange> {
+  async admit(exchange: HttpExchange, permission: EndpointAccessRule): Promise<HttpExchange> {
     if (permission.deployers === undefined) return exchange;
     const { req, caller, params, query } = exchange;
     const project = caller.project ?? forbid(`the record of ${caller.name} names no project`);
     const { readsBody, check, isRetreat } = scopes[permission.deployers];
-    const body = readsBody === true ? await peekJson(exchange) : null;
+    const body = readsBody === true ? await peekJsonBody(exchange) : null;
     const snapshot = await snapshotWithProjectLimits(this.#units, project);
-    if (snapshot === null) throw noLimitsError(project);
+    if (snapshot === null) throw projectNotConfinedError(project);
     check({ snapshot, project, params, query, body });
     const budget = this.#budgets.of(project, isRetreat?.(body) ?? req.method === 'DELETE');
-    if (isMutatingRequest(req.method ?? '', permission))
-      budget.spend('etcd', bytesChargedPerRecord);
+    if (isMutatingRequest(req.method ?? '', permission)) budget.spend('etcd', budgetBytesPerWrite);
     return { ...exchange, budget };
   }
 }
@@ -95,7 +94,7 @@ function checkProject({ project, params: { project: named = '' } }: Asked): void
 /** Unit names need no check here: the confinement rules refuse any without the project's prefix. */
 function checkRevision(asked: Asked): void {
   checkProject(asked);
-  if (checkBody(projectRequest, asked.body).adopt !== true) return;
+  if (validateBody(projectApplyRequest, asked.body).adopt !== true) return;
   forbid('a deployer cannot adopt units: leave out --adopt');
 }
 

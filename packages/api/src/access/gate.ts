@@ -3,18 +3,18 @@ import type { Socket } from 'node:net';
 import { StoreUnavailableError } from '@muster/core';
 import type { Clock, Identity, IdentityView, Unsubscribe } from '@muster/core';
 import { projectName } from '@muster/protocol/schemas/project-schemas';
-import type { Caller, PeerCertificate } from '../http/caller.ts';
+import type { Caller, ClientCertificate } from '../http/caller.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { isMutatingRequest, whyForbidden } from '../http/permission.ts';
-import type { Permission } from '../http/permission.ts';
-import { isUpgrade } from '../http/upgrade.ts';
-import { checkBody } from '../v1/check-body.ts';
-import { serverUrls } from './cluster-access.ts';
-import type { ClusterAccess } from './cluster-access.ts';
+import type { EndpointAccessRule } from '../http/permission.ts';
+import { isHttpUpgrade } from '../http/upgrade.ts';
+import { validateBody } from '../v1/check-body.ts';
+import { serverApiUrls } from './cluster-access.ts';
+import type { ClusterAuthServices } from './cluster-access.ts';
 
 interface Connection {
-  readonly certificate: PeerCertificate;
+  readonly certificate: ClientCertificate;
   /** The response to the connection's latest request, if that request changes something. */
   readonly change: ServerResponse | null;
 }
@@ -25,13 +25,13 @@ interface Connection {
  * except for operations with `worksWithoutStore`.
  */
 export class AccessGate {
-  readonly #access: ClusterAccess | null;
+  readonly #access: ClusterAuthServices | null;
   readonly #clock: Clock;
   readonly #connections = new Map<Socket, Connection>();
   #unsubscribe: Unsubscribe | null = null;
 
   /** @param access - null if the cluster was set up by hand, and so has no revocations */
-  constructor(access: ClusterAccess | null, clock: Clock) {
+  constructor(access: ClusterAuthServices | null, clock: Clock) {
     this.#access = access;
     this.#clock = clock;
     // Load the revocations now, in case etcd is down later. The first request reports a failure.
@@ -39,7 +39,10 @@ export class AccessGate {
   }
 
   /** Returns the caller with the rights that it has for this request. @throws {HttpError} 403 */
-  async identify({ req, res, caller }: HttpExchange, permission: Permission): Promise<Caller> {
+  async identify(
+    { req, res, caller }: HttpExchange,
+    permission: EndpointAccessRule,
+  ): Promise<Caller> {
     let known = caller;
     const access = this.#access;
     const { method = '', socket } = req;
@@ -59,17 +62,17 @@ export class AccessGate {
       const { project } = holder;
       if (caller.role === 'deployer' && project !== undefined) known = { ...caller, project };
       // A run may last for days, so a revocation does not wait for its end.
-      const isAwaited = isMutatingRequest(method, permission) && !isUpgrade(req);
+      const isAwaited = isMutatingRequest(method, permission) && !isHttpUpgrade(req);
       this.#track(socket, { certificate, change: isAwaited ? res : null });
-      res.setHeader('Muster-Servers', serverUrls(view.holders().values(), access).join(','));
+      res.setHeader('Muster-Servers', serverApiUrls(view.holders().values(), access).join(','));
     }
     const wanted = req.headers['muster-deployer'];
     if (wanted === undefined) return known;
-    return asDeployer(known, checkBody(projectName, wanted, 'the header Muster-Deployer'));
+    return asDeployer(known, validateBody(projectName, wanted, 'the header Muster-Deployer'));
   }
 
   /** @throws {HttpError} 403 */
-  admit(caller: Caller, method: string, permission: Permission): void {
+  admit(caller: Caller, method: string, permission: EndpointAccessRule): void {
     const why = whyForbidden(caller, { method, permission }, this.#access?.role ?? null);
     if (why !== null) throw new HttpError(403, 'forbidden', why);
   }
@@ -79,7 +82,7 @@ export class AccessGate {
   }
 
   /** Returns null if the cluster has no revocations, or if etcd is down and may be skipped. */
-  async #holders({ worksWithoutStore }: Permission): Promise<IdentityView | null> {
+  async #holders({ worksWithoutStore }: EndpointAccessRule): Promise<IdentityView | null> {
     try {
       return (await this.#access?.registry.follow()) ?? null;
     } catch (error) {
@@ -88,7 +91,10 @@ export class AccessGate {
     }
   }
 
-  #problemOf({ name, generation, expiresAt }: PeerCertificate, view: IdentityView): string | null {
+  #problemOf(
+    { name, generation, expiresAt }: ClientCertificate,
+    view: IdentityView,
+  ): string | null {
     if (view.isRevoked(name, generation)) return 'is revoked';
     // TLS checks the expiry only at the start of a session.
     return expiresAt < this.#clock.now() ? 'has expired' : null;
@@ -124,9 +130,9 @@ function asDeployer(caller: Caller, project: string): Caller {
 
 /** Returns a certificate's record. One issued after a restored backup has none, and is refused. */
 async function recordOf(
-  { name, generation }: PeerCertificate,
+  { name, generation }: ClientCertificate,
   view: IdentityView,
-  { registry }: ClusterAccess,
+  { registry }: ClusterAuthServices,
 ): Promise<Identity | null> {
   const seen = view.holders().get(name);
   if (seen?.generation === generation) return seen;

@@ -1,20 +1,20 @@
 import { ConflictError, NotFoundError } from '@muster/core';
 import type { Identity } from '@muster/core';
-import type { IdentityBody, NewTokenBody, TokenBody } from '@muster/protocol';
+import type { IdentityBody, NewTokenBody, TokenInfoBody } from '@muster/protocol';
 import * as schemas from '@muster/protocol/schemas/access-schemas';
-import { createToken, renderToken, roleAndProjectOf, tokenId } from '@muster/trust';
-import type { TimedOrigin } from '@muster/trust';
+import { createToken, renderToken, roleAndProjectOf, shortTokenId } from '@muster/trust';
+import type { RequesterAndTime } from '@muster/trust';
 import { addAuditFields } from '../http/audit.ts';
 import { requestOrigin } from '../http/caller.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { workerRefusalMessage } from '../http/permission.ts';
+import { serversOnlyMessage } from '../http/permission.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { checkBody, readValidJson } from '../v1/check-body.ts';
-import { serverUrls } from './cluster-access.ts';
-import type { ClusterAccess } from './cluster-access.ts';
+import { validateBody, readValidJson } from '../v1/check-body.ts';
+import { serverApiUrls } from './cluster-access.ts';
+import type { ClusterAuthServices } from './cluster-access.ts';
 import { snapshotWithProjectLimits } from './deployer-rights.ts';
 import { handleCertificateRenewal, handleJoin, JoinRateLimiter } from './join.ts';
 import type { accessOperations } from './operations.ts';
@@ -22,13 +22,13 @@ import { revokeCertificates } from './revoke.ts';
 
 type Action = (
   exchange: HttpExchange,
-  access: ClusterAccess,
-  origin: TimedOrigin,
+  access: ClusterAuthServices,
+  origin: RequesterAndTime,
 ) => Promise<unknown>;
 
 export function accessHandlers(
   context: ApiContext,
-  own?: ClusterAccess,
+  own?: ClusterAuthServices,
 ): HandlersOf<typeof accessOperations> {
   const { units, self, clock } = context;
   const limits = new JoinRateLimiter(clock);
@@ -59,7 +59,7 @@ export function accessHandlers(
     },
     '/v1/certificates/{holder}': {
       DELETE: answer(200, async ({ params }, access, origin) => {
-        const name = checkBody(schemas.identityName, params['holder'], 'the holder');
+        const name = validateBody(schemas.identityName, params['holder'], 'the holder');
         if (name === self.machineId) {
           throw new ConflictError(
             `${self.hostname} does not revoke its own certificate: ask another server, or run "musterctl leave" there`,
@@ -75,9 +75,9 @@ export function accessHandlers(
   };
 }
 
-function accessOfServer(access?: ClusterAccess): ClusterAccess {
+function accessOfServer(access?: ClusterAuthServices): ClusterAuthServices {
   if (access?.role === 'server') return access;
-  if (access !== undefined) throw new HttpError(403, 'forbidden', workerRefusalMessage);
+  if (access !== undefined) throw new HttpError(403, 'forbidden', serversOnlyMessage);
   const message =
     'this cluster was not made by "musterctl init", so it issues no tokens and no certificates';
   throw new HttpError(409, 'no-authority', message);
@@ -86,10 +86,10 @@ function accessOfServer(access?: ClusterAccess): ClusterAccess {
 async function postToken(
   { units }: ApiContext,
   exchange: HttpExchange,
-  access: ClusterAccess,
-  origin: TimedOrigin,
+  access: ClusterAuthServices,
+  origin: RequesterAndTime,
 ): Promise<NewTokenBody> {
-  const request = await readValidJson(exchange, schemas.tokenRequest);
+  const request = await readValidJson(exchange, schemas.createTokenRequest);
   const { role, project, name = null, validSeconds } = request;
   const needsLimits = role === 'deployer' && project !== undefined;
   if (needsLimits && (await snapshotWithProjectLimits(units, project)) === null) {
@@ -99,7 +99,7 @@ async function postToken(
   }
   const rights = roleAndProjectOf(request);
   const valid = validSeconds === undefined ? {} : { validMs: validSeconds * 1000 };
-  const servers = serverUrls(await access.registry.holders(), access);
+  const servers = serverApiUrls(await access.registry.holders(), access);
   const token = await createToken(access.registry, { ...rights, name, origin, ...valid });
   addAuditFields(exchange.req, { token: token.id, for: { name, ...rights } });
   return { ...token, servers };
@@ -107,10 +107,10 @@ async function postToken(
 
 async function deleteToken(
   { params }: HttpExchange,
-  { registry }: ClusterAccess,
-): Promise<TokenBody> {
-  const id = checkBody(schemas.tokenId, params['token'], 'the id of a token');
-  const token = (await registry.tokens()).find(({ hash }) => tokenId(hash) === id);
+  { registry }: ClusterAuthServices,
+): Promise<TokenInfoBody> {
+  const id = validateBody(schemas.tokenId, params['token'], 'the id of a token');
+  const token = (await registry.tokens()).find(({ hash }) => shortTokenId(hash) === id);
   if (token === undefined) {
     throw new NotFoundError(`there is no token ${id}; see "musterctl token list"`);
   }

@@ -1,14 +1,14 @@
 import { formatBytes } from '@muster/core';
 import type { Clock } from '@muster/core';
-import type { WriteBudget } from '../http/exchange.ts';
+import type { ProjectByteBudget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 
 /** The bytes charged for each write, to cover its own records and those that it causes. */
-export const bytesChargedPerRecord = 1024;
+export const budgetBytesPerWrite = 1024;
 
-export function bytesChargedForUnits(units: number, texts: Iterable<string>): number {
+export function budgetBytesForUnits(units: number, texts: Iterable<string>): number {
   const textBytes = [...texts].reduce((sum, text) => sum + Buffer.byteLength(text), 0);
-  return units * bytesChargedPerRecord + textBytes;
+  return units * budgetBytesPerWrite + textBytes;
 }
 
 const hourMs = 3600_000;
@@ -30,7 +30,7 @@ export class DeployerWriteBudgets {
   }
 
   /** @param isRetreat - the request may use twice the budget, so that a team can still end a bad release */
-  of(project: string, isRetreat: boolean): WriteBudget {
+  of(project: string, isRetreat: boolean): ProjectByteBudget {
     return { spend: (store, bytes) => this.#spend(project, store, bytes, isRetreat) };
   }
 

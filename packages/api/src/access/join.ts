@@ -11,21 +11,21 @@ import {
   readSigningRequest,
   roleAndProjectOf,
   sha256,
-  tokenId,
+  shortTokenId,
 } from '@muster/trust';
-import type { TimedOrigin } from '@muster/trust';
+import type { RequesterAndTime } from '@muster/trust';
 import { addAuditFields } from '../http/audit.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { readJson } from '../http/request-body.ts';
-import { checkBody } from '../v1/check-body.ts';
-import { serverUrls } from './cluster-access.ts';
-import type { ClusterAccess } from './cluster-access.ts';
-import { decideJoin, maxClockSkewMs, validateJoinRequest } from './decide-join.ts';
+import { validateBody } from '../v1/check-body.ts';
+import { serverApiUrls } from './cluster-access.ts';
+import type { ClusterAuthServices } from './cluster-access.ts';
+import { decideJoinIdentity, maxClockSkewMs, validateJoinRequest } from './decide-join.ts';
 import { revokeEtcdAccess, updateIdentityRecord } from './revoke.ts';
 
 interface JoinContext {
-  readonly access: ClusterAccess;
+  readonly access: ClusterAuthServices;
   readonly units: UnitRegistry;
   readonly limits: JoinRateLimiter;
   readonly clock: Clock;
@@ -48,7 +48,7 @@ export async function handleJoin(
   const request = await readRequest(exchange);
   return limits.run(from, async () => {
     const token = await findToken(request.secret, from, context);
-    addAuditFields(exchange.req, { token: tokenId(token.hash) });
+    addAuditFields(exchange.req, { token: shortTokenId(token.hash) });
     const name = validateJoinRequest(token, request, clock.now());
     if (token.role === 'server') await assertSupportsHold(request, units);
     const publicKey = await readSigningRequest(request.request);
@@ -60,7 +60,7 @@ export async function handleJoin(
       // Check the token again: a revocation deletes tokens before it writes the record just read.
       await findToken(request.secret, from, context);
       const present = machine === undefined ? null : await units.machine(name);
-      const after = decideJoin({ ...facts, before, present });
+      const after = decideJoinIdentity({ ...facts, before, present });
       const { role, generation } = after;
       if (machine === undefined || !isMachineRole(role)) return after;
       const more = { role, etcdUser: etcdUserOf(after), details: request.details ?? {} };
@@ -81,8 +81,8 @@ export async function handleJoin(
 /** Gives the caller new certificates for the key, the name and the role that it has. */
 export async function handleCertificateRenewal(
   exchange: HttpExchange,
-  access: ClusterAccess,
-  origin: TimedOrigin,
+  access: ClusterAuthServices,
+  origin: RequesterAndTime,
 ): Promise<IssuedCertificates> {
   const { name, role, certificate } = exchange.caller;
   if (certificate === null) {
@@ -120,7 +120,7 @@ async function assertSupportsHold({ details }: JoinRequest, units: UnitRegistry)
 async function readRequest(exchange: HttpExchange): Promise<JoinRequest> {
   const timer = setTimeout(() => exchange.req.destroy(), bodyMs);
   try {
-    return checkBody(joinRequest, await readJson(exchange, maxBodyBytes));
+    return validateBody(joinRequest, await readJson(exchange, maxBodyBytes));
   } finally {
     clearTimeout(timer);
   }
@@ -142,10 +142,10 @@ async function findToken(
 
 async function credentialsOf(
   { req }: HttpExchange,
-  access: ClusterAccess,
+  access: ClusterAuthServices,
   { holder, ...request }: { holder: Identity; publicKey: Buffer; validAt: number },
 ): Promise<IssuedCertificates> {
-  const servers = serverUrls(await access.registry.holders(), access);
+  const servers = serverApiUrls(await access.registry.holders(), access);
   const issued = await issueCertificates(await readAuthorities(access.registry), holder, request);
   addAuditFields(req, { issued: { name: holder.name, ...roleAndProjectOf(holder) } });
   return { ...issued, ...roleAndProjectOf(holder), servers };

@@ -1,5 +1,5 @@
 import * as access from '@muster/protocol/schemas/access-schemas';
-import type { Operations } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 const errors = ['no-authority', 'conflict', 'store-full'] as const;
 
@@ -29,7 +29,7 @@ export const accessOperations = {
     },
     POST: {
       summary: 'Creates a token.',
-      body: access.tokenRequest,
+      body: access.createTokenRequest,
       responses: { 201: access.newTokenResponse },
       errors,
     },
@@ -37,7 +37,7 @@ export const accessOperations = {
   '/v1/tokens/{token}': {
     DELETE: {
       summary: 'Revokes the token with this id. Certificates from it stay valid.',
-      responses: { 200: access.tokenResponse },
+      responses: { 200: access.tokenInfoResponse },
       errors: ['no-authority', 'not-found'],
     },
   },
@@ -55,4 +55,4 @@ export const accessOperations = {
       errors: [...errors, 'not-found'],
     },
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

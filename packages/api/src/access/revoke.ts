@@ -2,7 +2,7 @@ import { ConflictError, isMachineRole } from '@muster/core';
 import type { AccessRegistry, Identity, Origin } from '@muster/core';
 import { etcdUserOf } from '@muster/trust';
 import { retryOnConflict } from '../http/retry.ts';
-import type { ClusterAccess, RevocationCause } from './cluster-access.ts';
+import type { ClusterAuthServices, RevocationCause } from './cluster-access.ts';
 
 /**
  * Revokes all certificates of a name, and the tokens with which it could get new ones. After a
@@ -10,7 +10,7 @@ import type { ClusterAccess, RevocationCause } from './cluster-access.ts';
  * @returns null if nobody has had a certificate with this name
  */
 export async function revokeCertificates(
-  access: Pick<ClusterAccess, 'registry' | 'hooks'>,
+  access: Pick<ClusterAuthServices, 'registry' | 'hooks'>,
   name: string,
   { origin, why }: { readonly origin: Origin; readonly why: RevocationCause },
 ): Promise<Identity | null> {
@@ -28,7 +28,7 @@ export async function revokeCertificates(
 
 export async function revokeEtcdAccess(
   holder: Identity,
-  { hooks }: Pick<ClusterAccess, 'hooks'>,
+  { hooks }: Pick<ClusterAuthServices, 'hooks'>,
   why: RevocationCause,
 ): Promise<void> {
   const { name: id, role, address } = holder;

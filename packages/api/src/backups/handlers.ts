@@ -6,11 +6,11 @@ import { HttpError } from '../http/http-error.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
 import { BinaryTransfer } from '../http/transfer.ts';
-import { checkQuery } from '../v1/check-body.ts';
+import { validateQuery } from '../v1/check-body.ts';
 import type { backupOperations } from './operations.ts';
 
 /** Yields the bytes of a new backup. An error before the first chunk becomes the response. */
-export type BackupSource = (
+export type BackupStreamFactory = (
   files: 'all' | 'available' | 'none',
   signal: AbortSignal,
 ) => AsyncIterable<Uint8Array>;
@@ -21,12 +21,12 @@ const maxBackups = 2;
 /** @param source - absent if muster does not run the etcd of this cluster */
 export function backupHandlers(
   { clock }: ApiContext,
-  source: BackupSource | undefined,
+  source: BackupStreamFactory | undefined,
 ): HandlersOf<typeof backupOperations> {
   const streams = new StreamLimit(maxBackups, 'backups');
   const sendBackup = async (exchange: HttpExchange): Promise<void> => {
     const { req, res, query, signal } = exchange;
-    const { files = 'all' } = checkQuery(backupQuery, query);
+    const { files = 'all' } = validateQuery(backupQuery, query);
     if (source === undefined) {
       const message =
         'muster does not run the etcd of this cluster: save it with "etcdctl snapshot save"';

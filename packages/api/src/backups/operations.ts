@@ -1,6 +1,6 @@
-import { backupBytes, backupQuery } from '@muster/protocol/schemas/backup-schemas';
+import { backupArchiveBody, backupQuery } from '@muster/protocol/schemas/backup-schemas';
 import { binaryContentType } from '../http/transfer.ts';
-import type { Operations } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 export const backupOperations = {
   '/v1/backup': {
@@ -10,8 +10,8 @@ export const backupOperations = {
         'A backup of the cluster, with its authorities and credentials. It is not encrypted.',
       query: backupQuery,
       contentType: binaryContentType,
-      responses: { 200: backupBytes },
+      responses: { 200: backupArchiveBody },
       errors: ['own-etcd', 'too-many-streams', 'tree-missing'],
     },
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

@@ -1,10 +1,10 @@
 import type { CausesBody } from '@muster/protocol';
-import { keysOf } from '../../../registry/src/records/keys.ts';
+import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import { encodeKeepers, encodeTree } from '../../../registry/src/records/tree-codec.ts';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { idOf, MadeUpCluster } from '../../../web/src/testing/made-up-cluster.ts';
 
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 const [shop, unused] = ['1'.repeat(64), '2'.repeat(64)];
 const fleet = `Files=dist:/opt/shop\n\n[X-Files]\nTree=sha256:${shop}:/opt/shop`;
 const longAgo = Date.now() - 3_600_000;

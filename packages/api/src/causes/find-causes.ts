@@ -1,5 +1,5 @@
 import { causesOf, conditionOf } from '@muster/core';
-import type { Explainer } from '@muster/core';
+import type { PlacementExplainer } from '@muster/core';
 import { renderProjects, stuckRollingChanges } from '../projects/render-projects.ts';
 import { renderAbsentMachines } from '../render/absent-machines.ts';
 import { renderStates } from '../render/render.ts';
@@ -9,7 +9,7 @@ type Known = Pick<Parameters<typeof causesOf>[0], 'snapshot' | 'now' | 'silentSi
 /** Returns all causes of problems in the cluster. It is expensive, because it reads every unit. */
 export function findCauses(
   known: Known,
-  explainer: Explainer,
+  explainer: PlacementExplainer,
   stuck = stuckRollingChanges(known.snapshot, explainer),
 ): ReturnType<typeof causesOf> {
   const { snapshot } = known;

@@ -1,9 +1,9 @@
-import type { ClusterSnapshot, Explainer } from '@muster/core';
+import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
 import { quorumStatusOf, rebootsAsPlanned } from '@muster/core/recovery';
 import type { ServerSurvey } from '@muster/core/recovery';
 import type { CausesBody } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
-import { toJson } from '../http/response-cache.ts';
+import { toJsonBuffer } from '../http/response-cache.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { sendList } from '../lists/list-handlers.ts';
 import { snapshotForRequest } from '../lists/list-snapshot.ts';
@@ -67,7 +67,7 @@ export function causeHandlers(context: ApiContext): HandlersOf<typeof causeOpera
     const isTimeless = snapshot.trees.size + snapshot.routes.size + snapshot.proxies.size === 0;
     if (isSame && (isTimeless || Math.abs(now - kept.now) < keptMs)) return kept.text;
     const input = { snapshot, now, silentSince, survey, judged };
-    const text = toJson(renderCauses(input, explainer));
+    const text = toJsonBuffer(renderCauses(input, explainer));
     byView.set(snapshot.units, { ...input, text });
     return text;
   };
@@ -90,7 +90,7 @@ export function causeHandlers(context: ApiContext): HandlersOf<typeof causeOpera
 
 function renderCauses(
   { snapshot, now, silentSince, survey, judged: { stuck } }: Omit<Rendered, 'text'>,
-  explainer: Explainer,
+  explainer: PlacementExplainer,
 ): CausesBody {
   const all = findCauses({ snapshot, now, silentSince, survey }, explainer, stuck);
   const causes = all.slice(0, maxCauses).map(({ units = [], machines = [], ...cause }) => ({

@@ -7,7 +7,7 @@ import {
   silentMember,
   wellMember,
 } from '../../../core/src/testing/servers.ts';
-import { keysOf } from '../../../registry/src/records/keys.ts';
+import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import { encodeMaintenance } from '../../../registry/src/records/maintenance-codec.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 
@@ -98,7 +98,7 @@ test('a planned reboot is no cause and is not waited for, until it has a problem
       ...more,
     } as const;
     api.cluster.store.put(
-      keysOf('/muster').maintenance(third),
+      createKeyBuilder('/muster').maintenance(third),
       encodeMaintenance({ task }, 'nonce'),
     );
   };

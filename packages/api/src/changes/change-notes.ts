@@ -6,11 +6,11 @@ import type {
   Unit,
   UnitRegistry,
 } from '@muster/core';
-import type { FailedChangeBody, FailedChangesBody, UnitResultBody } from '@muster/protocol';
-import { viewCatchUpMs } from '../http/retry.ts';
+import type { FailedChangeBody, FailedChangesBody, UnitWriteResultBody } from '@muster/protocol';
+import { viewCatchUpTimeoutMs } from '../http/retry.ts';
 import { getsLastGoodFile, storedFailureOfUnitFile } from './failed-file.ts';
 
-type ChangeNote = Pick<UnitResultBody, 'failedChange' | 'getsGoodFile'>;
+type ChangeNote = Pick<UnitWriteResultBody, 'failedChange' | 'getsGoodFile'>;
 
 /**
  * Returns a note for each unit whose file has failed in a rolling change. It reads the cluster only
@@ -28,7 +28,7 @@ export async function failedChangeNotes(
   });
   if (held.length === 0) return new Map();
   const latest = Math.max(...[...changes.values()].map(({ modRevision }) => modRevision));
-  const snapshot = await (await registry.cluster()).atLeast(latest, viewCatchUpMs);
+  const snapshot = await (await registry.cluster()).atLeast(latest, viewCatchUpTimeoutMs);
   const bodies = new Map<ChangeFailure, FailedChangeBody>();
   return new Map(
     held.map(({ unit, failure }) => {

@@ -1,12 +1,12 @@
 import * as changes from '@muster/protocol/schemas/change-responses';
-import { snapshotOperation } from '../v1/openapi.ts';
-import type { Operations } from '../v1/openapi.ts';
+import { snapshotGetOperation } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 const retryErrors = ['conflict', 'content-missing', 'not-found'] as const;
 
-export const changeOperations = {
+export const failedChangeOperations = {
   '/v1/failed-changes': {
-    GET: snapshotOperation(
+    GET: snapshotGetOperation(
       'The rolling changes that a stored failure holds back.',
       changes.failedChangesResponse,
     ),
@@ -16,7 +16,7 @@ export const changeOperations = {
       changesUnits: true,
       deployers: 'unit',
       summary: 'Tries the failed change of a unit or template again (202), if there is one.',
-      responses: { 200: changes.retryResponse, 202: changes.retryResponse },
+      responses: { 200: changes.changeRetryResponse, 202: changes.changeRetryResponse },
       errors: retryErrors,
     },
   },
@@ -25,8 +25,8 @@ export const changeOperations = {
       changesUnits: true,
       deployers: 'project',
       summary: 'Tries again what has failed in the rollout of a project (202), if anything has.',
-      responses: { 200: changes.retryResponse, 202: changes.retryResponse },
+      responses: { 200: changes.changeRetryResponse, 202: changes.changeRetryResponse },
       errors: retryErrors,
     },
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

@@ -12,7 +12,7 @@ import {
   rolloutScope,
   unitFactsIn,
   waitsForTurn,
-  wantedRevision,
+  currentProjectRevision,
 } from '@muster/core';
 import type {
   Assignment,
@@ -25,13 +25,13 @@ import type {
   UnitWrite,
 } from '@muster/core';
 import { HttpError } from '../http/http-error.ts';
-import { holderAssignmentsOf, isStateForAssignment } from '../render/current-state.ts';
+import { holderAssignmentsOf, isStateUpToDate } from '../render/current-state.ts';
 
 /** What to retry. An instance selects the change of its whole template. */
-export type RetryTarget = { readonly project: string } | { readonly unit: string };
+export type ChangeRetryTarget = { readonly project: string } | { readonly unit: string };
 
 /** The remaining steps of a retry, in order. A completed step is missing from the next plan. */
-export interface RetryPlan {
+export interface ChangeRetryPlan {
   /** The names of the launched units of the change, sorted. */
   readonly units: readonly string[];
   readonly restarts: readonly UnitWrite[];
@@ -41,11 +41,11 @@ export interface RetryPlan {
 }
 
 /** @throws {NotFoundError} @throws {HttpError} 409 when the file of a failed unit is missing */
-export function planRetry(
+export function planChangeRetry(
   snapshot: ClusterSnapshot,
-  target: RetryTarget,
+  target: ChangeRetryTarget,
   origin: Origin,
-): RetryPlan {
+): ChangeRetryPlan {
   const { members, unfinished } = scopeOf(snapshot, target);
   const units = members.filter(
     (unit) =>
@@ -79,7 +79,7 @@ export function planRetry(
 /** Returns the target's units. `unfinished` has those whose change is incomplete, failed or not. */
 function scopeOf(
   snapshot: ClusterSnapshot,
-  target: RetryTarget,
+  target: ChangeRetryTarget,
 ): { readonly members: readonly Unit[]; readonly unfinished: ReadonlySet<Unit> } {
   const all = [...snapshot.units.values()];
   if ('unit' in target) {
@@ -96,7 +96,7 @@ function scopeOf(
   }
   const project = snapshot.projects.get(target.project);
   if (project === undefined) throw new NotFoundError(`project "${target.project}" does not exist`);
-  const revision = isRolledOut(project) ? null : wantedRevision(snapshot, project);
+  const revision = isRolledOut(project) ? null : currentProjectRevision(snapshot, project);
   return {
     members: all.filter((unit) => unit.project?.name === project.name),
     unfinished: new Set(revision === null ? [] : rolloutScope(snapshot, project, revision).changed),
@@ -127,7 +127,7 @@ function hasToRestart(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
   const facts = unitFactsIn(snapshot, unit.name, unit.hash);
   if (facts.isOnce) return reportedUnitProgress(snapshot, unit).state === 'failed';
   const state = snapshot.states.get(unit.name)?.get(copy.machine);
-  if (!isStateForAssignment(state, copy)) return false;
+  if (!isStateUpToDate(state, copy)) return false;
   const outcome = outcomeOf(state, copy, facts);
   // Unhealthy copies may still serve, as with a wrong health check. Restart only the first one.
   const failsCheck = outcome === 'failed' && state.check?.status === 'failing';

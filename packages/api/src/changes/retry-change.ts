@@ -1,10 +1,10 @@
 import type { ClusterSnapshot, Revision, UnitRegistry, UnitWriteResult } from '@muster/core';
-import type { RetryBody } from '@muster/protocol';
+import type { ChangeRetryBody } from '@muster/protocol';
 import type { WriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
-import { conflictPauseMs, retryOnConflict, viewCatchUpMs } from '../http/retry.ts';
-import { planRetry } from './plan-retry.ts';
-import type { RetryPlan, RetryTarget } from './plan-retry.ts';
+import { conflictPauseMs, retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
+import { planChangeRetry } from './plan-retry.ts';
+import type { ChangeRetryPlan, ChangeRetryTarget } from './plan-retry.ts';
 
 const maxAttempts = 10;
 
@@ -13,7 +13,10 @@ const maxAttempts = 10;
  * between, the failures still hold the change back, and the request can be repeated.
  * @throws {NotFoundError} @throws {HttpError} 409
  */
-export async function retryChange(writer: WriteContext, target: RetryTarget): Promise<RetryBody> {
+export async function retryFailedChange(
+  writer: WriteContext,
+  target: ChangeRetryTarget,
+): Promise<ChangeRetryBody> {
   const { units: registry, origin, clock, signal } = writer;
   const view = await registry.cluster();
   const known = await latestRevision(registry, target);
@@ -21,9 +24,9 @@ export async function retryChange(writer: WriteContext, target: RetryTarget): Pr
   const lifted = new Set<string>();
   const units = new Set<string>();
   let written = 0;
-  const body = await retryOnConflict<RetryBody>(async () => {
-    const snapshot = await view.atLeast(Math.max(known, written), viewCatchUpMs);
-    const plan = planRetry(snapshot, target, origin);
+  const body = await retryOnConflict<ChangeRetryBody>(async () => {
+    const snapshot = await view.atLeast(Math.max(known, written), viewCatchUpTimeoutMs);
+    const plan = planChangeRetry(snapshot, target, origin);
     for (const name of plan.units) units.add(name);
     // A unit or a change that fails again at once is not tried twice for one request.
     const restarts = plan.restarts.filter(({ name }) => lifted.size === 0 && !restarted.has(name));
@@ -54,7 +57,10 @@ export async function retryChange(writer: WriteContext, target: RetryTarget): Pr
 }
 
 /** Reads from etcd directly, and so fails in an outage, in which the view would be stale. */
-async function latestRevision(registry: UnitRegistry, target: RetryTarget): Promise<Revision> {
+async function latestRevision(
+  registry: UnitRegistry,
+  target: ChangeRetryTarget,
+): Promise<Revision> {
   if ('project' in target) return registry.projects.modRevision(target.project);
   const [change] = (await registry.changes([target.unit])).values();
   return change?.modRevision ?? 0;
@@ -63,7 +69,7 @@ async function latestRevision(registry: UnitRegistry, target: RetryTarget): Prom
 /** Carries out the first step of the plan. Returns an empty list if no step is left. */
 async function carryOut(
   registry: UnitRegistry,
-  { restarts, moves, changes }: RetryPlan,
+  { restarts, moves, changes }: ChangeRetryPlan,
   snapshot: ClusterSnapshot,
 ): Promise<readonly UnitWriteResult[]> {
   if (restarts.length > 0) return registry.write(restarts);

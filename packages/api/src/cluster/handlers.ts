@@ -6,17 +6,17 @@ import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { snapshotHandler } from '../lists/list-handlers.ts';
+import { snapshotGetHandler } from '../lists/list-handlers.ts';
 import { renderCluster, renderRebalance } from '../render/render.ts';
 import { renderRollingChanges } from '../render/rolling-changes.ts';
 import { readValidJson } from '../v1/check-body.ts';
 import type { clusterOperations } from './operations.ts';
-import { writePolicy } from './write-policy.ts';
+import { writeSchedulerPolicy } from './write-policy.ts';
 import { beginRebalance, stopRebalance } from './write-rebalance.ts';
 
 export function clusterHandlers(context: ApiContext): HandlersOf<typeof clusterOperations> {
   const { explainer, clock } = context;
-  const summary = snapshotHandler(context, (s) => ({
+  const summary = snapshotGetHandler(context, (s) => ({
     ...renderCluster(s),
     ...renderRollingChanges(s, explainer, clock.monotonic()),
   }));
@@ -28,11 +28,15 @@ export function clusterHandlers(context: ApiContext): HandlersOf<typeof clusterO
       },
       PATCH: async (exchange) => {
         const patch = await readValidJson(exchange, policyPatch);
-        sendJson(exchange.res, 200, await writePolicy(writeContextOf(exchange, context), patch));
+        sendJson(
+          exchange.res,
+          200,
+          await writeSchedulerPolicy(writeContextOf(exchange, context), patch),
+        );
       },
     },
     '/v1/rebalance': {
-      GET: snapshotHandler(context, (s): RebalanceStatusBody => {
+      GET: snapshotGetHandler(context, (s): RebalanceStatusBody => {
         return { revision: s.revision, rebalance: renderRebalance(s) };
       }),
       POST: async (exchange) => {
@@ -46,7 +50,7 @@ export function clusterHandlers(context: ApiContext): HandlersOf<typeof clusterO
       },
     },
     '/v1/rebalance/plan': {
-      GET: snapshotHandler(context, (s): RebalancePlanBody => ({
+      GET: snapshotGetHandler(context, (s): RebalancePlanBody => ({
         revision: s.revision,
         ...explainer.rebalance(s),
       })),

@@ -1,11 +1,11 @@
 import * as cluster from '@muster/protocol/schemas/cluster-responses';
 import * as requests from '@muster/protocol/schemas/requests';
-import { snapshotOperation } from '../v1/openapi.ts';
-import type { Operations } from '../v1/openapi.ts';
+import { snapshotGetOperation } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 export const clusterOperations = {
   '/v1/cluster': {
-    GET: snapshotOperation('Leader, counts, settings and problems.', cluster.clusterResponse),
+    GET: snapshotGetOperation('Leader, counts, settings and problems.', cluster.clusterResponse),
     PATCH: {
       summary: 'Changes the settings that are named.',
       body: requests.policyPatch,
@@ -14,7 +14,7 @@ export const clusterOperations = {
     },
   },
   '/v1/rebalance': {
-    GET: snapshotOperation(
+    GET: snapshotGetOperation(
       'The rebalance that is under way, or has failed.',
       cluster.rebalanceStatusResponse,
     ),
@@ -32,9 +32,9 @@ export const clusterOperations = {
     },
   },
   '/v1/rebalance/plan': {
-    GET: snapshotOperation(
+    GET: snapshotGetOperation(
       'The moves that a rebalance would make now.',
       cluster.rebalancePlanResponse,
     ),
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

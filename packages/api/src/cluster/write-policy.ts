@@ -7,7 +7,10 @@ import { renderPolicy } from '../render/render.ts';
  * Changes the policy that the scheduler follows.
  * @throws {HttpError} 409 when other clients keep changing it; nothing was written then
  */
-export async function writePolicy(writer: WriteContext, patch: PolicyPatch): Promise<PolicyBody> {
+export async function writeSchedulerPolicy(
+  writer: WriteContext,
+  patch: PolicyPatch,
+): Promise<PolicyBody> {
   const { units, origin } = writer;
   const message = 'the policy is being changed by others, try again';
   return retryWithSnapshot(writer, message, async (snapshot) => {

@@ -1,5 +1,5 @@
 import {
-  factsOf,
+  unitFactsOf,
   firstFewSentences,
   isServing,
   loadedCredentials,
@@ -76,7 +76,7 @@ export function unitCredentialWarnings(
   unit: string,
   text: string,
 ): string[] {
-  const named = factsOf(unit, text).credentials;
+  const named = unitFactsOf(unit, text).credentials;
   if (named.length === 0) return [];
   const unset = named.flatMap(({ name, isOptional, isSecret }) => {
     if (credentials.has(name) || (isOptional && !isSecret)) return [];

@@ -1,7 +1,7 @@
 import type { ApiClient } from '@muster/client';
-import { factsOf, maxCredentialBytes, recordVersion } from '@muster/core';
-import { get, keysUnder } from '../../../registry/src/store/store.ts';
-import { operations } from '../operations.ts';
+import { unitFactsOf, maxCredentialBytes, recordVersion } from '@muster/core';
+import { get, prefixRange } from '../../../registry/src/store/store.ts';
+import { apiOperations } from '../operations.ts';
 import { requestAt } from '../testing/fixture.ts';
 import { proxyFile } from '../testing/routed-files.ts';
 import { firstId, TrustedCluster } from '../testing/trusted-cluster.ts';
@@ -77,7 +77,7 @@ test('a value is in no answer, event, audit line or public key of etcd', async (
   await cluster.root.setCredential('key-1', secret);
   await asWorker.credentialValue('key-1');
   const texts: string[] = [];
-  for (const route of Object.keys(operations)) {
+  for (const route of Object.keys(apiOperations)) {
     const path = route
       .replace('{credential}', 'key-1')
       .replace('{name}', 'db@1.service')
@@ -86,7 +86,7 @@ test('a value is in no answer, event, audit line or public key of etcd', async (
   }
   const { gets } = await cluster.placed.store
     .connect('test')
-    .txn({ success: [get(keysUnder('/muster/'))] });
+    .txn({ success: [get(prefixRange('/muster/'))] });
   const all = JSON.stringify([texts, cluster.audit, gets]);
   for (const part of [
     'has set the credential key-1',
@@ -175,7 +175,7 @@ test.each(['route-acme.shop.test', 'route-tls.shop', 'route-haproxy.global'])(
     })) {
       expect(await start(unit, file)).toContain(`muster gives ${name} only to the proxy`);
       // The agent of a server reads etcd itself, and installs all of these.
-      expect(factsOf(unit, file).credentials).toEqual([]);
+      expect(unitFactsOf(unit, file).credentials).toEqual([]);
     }
     await expect(asWorker.credentialValue(name)).rejects.toMatchObject(forbidden);
     await start('proxy.service', proxyFile);
@@ -191,7 +191,7 @@ test('two values of the largest size are kept, until one is discarded or both ar
   const valueKeys = async (): Promise<number | undefined> => {
     const { gets } = await placed.store
       .connect('test')
-      .txn({ success: [get(keysUnder('/muster.credentials/'))] });
+      .txn({ success: [get(prefixRange('/muster.credentials/'))] });
     return gets[0]?.keys.length;
   };
   const fills = async (): Promise<number | undefined> =>

@@ -3,7 +3,7 @@ import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { isProxyCredential } from '@muster/core/routes';
 import {
   credentialName,
-  credentialRequest,
+  setCredentialRequest,
   undoCredentialRequest,
 } from '@muster/protocol/schemas/discovery-schemas';
 import { writeContextOf } from '../http/context.ts';
@@ -11,10 +11,10 @@ import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { viewCatchUpMs } from '../http/retry.ts';
+import { viewCatchUpTimeoutMs } from '../http/retry.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { snapshotHandler } from '../lists/list-handlers.ts';
-import { checkBody, readSecretBody, readValidJson } from '../v1/check-body.ts';
+import { snapshotGetHandler } from '../lists/list-handlers.ts';
+import { validateBody, readSecretBody, readValidJson } from '../v1/check-body.ts';
 import { mayFetchCredential } from './credential-uses.ts';
 import {
   assertCredentialUsedOnlyByProject,
@@ -26,7 +26,7 @@ import {
   undoCredential,
 } from './write-credential.ts';
 import type { credentialOperations } from './operations.ts';
-import { normalizeCredentialValue } from './proxy-values.ts';
+import { normalizeProxyCredential } from './proxy-values.ts';
 import { renderCredentialRestarts, renderCredentials } from './render-credentials.ts';
 import { renderProxyCredentialStatus } from './render-proxy-status.ts';
 import type { SetCredentialRequest } from './write-credential.ts';
@@ -40,14 +40,14 @@ export function credentialHandlers(context: ApiContext): HandlersOf<typeof crede
     return name;
   };
   return {
-    '/v1/credentials': { GET: snapshotHandler(context, renderCredentials) },
+    '/v1/credentials': { GET: snapshotGetHandler(context, renderCredentials) },
     '/v1/credentials/{credential}': {
       GET: (exchange) => getValue(exchange, units),
       PUT: async (exchange) => {
         const { origin } = writeContextOf(exchange, context);
         const { value, ...how } = await readValue(exchange);
         const name = nameIn(exchange);
-        const content = normalizeCredentialValue(name, value, clock.now());
+        const content = normalizeProxyCredential(name, value, clock.now());
         const write = { ...content, name, origin, ...how };
         const { project } = exchange.caller;
         const written =
@@ -74,7 +74,7 @@ export function credentialHandlers(context: ApiContext): HandlersOf<typeof crede
       },
     },
     '/v1/credentials/{credential}/restarts': {
-      GET: snapshotHandler(context, (snapshot, exchange) => {
+      GET: snapshotGetHandler(context, (snapshot, exchange) => {
         const credential = snapshot.credentials.get(nameIn(exchange));
         if (credential === undefined) throw credentialNotSetError(nameIn(exchange));
         if (!isProxyCredential(credential.name))
@@ -87,7 +87,7 @@ export function credentialHandlers(context: ApiContext): HandlersOf<typeof crede
 }
 
 function nameIn({ params }: HttpExchange): string {
-  return checkBody(credentialName, params['credential'], 'the text');
+  return validateBody(credentialName, params['credential'], 'the text');
 }
 
 /** Sends a value to a machine. Only machines may call this, so `caller.name` is a machine id. */
@@ -107,7 +107,7 @@ async function getValue(exchange: HttpExchange, registry: UnitRegistry): Promise
   if (stored === null) throw credentialNotSetError(name);
   const revision = stored.credential.modRevision;
   // Check again with a current view: the value may have been set after the unit left the machine.
-  assertNamed(await view.atLeast(revision, viewCatchUpMs));
+  assertNamed(await view.atLeast(revision, viewCatchUpTimeoutMs));
   res.setHeader('Cache-Control', 'no-store');
   sendJson(res, 200, { revision, value: stored.value.toString('base64') });
 }
@@ -115,7 +115,7 @@ async function getValue(exchange: HttpExchange, registry: UnitRegistry): Promise
 async function readValue(
   exchange: HttpExchange,
 ): Promise<Pick<SetCredentialRequest, 'restartsUnits' | 'keepsPrevious'> & { value: Buffer }> {
-  const body = await readSecretBody(exchange, credentialRequest, 3 * maxCredentialBytes);
+  const body = await readSecretBody(exchange, setCredentialRequest, 3 * maxCredentialBytes);
   if (body !== null) {
     const { restart: restartsUnits = true, keepPrevious: keepsPrevious = true } = body;
     const value = Buffer.from(body.value, 'base64');

@@ -1,10 +1,10 @@
 import * as schemas from '@muster/protocol/schemas/discovery-schemas';
-import { snapshotOperation } from '../v1/openapi.ts';
-import type { Operations } from '../v1/openapi.ts';
+import { snapshotGetOperation } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 export const credentialOperations = {
   '/v1/credentials': {
-    GET: snapshotOperation(
+    GET: snapshotGetOperation(
       'The credentials that are set, without their values.',
       schemas.credentialsListResponse,
     ),
@@ -20,7 +20,7 @@ export const credentialOperations = {
     PUT: {
       deployers: 'credential',
       summary: 'Stores a value. If it is new, the leader restarts the units that name it.',
-      body: schemas.credentialRequest,
+      body: schemas.setCredentialRequest,
       responses: { 200: schemas.credentialWrittenResponse },
       errors: ['conflict', 'older-version', 'restore-held', 'store-full'],
     },
@@ -51,10 +51,10 @@ export const credentialOperations = {
     },
   },
   '/v1/credentials/{credential}/restarts': {
-    GET: snapshotOperation(
+    GET: snapshotGetOperation(
       'How far the restarts for the latest value are.',
       schemas.credentialRestartsResponse,
       ['not-found'],
     ),
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

@@ -12,7 +12,7 @@ const securityLevel = 'DEFAULT:@SECLEVEL=2';
  * @param now - in ms since the epoch
  * @returns a string if the value is invalid. It says why, and quotes nothing of the value.
  */
-export function parseUserCertificate(
+export function parseKeyAndCertChain(
   text: string,
   now: number,
 ): { pem: string; certificate: RouteCertificate } | string {

@@ -1,7 +1,7 @@
 import { InvalidInputError } from '@muster/core';
 import type { CredentialWrite } from '@muster/core';
 import { proxyCredentialPrefixes, routeHostProblem } from '@muster/core/routes';
-import { parseUserCertificate } from './own-certificate.ts';
+import { parseKeyAndCertChain } from './own-certificate.ts';
 
 type Content = Pick<CredentialWrite, 'value' | 'certificate'>;
 
@@ -12,14 +12,14 @@ const { issued, own, directives } = proxyCredentialPrefixes;
  * @param now - in ms since the epoch
  * @throws {InvalidInputError}
  */
-export function normalizeCredentialValue(name: string, value: Buffer, now: number): Content {
+export function normalizeProxyCredential(name: string, value: Buffer, now: number): Content {
   const content = readContent(name, value, now);
   if (typeof content === 'string') throw new InvalidInputError(`${name} ${content}`);
   return content;
 }
 
 /** Returns the host of `route-haproxy.HOST`, and null for any other credential. */
-export function hostOfHaproxyCredential(name: string): string | null {
+export function domainOfHaproxyCredential(name: string): string | null {
   const rest = name.slice(directives.length);
   return name.startsWith(directives) && rest !== 'global' && rest !== 'sections' ? rest : null;
 }
@@ -30,14 +30,14 @@ function readContent(name: string, value: Buffer, now: number): Content | string
   if (name.startsWith(directives)) return readDirectives(name, textOf(value));
   if (!name.startsWith(own)) return { value };
   if (name === own) return `needs a name after the dot, as in ${own}shop`;
-  const read = parseUserCertificate(textOf(value), now);
+  const read = parseKeyAndCertChain(textOf(value), now);
   return typeof read === 'string'
     ? read
     : { value: Buffer.from(read.pem), certificate: read.certificate };
 }
 
 function readDirectives(name: string, text: string): Content | string {
-  const host = hostOfHaproxyCredential(name);
+  const host = domainOfHaproxyCredential(name);
   if (host !== null && routeHostProblem(host) !== null)
     return 'has to end with "global", "sections" or the host of a route in lower case';
   if (/(?![\t\n])[\p{Cc}\uFFFD]/u.test(text))

@@ -1,5 +1,5 @@
 import {
-  activityOf,
+  processActivityOf,
   healthCheckNote,
   conditionOf,
   describeFailedOutcome,
@@ -17,16 +17,16 @@ import type {
   Assignment,
   ClusterSnapshot,
   Credential,
-  Explainer,
+  PlacementExplainer,
   UnitFacts,
   UnitState,
 } from '@muster/core';
 import { findProxy, isProxyCredential } from '@muster/core/routes';
-import type { CredentialListBody, RestartsBody } from '@muster/protocol';
-import { isStateForAssignment } from '../render/current-state.ts';
+import type { CredentialListBody, CredentialRestartsBody } from '@muster/protocol';
+import { isStateUpToDate } from '../render/current-state.ts';
 import { copiesUsingCredential, unitsByCredential } from './credential-uses.ts';
 
-type Progress = Pick<RestartsBody['copies'][number], 'state' | 'reason'>;
+type Progress = Pick<CredentialRestartsBody['copies'][number], 'state' | 'reason'>;
 
 export function renderCredentials(snapshot: ClusterSnapshot): CredentialListBody {
   const users = unitsByCredential(snapshot);
@@ -47,9 +47,9 @@ export function renderCredentials(snapshot: ClusterSnapshot): CredentialListBody
 
 export function renderCredentialRestarts(
   snapshot: ClusterSnapshot,
-  explainer: Explainer,
+  explainer: PlacementExplainer,
   credential: Credential,
-): RestartsBody {
+): CredentialRestartsBody {
   const { name } = credential;
   const holders = copiesUsingCredential(snapshot, name)
     .filter(isHolder)
@@ -89,7 +89,7 @@ export function renderCredentialRestarts(
 function afterTurn(snapshot: ClusterSnapshot, copy: Assignment, credential: string): Progress {
   const state = snapshot.states.get(copy.unit)?.get(copy.machine);
   const problem = state?.problem ?? null;
-  if (!isStateForAssignment(state, copy)) return { state: 'restarting', reason: problem };
+  if (!isStateUpToDate(state, copy)) return { state: 'restarting', reason: problem };
   // A copy that waits for another, unset credential is skipped: this one is not at fault.
   const details = state.problemDetails;
   if (details?.code === 'credential-not-set')
@@ -103,7 +103,7 @@ function afterTurn(snapshot: ClusterSnapshot, copy: Assignment, credential: stri
 
 /** Returns why the restart failed, or null. One crash counts, because the value is new. */
 function failureAfterRestart(copy: Assignment, state: UnitState, facts: UnitFacts): string | null {
-  if (activityOf(state) === 'restarting')
+  if (processActivityOf(state) === 'restarting')
     return `it ended (${failureStatusText(state) ?? state.subState})`;
   if (conditionOf(state, copy.desiredState) === 'failed') return unitFailureReason(state);
   if (state.check?.status === 'failing' && !isServing(state)) return healthCheckNote(state);

@@ -3,10 +3,10 @@ import type { ClusterSnapshot, Credential, Revision } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
 import { certificateFinder, findProxy } from '@muster/core/routes';
 import type { RouteHost } from '@muster/core/routes';
-import type { RestartsBody } from '@muster/protocol';
-import { hostOfHaproxyCredential } from './proxy-values.ts';
+import type { CredentialRestartsBody } from '@muster/protocol';
+import { domainOfHaproxyCredential } from './proxy-values.ts';
 
-type Loading = NonNullable<RestartsBody['proxy']>;
+type Loading = NonNullable<CredentialRestartsBody['proxy']>;
 type Progress = Pick<Loading['machines'][number], 'state' | 'reason'>;
 
 /**
@@ -45,7 +45,7 @@ function hostsThatUse(
   const { name, certificate } = credential;
   const served = [...snapshot.routes.values()].filter(({ paths }) => paths.length > 0);
   if (certificate === undefined) {
-    const wanted = hostOfHaproxyCredential(name);
+    const wanted = domainOfHaproxyCredential(name);
     const hosts = served.filter(({ host }) => host === wanted);
     return wanted !== null && hosts.length === 0 ? `no route has the host ${wanted}` : hosts;
   }

@@ -4,15 +4,15 @@ import { hasProjectPrefix } from '@muster/core/confinement';
 import { isProxyCredential } from '@muster/core/routes';
 import type { CredentialWrittenBody } from '@muster/protocol/schemas/discovery-schemas';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
-import type { WriteBudget } from '../http/exchange.ts';
+import type { ProjectByteBudget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { retryOnConflict, viewCatchUpMs } from '../http/retry.ts';
+import { retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
 import {
   canTrialNewCredential,
   credentialSizeWarnings,
   unitsByCredential,
 } from './credential-uses.ts';
-import { normalizeCredentialValue } from './proxy-values.ts';
+import { normalizeProxyCredential } from './proxy-values.ts';
 import { projectOwnsUnitName } from '../access/deployer-rights.ts';
 
 const maxNamedUnits = 10;
@@ -29,7 +29,7 @@ export interface SetCredentialRequest extends Pick<
 export async function setCredential(
   registry: UnitRegistry,
   write: SetCredentialRequest,
-  budget?: WriteBudget,
+  budget?: ProjectByteBudget,
 ): Promise<CredentialWrittenBody> {
   const { name, value, keepsPrevious, restartsUnits } = write;
   const snapshot = (await registry.cluster()).snapshot();
@@ -66,7 +66,7 @@ export async function setCredential(
 export async function undoCredential(
   registry: UnitRegistry,
   request: Pick<SetCredentialRequest, 'name' | 'origin'> & { readonly isForced: boolean },
-  budget?: WriteBudget,
+  budget?: ProjectByteBudget,
 ): Promise<CredentialWrittenBody> {
   const { name, origin, isForced } = request;
   const stored = await registry.credentials.read(name);
@@ -81,7 +81,7 @@ export async function undoCredential(
   const snapshot = (await registry.cluster()).snapshot();
   spend(budget, value.length);
   const written = await registry.credentials.set({
-    ...normalizeCredentialValue(name, value, origin.at ?? 0),
+    ...normalizeProxyCredential(name, value, origin.at ?? 0),
     name,
     origin,
     restartsUnits: true,
@@ -120,7 +120,7 @@ async function confirmValue(
 }
 
 /** Charges a value to the budget at its size in base64, which is how it is stored in etcd. */
-function spend(budget: WriteBudget | undefined, bytes: number): void {
+function spend(budget: ProjectByteBudget | undefined, bytes: number): void {
   budget?.spend('etcd', Math.ceil(bytes / 3) * 4);
 }
 
@@ -162,7 +162,7 @@ export async function setCredentialAsDeployer(
   registry: UnitRegistry,
   project: string,
   write: SetCredentialRequest,
-  budget?: WriteBudget,
+  budget?: ProjectByteBudget,
 ): Promise<CredentialWrittenBody> {
   const { name } = write;
   const view = await registry.cluster();
@@ -171,7 +171,8 @@ export async function setCredentialAsDeployer(
   if (!before.credentials.has(name) && isFull(before, project, name)) throw tooMany(project);
   const written = await setCredential(registry, write, budget);
   if (written.result !== 'created') return written;
-  if (!isFull(await view.atLeast(written.revision, viewCatchUpMs), project, name)) return written;
+  if (!isFull(await view.atLeast(written.revision, viewCatchUpTimeoutMs), project, name))
+    return written;
   // Retry the removal, because another request may have changed the credential by now.
   for (;;) {
     const left = await registry.credentials.record(name);

@@ -2,11 +2,11 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import type {
   Assignment,
-  AuditEntry,
+  RemovalAuditEntry,
   CheckState,
   Leader,
   Machine,
-  MachineSettings,
+  OperatorMetadata,
   RecordChange,
   Unit,
   UnitState,
@@ -72,7 +72,7 @@ const machine = (change: Partial<Machine> = {}): Machine => ({
   modRevision: 3,
   ...change,
 });
-const settings = (metadata: MachineSettings['metadata'], change = {}): MachineSettings => ({
+const settings = (metadata: OperatorMetadata['metadata'], change = {}): OperatorMetadata => ({
   machine: m1,
   metadata,
   origin: { by: 'kim@box', at },
@@ -95,10 +95,14 @@ const ofState = (before: UnitState | null, after: UnitState | null): RecordChang
 const ofMachine = (before: Machine | null, after: Machine | null): RecordChange => {
   return { index: 0, type: 'machine', machine: m1, before, after };
 };
-const ofSettings = (before: MachineSettings | null, after: MachineSettings): RecordChange => {
+const ofSettings = (before: OperatorMetadata | null, after: OperatorMetadata): RecordChange => {
   return { index: 0, type: 'settings', machine: m1, before, after };
 };
-const audit = (...entries: AuditEntry[]): RecordChange => ({ index: 1, type: 'audit', entries });
+const audit = (...entries: RemovalAuditEntry[]): RecordChange => ({
+  index: 1,
+  type: 'audit',
+  entries,
+});
 
 /** Returns the only event of a transaction without its position; null: there is none. */
 function eventOf(...changes: RecordChange[]): object | null {

@@ -3,20 +3,20 @@ import type { EventBody, EventContent } from '@muster/protocol';
 import { brakeEvent, machineLossEvent } from './brake-events.ts';
 import { rollingChangeEvent } from './change-events.ts';
 import { credentialEvent, stickyHomeEvent } from './discovery-events.ts';
-import { emptyEventFields } from './event-parts.ts';
+import { defaultEventFields } from './event-parts.ts';
 import {
   certificateEvent,
   leaderEvent,
-  machineEvent,
+  machinePresenceEvent,
   machineMetadataEvent,
 } from './machine-events.ts';
 import { maintenanceEvent } from './maintenance-events.ts';
 import { policyEvent, restoreEvent } from './policy-events.ts';
-import { projectEvent, projectRevisionEvent } from './project-events.ts';
+import { rolloutEndEvent, projectRevisionEvent } from './project-events.ts';
 import { rebalanceEvent } from './rebalance-events.ts';
-import { assignmentEvent, runEvent, unitEvent, unitStateEvent } from './unit-events.ts';
-import type { TransactionContext } from './unit-events.ts';
-import { updateGroupEvent } from './update-events.ts';
+import { assignmentEvent, runCommandEvent, unitEvent, unitStateEvent } from './unit-events.ts';
+import type { EventTxnContext } from './unit-events.ts';
+import { osUpdateGroupEvent } from './update-events.ts';
 
 /**
  * Derives the events of one etcd transaction, in its order. Each changed key has at most one event,
@@ -24,7 +24,7 @@ import { updateGroupEvent } from './update-events.ts';
  * events this version of musterd knows.
  */
 export function deriveEvents({ revision, changes }: ChangeBatch): readonly EventBody[] {
-  const transaction: TransactionContext = {
+  const transaction: EventTxnContext = {
     audit: changes.flatMap((change) => (change.type === 'audit' ? change.entries : [])),
     goneMachines: new Set(
       changes.flatMap((change) =>
@@ -39,7 +39,7 @@ export function deriveEvents({ revision, changes }: ChangeBatch): readonly Event
   });
 }
 
-function contentOf(change: RecordChange, transaction: TransactionContext): EventContent | null {
+function contentOf(change: RecordChange, transaction: EventTxnContext): EventContent | null {
   switch (change.type) {
     case 'unit':
       return unitEvent(change, transaction);
@@ -48,7 +48,7 @@ function contentOf(change: RecordChange, transaction: TransactionContext): Event
     case 'state':
       return unitStateEvent(change, transaction);
     case 'machine':
-      return machineEvent(change);
+      return machinePresenceEvent(change);
     case 'settings':
       return machineMetadataEvent(change);
     case 'holder':
@@ -68,11 +68,11 @@ function contentOf(change: RecordChange, transaction: TransactionContext): Event
     case 'maintenance':
       return maintenanceEvent(change);
     case 'project':
-      return projectEvent(change);
+      return rolloutEndEvent(change);
     case 'revision':
       return projectRevisionEvent(change);
     case 'updates':
-      return updateGroupEvent(change);
+      return osUpdateGroupEvent(change);
     case 'credential':
       return credentialEvent(change);
     case 'home':
@@ -82,9 +82,9 @@ function contentOf(change: RecordChange, transaction: TransactionContext): Event
     case 'corrupt': {
       const { key, problem } = change;
       const text = `the record ${key} does not parse: ${problem}`;
-      return { ...emptyEventFields, type: 'record-corrupt', text, details: { key, problem } };
+      return { ...defaultEventFields, type: 'record-corrupt', text, details: { key, problem } };
     }
     case 'audit':
-      return runEvent(change.entries);
+      return runCommandEvent(change.entries);
   }
 }

@@ -6,4 +6,4 @@ export type RecordChangeOf<T extends RecordChange['type']> = Extract<
 >;
 
 /** The fields that all events have, with the values for "none" or "not known". */
-export const emptyEventFields = { time: null, unit: null, machine: null, by: null, reason: null };
+export const defaultEventFields = { time: null, unit: null, machine: null, by: null, reason: null };

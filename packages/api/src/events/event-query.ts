@@ -3,7 +3,7 @@ import { eventTypes } from '@muster/protocol';
 import type { EventBody, EventType } from '@muster/protocol';
 import { eventsQuery } from '@muster/protocol/schemas/event-schemas';
 import { quoted } from '@muster/protocol/schemas/quoted';
-import { readMachineId } from '../v1/read-request.ts';
+import { validateMachineId } from '../v1/read-request.ts';
 import { parseEventCursor } from './cursor.ts';
 import type { EventCursor } from './cursor.ts';
 
@@ -65,7 +65,7 @@ function readFilter(query: URLSearchParams): EventsRequest['isWanted'] {
     if (!glob.isMalformed && pattern !== '') return glob;
     throw new InvalidInputError(`unit ${quoted(pattern)} is not a pattern for unit names`);
   });
-  const machines = new Set(query.getAll('machine').map(readMachineId));
+  const machines = new Set(query.getAll('machine').map(validateMachineId));
   const types = new Set(query.getAll('type').map(readType));
   return ({ unit, machine, type }) =>
     (units.length === 0 || (unit !== null && units.some((glob) => glob.matches(unit)))) &&

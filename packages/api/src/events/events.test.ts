@@ -11,8 +11,8 @@ import type { ApiClient } from '@muster/client';
 import type { Clock } from '@muster/core';
 import { parseSse } from '@muster/protocol';
 import type { ServerSentEvent } from '@muster/protocol';
-import type { EventsLine, EventsQuery } from '../../../client/src/read-events.ts';
-import { resumeEvents } from '../../../client/src/resume-events.ts';
+import type { EventStreamItem, EventsQuery } from '../../../client/src/read-events.ts';
+import { streamEventsWithRetry } from '../../../client/src/resume-events.ts';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
 import { createApiServer } from '../server.ts';
@@ -113,8 +113,8 @@ async function eventsOf(query: EventsQuery = {}): Promise<string[]> {
   return found;
 }
 
-async function allLines(query: EventsQuery): Promise<EventsLine[]> {
-  const found: EventsLine[] = [];
+async function allLines(query: EventsQuery): Promise<EventStreamItem[]> {
+  const found: EventStreamItem[] = [];
   for await (const line of client.events(query)) found.push(line);
   return found;
 }
@@ -471,8 +471,8 @@ describe('a resumed stream', () => {
         fc.array(fc.integer({ min: 400, max: Math.floor(text / 2) }), { maxLength: 6 }),
         async (limits) => {
           cutter.limits = [...limits];
-          const seen: EventsLine[] = [];
-          const lines = resumeEvents(
+          const seen: EventStreamItem[] = [];
+          const lines = streamEventsWithRetry(
             (query, signal) => through.events(query, signal),
             { follow: false, after: '0' },
             {

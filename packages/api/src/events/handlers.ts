@@ -2,10 +2,10 @@ import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { HistoryCompactedError, MusterError } from '@muster/core';
 import type { ChangeBatch, Clock, HistoryQuery } from '@muster/core';
-import { formatSse, sseComment, sseRetry } from '@muster/protocol';
+import { formatSse, sseKeepAlive, sseRetry } from '@muster/protocol';
 import type { EventBody, EventsEnd, EventsError } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
-import { endStreamOnClientClose, startStream } from '../http/exchange.ts';
+import { endStreamOnClientClose, writeStreamHeaders } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
@@ -67,7 +67,7 @@ function revisionBefore(after: EventsRequest['after']): HistoryQuery['after'] {
 }
 
 function begin(req: IncomingMessage, res: ServerResponse): ServerResponse {
-  startStream(req, res, 200, {
+  writeStreamHeaders(req, res, 200, {
     'Content-Type': 'text/event-stream; charset=utf-8',
     'Cache-Control': 'no-store',
   });
@@ -152,7 +152,7 @@ class EventOutput {
   /** Moves the client's position forward even if no event has matched its filters. */
   #positionLine(): string {
     const id = formatEventCursor(this.#position);
-    if (id === this.#sentId) return sseComment;
+    if (id === this.#sentId) return sseKeepAlive;
     this.#sentId = id;
     return formatSse({ id });
   }

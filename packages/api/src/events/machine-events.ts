@@ -1,13 +1,13 @@
 import { allocatableOf, formatBytes } from '@muster/core';
 import type { Machine } from '@muster/core';
 import { recordTransition, shortMachineId } from '@muster/protocol';
-import type { EventContent, MachineFacts } from '@muster/protocol';
+import type { EventContent, MachineEventFields } from '@muster/protocol';
 import { describeRole } from '@muster/trust';
-import { emptyEventFields } from './event-parts.ts';
+import { defaultEventFields } from './event-parts.ts';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null when the machine has only registered again, without a change that events report. */
-export function machineEvent(change: RecordChangeOf<'machine'>): EventContent | null {
+export function machinePresenceEvent(change: RecordChangeOf<'machine'>): EventContent | null {
   const { machine, before, after } = change;
   const details = recordTransition(change, machineFacts);
   const common = { unit: null, machine, by: null, reason: null, details };
@@ -44,7 +44,7 @@ function leftReason(before: Machine | null): string {
   return before?.awaySince == null ? 'its lease ended' : 'its musterd was away for too long';
 }
 
-function machineFacts(machine: Machine): MachineFacts {
+function machineFacts(machine: Machine): MachineEventFields {
   const { hostname, address, apiUrl, metadata, capacity, version, bootId, awaySince } = machine;
   const facts = { hostname, address, apiUrl, metadata, capacity, version, bootId, awaySince };
   return machine.isShuttingDown === true ? { ...facts, isShuttingDown: true } : facts;
@@ -99,7 +99,7 @@ export function machineMetadataEvent(change: RecordChangeOf<'settings'>): EventC
   const whose = by === null ? '' : `, by ${by}`;
   const text = `metadata of machine ${shortMachineId(machine)}: ${phrases.join(', ')}${whose}`;
   const details = recordTransition(change, ({ metadata }) => metadata);
-  return { ...emptyEventFields, type: 'metadata-changed', time, machine, by, text, details };
+  return { ...defaultEventFields, type: 'metadata-changed', time, machine, by, text, details };
 }
 
 /**
@@ -128,7 +128,7 @@ export function leaderEvent({ before, after }: RecordChangeOf<'leader'>): EventC
   const { machine, apiUrl } = leader;
   const isElected = after !== null;
   return {
-    ...emptyEventFields,
+    ...defaultEventFields,
     type: isElected ? 'leader-elected' : 'leader-lost',
     time: isElected ? (leader.at ?? null) : null,
     machine,

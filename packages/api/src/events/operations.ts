@@ -1,5 +1,5 @@
 import { eventResponse, eventsHeaders, eventsQuery } from '@muster/protocol/schemas/event-schemas';
-import type { Operations } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 export const eventOperations = {
   '/v1/events': {
@@ -13,4 +13,4 @@ export const eventOperations = {
       errors: ['compacted', 'too-many-streams'],
     },
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

@@ -1,7 +1,7 @@
 import type { Policy } from '@muster/core';
 import { recordTransition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
-import { emptyEventFields } from './event-parts.ts';
+import { defaultEventFields } from './event-parts.ts';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null when no setting has changed. Without a record the defaults apply. */
@@ -13,7 +13,7 @@ export function policyEvent(change: RecordChangeOf<'policy'>): EventContent | nu
   if (changes.length === 0) return null;
   const { by = null, at: time = null } = change.after?.origin ?? {};
   return {
-    ...emptyEventFields,
+    ...defaultEventFields,
     type: 'policy-changed',
     time,
     by,

@@ -1,6 +1,6 @@
 import { isRolledOut } from '@muster/core';
 import type { EventContent } from '@muster/protocol';
-import { emptyEventFields } from './event-parts.ts';
+import { defaultEventFields } from './event-parts.ts';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns the event for a new revision of a project, and null for the removal of an old one. */
@@ -15,19 +15,19 @@ export function projectRevisionEvent({ after }: RecordChangeOf<'revision'>): Eve
       ? `project ${project} is being destroyed for ${by}`
       : `${by} has applied revision ${number} of project ${project}${what}`;
   const details = { project, number, ...(commit === undefined ? {} : { commit }) };
-  return { ...emptyEventFields, type: 'rollout-begun', time, by, reason, text, details };
+  return { ...defaultEventFields, type: 'rollout-begun', time, by, reason, text, details };
 }
 
 /** Returns an event if a rollout is complete or the project is gone, and otherwise null. */
-export function projectEvent(change: RecordChangeOf<'project'>): EventContent | null {
+export function rolloutEndEvent(change: RecordChangeOf<'project'>): EventContent | null {
   const { project, before, after } = change;
   if (before === null) return null;
   const details = { project, number: before.revision };
   if (after === null) {
     const text = `project ${project} is gone`;
-    return { ...emptyEventFields, type: 'project-destroyed', text, details };
+    return { ...defaultEventFields, type: 'project-destroyed', text, details };
   }
   if (isRolledOut(before) || !isRolledOut(after)) return null;
   const text = `revision ${after.revision} of project ${project} is rolled out`;
-  return { ...emptyEventFields, type: 'rollout-done', time: after.doneAt ?? null, text, details };
+  return { ...defaultEventFields, type: 'rollout-done', time: after.doneAt ?? null, text, details };
 }

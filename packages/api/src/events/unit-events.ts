@@ -1,19 +1,24 @@
 import {
-  activityOf,
+  processActivityOf,
   healthCheckNote,
   describeCrash,
   failureStatusText,
   describeFlapping,
   escapeControls,
 } from '@muster/core';
-import type { Assignment, AuditEntry, Unit, UnitState } from '@muster/core';
+import type { Assignment, RemovalAuditEntry, Unit, UnitState } from '@muster/core';
 import { recordTransition, shortHash, shortMachineId } from '@muster/protocol';
-import type { AssignmentFacts, EventContent, StateFacts, UnitFacts } from '@muster/protocol';
+import type {
+  AssignmentEventFields,
+  EventContent,
+  UnitStateEventFields,
+  UnitEventFields,
+} from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** The other changes of an etcd transaction that are needed to explain a single change. */
-export interface TransactionContext {
-  readonly audit: readonly AuditEntry[];
+export interface EventTxnContext {
+  readonly audit: readonly RemovalAuditEntry[];
   /** Machines whose presence record was deleted. */
   readonly goneMachines: ReadonlySet<string>;
 }
@@ -21,7 +26,7 @@ export interface TransactionContext {
 /** Returns null when nothing has changed that a user can request. */
 export function unitEvent(
   change: RecordChangeOf<'unit'>,
-  { audit }: TransactionContext,
+  { audit }: EventTxnContext,
 ): EventContent | null {
   const { unit, before, after } = change;
   const details = recordTransition(change, unitFacts);
@@ -47,7 +52,7 @@ export function unitEvent(
   return { ...common, type: 'unit-changed', time, by, machine, text };
 }
 
-function unitFacts({ hash, desiredState, restarts, perMachine }: Unit): UnitFacts {
+function unitFacts({ hash, desiredState, restarts, perMachine }: Unit): UnitEventFields {
   return { hash, desiredState, restarts, ...(perMachine === undefined ? {} : { perMachine }) };
 }
 
@@ -105,7 +110,7 @@ function contentPhrase(before: { hash: string }, after: { hash: string }): strin
 /** Returns null when only fields have changed that events do not report. */
 export function assignmentEvent(
   change: RecordChangeOf<'assignment'>,
-  { audit }: TransactionContext,
+  { audit }: EventTxnContext,
 ): EventContent | null {
   const { unit, machine, before, after } = change;
   const details = recordTransition(change, assignmentFacts);
@@ -140,7 +145,7 @@ export function assignmentEvent(
   };
 }
 
-function assignmentFacts(assignment: Assignment): AssignmentFacts {
+function assignmentFacts(assignment: Assignment): AssignmentEventFields {
   const { hash, desiredState, restarts, starts, role, incarnation } = assignment;
   const more = starts === undefined ? {} : { starts };
   return { hash, desiredState, restarts, ...more, role, incarnation };
@@ -166,7 +171,7 @@ function reassignmentPhrases(before: Assignment, after: Assignment): string[] {
 /** Returns null if neither systemd's state nor the result of the health check has changed. */
 export function unitStateEvent(
   change: RecordChangeOf<'state'>,
-  { goneMachines }: TransactionContext,
+  { goneMachines }: EventTxnContext,
 ): EventContent | null {
   const { unit, machine, before, after } = change;
   const details = recordTransition(change, stateFacts);
@@ -204,7 +209,7 @@ export function unitStateEvent(
   return { ...common, time: hasBegun ? after.since : null, reason, text };
 }
 
-function stateFacts(state: UnitState): StateFacts {
+function stateFacts(state: UnitState): UnitStateEventFields {
   const { loadState, activeState, subState, result, exit, flapping } = state;
   const { check, crash, problem, invocationId, hash, since } = state;
   return {
@@ -244,7 +249,7 @@ function describeStateChange(before: UnitState | null, after: UnitState): string
   const now = describeState(after);
   if (before === null) return now;
   const was = describeState(before) === now ? '' : `, was ${describeState(before)}`;
-  const again = ranAgain(before, after) && activityOf(before) === activityOf(after);
+  const again = ranAgain(before, after) && processActivityOf(before) === processActivityOf(after);
   const content = contentPhrase(before, after).map((phrase) => `, ${phrase}`);
   return `${now}${was}${again ? ', ran again' : ''}${content.join('')}`;
 }
@@ -264,7 +269,7 @@ function withReason(text: string, reason: string | null): string {
   return reason === null ? text : `${text}: ${reason}`;
 }
 
-export function runEvent(entries: readonly AuditEntry[]): EventContent | null {
+export function runCommandEvent(entries: readonly RemovalAuditEntry[]): EventContent | null {
   const run = entries.find((entry) => entry.type === 'run');
   if (run === undefined) return null;
   const { id, unit, machine, program } = run;

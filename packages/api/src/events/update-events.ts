@@ -1,11 +1,11 @@
 import { formatTimeSpan } from '@muster/core';
 import { recordTransition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
-import { emptyEventFields } from './event-parts.ts';
+import { defaultEventFields } from './event-parts.ts';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null when the settings of the group are as before. */
-export function updateGroupEvent(change: RecordChangeOf<'updates'>): EventContent | null {
+export function osUpdateGroupEvent(change: RecordChangeOf<'updates'>): EventContent | null {
   const { group, before, after } = change;
   const details = recordTransition(
     change,
@@ -13,7 +13,7 @@ export function updateGroupEvent(change: RecordChangeOf<'updates'>): EventConten
       return { name, slots, zone, window, settleMs, isPaused: paused !== undefined };
     },
   );
-  const common = { ...emptyEventFields, type: 'updates-changed', details } as const;
+  const common = { ...defaultEventFields, type: 'updates-changed', details } as const;
   const updates = `the updates of the group ${group}`;
   if (after === null) return { ...common, time: null, by: null, text: `${updates} are off` };
   if (before !== null && details.changed.length === 0) return null;

@@ -1,11 +1,11 @@
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
-import { keysOf } from '../../../registry/src/records/keys.ts';
+import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { TestTree } from '../testing/keepers.ts';
 
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 const shop = new TestTree({ web: 'program' });
 const service = '[Service]\nExecStart=/bin/sleep infinity\n';
 const unbound = `${service}[X-Fleet]\nFiles=dist:/opt/shop\n`;

@@ -1,18 +1,18 @@
-import { checkUnitFile, factsOf, tryParseUnitFile } from '@muster/core';
+import { checkUnitFile, unitFactsOf, tryParseUnitFile } from '@muster/core';
 import type { ClusterSnapshot, UnitFile, UnitRegistry, UnitWrite } from '@muster/core';
 import {
   sourcesWithDigests,
   checkFilesOption,
   filesSection,
-  hostPaths,
+  hostPathsInUnitFile,
   optionLineAt,
   mayHaveTrees,
   fileSourceName,
   readFileSources,
 } from '@muster/core/files';
 import { assertOptionsSupported } from '../http/assert-supported.ts';
-import { assertNoUnitProblems, unitProblem } from '../http/http-error.ts';
-import type { UnitProblem } from '../http/http-error.ts';
+import { assertNoUnitRefusals, unitRefusal } from '../http/http-error.ts';
+import type { UnitRefusal } from '../http/http-error.ts';
 import { assertNoConfinementViolations } from '../limits/violations.ts';
 
 /** The normalised unit file that a unit is about to get. */
@@ -51,7 +51,7 @@ export function assertSourcesHaveTrees(
   { files }: ClusterSnapshot,
   texts: readonly NewUnitFile[],
 ): void {
-  assertNoUnitProblems(unboundProblems(texts.filter(({ hash }) => !files.has(hash))));
+  assertNoUnitRefusals(unboundProblems(texts.filter(({ hash }) => !files.has(hash))));
 }
 
 /** Like `assertSourcesHaveTrees`. It reads the cluster only if a text has a problem. */
@@ -68,42 +68,45 @@ export async function checkSourcesHaveTrees(
  * unit or a revision a new file. It does nothing for files without trees.
  * @throws {UnitsRefusedError} with the code `tree-missing`
  */
-export async function pinTrees(units: UnitRegistry, texts: readonly NewUnitFile[]): Promise<void> {
+export async function protectTreesFromGc(
+  units: UnitRegistry,
+  texts: readonly NewUnitFile[],
+): Promise<void> {
   const naming = texts.filter(({ file }) => mayHaveTrees(file));
   if (naming.length === 0) return;
   const missing = await units.trees.storeTexts(new Map(naming.map((t) => [t.hash, t.file])));
   if (missing.length === 0) return;
-  assertNoUnitProblems(
+  assertNoUnitRefusals(
     naming.flatMap(({ name, file }) => {
       const digest = missing.find((each) => file.includes(each));
       if (digest === undefined) return [];
-      const bound = factsOf(name, file).trees.find((each) => each.digest === digest);
+      const bound = unitFactsOf(name, file).trees.find((each) => each.digest === digest);
       const place = bound === undefined ? digest : fileSourceName(bound);
       const reason = `the cluster does not have the files for ${place}: musterctl has to send them first`;
-      return unitProblem(name, 'tree-missing', reason, { status: 409 });
+      return unitRefusal(name, 'tree-missing', reason, { status: 409 });
     }),
   );
 }
 
-/** Makes a write fail if its file and trees were garbage-collected after `pinTrees`. */
-export function requirePinnedTrees(write: UnitWrite): UnitWrite {
+/** Makes a write fail if its file and trees were garbage-collected after `protectTreesFromGc`. */
+export function withTreeGcGuard(write: UnitWrite): UnitWrite {
   return mayHaveTrees(write.set?.file ?? '') ? { ...write, needsStoredText: true } : write;
 }
 
 /** Runs all checks for one write with a new unit file, and pins its trees. Write right after. */
-export async function admitNewUnitFile(units: UnitRegistry, write: UnitWrite): Promise<void> {
+export async function checkFileProtectTrees(units: UnitRegistry, write: UnitWrite): Promise<void> {
   await assertNoConfinementViolations(units, [write]);
   await checkSourcesHaveTrees(units, unitFilesOfWrites([write]));
   await assertOptionsSupported(units, [write]);
-  await pinTrees(units, unitFilesOfWrites([write]));
+  await protectTreesFromGc(units, unitFilesOfWrites([write]));
 }
 
-function unboundProblems(texts: readonly NewUnitFile[]): UnitProblem[] {
+function unboundProblems(texts: readonly NewUnitFile[]): UnitRefusal[] {
   const reasons = new Map<string, string | null>();
   return texts.flatMap(({ name, hash, file }) => {
     if (!reasons.has(hash)) reasons.set(hash, whyUnbound(name, file));
     const reason = reasons.get(hash) ?? null;
-    return reason === null ? [] : unitProblem(name, 'unit-file', reason);
+    return reason === null ? [] : unitRefusal(name, 'unit-file', reason);
   });
 }
 
@@ -122,7 +125,7 @@ function whyUnbound(name: string, text: string): string | null {
     file.options[index]?.section !== 'Service';
   const asks =
     file.options.some((option) => option.section === 'X-Fleet' && option.name === 'Files') ||
-    hostPaths(file).some((path) => path.isRelative && counts(path));
+    hostPathsInUnitFile(file).some((path) => path.isRelative && counts(path));
   if (!asks) return null;
   const [fault] = checkFilesOption(file, name).problems;
   const source = readFileSources(file).sources.find(counts);

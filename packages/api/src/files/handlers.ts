@@ -1,8 +1,8 @@
 import {
   ApiError,
-  maxPackedManifestBytes,
-  packManifest,
-  unpackManifest,
+  maxGzippedManifestBytes,
+  gzipManifest,
+  gunzipManifest,
   UnreachableError,
 } from '@muster/client';
 import type { ApiClient } from '@muster/client';
@@ -10,7 +10,7 @@ import { messageOf, NotFoundError } from '@muster/core';
 import type { Machine } from '@muster/core';
 import { selectedFiles, selectFiles, treeLimits } from '@muster/core/files';
 import type { Digest, Manifest, TreeStore } from '@muster/core/files';
-import { treeDigest, treeQuery, uploadQuery } from '@muster/protocol/schemas/tree-schemas';
+import { treeDigest, treeQuery, treeUploadQuery } from '@muster/protocol/schemas/tree-schemas';
 import { addAuditFields } from '../http/audit.ts';
 import type { Caller } from '../http/caller.ts';
 import type { ApiContext } from '../http/context.ts';
@@ -20,10 +20,10 @@ import { HttpError } from '../http/http-error.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
 import { BinaryTransfer } from '../http/transfer.ts';
-import { snapshotHandler } from '../lists/list-handlers.ts';
-import { checkBody, checkQuery } from '../v1/check-body.ts';
+import { snapshotGetHandler } from '../lists/list-handlers.ts';
+import { validateBody, validateQuery } from '../v1/check-body.ts';
 import { formatMachineName, machinesWithTree, rankKeepersForUpload } from './holders.ts';
-import { awaitKeepers, storeAndReplicateTree, noKeeperError } from './keep-tree.ts';
+import { waitForAnyKeeper, storeAndReplicateTree, noKeeperError } from './keep-tree.ts';
 import type { fileOperations } from './operations.ts';
 import {
   renderProjectTrees,
@@ -55,19 +55,19 @@ export function fileHandlers(context: ApiContext): HandlersOf<typeof fileOperati
       BinaryTransfer.run(exchange, context.clock, (transfer) => {
         const { caller, query, signal } = exchange;
         const isMachine = caller.role === 'server' || caller.role === 'worker';
-        const asksLocal = checkQuery(treeQuery, query).local === 'true';
+        const asksLocal = validateQuery(treeQuery, query).local === 'true';
         const isLocal = isMachine || (asksLocal && caller.role !== 'deployer');
         const digest = readDigest(exchange);
         return answer({ ...context, exchange, signal, transfer, digest, isLocal });
       });
   return {
     '/v1/trees': {
-      GET: snapshotHandler(context, (snapshot, { caller: { project } }) =>
+      GET: snapshotGetHandler(context, (snapshot, { caller: { project } }) =>
         project === undefined ? renderTrees(snapshot) : renderProjectTrees(snapshot, project),
       ),
     },
     '/v1/trees/{digest}': {
-      GET: snapshotHandler(context, (snapshot, exchange) =>
+      GET: snapshotGetHandler(context, (snapshot, exchange) =>
         renderTree(snapshot, readDigest(exchange)),
       ),
       PUT: transferring(putTree),
@@ -83,15 +83,15 @@ export function fileHandlers(context: ApiContext): HandlersOf<typeof fileOperati
 }
 
 function readDigest({ params }: HttpExchange): Digest {
-  return checkBody(treeDigest, params['digest'], 'the digest');
+  return validateBody(treeDigest, params['digest'], 'the digest');
 }
 
 async function putTree(request: TreeRequest): Promise<void> {
   const { exchange, transfer, digest, signal, self } = request;
-  const keys = checkQuery(uploadQuery, exchange.query).downloads?.split(',') ?? [];
+  const keys = validateQuery(treeUploadQuery, exchange.query).downloads?.split(',') ?? [];
   const downloads = scopeDownloadKeysToProject(exchange.caller.project, keys);
   // Wait for keepers before reading the body, so that a refused client has uploaded nothing.
-  const snapshot = request.isLocal ? null : await awaitKeepers(request);
+  const snapshot = request.isLocal ? null : await waitForAnyKeeper(request);
   const keepers = snapshot && rankKeepersForUpload(snapshot, digest, self.machineId);
   const length = (await transfer.take(4)).readUInt32BE();
   assertFits(length);
@@ -122,7 +122,10 @@ async function putTree(request: TreeRequest): Promise<void> {
 
 async function sendMissing(request: TreeRequest): Promise<void> {
   const { transfer, digest, signal, self, units } = request;
-  const manifest = await readManifest(request, await transfer.takeUpTo(maxPackedManifestBytes + 1));
+  const manifest = await readManifest(
+    request,
+    await transfer.takeUpTo(maxGzippedManifestBytes + 1),
+  );
   if (request.isLocal) return transfer.send([await ownStore(request).missing(manifest)]);
   const keepers = rankKeepersForUpload((await units.cluster()).snapshot(), digest, self.machineId);
   // A plan must work without keepers. Report all files as missing, which suits any later keeper.
@@ -140,7 +143,7 @@ async function sendManifest(request: TreeRequest): Promise<void> {
     here: async (store) => (await store.manifest(digest)) ?? notHere(request),
     there: (client) => client.treeManifest(digest, signal),
   });
-  return transfer.send([await packManifest(manifest)]);
+  return transfer.send([await gzipManifest(manifest)]);
 }
 
 async function sendFiles(request: TreeRequest, streams: FileStreams): Promise<void> {
@@ -187,12 +190,12 @@ function ownStore({ trees, self }: TreeRequest): TreeStore {
 function readManifest({ exchange, digest }: TreeRequest, packed: Uint8Array): Promise<Manifest> {
   assertFits(packed.length);
   exchange.bodies.begin(exchange.res)(Math.min(packed.length, maxCountedBytes));
-  return unpackManifest(packed, digest);
+  return gunzipManifest(packed, digest);
 }
 
 function assertFits(length: number): void {
-  if (length <= maxPackedManifestBytes) return;
-  const message = `the manifest has more than ${maxPackedManifestBytes} bytes`;
+  if (length <= maxGzippedManifestBytes) return;
+  const message = `the manifest has more than ${maxGzippedManifestBytes} bytes`;
   throw new HttpError(413, 'too-large', message);
 }
 

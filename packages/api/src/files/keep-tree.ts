@@ -1,11 +1,17 @@
 import type { ClusterSnapshot, ClusterView, Machine } from '@muster/core';
 import { FilesNoSpaceError } from '@muster/core/files';
-import type { Digest, FileStream, Manifest, FileSelection, TreeStore } from '@muster/core/files';
+import type {
+  Digest,
+  TreeContentStream,
+  Manifest,
+  FileSelection,
+  TreeStore,
+} from '@muster/core/files';
 import type { TreeStoredBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
-import { viewCatchUpMs } from '../http/retry.ts';
+import { viewCatchUpTimeoutMs } from '../http/retry.ts';
 import {
   formatMachineName,
   keepersWithTree,
@@ -14,13 +20,13 @@ import {
   presentKeepers,
 } from './holders.ts';
 
-export type KeepTreeContext = Pick<ApiContext, 'units' | 'clock' | 'self'> & {
+export type TreeUploadContext = Pick<ApiContext, 'units' | 'clock' | 'self'> & {
   readonly signal: AbortSignal;
 };
 
 export interface TreeUpload {
   readonly manifest: Manifest;
-  readonly files: FileStream;
+  readonly files: TreeContentStream;
   readonly downloads: readonly string[];
 }
 
@@ -36,7 +42,7 @@ const fetchingMs = (bytes: number): number => 60_000 + bytes / 1000;
  * step is idempotent, so the same upload finishes one that crashed, and repairs a lost tree.
  */
 export async function storeAndReplicateTree(
-  context: KeepTreeContext,
+  context: TreeUploadContext,
   store: TreeStore,
   upload: TreeUpload,
 ): Promise<TreeStoredBody> {
@@ -48,7 +54,7 @@ export async function storeAndReplicateTree(
   let written = await units.trees.note(record);
   for (;;) {
     const view = await units.cluster();
-    const snapshot = await view.atLeast(written.modRevision, viewCatchUpMs);
+    const snapshot = await view.atLeast(written.modRevision, viewCatchUpTimeoutMs);
     const copies = copiesOf(snapshot, digest);
     const isAlone = copies.count > 0 && copies.lacking.every(cannotFetch);
     const isLate = clock.monotonic() - begun >= (isAlone ? recoveryMs : fetchingMs(bytes));
@@ -72,12 +78,12 @@ export async function storeAndReplicateTree(
  * Waits for a snapshot in which a keeper is present.
  * @throws {HttpError} after a timeout
  */
-export async function awaitKeepers(context: KeepTreeContext): Promise<ClusterSnapshot> {
+export async function waitForAnyKeeper(context: TreeUploadContext): Promise<ClusterSnapshot> {
   const { units, clock } = context;
   const begun = clock.monotonic();
   for (;;) {
     const view = await units.cluster();
-    const snapshot = await view.atLeast(1, viewCatchUpMs);
+    const snapshot = await view.atLeast(1, viewCatchUpTimeoutMs);
     if (presentKeepers(snapshot).length > 0) return snapshot;
     assertFeatureSupported(snapshot, 'files');
     if (clock.monotonic() - begun >= pickingMs) throw noKeeperError(snapshot);
@@ -95,11 +101,11 @@ export function noKeeperError(snapshot: ClusterSnapshot | null): HttpError {
 }
 
 async function addTree(
-  { self, signal }: KeepTreeContext,
+  { self, signal }: TreeUploadContext,
   store: TreeStore,
   { manifest, files }: TreeUpload,
 ): Promise<void> {
-  const open = async (missing: FileSelection): Promise<FileStream> => {
+  const open = async (missing: FileSelection): Promise<TreeContentStream> => {
     if (missing.every((bits, i) => (bits & ~(files.selection[i] ?? 0)) === 0)) return files;
     const message = 'the keeper lacks more files than were sent: send them again';
     throw new HttpError(409, 'tree-missing', message);
@@ -154,7 +160,7 @@ function tooFewCopies(snapshot: ClusterSnapshot, { lacking }: Copies): HttpError
 
 /** Resolves when the view has another snapshot, or after a second. */
 async function nextChange(
-  { clock, signal }: KeepTreeContext,
+  { clock, signal }: TreeUploadContext,
   view: ClusterView,
   seen: ClusterSnapshot,
 ): Promise<void> {

@@ -1,7 +1,7 @@
 import { listQuery } from '@muster/protocol/schemas/queries';
 import * as schemas from '@muster/protocol/schemas/tree-schemas';
 import { binaryContentType } from '../http/transfer.ts';
-import type { Operations } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 const machines = ['worker', 'server'] as const;
 const passedOn = ['machine-unreachable', 'no-keeper'] as const;
@@ -29,8 +29,8 @@ export const fileOperations = {
       roles: ['server'],
       deployers: 'caller',
       summary: 'Stores a tree on a keeper, and answers when it is safe.',
-      query: schemas.uploadQuery,
-      body: schemas.uploadBytes,
+      query: schemas.treeUploadQuery,
+      body: schemas.treeUploadStream,
       bodyType: binaryContentType,
       responses: { 200: schemas.treeStoredResponse },
       errors: [
@@ -52,7 +52,7 @@ export const fileOperations = {
       summary: 'The list of the files, folders and links of a tree.',
       query: schemas.treeQuery,
       contentType: binaryContentType,
-      responses: { 200: schemas.manifestBytes },
+      responses: { 200: schemas.gzippedManifestBody },
       errors: ['machine-unreachable', 'not-found'],
     },
   },
@@ -63,10 +63,10 @@ export const fileOperations = {
       deployers: 'caller',
       summary: 'The files of a manifest that an upload has to bring. Nothing is stored.',
       query: schemas.treeQuery,
-      body: schemas.manifestBytes,
+      body: schemas.gzippedManifestBody,
       bodyType: binaryContentType,
       contentType: binaryContentType,
-      responses: { 200: schemas.selectionBytes },
+      responses: { 200: schemas.fileSelectionBitmap },
       errors: passedOn,
     },
   },
@@ -77,11 +77,11 @@ export const fileOperations = {
       deployers: 'tree',
       summary: 'The contents of selected files. A machine sends only a few such streams at once.',
       query: schemas.treeQuery,
-      body: schemas.selectionBytes,
+      body: schemas.fileSelectionBitmap,
       bodyType: binaryContentType,
       contentType: binaryContentType,
-      responses: { 200: schemas.contentBytes },
+      responses: { 200: schemas.treeContentStream },
       errors: ['files-mismatch', 'machine-unreachable', 'not-found'],
     },
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

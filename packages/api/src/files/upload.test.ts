@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { createApiClient } from '@muster/client';
 import { selectedFiles, selectFiles } from '@muster/core/files';
-import type { FileStream } from '@muster/core/files';
+import type { TreeContentStream } from '@muster/core/files';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { TestTree } from '../testing/keepers.ts';
 import { first, second, third, useKeepingCluster } from '../testing/keeping-cluster.ts';
@@ -185,7 +185,7 @@ describe.each([
   ['another machine', third],
 ])('a refusal in the middle of a large body reaches the client through %s', (_, asked) => {
   beforeEach(() => cluster().api.keepers.pick(first));
-  const put = (files: FileStream) => cluster().at(asked).putTree(large.manifest, files);
+  const put = (files: TreeContentStream) => cluster().at(asked).putTree(large.manifest, files);
 
   test('no room', async () => {
     cluster().api.keepers.full.add(first);

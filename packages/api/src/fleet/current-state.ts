@@ -1,18 +1,18 @@
 import { isDown } from '@muster/core';
 import type { DesiredState } from '@muster/core';
-import { currentHolders, isStateForAssignment } from '../render/current-state.ts';
-import type { UnitRecords } from '../render/current-state.ts';
+import { currentHolderAssignments, isStateUpToDate } from '../render/current-state.ts';
+import type { UnitWithCopies } from '../render/current-state.ts';
 
 /**
  * Returns the `currentState` of fleet's API. It is `inactive` until a machine has reported the
  * unit. While a machine carries out a change, the previous state stays. With `inactive` clients
  * would assume that no machine has the unit, and refuse to stop it.
  */
-export function fleetCurrentState(records: UnitRecords): DesiredState {
-  for (const assignment of currentHolders(records)) {
+export function fleetCurrentState(records: UnitWithCopies): DesiredState {
+  for (const assignment of currentHolderAssignments(records)) {
     const state = records.states.get(assignment.machine);
     if (state === undefined || state.answers < records.unit.createRevision) continue;
-    if (isStateForAssignment(state, assignment)) return assignment.desiredState;
+    if (isStateUpToDate(state, assignment)) return assignment.desiredState;
     return isDown(state) ? 'loaded' : 'launched';
   }
   return 'inactive';

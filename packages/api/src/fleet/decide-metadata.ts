@@ -1,6 +1,6 @@
 import { isMetadataKey, isMetadataValue } from '@muster/protocol/schemas/metadata';
 import { isMachineId } from '../v1/read-request.ts';
-import type { MetadataOpBody } from './read-body.ts';
+import type { FleetMetadataPatchOp } from './read-body.ts';
 
 /** The new values by machine and key. Null removes the key. */
 type MetadataPatches = ReadonlyMap<string, ReadonlyMap<string, string | null>>;
@@ -13,7 +13,7 @@ type MetadataDecision =
  * Combines the operations of a PATCH request. Later ones override earlier ones. If one is invalid,
  * all of them are refused.
  */
-export function decideFleetMetadataPatch(ops: readonly MetadataOpBody[]): MetadataDecision {
+export function decideFleetMetadataPatch(ops: readonly FleetMetadataPatchOp[]): MetadataDecision {
   const patches = new Map<string, Map<string, string | null>>();
   for (const { op, path, value } of ops) {
     if (op !== 'add' && op !== 'replace' && op !== 'remove') {

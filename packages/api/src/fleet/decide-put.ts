@@ -11,7 +11,11 @@ import { quoted } from '@muster/protocol/schemas/quoted';
 import { checkUnitFileLeniently } from '../files/check-texts.ts';
 import { storedFailureOfUnitFile } from '../changes/failed-file.ts';
 import { decideUnitWrite } from '../units/decide-unit-write.ts';
-import type { CheckedUnitRequest, StoredUnit, UnitContent } from '../units/decide-unit-write.ts';
+import type {
+  CheckedUnitRequest,
+  StoredUnit,
+  ParsedUnitFileContent,
+} from '../units/decide-unit-write.ts';
 import { noPlacements } from '../units/unit-placements.ts';
 import type { UnitPlacements } from '../units/unit-placements.ts';
 import type { FleetPutBody } from './read-body.ts';
@@ -20,7 +24,7 @@ import type { FleetPutBody } from './read-body.ts';
 export interface FleetPutRequest {
   readonly name: string;
   /** The unit file, or null if the request contains none. */
-  readonly content: UnitContent | null;
+  readonly content: ParsedUnitFileContent | null;
   /** Why the unit file must not be stored, or null if it is valid. */
   readonly contentProblem: string | null;
   /** As in the request, possibly invalid; '' when the request contains none. */

@@ -1,17 +1,23 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { checkUnitName, InvalidInputError, templateOf } from '@muster/core';
-import type { Clock, ClusterSnapshot, DesiredState, Revision, UnitDetail } from '@muster/core';
+import type {
+  Clock,
+  ClusterSnapshot,
+  DesiredState,
+  Revision,
+  StoredUnitDetail,
+} from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import { readApplicableChanges } from '../changes/failed-file.ts';
-import { admitNewUnitFile, requirePinnedTrees } from '../files/check-texts.ts';
+import { checkFileProtectTrees, withTreeGcGuard } from '../files/check-texts.ts';
 import { requestOrigin } from '../http/caller.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { parseJson, readBody } from '../http/request-body.ts';
-import { retryOnConflict, viewCatchUpMs } from '../http/retry.ts';
+import { retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
 import { metadataAfterPatch, writeMetadata } from '../machines/write-metadata.ts';
-import { deriveCurrentState, recordsOfDetail } from '../render/current-state.ts';
-import { writeUnitsClaimingHosts } from '../routes/claim-hosts.ts';
+import { deriveCurrentState, unitWithCopiesOfDetail } from '../render/current-state.ts';
+import { writeUnitsClaimingDomains } from '../routes/claim-hosts.ts';
 import { destroyUnits } from '../units/destroy-units.ts';
 import type { LiveStateOptions } from '../units/live-states.ts';
 import { noPlacements, readPlacements } from '../units/unit-placements.ts';
@@ -19,27 +25,27 @@ import { decideFleetMetadataPatch } from './decide-metadata.ts';
 import { decideFleetPut, validateFleetPut } from './decide-put.ts';
 import { fleetDiscoveryDocument } from './discovery.ts';
 import { fleetError } from './errors.ts';
-import { ListingCache } from './listing-cache.ts';
+import { FleetPagingCache } from './listing-cache.ts';
 import type { FleetListing } from './listing-cache.ts';
 import { FleetStopTracker } from './stop-tracker.ts';
 import { decodePageToken, encodePageToken } from './page-token.ts';
 import type { PageToken } from './page-token.ts';
 import { selectPage } from './pages.ts';
-import type { FleetTarget } from './paths.ts';
+import type { ParsedFleetPath } from './paths.ts';
 import { parseFleetMetadataOps, parseFleetPutBody } from './read-body.ts';
 import type { BodyParseResult } from './read-body.ts';
 import {
-  machineRows,
+  fleetMachineRows,
   renderFleetRow,
   renderFleetState,
   renderFleetUnit,
-  stateRowOf,
-  stateRows,
-  unitRowOf,
-  unitRows,
+  fleetStateRowOf,
+  fleetStateRows,
+  fleetUnitRowOf,
+  fleetUnitRows,
 } from './rows.ts';
-import type { ListingRow, UnitRow } from './rows.ts';
-import { isStopWrite } from './restart-workaround.ts';
+import type { FleetListRow, FleetUnitRow } from './rows.ts';
+import { doesWriteStopUnit } from './restart-workaround.ts';
 
 export interface FleetApiOptions extends LiveStateOptions {
   readonly self: { readonly machineId: string; readonly hostname: string };
@@ -54,7 +60,7 @@ interface ListingKind {
   readonly field: 'units' | 'states' | 'machines';
   /** Identifies the listing and its filters. A page token is valid only for the same listing. */
   readonly what: string;
-  readonly rows: (snapshot: ClusterSnapshot) => readonly ListingRow[];
+  readonly rows: (snapshot: ClusterSnapshot) => readonly FleetListRow[];
 }
 
 /** A unit file has at most 512 KiB, but in JSON each line repeats the section's name. */
@@ -69,7 +75,7 @@ const maxBodyBytes = 8 * 1024 * 1024;
  */
 export class FleetApi {
   readonly #options: FleetApiOptions;
-  readonly #listings: ListingCache;
+  readonly #listings: FleetPagingCache;
   readonly #lowered: FleetStopTracker;
   #tokenLimit: number;
   /** The highest revision that a response has shown. */
@@ -78,7 +84,7 @@ export class FleetApi {
   constructor(options: FleetApiOptions) {
     this.#tokenLimit = checkedLimit(options.tokenLimit);
     this.#options = options;
-    this.#listings = new ListingCache(options);
+    this.#listings = new FleetPagingCache(options);
     this.#lowered = new FleetStopTracker(options.clock);
   }
 
@@ -93,7 +99,7 @@ export class FleetApi {
    * @throws {StoreUnavailableError} on every path, when etcd does not answer
    * @throws {StoreUntrustedError} on every path, when etcd was wiped or replaced
    */
-  async answer(target: FleetTarget, exchange: HttpExchange): Promise<void> {
+  async answer(target: ParsedFleetPath, exchange: HttpExchange): Promise<void> {
     const { units, self } = this.#options;
     // fleet reports an outage of etcd on every path. Any read shows whether there is one.
     await units.machine(self.machineId);
@@ -113,7 +119,7 @@ export class FleetApi {
         return this.#machines(exchange);
       case 'units':
         onlyGet(exchange);
-        return this.#list(exchange, { field: 'units', what: 'units', rows: unitRows });
+        return this.#list(exchange, { field: 'units', what: 'units', rows: fleetUnitRows });
       case 'unit':
         return this.#unit(exchange, target.name);
       case 'states':
@@ -128,7 +134,11 @@ export class FleetApi {
   async #machines(exchange: HttpExchange): Promise<void> {
     switch (exchange.req.method ?? '') {
       case 'GET':
-        return this.#list(exchange, { field: 'machines', what: 'machines', rows: machineRows });
+        return this.#list(exchange, {
+          field: 'machines',
+          what: 'machines',
+          rows: fleetMachineRows,
+        });
       case 'PATCH':
         return this.#patchMachines(exchange);
       default:
@@ -177,7 +187,8 @@ export class FleetApi {
   ): Promise<FleetListing> {
     const view = await this.#options.units.cluster();
     const known = Math.max(atLeast, this.#latestRevision);
-    const snapshot = known === 0 ? view.snapshot() : await view.atLeast(known, viewCatchUpMs);
+    const snapshot =
+      known === 0 ? view.snapshot() : await view.atLeast(known, viewCatchUpTimeoutMs);
     const { revision } = snapshot;
     return this.#listings.findAt(what, revision) ?? { what, revision, rows: rows(snapshot) };
   }
@@ -185,14 +196,14 @@ export class FleetApi {
   async #getUnit({ res }: HttpExchange, name: string): Promise<void> {
     const detail = await this.#detail(name);
     if (detail === null) throw noSuchUnit();
-    const row = unitRowOf(detail);
+    const row = fleetUnitRowOf(detail);
     const { currentState: _, ...unit } = renderFleetUnit(row);
     const currentState = row.isGlobal ? null : this.#shownState(detail, row);
     sendJson(res, 200, currentState === null ? unit : { currentState, ...unit });
   }
 
-  #shownState(detail: UnitDetail, { unit, currentState }: UnitRow): DesiredState | null {
-    const isDone = deriveCurrentState(recordsOfDetail(detail)) === 'loaded';
+  #shownState(detail: StoredUnitDetail, { unit, currentState }: FleetUnitRow): DesiredState | null {
+    const isDone = deriveCurrentState(unitWithCopiesOfDetail(detail)) === 'loaded';
     const { name, modRevision } = unit;
     return this.#lowered.show(name, { modRevision, currentState, isDone });
   }
@@ -200,7 +211,7 @@ export class FleetApi {
   /** Sends an empty object where a unit has no state. Clients do not expect a 404 here. */
   async #state({ res }: HttpExchange, name: string): Promise<void> {
     const detail = await this.#detail(name);
-    const row = detail === null ? null : stateRowOf(detail);
+    const row = detail === null ? null : fleetStateRowOf(detail);
     sendJson(res, 200, row === null ? {} : renderFleetState(row));
   }
 
@@ -235,12 +246,12 @@ export class FleetApi {
       if (decision.type === 'refused') throw fleetError(decision.status, decision.message);
       if (decision.write === null) return decision.status;
       const isNew = decision.write.set?.hash !== current?.unit.hash;
-      if (isNew) await admitNewUnitFile(units, decision.write);
-      const writes = [isNew ? requirePinnedTrees(decision.write) : decision.write];
+      if (isNew) await checkFileProtectTrees(units, decision.write);
+      const writes = [isNew ? withTreeGcGuard(decision.write) : decision.write];
       const isChecked = isNew || (put.desiredState === 'launched' && !isStart);
-      const [outcome] = await writeUnitsClaimingHosts(units, writes, isChecked ? writes : []);
+      const [outcome] = await writeUnitsClaimingDomains(units, writes, isChecked ? writes : []);
       if (outcome?.type !== 'written') return null;
-      if (isStopWrite(current?.unit ?? null, decision.write)) {
+      if (doesWriteStopUnit(current?.unit ?? null, decision.write)) {
         this.#lowered.record(name, outcome.revision);
       }
       this.#recordRevision(outcome.revision);
@@ -278,7 +289,7 @@ export class FleetApi {
     sendNothing(res, 204, { 'Content-Type': 'application/json' });
   }
 
-  async #detail(name: string): Promise<UnitDetail | null> {
+  async #detail(name: string): Promise<StoredUnitDetail | null> {
     if (checkUnitName(name) !== null) return null;
     const detail = await this.#options.units.detail(name);
     for (const { modRevision } of recordsIn(detail)) this.#recordRevision(modRevision);
@@ -296,11 +307,11 @@ function listingOfStates(query: URLSearchParams): ListingKind {
   return {
     field: 'states',
     what: JSON.stringify(['states', unit, machine]),
-    rows: (snapshot) => stateRows(snapshot, { unit, machine }),
+    rows: (snapshot) => fleetStateRows(snapshot, { unit, machine }),
   };
 }
 
-function recordsIn(detail: UnitDetail | null): readonly { readonly modRevision: Revision }[] {
+function recordsIn(detail: StoredUnitDetail | null): readonly { readonly modRevision: Revision }[] {
   return detail === null ? [] : [detail.unit, ...detail.assignments, ...detail.states];
 }
 

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import type { Clock, Revision } from '@muster/core';
-import { listingIdBytes } from './page-token.ts';
-import type { ListingRow } from './rows.ts';
+import { listingIdLength } from './page-token.ts';
+import type { FleetListRow } from './rows.ts';
 
-export interface ListingCacheOptions {
+export interface FleetPagingCacheOptions {
   readonly clock: Clock;
   /** Ends the loop that removes old listings. */
   readonly signal: AbortSignal;
@@ -15,7 +15,7 @@ export interface FleetListing {
   /** etcd's revision of the snapshot. */
   readonly revision: Revision;
   /** Sorted by key. */
-  readonly rows: readonly ListingRow[];
+  readonly rows: readonly FleetListRow[];
 }
 
 interface CachedListing {
@@ -31,13 +31,13 @@ const maxIdleMs = 60_000;
  * same snapshot. Holds at most 16, each for at most two minutes after its last use. The least
  * recently used one is removed first.
  */
-export class ListingCache {
-  readonly #options: ListingCacheOptions;
+export class FleetPagingCache {
+  readonly #options: FleetPagingCacheOptions;
   /** In order of use, the most recent last. */
   readonly #listings = new Map<string, CachedListing>();
   #isRemoving = false;
 
-  constructor(options: ListingCacheOptions) {
+  constructor(options: FleetPagingCacheOptions) {
     this.#options = options;
   }
 
@@ -47,7 +47,7 @@ export class ListingCache {
 
   /** @returns a random id in hex, which clients cannot guess */
   add(listing: FleetListing): string {
-    const id = randomBytes(listingIdBytes).toString('hex');
+    const id = randomBytes(listingIdLength).toString('hex');
     this.#listings.set(id, { listing, lastUse: this.#options.clock.monotonic() });
     const [oldest] = this.#listings.keys();
     if (this.#listings.size > maxListings && oldest !== undefined) this.#listings.delete(oldest);

@@ -1,7 +1,7 @@
 import type { Revision } from '@muster/core';
 
 /** Identifies a row of a listing. `machine` is '' except in a listing of states. */
-export interface RowKey {
+export interface FleetRowKey {
   readonly name: string;
   readonly machine: string;
 }
@@ -13,16 +13,16 @@ export interface PageToken {
   readonly page: number;
   /** muster's addition to fleet's tokens; null for a token without it. */
   readonly continued: {
-    /** Id of the listing in the `ListingCache`. */
+    /** Id of the listing in the `FleetPagingCache`. */
     readonly listing: string;
     /** Revision of that listing. The next page must not come from an older snapshot. */
     readonly revision: Revision;
     /** The last row of the previous page. */
-    readonly after: RowKey;
+    readonly after: FleetRowKey;
   } | null;
 }
 
-export const listingIdBytes = 8;
+export const listingIdLength = 8;
 const maxUint16 = 0xffff;
 const headBytes = 4;
 const revisionBytes = 8;
@@ -72,7 +72,7 @@ export function decodePageToken(values: readonly string[], limit: number): Decod
 }
 
 function decodeContinued(bytes: Buffer): PageToken['continued'] {
-  const idEnd = headBytes + listingIdBytes;
+  const idEnd = headBytes + listingIdLength;
   if (bytes.length < idEnd + revisionBytes) return null;
   const listing = bytes.toString('hex', headBytes, idEnd);
   const revision = Number(bytes.readBigUInt64LE(idEnd));

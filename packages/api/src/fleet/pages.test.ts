@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import type { Machine } from '@muster/core';
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
-import { ListingCache } from './listing-cache.ts';
+import { FleetPagingCache } from './listing-cache.ts';
 import { decodePageToken, encodePageToken } from './page-token.ts';
 import type { PageToken } from './page-token.ts';
 import { selectPage } from './pages.ts';
 import { rowKeyOf } from './rows.ts';
-import type { ListingRow } from './rows.ts';
+import type { FleetListRow } from './rows.ts';
 
 const machine: Omit<Machine, 'id'> = {
   bootId: 'boot',
@@ -19,9 +19,9 @@ const machine: Omit<Machine, 'id'> = {
   awaySince: null,
   modRevision: 1,
 };
-const rowsOf = (names: Iterable<string>): ListingRow[] =>
+const rowsOf = (names: Iterable<string>): FleetListRow[] =>
   [...names].sort().map((id) => ({ type: 'machine', machine: { ...machine, id }, metadata: {} }));
-const namesOf = (rows: readonly ListingRow[]): string[] => rows.map((row) => rowKeyOf(row).name);
+const namesOf = (rows: readonly FleetListRow[]): string[] => rows.map((row) => rowKeyOf(row).name);
 const listing = 'ab'.repeat(8);
 const after = (name: string, at = ''): PageToken => ({
   limit: 2,
@@ -170,7 +170,7 @@ describe('cached listings', () => {
   const clock = new VirtualClock();
   const over = new AbortController();
   afterAll(() => over.abort());
-  const listings = (): ListingCache => new ListingCache({ clock, signal: over.signal });
+  const listings = (): FleetPagingCache => new FleetPagingCache({ clock, signal: over.signal });
 
   test('are found by id and kind until they are removed', () => {
     const cache = listings();

@@ -1,11 +1,11 @@
-import type { PageToken, RowKey } from './page-token.ts';
+import type { PageToken, FleetRowKey } from './page-token.ts';
 import { compareRowKeys, rowKeyOf } from './rows.ts';
-import type { ListingRow } from './rows.ts';
+import type { FleetListRow } from './rows.ts';
 
-export interface ListingPage {
-  readonly rows: readonly ListingRow[];
+export interface FleetListPage {
+  readonly rows: readonly FleetListRow[];
   /** Key of the last row; null on the last page. */
-  readonly next: RowKey | null;
+  readonly next: FleetRowKey | null;
 }
 
 /**
@@ -15,10 +15,10 @@ export interface ListingPage {
  *   key, even if that row is gone. Otherwise it selects the page by its number, as in fleet.
  */
 export function selectPage(
-  rows: readonly ListingRow[],
+  rows: readonly FleetListRow[],
   token: PageToken | null,
   limit: number,
-): ListingPage {
+): FleetListPage {
   const start = startOf(rows, token, limit);
   const page = rows.slice(start, start + limit);
   const last = page.at(-1);
@@ -26,13 +26,13 @@ export function selectPage(
   return { rows: page, next: isLast ? null : rowKeyOf(last) };
 }
 
-function startOf(rows: readonly ListingRow[], token: PageToken | null, limit: number): number {
+function startOf(rows: readonly FleetListRow[], token: PageToken | null, limit: number): number {
   if (token === null) return 0;
   if (token.continued === null) return (token.page - 1) * limit;
   return firstAfter(rows, token.continued.after);
 }
 
-function firstAfter(rows: readonly ListingRow[], key: RowKey): number {
+function firstAfter(rows: readonly FleetListRow[], key: FleetRowKey): number {
   let low = 0;
   let high = rows.length;
   while (low < high) {

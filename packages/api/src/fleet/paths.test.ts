@@ -1,7 +1,7 @@
 import { resolveFleetPath } from './paths.ts';
-import type { FleetTarget } from './paths.ts';
+import type { ParsedFleetPath } from './paths.ts';
 
-test.each<[string, FleetTarget | null]>([
+test.each<[string, ParsedFleetPath | null]>([
   ['/', { type: 'prefix' }],
   ['/fleet/v1', { type: 'prefix' }],
   ['/fleet/v1/units', { type: 'units' }],

@@ -1,10 +1,10 @@
 import { quoted } from '@muster/protocol/schemas/quoted';
-import type { Permission } from '../http/permission.ts';
+import type { EndpointAccessRule } from '../http/permission.ts';
 
 /** fleet serves the same resources under two prefixes. `/v1-alpha` is the older one. */
 const prefixes = ['/fleet/v1', '/v1-alpha'] as const;
 
-export type FleetTarget =
+export type ParsedFleetPath =
   /** The root, or a prefix alone. The path exists but supports no method. */
   | { readonly type: 'prefix' }
   | { readonly type: 'discovery' | 'machines' | 'units' | 'states' }
@@ -19,7 +19,7 @@ export type FleetTarget =
  * @param path - still percent-encoded, without the query
  * @returns null when the path does not belong to fleet's API
  */
-export function resolveFleetPath(path: string): FleetTarget | null {
+export function resolveFleetPath(path: string): ParsedFleetPath | null {
   if (path === '/') return { type: 'prefix' };
   const decoded = decode(path);
   if (decoded === null) {
@@ -38,7 +38,7 @@ export function resolveFleetPath(path: string): FleetTarget | null {
 }
 
 /** Returns the route pattern of a target under `/fleet/v1`, or null if there is no such route. */
-export function fleetRoute(target: FleetTarget): string | null {
+export function fleetRoutePattern(target: ParsedFleetPath): string | null {
   const [prefix] = prefixes;
   switch (target.type) {
     case 'prefix':
@@ -60,7 +60,7 @@ export function fleetRoute(target: FleetTarget): string | null {
   }
 }
 
-function resourceAt(rest: string): FleetTarget {
+function resourceAt(rest: string): ParsedFleetPath {
   switch (rest) {
     case 'discovery':
     case 'machines':
@@ -97,9 +97,9 @@ function cleaned(path: string): string {
 }
 
 /** What readers may get. fleet's list of units contains the unit files, so it is for admins. */
-const forReaders: readonly FleetTarget['type'][] = ['discovery', 'machines', 'states', 'state'];
+const forReaders: readonly ParsedFleetPath['type'][] = ['discovery', 'machines', 'states', 'state'];
 
-export function fleetPermission(method: string, { type }: FleetTarget): Permission {
+export function fleetPermission(method: string, { type }: ParsedFleetPath): EndpointAccessRule {
   if (['PUT', 'DELETE', 'PATCH'].includes(method)) return { changesUnits: true };
   return method === 'GET' && forReaders.includes(type) ? { roles: ['reader'] } : {};
 }

@@ -35,7 +35,7 @@ export function parseFleetPutBody(json: unknown): BodyParseResult<FleetPutBody> 
 }
 
 /** One operation of a PATCH request. Its values are not checked yet. `value` is '' when absent. */
-export interface MetadataOpBody {
+export interface FleetMetadataPatchOp {
   readonly op: string;
   readonly path: string;
   readonly value: string;
@@ -45,7 +45,9 @@ export interface MetadataOpBody {
  * Reads the body of a PATCH request. A value is a string, as in fleet's documentation, or an object
  * such as `{"value":"x"}`, as in fleet's code.
  */
-export function parseFleetMetadataOps(json: unknown): BodyParseResult<readonly MetadataOpBody[]> {
+export function parseFleetMetadataOps(
+  json: unknown,
+): BodyParseResult<readonly FleetMetadataPatchOp[]> {
   return orMalformed(() =>
     listOf(json, 'the body').map((item, i) => {
       const at = `[${i}]`;

@@ -1,7 +1,11 @@
 import type { DesiredState, Unit, UnitWrite } from '@muster/core';
 import { FleetStopTracker } from './stop-tracker.ts';
-import { isStopWrite, stateToReportAfterStop } from './restart-workaround.ts';
-import type { ObservedUnit, ReportedState, TrackedStop } from './restart-workaround.ts';
+import { doesWriteStopUnit, fleetctlRestartWorkaround } from './restart-workaround.ts';
+import type {
+  FleetUnitReading,
+  FleetStateToReport,
+  TrackedFleetStop,
+} from './restart-workaround.ts';
 
 const unit: Unit = {
   name: 'a.service',
@@ -28,14 +32,19 @@ test.each<[DesiredState | null, UnitWrite, boolean]>([
   [null, writeOf('loaded'), false],
 ])('%s, then %j: lowers a launched unit: %s', (before, write, expected) => {
   const stored = before === null ? null : { ...unit, desiredState: before };
-  expect(isStopWrite(stored, write)).toBe(expected);
+  expect(doesWriteStopUnit(stored, write)).toBe(expected);
 });
 
-const lowering: TrackedStop = { revision: 21, doneSince: null };
-const since = (doneSince: number): TrackedStop => ({ ...lowering, doneSince });
-const done: ObservedUnit = { modRevision: 21, currentState: 'loaded', isDone: true, now: 10_000 };
+const lowering: TrackedFleetStop = { revision: 21, doneSince: null };
+const since = (doneSince: number): TrackedFleetStop => ({ ...lowering, doneSince });
+const done: FleetUnitReading = {
+  modRevision: 21,
+  currentState: 'loaded',
+  isDone: true,
+  now: 10_000,
+};
 
-test.each<[string, TrackedStop, Partial<ObservedUnit>, ReportedState]>([
+test.each<[string, TrackedFleetStop, Partial<FleetUnitReading>, FleetStateToReport]>([
   [
     'not carried out yet',
     lowering,
@@ -103,7 +112,7 @@ test.each<[string, TrackedStop, Partial<ObservedUnit>, ReportedState]>([
     { currentState: 'launched', lowering },
   ],
 ])('%s: %j, %j', (_what, before, found, expected) => {
-  expect(stateToReportAfterStop(before, { ...done, ...found })).toEqual(expected);
+  expect(fleetctlRestartWorkaround(before, { ...done, ...found })).toEqual(expected);
 });
 
 describe('lowered units', () => {

@@ -1,7 +1,7 @@
 import type { DesiredState, Revision, Unit, UnitWrite } from '@muster/core';
 
 /** Tracks a unit that a PUT request to this server has set from `launched` to `loaded`. */
-export interface TrackedStop {
+export interface TrackedFleetStop {
   /** The unit's revision after that request. */
   readonly revision: Revision;
   /** When a GET request first found the unit stopped, in monotonic ms. Null until then. */
@@ -9,7 +9,7 @@ export interface TrackedStop {
 }
 
 /** What a GET request for the unit has read from etcd. */
-export interface ObservedUnit {
+export interface FleetUnitReading {
   readonly modRevision: Revision;
   /** As `fleetCurrentState` returns it. */
   readonly currentState: DesiredState;
@@ -19,17 +19,17 @@ export interface ObservedUnit {
   readonly now: number;
 }
 
-export interface ReportedState {
+export interface FleetStateToReport {
   /** The state to report, or null to omit the field. */
   readonly currentState: DesiredState | null;
   /** The tracking state for the next GET request. Null if the real state is shown from now on. */
-  readonly lowering: TrackedStop | null;
+  readonly lowering: TrackedFleetStop | null;
 }
 
 /** How long a stopped unit is shown as `launched`. fleetctl polls every 250 ms, so it sees this. */
 const stillLaunchedMs = 500;
 
-export function isStopWrite(before: Unit | null, { set }: UnitWrite): boolean {
+export function doesWriteStopUnit(before: Unit | null, { set }: UnitWrite): boolean {
   return before?.desiredState === 'launched' && set?.desiredState === 'loaded';
 }
 
@@ -40,7 +40,10 @@ export function isStopWrite(before: Unit | null, { set }: UnitWrite): boolean {
  * launch the unit before it has stopped. A client that waits for `loaded`, as `fleetctl stop` does,
  * gets that afterwards. Any other write to the unit ends the workaround.
  */
-export function stateToReportAfterStop(lowering: TrackedStop, found: ObservedUnit): ReportedState {
+export function fleetctlRestartWorkaround(
+  lowering: TrackedFleetStop,
+  found: FleetUnitReading,
+): FleetStateToReport {
   const { modRevision, currentState, isDone, now } = found;
   if (modRevision > lowering.revision) return { currentState, lowering: null };
   const isReadBefore = modRevision < lowering.revision;

@@ -1,32 +1,32 @@
-import { factsOf, tryParseUnitFile } from '@muster/core';
+import { unitFactsOf, tryParseUnitFile } from '@muster/core';
 import type {
   ClusterSnapshot,
   DesiredState,
   Machine,
   Metadata,
   Unit,
-  UnitDetail,
+  StoredUnitDetail,
   UnitOption,
   UnitState,
 } from '@muster/core';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import {
-  currentHolders,
-  isStateForAssignment,
-  recordsInSnapshot,
-  recordsOfDetail,
+  currentHolderAssignments,
+  isStateUpToDate,
+  unitWithCopiesIn,
+  unitWithCopiesOfDetail,
 } from '../render/current-state.ts';
-import type { UnitRecords } from '../render/current-state.ts';
+import type { UnitWithCopies } from '../render/current-state.ts';
 import { fleetCurrentState } from './current-state.ts';
-import type { RowKey } from './page-token.ts';
+import type { FleetRowKey } from './page-token.ts';
 
 /**
  * One item of a listing, not yet rendered. Rows outlive their snapshot, so they hold its immutable
  * records and not its maps, which change.
  */
-export type ListingRow = UnitRow | StateRow | MachineRow;
+export type FleetListRow = FleetUnitRow | FleetStateRow | FleetMachineRow;
 
-export interface UnitRow {
+export interface FleetUnitRow {
   readonly type: 'unit';
   readonly unit: Unit;
   /** The normalised unit file, or null if it is missing in etcd. */
@@ -37,12 +37,12 @@ export interface UnitRow {
   readonly machine: string | null;
 }
 
-export interface StateRow {
+export interface FleetStateRow {
   readonly type: 'state';
   readonly state: UnitState;
 }
 
-export interface MachineRow {
+export interface FleetMachineRow {
   readonly type: 'machine';
   readonly machine: Machine;
   readonly metadata: Metadata;
@@ -57,16 +57,16 @@ interface StateFilter {
 const none: ReadonlyMap<string, never> = new Map<string, never>();
 
 /** All units, sorted by name. */
-export function unitRows(snapshot: ClusterSnapshot): UnitRow[] {
+export function fleetUnitRows(snapshot: ClusterSnapshot): FleetUnitRow[] {
   const rows = [...snapshot.units.values()].map((unit) =>
-    unitRow(recordsInSnapshot(snapshot, unit), snapshot.files.get(unit.hash) ?? null),
+    unitRow(unitWithCopiesIn(snapshot, unit), snapshot.files.get(unit.hash) ?? null),
   );
   return inOrder(rows);
 }
 
 /** The states of units on machines, sorted by unit and machine. */
-export function stateRows(snapshot: ClusterSnapshot, filter: StateFilter): StateRow[] {
-  const rows: StateRow[] = [];
+export function fleetStateRows(snapshot: ClusterSnapshot, filter: StateFilter): FleetStateRow[] {
+  const rows: FleetStateRow[] = [];
   const { states } = snapshot;
   const units = filter.unit === null ? states.values() : [states.get(filter.unit) ?? none];
   for (const byMachine of units) {
@@ -79,26 +79,26 @@ export function stateRows(snapshot: ClusterSnapshot, filter: StateFilter): State
 }
 
 /** All present machines, sorted by id. This includes machines that are away: their units run on. */
-export function machineRows(snapshot: ClusterSnapshot): MachineRow[] {
-  const rows = [...snapshot.machines.values()].map((machine): MachineRow => {
+export function fleetMachineRows(snapshot: ClusterSnapshot): FleetMachineRow[] {
+  const rows = [...snapshot.machines.values()].map((machine): FleetMachineRow => {
     const metadata = mergedMetadata(machine, snapshot.settings.get(machine.id));
     return { type: 'machine', machine, metadata };
   });
   return inOrder(rows);
 }
 
-export function unitRowOf(detail: UnitDetail): UnitRow {
-  return unitRow(recordsOfDetail(detail), detail.file);
+export function fleetUnitRowOf(detail: StoredUnitDetail): FleetUnitRow {
+  return unitRow(unitWithCopiesOfDetail(detail), detail.file);
 }
 
 /**
  * Returns the state that fleet's API shows for a unit, or null. It comes from the machine that has
  * the unit, or else from the first machine by id.
  */
-export function stateRowOf(detail: UnitDetail): StateRow | null {
-  const records = recordsOfDetail(detail);
-  const current = currentHolders(records)
-    .filter((each) => isStateForAssignment(records.states.get(each.machine), each))
+export function fleetStateRowOf(detail: StoredUnitDetail): FleetStateRow | null {
+  const records = unitWithCopiesOfDetail(detail);
+  const current = currentHolderAssignments(records)
+    .filter((each) => isStateUpToDate(records.states.get(each.machine), each))
     .map(({ machine }) => machine)
     .sort()[0];
   const machine = current ?? [...records.states.keys()].sort()[0];
@@ -106,7 +106,7 @@ export function stateRowOf(detail: UnitDetail): StateRow | null {
   return state === undefined ? null : { type: 'state', state };
 }
 
-export function rowKeyOf(row: ListingRow): RowKey {
+export function rowKeyOf(row: FleetListRow): FleetRowKey {
   switch (row.type) {
     case 'unit':
       return { name: row.unit.name, machine: '' };
@@ -118,13 +118,13 @@ export function rowKeyOf(row: ListingRow): RowKey {
 }
 
 /** Compares by code unit, so that the order does not depend on the locale. */
-export function compareRowKeys(a: RowKey, b: RowKey): number {
+export function compareRowKeys(a: FleetRowKey, b: FleetRowKey): number {
   if (a.name !== b.name) return a.name < b.name ? -1 : 1;
   if (a.machine !== b.machine) return a.machine < b.machine ? -1 : 1;
   return 0;
 }
 
-export function renderFleetRow(row: ListingRow): FleetUnit | FleetUnitState | FleetMachine {
+export function renderFleetRow(row: FleetListRow): FleetUnit | FleetUnitState | FleetMachine {
   switch (row.type) {
     case 'unit':
       return renderFleetUnit(row);
@@ -139,7 +139,7 @@ export function renderFleetRow(row: ListingRow): FleetUnit | FleetUnitState | Fl
  * Renders a unit for a list. In a response for this unit alone, `currentState` is omitted for a
  * global unit, because it has one on each machine.
  */
-export function renderFleetUnit({ unit, file, currentState, machine }: UnitRow): FleetUnit {
+export function renderFleetUnit({ unit, file, currentState, machine }: FleetUnitRow): FleetUnit {
   const options = tryParseUnitFile(file)?.options ?? [];
   return {
     currentState,
@@ -150,7 +150,7 @@ export function renderFleetUnit({ unit, file, currentState, machine }: UnitRow):
   };
 }
 
-export function renderFleetState({ state }: StateRow): FleetUnitState {
+export function renderFleetState({ state }: FleetStateRow): FleetUnitState {
   const { hash, machine, unit, activeState, loadState, subState } = state;
   return {
     ...(hash.length < 7 ? {} : { hash }),
@@ -162,7 +162,7 @@ export function renderFleetState({ state }: StateRow): FleetUnitState {
   };
 }
 
-function renderMachine({ machine, metadata }: MachineRow): FleetMachine {
+function renderMachine({ machine, metadata }: FleetMachineRow): FleetMachine {
   return {
     id: machine.id,
     ...(Object.keys(metadata).length === 0 ? {} : { metadata }),
@@ -171,10 +171,10 @@ function renderMachine({ machine, metadata }: MachineRow): FleetMachine {
 }
 
 /** In fleet's API a global unit has no machine and is always `inactive`. */
-function unitRow(records: UnitRecords, file: string | null): UnitRow {
+function unitRow(records: UnitWithCopies, file: string | null): FleetUnitRow {
   const { unit } = records;
-  const isGlobal = factsOf(unit.name, file).isGlobal;
-  const machines = isGlobal ? [] : currentHolders(records).map(({ machine }) => machine);
+  const isGlobal = unitFactsOf(unit.name, file).isGlobal;
+  const machines = isGlobal ? [] : currentHolderAssignments(records).map(({ machine }) => machine);
   return {
     type: 'unit',
     unit,
@@ -185,7 +185,7 @@ function unitRow(records: UnitRecords, file: string | null): UnitRow {
   };
 }
 
-function inOrder<T extends ListingRow>(rows: T[]): T[] {
+function inOrder<T extends FleetListRow>(rows: T[]): T[] {
   return rows.sort((a, b) => compareRowKeys(rowKeyOf(a), rowKeyOf(b)));
 }
 

@@ -1,9 +1,9 @@
 import type { Clock, DesiredState, Revision } from '@muster/core';
-import { stateToReportAfterStop } from './restart-workaround.ts';
-import type { ObservedUnit, TrackedStop } from './restart-workaround.ts';
+import { fleetctlRestartWorkaround } from './restart-workaround.ts';
+import type { FleetUnitReading, TrackedFleetStop } from './restart-workaround.ts';
 
 interface LoweredUnit {
-  readonly lowering: TrackedStop;
+  readonly lowering: TrackedFleetStop;
   /** When the PUT request or the last GET request came, in ms of `Clock.monotonic`. */
   readonly lastUse: number;
 }
@@ -13,7 +13,7 @@ const maxIdleMs = 60_000;
 
 /**
  * Remembers the units that a client has set from `launched` to `loaded` through this server, for
- * the workaround in `stateToReportAfterStop`. Holds at most 1,000 units, and evicts the least recently used
+ * the workaround in `fleetctlRestartWorkaround`. Holds at most 1,000 units, and evicts the least recently used
  * one first, and any unit after a minute without a request.
  */
 export class FleetStopTracker {
@@ -39,17 +39,20 @@ export class FleetStopTracker {
   }
 
   /** Returns the `currentState` for the response to a GET request, or null to omit the field. */
-  show(name: string, found: Omit<ObservedUnit, 'now'>): DesiredState | null {
+  show(name: string, found: Omit<FleetUnitReading, 'now'>): DesiredState | null {
     const unit = this.#units.get(name);
     if (unit === undefined) return found.currentState;
     this.#units.delete(name);
     if (this.#isTooOld(unit)) return found.currentState;
-    const shown = stateToReportAfterStop(unit.lowering, { ...found, now: this.#clock.monotonic() });
+    const shown = fleetctlRestartWorkaround(unit.lowering, {
+      ...found,
+      now: this.#clock.monotonic(),
+    });
     if (shown.lowering !== null) this.#use(name, shown.lowering);
     return shown.currentState;
   }
 
-  #use(name: string, lowering: TrackedStop): void {
+  #use(name: string, lowering: TrackedFleetStop): void {
     this.#units.delete(name);
     this.#units.set(name, { lowering, lastUse: this.#clock.monotonic() });
   }

@@ -1,4 +1,4 @@
-import { factsOf, machinesTooOldFor } from '@muster/core';
+import { unitFactsOf, machinesTooOldFor } from '@muster/core';
 import type { ClusterSnapshot, Feature, UnitRegistry, UnitWrite } from '@muster/core';
 import { HttpError } from './http-error.ts';
 
@@ -24,7 +24,7 @@ interface NewerOption {
 function newerOptions(files: readonly NewFile[]): NewerOption[] {
   const phrases = new Map<Feature, string>();
   for (const [name, text] of files) {
-    const facts = factsOf(name, text);
+    const facts = unitFactsOf(name, text);
     if (!phrases.has('sticky') && facts.isSticky) phrases.set('sticky', `${name} has Sticky=yes`);
     if (!phrases.has('files') && facts.trees.length > 0)
       phrases.set('files', `${name} brings files`);

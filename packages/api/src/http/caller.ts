@@ -11,13 +11,13 @@ export interface Caller {
   readonly name: string;
   /** Null if the caller has no valid certificate. */
   readonly role: AccessRole | null;
-  readonly certificate: PeerCertificate | null;
+  readonly certificate: ClientCertificate | null;
   /** The project of a deployer. `AccessGate.identify` fills it in. */
   readonly project?: string;
 }
 
 /** A certificate that the CA has signed. It may have been revoked. */
-export interface PeerCertificate {
+export interface ClientCertificate {
   readonly name: string;
   /** The roles named by the subject's `OU` attributes. Empty unless it has `O=muster`. */
   readonly roles: readonly AccessRole[];
@@ -27,7 +27,7 @@ export interface PeerCertificate {
 }
 
 const readConnections = new WeakSet<Socket>();
-const certificates = new WeakMap<Socket, PeerCertificate>();
+const certificates = new WeakMap<Socket, ClientCertificate>();
 
 /** Marks a connection that came through the socket for readers. */
 export function markReadOnlySocket(socket: Socket): void {
@@ -62,7 +62,7 @@ export function callerOf(
 }
 
 /** Returns null unless the other side has shown a certificate of the CA. */
-function peerCertificate(socket: TLSSocket): PeerCertificate | null {
+function peerCertificate(socket: TLSSocket): ClientCertificate | null {
   const known = certificates.get(socket);
   if (known !== undefined) return known;
   // `authorized` is also true for a resumed session that never had a certificate.
@@ -74,14 +74,14 @@ function peerCertificate(socket: TLSSocket): PeerCertificate | null {
 }
 
 /** Returns the peer's certificate if this CA signed it but it is not valid yet. Else null. */
-function earlyCertificate(socket: TLSSocket, ca: string | null): PeerCertificate | null {
+function earlyCertificate(socket: TLSSocket, ca: string | null): ClientCertificate | null {
   if (ca === null || String(socket.authorizationError) !== 'CERT_NOT_YET_VALID') return null;
   const x509 = socket.getPeerX509Certificate();
   // TLS reports only the last of several faults, so the signature may be wrong as well.
   return x509?.verify(new X509Certificate(ca).publicKey) === true ? readCertificate(x509) : null;
 }
 
-function readCertificate(x509: X509Certificate): PeerCertificate {
+function readCertificate(x509: X509Certificate): ClientCertificate {
   // Node puts each attribute on a line, or joins them with " + ", and escapes both in values.
   const subject = (x509.subject ?? '').split(/\n| \+ /);
   const isOurs = subject.includes('O=muster');

@@ -1,7 +1,7 @@
 import type {
   Clock,
   EtcdMemberProber,
-  Explainer,
+  PlacementExplainer,
   UnitInspector,
   Machine,
   Origin,
@@ -43,7 +43,7 @@ interface EtcdMaintenance {
 export interface ApiContext extends PeerContext {
   readonly units: UnitRegistry;
   readonly inspector: UnitInspector;
-  readonly explainer: Explainer;
+  readonly explainer: PlacementExplainer;
   /** Measures the resource usage of this machine's units. Absent if it runs none. */
   readonly meter?: { sample(): Promise<UsageSample> };
   /** Used to explain why a machine with a member of etcd cannot reboot yet. */
@@ -87,7 +87,7 @@ export interface WriteContext {
 }
 
 /** A write context that can check a change against the scheduler's rules first. */
-export type PlanningWriteContext = WriteContext & { readonly explainer: Explainer };
+export type PlanningWriteContext = WriteContext & { readonly explainer: PlacementExplainer };
 
 export function writeContextOf(
   { req, signal }: HttpExchange,

@@ -4,12 +4,12 @@ import { HistoryCompactedError, MusterError } from '@muster/core';
 import type { ErrorBody } from '@muster/protocol';
 import type { Caller } from './caller.ts';
 import { HttpError, UnitsRefusedError } from './http-error.ts';
-import type { UnitProblem } from './http-error.ts';
+import type { UnitRefusal } from './http-error.ts';
 import type { BodyMemoryLimit } from './request-body.ts';
-import { toJson } from './response-cache.ts';
+import { toJsonBuffer } from './response-cache.ts';
 
 /** Counts the bytes that a project is about to store. */
-export interface WriteBudget {
+export interface ProjectByteBudget {
   /** @throws {HttpError} `over-budget`, in which case the bytes are not counted */
   spend(store: 'etcd' | 'files', bytes: number): void;
 }
@@ -25,13 +25,13 @@ export interface HttpExchange {
   /** Limits the memory for request bodies. All requests of the server share it. */
   readonly bodies: BodyMemoryLimit;
   /** The project's hourly write budget. It is set only for a deployer's request. */
-  readonly budget?: WriteBudget;
+  readonly budget?: ProjectByteBudget;
   /** Aborts when the client disconnects before the response is complete, or the server closes. */
   readonly signal: AbortSignal;
 }
 
 export function sendJson(res: ServerResponse, status: number, body: unknown): void {
-  sendJsonText(res, status, toJson(body));
+  sendJsonText(res, status, toJsonBuffer(body));
 }
 
 /** Like `sendJson`, for a body that is already serialised. */
@@ -52,7 +52,8 @@ export async function sendStream(
   head: { readonly status: number; readonly contentType: string; readonly follow: boolean },
 ): Promise<void> {
   const start = (): void => {
-    if (!res.headersSent) startStream(req, res, head.status, { 'Content-Type': head.contentType });
+    if (!res.headersSent)
+      writeStreamHeaders(req, res, head.status, { 'Content-Type': head.contentType });
   };
   if (head.follow) endStreamOnClientClose(req, res);
   for await (const piece of pieces) {
@@ -69,7 +70,7 @@ export async function sendStream(
 }
 
 /** Writes the headers of a response whose length is not known in advance. */
-export function startStream(
+export function writeStreamHeaders(
   { method }: IncomingMessage,
   res: ServerResponse,
   status: number,
@@ -115,7 +116,7 @@ function errorBody(error: unknown): ErrorBody {
   return { error: { code: httpStatusOfError(error).code, message, ...more } };
 }
 
-function renderProblem({ name, code, message, reason, line, rule }: UnitProblem) {
+function renderProblem({ name, code, message, reason, line, rule }: UnitRefusal) {
   return { name, code, message, reason, line, ...(rule === undefined ? {} : { rule }) };
 }
 

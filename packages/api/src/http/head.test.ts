@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { UnitInspector } from '@muster/core';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
-import { createRoutes } from '../handlers.ts';
+import { createApiRoutes } from '../handlers.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { createPeers } from './peers.ts';
 
@@ -72,7 +72,7 @@ function send(method: string, path: string): Promise<{ status: number; connectio
 /** Returns the path of every route that supports GET. */
 function readableRoutes(): string[] {
   const names: Readonly<Record<string, string>> = { name: 'a.service', id: here };
-  const routes = createRoutes({
+  const routes = createApiRoutes({
     peers: createPeers(null),
     units: fixture.cluster.units,
     inspector,

@@ -21,7 +21,7 @@ export class HttpError extends MusterError {
 }
 
 /** Why musterd refuses one unit of a request. */
-export interface UnitProblem {
+export interface UnitRefusal {
   readonly name: string;
   readonly status: 400 | 404 | 409;
   readonly code: string;
@@ -37,9 +37,9 @@ export interface UnitProblem {
 
 /** The request contains units that musterd refuses. Nothing of the request was stored. */
 export class UnitsRefusedError extends HttpError {
-  readonly units: readonly UnitProblem[];
+  readonly units: readonly UnitRefusal[];
 
-  constructor(units: readonly [UnitProblem, ...UnitProblem[]]) {
+  constructor(units: readonly [UnitRefusal, ...UnitRefusal[]]) {
     const [first] = units;
     const rest = units.length > 1 ? ` (and ${units.length - 1} more; nothing was stored)` : '';
     super(first.status, first.code, `${first.message}${rest}`);
@@ -48,16 +48,16 @@ export class UnitsRefusedError extends HttpError {
 }
 
 /** Builds the problem of one unit, with a message that puts the unit's name before the reason. */
-export function unitProblem(
+export function unitRefusal(
   name: string,
   code: string,
   reason: string,
-  { status = 400, line = null }: Partial<Pick<UnitProblem, 'status' | 'line'>> = {},
-): UnitProblem {
+  { status = 400, line = null }: Partial<Pick<UnitRefusal, 'status' | 'line'>> = {},
+): UnitRefusal {
   const message = `unit "${name}": ${line === null ? '' : `line ${line}: `}${reason}`;
   return { name, status, code, message, reason, line };
 }
 
-export function assertNoUnitProblems([first, ...rest]: readonly UnitProblem[]): void {
+export function assertNoUnitRefusals([first, ...rest]: readonly UnitRefusal[]): void {
   if (first !== undefined) throw new UnitsRefusedError([first, ...rest]);
 }

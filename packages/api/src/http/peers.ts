@@ -17,7 +17,7 @@ import { machineDnsName } from '@muster/trust';
 import { sendStream } from './exchange.ts';
 import type { HttpExchange } from './exchange.ts';
 import { HttpError } from './http-error.ts';
-import { workerRefusalMessage } from './permission.ts';
+import { serversOnlyMessage } from './permission.ts';
 
 /** A CA, a certificate and its key as PEM texts, not as file names. */
 export interface TlsMaterial {
@@ -122,7 +122,7 @@ export async function getFromPeer(
   { peers, access, confinedTo }: PeerContext,
   { machine, apiUrl, path, ...call }: PeerRequest,
 ): Promise<PeerResponse> {
-  if (access?.role === 'worker') throw new HttpError(403, 'forbidden', workerRefusalMessage);
+  if (access?.role === 'worker') throw new HttpError(403, 'forbidden', serversOnlyMessage);
   const peer = await peers(machine, apiUrl);
   const url = new URL(path, 'http://localhost');
   if (confinedTo !== undefined) url.searchParams.set('confined', confinedTo);

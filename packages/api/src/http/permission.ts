@@ -2,7 +2,7 @@ import type { AccessRole, MachineRole } from '@muster/core';
 import type { Caller } from './caller.ts';
 
 /** Where a request names its project. `access/deployer-scopes.ts` has the check for each scope. */
-export type DeployerScope =
+export type ProjectNameSource =
   | 'project'
   | 'revision'
   | 'unit'
@@ -15,11 +15,11 @@ export type DeployerScope =
   | 'caller';
 
 /** Says who may call an operation, and under which conditions. */
-export interface Permission {
+export interface EndpointAccessRule {
   /** The roles that may call it besides admins. `anybody` needs no certificate. */
   readonly roles?: readonly AccessRole[] | 'anybody';
   /** Allows deployers within their project. If absent, deployers are treated like readers. */
-  readonly deployers?: DeployerScope;
+  readonly deployers?: ProjectNameSource;
   /** Only machines may call the operation, not even admins, and only servers serve it. */
   readonly isForMachines?: true;
   /** Until etcd has been read once, a certificate is accepted without the revocation check. */
@@ -39,41 +39,41 @@ export interface Permission {
   readonly changesUnits?: true;
 }
 
-export const workerRefusalMessage =
+export const serversOnlyMessage =
   'this machine is a worker, and only servers do this: run it on a server, or use "musterctl login"';
 
-export function isMutatingRequest(method: string, { isReadOnly }: Permission): boolean {
+export function isMutatingRequest(method: string, { isReadOnly }: EndpointAccessRule): boolean {
   return method !== 'GET' && method !== 'HEAD' && isReadOnly !== true;
 }
 
-export function isForDeployers({ roles = [], deployers }: Permission): boolean {
+export function allowsDeployers({ roles = [], deployers }: EndpointAccessRule): boolean {
   return deployers !== undefined || roles.includes('reader');
 }
 
 /** Returns why a request is forbidden, or null if it is allowed. */
 export function whyForbidden(
   { name, role, certificate }: Caller,
-  { method, permission }: { readonly method: string; readonly permission: Permission },
+  { method, permission }: { readonly method: string; readonly permission: EndpointAccessRule },
   machineRole: MachineRole | null,
 ): string | null {
   const { roles = [] } = permission;
   const isWorker = machineRole === 'worker';
   if (permission.isForRecovery === true && role === 'server') return null;
   if (permission.isForMachines === true) {
-    if (role === 'worker' || role === 'server') return isWorker ? workerRefusalMessage : null;
+    if (role === 'worker' || role === 'server') return isWorker ? serversOnlyMessage : null;
     return 'only machines get this, with their own certificate; it is shown to nobody else';
   }
   const isNamed =
-    role === 'deployer' ? isForDeployers(permission) : role !== null && roles.includes(role);
+    role === 'deployer' ? allowsDeployers(permission) : role !== null && roles.includes(role);
   if (roles === 'anybody' || role === 'admin' || isNamed) {
     if (permission.worksOnWorkers === true) return null;
-    return isWorker && isMutatingRequest(method, permission) ? workerRefusalMessage : null;
+    return isWorker && isMutatingRequest(method, permission) ? serversOnlyMessage : null;
   }
   if (role === null) {
     return 'this needs a valid certificate of this cluster; "musterctl login" gets one with a token';
   }
   if (role === 'deployer') return `${name} acts as a deployer, and this needs an admin`;
   if (certificate !== null) return `${name} is a ${role}, and this needs an admin's certificate`;
-  if (isWorker) return workerRefusalMessage;
+  if (isWorker) return serversOnlyMessage;
   return 'this socket is for readers, and this needs an admin: be root, or in the group muster';
 }

@@ -51,7 +51,7 @@ export class BodyMemoryLimit {
 const peeked = new WeakMap<IncomingMessage, unknown>();
 
 /** Reads the body for a check before the handler, which then gets the same value from `readJson`. */
-export async function peekJson(source: BodySource): Promise<unknown> {
+export async function peekJsonBody(source: BodySource): Promise<unknown> {
   const body = await readJson(source);
   peeked.set(source.req, body);
   return body;

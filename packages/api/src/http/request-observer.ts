@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 
 /** Is called for every request, for metrics. Must not throw. */
-export interface ApiObserver {
+export interface ApiMetricsObserver {
   /**
    * Called when a request begins. The returned function is called when the request is over: with
    * the status of the response, or with null if the client disconnected before there was one. A
@@ -17,8 +17,8 @@ interface ObservedRequest {
   readonly route: string;
 }
 
-export function observeRequest(
-  observer: ApiObserver | undefined,
+export function recordRequestMetrics(
+  observer: ApiMetricsObserver | undefined,
   { req, res, route }: { req: IncomingMessage; res: ServerResponse; route: string },
 ): void {
   const ended = observer?.request({ method: req.method ?? 'GET', route });

@@ -1,4 +1,4 @@
-export interface RequestTarget {
+export interface PathAndQuery {
   /** The path, still percent-encoded. */
   readonly path: string;
   /** The query without its question mark; '' when there is none. */
@@ -11,7 +11,7 @@ export interface RequestTarget {
  * is ignored.
  * @see RFC 9112, 3.2.2
  */
-export function splitPathAndQuery(target: string): RequestTarget {
+export function splitPathAndQuery(target: string): PathAndQuery {
   const local = target.replace(/^https?:\/\/[^/?#]*/i, '');
   const [path = '', search = ''] = local.split(/\?(.*)/s, 2);
   return { path: path === '' ? '/' : path, search };

@@ -13,12 +13,12 @@ export class ResponseCache<Snapshot extends object> {
   of(snapshot: Snapshot, render: (of: Snapshot) => unknown): Buffer {
     const bodies = this.#bodies.get(snapshot) ?? new Map<unknown, Buffer>();
     this.#bodies.set(snapshot, bodies);
-    const body = bodies.get(render) ?? toJson(render(snapshot));
+    const body = bodies.get(render) ?? toJsonBuffer(render(snapshot));
     bodies.set(render, body);
     return body;
   }
 }
 
-export function toJson(body: unknown): Buffer {
+export function toJsonBuffer(body: unknown): Buffer {
   return Buffer.from(`${JSON.stringify(body)}\n`);
 }

@@ -3,7 +3,7 @@ import type { WriteContext } from './context.ts';
 import { HttpError } from './http-error.ts';
 
 /** How long a request waits for the cluster view to reach a revision that it knows of. */
-export const viewCatchUpMs = 5000;
+export const viewCatchUpTimeoutMs = 5000;
 /** The pause after a conflict, in which the cluster view receives the other client's write. */
 export const conflictPauseMs = 100;
 

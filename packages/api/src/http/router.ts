@@ -6,7 +6,7 @@ import { HttpError } from './http-error.ts';
 type Handler = (exchange: HttpExchange) => Promise<void>;
 type Method = 'GET' | 'PUT' | 'POST' | 'DELETE' | 'PATCH';
 
-export interface Route {
+export interface ApiRoute {
   /** For example `/v1/units/{name}`. A name in braces matches exactly one path segment. */
   readonly path: string;
   readonly methods: Readonly<Partial<Record<Method, Handler>>>;
@@ -23,7 +23,7 @@ interface RouteMatch {
  * @throws {HttpError} 404 when no route matches; 405 with `Allow` when the route lacks the method
  * @throws {InvalidInputError} when a segment is not properly percent-encoded
  */
-export function matchRoute(routes: readonly Route[], method: string, path: string): RouteMatch {
+export function matchRoute(routes: readonly ApiRoute[], method: string, path: string): RouteMatch {
   const segments = path.split('/');
   const route = routes.find((each) => matches(each.path.split('/'), segments));
   if (route === undefined)
@@ -43,7 +43,7 @@ export function matchRoute(routes: readonly Route[], method: string, path: strin
 }
 
 /** Returns the pattern of the first route that matches the path, or null. */
-export function routePatternOf(routes: readonly Route[], path: string): string | null {
+export function routePatternOf(routes: readonly ApiRoute[], path: string): string | null {
   const segments = path.split('/');
   const found = routes.find((route) => matches(route.path.split('/'), segments));
   return found?.path ?? null;

@@ -9,7 +9,7 @@ import type { Server as HttpsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
-import { RunChannel, runProtocol } from '@muster/client';
+import { RunChannel, runUpgradeProtocol } from '@muster/client';
 import { InvalidInputError } from '@muster/core';
 import type { HttpExchange } from './exchange.ts';
 import { splitPathAndQuery } from './request-target.ts';
@@ -17,10 +17,10 @@ import { splitPathAndQuery } from './request-target.ts';
 const upgrades = new WeakSet<IncomingMessage>();
 
 /** From 24.9 on, Node supports this server option, and ignores all other upgrade requests. */
-export const upgradeOptions = { shouldUpgradeCallback: asksForRun };
+export const httpUpgradeOptions = { shouldUpgradeCallback: asksForRun };
 
 function asksForRun({ method, url = '', headers }: IncomingMessage): boolean {
-  if (method !== 'POST' || headers.upgrade !== runProtocol) return false;
+  if (method !== 'POST' || headers.upgrade !== runUpgradeProtocol) return false;
   return /^\/v1\/(?:local|units\/[^/]+)\/runs$/.test(splitPathAndQuery(url).path);
 }
 
@@ -64,20 +64,20 @@ function createResponse(socket: Socket, then: (res: ServerResponse) => void): vo
   stream.push('POST / HTTP/1.1\r\nHost: muster\r\nConnection: close\r\n\r\n');
 }
 
-export function isUpgrade(req: IncomingMessage): boolean {
+export function isHttpUpgrade(req: IncomingMessage): boolean {
   return upgrades.has(req);
 }
 
-export function assertUpgrade(req: IncomingMessage): void {
-  if (isUpgrade(req)) return;
+export function assertHttpUpgrade(req: IncomingMessage): void {
+  if (isHttpUpgrade(req)) return;
   throw new InvalidInputError(
-    `a run needs the headers "Connection: Upgrade" and "Upgrade: ${runProtocol}", which a proxy has to pass on`,
+    `a run needs the headers "Connection: Upgrade" and "Upgrade: ${runUpgradeProtocol}", which a proxy has to pass on`,
   );
 }
 
 /** Completes the upgrade. The response stays open, so that a closing server cuts the connection. */
 export function upgradeToRunChannel({ req, res }: HttpExchange): RunChannel {
-  res.writeHead(101, { Connection: 'Upgrade', Upgrade: runProtocol }).flushHeaders();
+  res.writeHead(101, { Connection: 'Upgrade', Upgrade: runUpgradeProtocol }).flushHeaders();
   return new RunChannel(req.socket);
 }
 

@@ -3,22 +3,24 @@ import type { UnitInspector, UnitRegistry } from '@muster/core';
 import type { ApiContext } from '../http/context.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
-import { getLocalUsage, getMachineUsage } from './machine-usage.ts';
-import type { inspectOperations } from './operations.ts';
+import { serveLocalUsage, serveMachineUsage } from './machine-usage.ts';
+import type { systemdQueryOperations } from './operations.ts';
 import { projectScopedContext } from '../http/project-scoped-context.ts';
 import { sendStream } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { proxyToPeer } from '../http/peers.ts';
-import { readJournalQuery, readMachineId, unitNameInPath } from '../v1/read-request.ts';
+import { readJournalQuery, validateMachineId, unitNameInPath } from '../v1/read-request.ts';
 
 const maxJournals = 100;
 
 /** The handlers that query a machine's systemd instead of etcd. */
-export function inspectHandlers(context: ApiContext): HandlersOf<typeof inspectOperations> {
+export function systemdQueryHandlers(
+  context: ApiContext,
+): HandlersOf<typeof systemdQueryOperations> {
   const options = { ...context, journals: new StreamLimit(maxJournals, 'journals') };
   return {
-    '/v1/machines/{id}/use': { GET: (exchange) => getMachineUsage(exchange, context) },
+    '/v1/machines/{id}/use': { GET: (exchange) => serveMachineUsage(exchange, context) },
     '/v1/units/{name}/status': { GET: (exchange) => inspectUnit('status', exchange, options) },
     '/v1/units/{name}/journal': { GET: (exchange) => inspectUnit('journal', exchange, options) },
     '/v1/local/units/{name}/status': {
@@ -27,7 +29,7 @@ export function inspectHandlers(context: ApiContext): HandlersOf<typeof inspectO
     '/v1/local/units/{name}/journal': {
       GET: (exchange) => inspectLocalUnit('journal', exchange, options),
     },
-    '/v1/local/use': { GET: (exchange) => getLocalUsage(exchange, context) },
+    '/v1/local/use': { GET: (exchange) => serveLocalUsage(exchange, context) },
   };
 }
 
@@ -48,7 +50,7 @@ async function inspectUnit(
   const query = readJournalQuery(exchange.query);
   const requested = exchange.query.get('machine');
   const machine =
-    requested === null ? await findMachine(name, options.units) : readMachineId(requested);
+    requested === null ? await findMachine(name, options.units) : validateMachineId(requested);
   if (machine === options.self.machineId) return inspectLocalUnit(what, exchange, options);
 
   const search = new URLSearchParams(exchange.query);

@@ -10,13 +10,16 @@ import { machineIdInPath } from '../v1/read-request.ts';
 const sampleMs = 500;
 
 /** Answers for this machine, or forwards the request to the machine in its path. */
-export async function getMachineUsage(exchange: HttpExchange, options: ApiContext): Promise<void> {
+export async function serveMachineUsage(
+  exchange: HttpExchange,
+  options: ApiContext,
+): Promise<void> {
   const machine = machineIdInPath(exchange);
-  if (machine === options.self.machineId) return getLocalUsage(exchange, options);
+  if (machine === options.self.machineId) return serveLocalUsage(exchange, options);
   await proxyToPeer(exchange, options, { machine, path: '/v1/local/use' });
 }
 
-export async function getLocalUsage(
+export async function serveLocalUsage(
   { res, signal }: HttpExchange,
   { inspector, clock, self, ownUnits = () => [] }: ApiContext,
 ): Promise<void> {

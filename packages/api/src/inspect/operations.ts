@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import { machineUsageResponse } from '@muster/protocol/schemas/machine-responses';
-import { inspectQuery, journalQuery } from '@muster/protocol/schemas/queries';
-import type { Operations } from '../v1/openapi.ts';
+import { unitStatusQuery, journalQuery } from '@muster/protocol/schemas/queries';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 const remote = ['machine-absent', 'machine-unreachable', 'systemd-unavailable'] as const;
 const inspection = {
@@ -14,7 +14,7 @@ const remoteInspection = {
   errors: [...inspection.errors, ...remote, 'not-found', 'not-placed', 'several-machines'],
 } as const;
 
-export const inspectOperations = {
+export const systemdQueryOperations = {
   '/v1/machines/{id}/use': {
     GET: {
       roles: ['reader'],
@@ -28,7 +28,7 @@ export const inspectOperations = {
       ...remoteInspection,
       deployers: 'copy',
       summary: 'What `systemctl status` prints on the machine of the unit.',
-      query: inspectQuery,
+      query: unitStatusQuery,
     },
   },
   '/v1/units/{name}/journal': {
@@ -36,7 +36,7 @@ export const inspectOperations = {
       ...remoteInspection,
       deployers: 'copy',
       summary: 'The journal of the unit on its machine, oldest entry first.',
-      query: Type.Object({ ...inspectQuery.properties, ...journalQuery.properties }),
+      query: Type.Object({ ...unitStatusQuery.properties, ...journalQuery.properties }),
       errors: [...remoteInspection.errors, 'too-many-streams'],
     },
   },
@@ -67,4 +67,4 @@ export const inspectOperations = {
       errors: ['systemd-unavailable'],
     },
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

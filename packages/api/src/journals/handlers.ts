@@ -11,8 +11,8 @@ import { HttpError } from '../http/http-error.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
 import { readValidJson } from '../v1/check-body.ts';
-import { localJournal } from './local-journal.ts';
-import { mergedJournal } from './merged-journal.ts';
+import { streamLocalJournal } from './local-journal.ts';
+import { streamMergedJournal } from './merged-journal.ts';
 import type { journalOperations } from './operations.ts';
 
 const aliveEveryMs = 1000;
@@ -32,7 +32,7 @@ export function journalHandlers(context: ApiContext): HandlersOf<typeof journalO
             : narrowToProject((await context.units.cluster()).snapshot(), project, asked);
         await merged.run(() =>
           sendLines(exchange, clock, (signal) =>
-            mergedJournal(projectScopedContext(context, exchange), request, signal),
+            streamMergedJournal(projectScopedContext(context, exchange), request, signal),
           ),
         );
       },
@@ -41,7 +41,7 @@ export function journalHandlers(context: ApiContext): HandlersOf<typeof journalO
       GET: (exchange) =>
         parts.run(() =>
           sendLines(exchange, clock, (signal) =>
-            localJournal(projectScopedContext(context, exchange), exchange.query, signal),
+            streamLocalJournal(projectScopedContext(context, exchange), exchange.query, signal),
           ),
         ),
     },

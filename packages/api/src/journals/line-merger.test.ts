@@ -1,9 +1,9 @@
-import { LineMerger } from './line-merger.ts';
+import { JournalLineMerger } from './line-merger.ts';
 
 const entry = (at: number) => ({ type: 'entry', machine: '', at, cursor: '', fields: {} }) as const;
 
-function mergerOf(windowMs: number): LineMerger {
-  const merger = new LineMerger(windowMs);
+function mergerOf(windowMs: number): JournalLineMerger {
+  const merger = new JournalLineMerger(windowMs);
   for (const machine of ['a', 'b', 'quiet']) merger.open(machine);
   return merger;
 }

@@ -10,7 +10,7 @@ interface Queue {
 }
 
 /** Orders the lines of several machines by time, and keeps the order of each machine. */
-export class LineMerger {
+export class JournalLineMerger {
   readonly #queues = new Map<string, Queue>();
   readonly #windowMs: number;
 

@@ -2,29 +2,29 @@ import { MusterError } from '@muster/core';
 import { splitLines } from '@muster/protocol';
 import { localJournalQuery } from '@muster/protocol/schemas/journal-schemas';
 import type { ApiContext } from '../http/context.ts';
-import { checkQuery } from '../v1/check-body.ts';
-import { readJournalQuery, readUnitName } from '../v1/read-request.ts';
+import { validateQuery } from '../v1/check-body.ts';
+import { readJournalQuery, validateUnitName } from '../v1/read-request.ts';
 
 /** journald cuts a program's output at 48 kB, but an entry can also hold a core dump. */
-export const maxEntryLength = 1024 ** 2;
+export const maxJournalEntryLength = 1024 ** 2;
 
 export function jsonLines(lines: readonly object[]): Uint8Array {
   return Buffer.from(lines.map((line) => `${JSON.stringify(line)}\n`).join(''));
 }
 
 /** Yields this machine's part of a merged journal, as lines of the type `LocalJournalLine`. */
-export async function* localJournal(
+export async function* streamLocalJournal(
   { inspector, clock }: ApiContext,
   search: URLSearchParams,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
-  const { units = '', cursor = null } = checkQuery(localJournalQuery, search);
-  const [unit = '', ...moreUnits] = units.split(' ').map(readUnitName);
+  const { units = '', cursor = null } = validateQuery(localJournalQuery, search);
+  const [unit = '', ...moreUnits] = units.split(' ').map(validateUnitName);
   const query = { ...readJournalQuery(search), output: 'json', forMerge: { moreUnits, cursor } };
   yield jsonLines([{ type: 'clock', now: Math.floor(clock.now()) }]);
   try {
     const pieces = inspector.journal(unit, query, signal);
-    for await (const entries of splitLines(pieces, maxEntryLength)) {
+    for await (const entries of splitLines(pieces, maxJournalEntryLength)) {
       const lines = entries.map((entry) =>
         entry === null ? '{"type":"too-large"}\n' : `{"type":"entry","fields":${entry}}\n`,
       );

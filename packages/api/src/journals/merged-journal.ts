@@ -3,11 +3,11 @@ import { InvalidInputError, MusterError } from '@muster/core';
 import type { Clock, ClusterSnapshot } from '@muster/core';
 import type { JournalLine, JournalRequest } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
-import { LineMerger } from './line-merger.ts';
+import { JournalLineMerger } from './line-merger.ts';
 import { jsonLines } from './local-journal.ts';
 import { journalGapLine, MachineJournalReader } from './machine-reader.ts';
 import type { JournalReadContext, SizedJournalLine } from './machine-reader.ts';
-import { journalSourceMachines, maxMergedJournals, validateJournalSelection } from './sources.ts';
+import { journalSourceMachines, maxJournalMachines, validateJournalSelection } from './sources.ts';
 
 const windowMs = 1000;
 /** How often to look for new units and machines. That scans all units, so not at each change. */
@@ -17,7 +17,7 @@ const rescanIntervalMs = 500;
  * Yields the journals of all machines of some units, as lines of the type `JournalLine`.
  * @param signal - ends the readers, so it has to abort when the caller stops reading
  */
-export async function* mergedJournal(
+export async function* streamMergedJournal(
   context: ApiContext,
   request: JournalRequest,
   signal: AbortSignal,
@@ -76,7 +76,7 @@ class Readers {
 
   constructor(reading: JournalReadContext) {
     this.#reading = reading;
-    for (const position of reading.request.resume?.positions.slice(0, maxMergedJournals) ?? []) {
+    for (const position of reading.request.resume?.positions.slice(0, maxJournalMachines) ?? []) {
       this.all.set(position.machine, new MachineJournalReader(reading, position.machine, position));
     }
   }
@@ -89,11 +89,11 @@ class Readers {
     const lines: JournalLine[] = [];
     for (const [machine, stays] of sources) {
       if (this.all.has(machine) || this.#leftOut.has(machine)) continue;
-      if (this.all.size < maxMergedJournals) {
+      if (this.all.size < maxJournalMachines) {
         this.all.set(machine, new MachineJournalReader(this.#reading, machine));
       } else {
         this.#leftOut.add(machine);
-        const message = `at most ${maxMergedJournals} journals are merged`;
+        const message = `at most ${maxJournalMachines} journals are merged`;
         lines.push(journalGapLine(machine, stays, { code: 'too-many-machines', message }));
       }
     }
@@ -104,11 +104,11 @@ class Readers {
 
 const maxWaitMs = 250;
 
-/** Reads several machines at once into a `LineMerger`, no faster than their lines are taken. */
+/** Reads several machines at once into a `JournalLineMerger`, no faster than their lines are taken. */
 class MergedStream {
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
-  readonly #merger: LineMerger;
+  readonly #merger: JournalLineMerger;
   readonly #waitingForRoom: (() => void)[] = [];
   /** Aborted to wake `next` when a line arrives or a reader ends. */
   #quiet = new AbortController();
@@ -116,7 +116,7 @@ class MergedStream {
   constructor(clock: Clock, windowMs: number, signal: AbortSignal) {
     this.#clock = clock;
     this.#signal = signal;
-    this.#merger = new LineMerger(windowMs);
+    this.#merger = new JournalLineMerger(windowMs);
     signal.addEventListener('abort', () => {
       this.#announce();
       this.#resume();

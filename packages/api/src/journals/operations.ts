@@ -1,5 +1,5 @@
 import * as schemas from '@muster/protocol/schemas/journal-schemas';
-import type { Operations } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 export const journalOperations = {
   '/v1/journal': {
@@ -24,4 +24,4 @@ export const journalOperations = {
       errors: ['too-many-streams'],
     },
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

@@ -7,7 +7,7 @@ import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { apiUrlOf, getFromPeer } from '../http/peers.ts';
 import { matchesSchema } from '../v1/check-body.ts';
-import { localJournal, maxEntryLength } from './local-journal.ts';
+import { streamLocalJournal, maxJournalEntryLength } from './local-journal.ts';
 
 const silenceMs = 5000;
 /** The limit for the query string, because Node accepts only 16 kB of request headers. */
@@ -27,9 +27,9 @@ export async function* readMachineJournal(
   const { machine, search, signal } = question;
   const pieces =
     machine === context.self.machineId
-      ? localJournal(context, search, signal)
+      ? streamLocalJournal(context, search, signal)
       : remoteJournal(context, question);
-  for await (const texts of splitLines(pieces, 2 * maxEntryLength)) {
+  for await (const texts of splitLines(pieces, 2 * maxJournalEntryLength)) {
     for (const text of texts) {
       const line: unknown = JSON.parse(text ?? 'null');
       if (!matchesSchema(localJournalLine, line))

@@ -10,7 +10,7 @@ import type { JournalRequest } from '@muster/protocol';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import { HttpError } from '../http/http-error.ts';
 
-export const maxMergedJournals = 50;
+export const maxJournalMachines = 50;
 const askedForMs = 7 * 24 * 3600_000;
 
 /** When each unit left a machine, in ms since the epoch. Null if it is still there. */
@@ -63,9 +63,9 @@ export function validateJournalSelection(
     throw new HttpError(409, 'not-placed', message);
   }
   const holders = [...sources.values()].filter((stays) => [...stays.values()].includes(null));
-  if (holders.length > maxMergedJournals) {
+  if (holders.length > maxJournalMachines) {
     throw new InvalidInputError(
-      `these units are on ${holders.length} machines, and at most ${maxMergedJournals} journals are merged; name fewer units, or a machine`,
+      `these units are on ${holders.length} machines, and at most ${maxJournalMachines} journals are merged; name fewer units, or a machine`,
     );
   }
 }

@@ -2,13 +2,13 @@ import { parseUnitName, templateOf } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { confineUnit } from '@muster/core/confinement';
 import type { ProjectLimits, RuleRefusal } from '@muster/core/confinement';
-import type { ProjectRequest } from '@muster/protocol';
-import { assertNoUnitProblems, HttpError, unitProblem } from '../http/http-error.ts';
-import type { UnitProblem } from '../http/http-error.ts';
+import type { ProjectApplyRequest } from '@muster/protocol';
+import { assertNoUnitRefusals, HttpError, unitRefusal } from '../http/http-error.ts';
+import type { UnitRefusal } from '../http/http-error.ts';
 import { unitFilesInUse } from './live-files.ts';
 import { overQuotaPhrase, quotaUsageOfFiles } from './quota.ts';
 
-type RequestedUnits = NonNullable<ProjectRequest['units']>;
+type RequestedUnits = NonNullable<ProjectApplyRequest['units']>;
 
 /** A request this far over the quota is refused at once, because checking each unit is costly. */
 const maxExcessUnits = 100;
@@ -18,7 +18,7 @@ const maxProblems = 200;
  * Adds the project's sandbox options to each unit file. A unit without a file is left as is.
  * @throws {UnitsRefusedError} with line numbers of the original files
  */
-export function confineUnits(
+export function addSandboxOptions(
   snapshot: ClusterSnapshot,
   limits: ProjectLimits,
   units: RequestedUnits,
@@ -35,7 +35,7 @@ export function confineUnits(
       `${project} would have ${overQuotaPhrase(limits, 'units', length)}`,
     );
   const texts = new Map(units.map(({ name, file }) => [name, file]));
-  const problems: UnitProblem[] = [];
+  const problems: UnitRefusal[] = [];
   const confined = units.flatMap((unit) => {
     const given = unit.file ?? texts.get(templateOf(unit.name) ?? '');
     if (given === undefined) return unit;
@@ -44,10 +44,10 @@ export function confineUnits(
     problems.push(...refusals.map(problemOf));
     return text === null ? [] : { ...unit, file: text };
   });
-  assertNoUnitProblems(problems);
+  assertNoUnitRefusals(problems);
   return confined;
 }
 
-function problemOf({ code: rule, unit, line, message }: RuleRefusal): UnitProblem {
-  return { ...unitProblem(unit, 'unit-file', message, { line }), rule };
+function problemOf({ code: rule, unit, line, message }: RuleRefusal): UnitRefusal {
+  return { ...unitRefusal(unit, 'unit-file', message, { line }), rule };
 }

@@ -15,7 +15,7 @@ import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import { HttpError } from '../http/http-error.ts';
 import { unitFilesInUse } from './live-files.ts';
-import type { NamedUnitFile } from './live-files.ts';
+import type { UnitNameAndFile } from './live-files.ts';
 import { applyLimitsRequest, overlappingPorts } from './next-limits.ts';
 import { overQuotaPhrase, quotaResources, quotaUsageOfFiles } from './quota.ts';
 import { findConfinementViolation } from './violations.ts';
@@ -24,12 +24,12 @@ import { findConfinementViolation } from './violations.ts';
  * Validates a request against the cluster, and returns the project's new limits. Pure.
  * @throws {MusterError}
  */
-export function decideLimits(
+export function decideProjectLimits(
   snapshot: ClusterSnapshot,
   project: string,
   request: LimitsRequest,
 ): { limits: ProjectLimits; warnings: string[] } {
-  const stored = storedLimits(snapshot, project);
+  const stored = projectLimitsOf(snapshot, project);
   const limits = applyLimitsRequest(project, stored, request);
   assertFeatureSupported(snapshot, 'limits');
   if (stored === null && snapshot.projects.has(project)) {
@@ -38,7 +38,7 @@ export function decideLimits(
     );
   }
   for (const name of projectLimitsIn(snapshot).keys()) {
-    const other = name === project ? null : storedLimits(snapshot, name);
+    const other = name === project ? null : projectLimitsOf(snapshot, name);
     if (other !== null) assertApart(limits, other);
   }
   for (const unit of unitFilesInUse(snapshot)) {
@@ -52,7 +52,7 @@ export function decideLimits(
 
 /** Throws a `MusterError` unless the project has limits and no units. */
 export function assertLimitsRemovable(snapshot: ClusterSnapshot, project: string): void {
-  if (storedLimits(snapshot, project) === null)
+  if (projectLimitsOf(snapshot, project) === null)
     throw new NotFoundError(`project ${project} has no limits; see "musterctl limits"`);
   const hasUnits = [...snapshot.units.keys()].some((name) => hasProjectPrefix(project, name));
   if (!hasUnits && !snapshot.projects.has(project)) return;
@@ -80,7 +80,7 @@ function assertApart({ project, ports, hosts }: ProjectLimits, other: ProjectLim
     );
 }
 
-function assertStillAllowed(limits: ProjectLimits, { name, text }: NamedUnitFile): void {
+function assertStillAllowed(limits: ProjectLimits, { name, text }: UnitNameAndFile): void {
   const { option } =
     confineUnit(name, text, limits, null).refusals.find(
       ({ code }) => code === 'confined-port' || code === 'confined-host',
@@ -117,7 +117,7 @@ function assertNoneStranded(snapshot: ClusterSnapshot, limits: ProjectLimits): v
 function assertNotInUse(
   limits: ProjectLimits,
   stored: ProjectLimits | null,
-  unit: NamedUnitFile,
+  unit: UnitNameAndFile,
 ): void {
   const { project } = limits;
   const under = (each: ProjectLimits | null) =>
@@ -166,7 +166,7 @@ function warningsOf(
 }
 
 /** Returns null for a project that is not confined. @throws {HttpError} 409 if the record is damaged */
-export function storedLimits(snapshot: ClusterSnapshot, project: string): StoredLimits | null {
+export function projectLimitsOf(snapshot: ClusterSnapshot, project: string): StoredLimits | null {
   const limits = projectLimitsIn(snapshot).get(project);
   if (limits !== null) return limits ?? null;
   const message = `the record limits/${project} does not parse: mend it with etcdctl`;

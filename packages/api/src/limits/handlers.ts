@@ -1,11 +1,11 @@
 import { limitsRequest } from '@muster/protocol/schemas/limits-schemas';
-import type { ClusterAccess } from '../access/cluster-access.ts';
+import type { ClusterAuthServices } from '../access/cluster-access.ts';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { snapshotHandler } from '../lists/list-handlers.ts';
+import { snapshotGetHandler } from '../lists/list-handlers.ts';
 import { readValidJson } from '../v1/check-body.ts';
 import { projectInPath } from '../v1/read-request.ts';
 import type { limitsOperations } from './operations.ts';
@@ -14,10 +14,10 @@ import { removeLimits, setLimits } from './write-limits.ts';
 
 export function limitsHandlers(
   context: ApiContext,
-  access: ClusterAccess | undefined,
+  access: ClusterAuthServices | undefined,
 ): HandlersOf<typeof limitsOperations> {
   return {
-    '/v1/limits': { GET: snapshotHandler(context, renderAllLimits) },
+    '/v1/limits': { GET: snapshotGetHandler(context, renderAllLimits) },
     '/v1/limits/{project}': {
       PATCH: async (exchange) => {
         const project = projectInPath(exchange);

@@ -3,7 +3,7 @@ import { confineUnit } from '@muster/core/confinement';
 import { keptUnitFileExcerpt } from '@muster/core/recovery';
 import type { LimitsRequest } from '@muster/protocol';
 import { escapes } from '../../../core/src/testing/escapes.ts';
-import { encodeState } from '../../../registry/src/records/state-codec.ts';
+import { encodeUnitState } from '../../../registry/src/records/state-codec.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { setLimits } from './write-limits.ts';
 
@@ -123,7 +123,7 @@ test('limits that a restore has lost can be set again while confined units are k
   const { name, file } = unit('bank-a', '[X-Fleet]\nPorts=9000');
   const keep = (text: string) => {
     const excerpt = keptUnitFileExcerpt(text) ?? '';
-    const state = encodeState({
+    const state = encodeUnitState({
       unit: name,
       loadState: 'loaded',
       activeState: 'active',

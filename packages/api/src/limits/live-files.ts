@@ -1,9 +1,9 @@
-import { dueUnitWrites, isRolledOut, templateOf, wantedRevision } from '@muster/core';
+import { dueUnitWrites, isRolledOut, templateOf, currentProjectRevision } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { hasProjectPrefix } from '@muster/core/confinement';
 
 /** A unit with one of its files. */
-export interface NamedUnitFile {
+export interface UnitNameAndFile {
   readonly name: string;
   /** The normalised unit file. It is empty if etcd lacks it. */
   readonly text: string;
@@ -14,8 +14,8 @@ export interface NamedUnitFile {
  * leader uses no others, so the result holds until the project's record changes.
  * @param project - limits the result to the units of this confined project
  */
-export function unitFilesInUse(snapshot: ClusterSnapshot, project?: string): NamedUnitFile[] {
-  const found = new Map<string, NamedUnitFile>();
+export function unitFilesInUse(snapshot: ClusterSnapshot, project?: string): UnitNameAndFile[] {
+  const found = new Map<string, UnitNameAndFile>();
   const isAsked = (name: string): boolean =>
     project === undefined || hasProjectPrefix(project, name);
   const add = (name: string, hash: string | undefined, excerpt = ''): void => {
@@ -31,7 +31,7 @@ export function unitFilesInUse(snapshot: ClusterSnapshot, project?: string): Nam
   for (const [name, copies] of snapshot.states)
     for (const { hash, kept } of copies.values()) add(name, hash, kept?.excerpt);
   for (const each of snapshot.projects.values()) {
-    const revision = wantedRevision(snapshot, each);
+    const revision = currentProjectRevision(snapshot, each);
     if (revision === null || isRolledOut(each) || (project ?? each.name) !== each.name) continue;
     const { due, blocked } = dueUnitWrites(snapshot, each, revision);
     for (const { name, hash } of due) add(name, hash);
@@ -43,8 +43,8 @@ export function unitFilesInUse(snapshot: ClusterSnapshot, project?: string): Nam
 /** Adds each unit's last good file, which a rollback would use. It can outlast a destroyed unit. */
 export function withLastGoodFiles(
   snapshot: ClusterSnapshot,
-  units: readonly NamedUnitFile[],
-): NamedUnitFile[] {
+  units: readonly UnitNameAndFile[],
+): UnitNameAndFile[] {
   const good = units.flatMap(({ name }) => {
     const hash = snapshot.changes.get(templateOf(name) ?? name)?.good.get(name);
     return hash === undefined ? [] : { name, text: snapshot.files.get(hash) ?? '' };

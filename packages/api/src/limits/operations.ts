@@ -1,10 +1,10 @@
 import * as schemas from '@muster/protocol/schemas/limits-schemas';
-import { snapshotOperation } from '../v1/openapi.ts';
-import type { Operations } from '../v1/openapi.ts';
+import { snapshotGetOperation } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 export const limitsOperations = {
   '/v1/limits': {
-    GET: snapshotOperation(
+    GET: snapshotGetOperation(
       'The limits of all confined projects, and what these use.',
       schemas.limitsResponse,
     ),
@@ -22,4 +22,4 @@ export const limitsOperations = {
       errors: ['conflict', 'in-use', 'not-found', 'refused', 'store-full'],
     },
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

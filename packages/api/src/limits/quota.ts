@@ -2,13 +2,13 @@ import { formatBytes, tryParseUnitFile } from '@muster/core';
 import type { UnitFile } from '@muster/core';
 import { quotaUsageOf } from '@muster/core/confinement';
 import type { ProjectLimits, QuotaUsage } from '@muster/core/confinement';
-import type { NamedUnitFile } from './live-files.ts';
+import type { UnitNameAndFile } from './live-files.ts';
 
 export const quotaResources = ['memoryBytes', 'milliCpus', 'units'] as const;
 type Sum = (typeof quotaResources)[number];
 
 /** Sums up the quota usage. A unit with several files counts once, with its greatest amounts. */
-export function quotaUsageOfFiles(files: readonly NamedUnitFile[]): QuotaUsage {
+export function quotaUsageOfFiles(files: readonly UnitNameAndFile[]): QuotaUsage {
   const parsed = new Map<string, UnitFile>();
   const greatest = new Map<string, Record<Sum, number>>();
   const total = { memoryBytes: 0, milliCpus: 0, units: 0 };

@@ -1,4 +1,4 @@
-import { factsOf, tryParseUnitFile } from '@muster/core';
+import { unitFactsOf, tryParseUnitFile } from '@muster/core';
 import type { UnitFacts, UnitRegistry, UnitWrite } from '@muster/core';
 import {
   unitOwnedDirectories,
@@ -7,8 +7,8 @@ import {
   readConfinedMark,
 } from '@muster/core/confinement';
 import type { ProjectLimits } from '@muster/core/confinement';
-import { assertNoUnitProblems } from '../http/http-error.ts';
-import type { NamedUnitFile } from './live-files.ts';
+import { assertNoUnitRefusals } from '../http/http-error.ts';
+import type { UnitNameAndFile } from './live-files.ts';
 
 type Owners = ReadonlyMap<string, Pick<ProjectLimits, 'ports' | 'hosts'> | null>;
 
@@ -25,12 +25,12 @@ interface Violation {
  */
 export function findConfinementViolation(
   owners: Owners,
-  { name, text }: NamedUnitFile,
+  { name, text }: UnitNameAndFile,
 ): Violation | null {
   if (owners.size === 0) return null;
   const owner = owningProjectOf(name, owners.keys());
   if (owner !== null) return { project: owner, kind: 'prefix', what: projectPrefix(owner) };
-  const facts = factsOf(name, text);
+  const facts = unitFactsOf(name, text);
   for (const { name: what } of facts.credentials) {
     const project = owningProjectOf(what, owners.keys());
     if (project !== null) return { project, kind: 'credential', what };
@@ -40,10 +40,10 @@ export function findConfinementViolation(
     const project = owningProjectOf(what.replace(/^\/(?:run|var\/\w+)\//, ''), owners.keys());
     if (project !== null) return { project, kind: 'directory', what };
   }
-  return findPortOrHostViolation(owners, facts);
+  return findPortOrDomainViolation(owners, facts);
 }
 
-export function findPortOrHostViolation(owners: Owners, facts: UnitFacts): Violation | null {
+export function findPortOrDomainViolation(owners: Owners, facts: UnitFacts): Violation | null {
   for (const [project, limits] of owners) {
     const route = facts.routing.routes?.find(({ host }) => limits?.hosts.includes(host));
     if (route !== undefined) return { project, kind: 'host', what: route.host };
@@ -69,7 +69,7 @@ export function describeConfinementViolation(
 }
 
 /** Returns why a unit outside the confined projects must not get this file, or null if it may. */
-export function unconfinedUnitProblem(owners: Owners, unit: NamedUnitFile): string | null {
+export function confinedResourceConflict(owners: Owners, unit: UnitNameAndFile): string | null {
   const trespass = findConfinementViolation(owners, unit);
   if (trespass !== null) return describeConfinementViolation(unit.name, trespass);
   if (readConfinedMark(unit.text) === null) return null;
@@ -88,9 +88,9 @@ export async function assertNoConfinementViolations(
   if (writes.length === 0) return;
   const owners = await registry.projects.limits();
   const problems = writes.flatMap(({ name, set }) => {
-    const reason = set && unconfinedUnitProblem(owners, { name, text: set.file });
+    const reason = set && confinedResourceConflict(owners, { name, text: set.file });
     if (reason === null) return [];
     return { name, status: 409, code: 'confined', message: reason, reason, line: null } as const;
   });
-  assertNoUnitProblems(problems);
+  assertNoUnitRefusals(problems);
 }

@@ -2,11 +2,11 @@ import { ConflictError, shortList } from '@muster/core';
 import type { AccessRegistry, ClusterSnapshot, UnitRegistry } from '@muster/core';
 import type { LimitsWrite } from '@muster/core/confinement';
 import type { LimitsRequest, LimitsWrittenBody } from '@muster/protocol';
-import { tokenId } from '@muster/trust';
+import { shortTokenId } from '@muster/trust';
 import type { WriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
-import { retryOnConflict, viewCatchUpMs } from '../http/retry.ts';
-import { assertLimitsRemovable, decideLimits } from './decide-limits.ts';
+import { retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
+import { assertLimitsRemovable, decideProjectLimits } from './decide-limits.ts';
 import { renderLimits } from './render-limits.ts';
 
 /** An attempt is repeated only after another write has succeeded, so this is no busy loop. */
@@ -19,7 +19,7 @@ export function setLimits(
   request: LimitsRequest,
 ): Promise<LimitsWrittenBody> {
   return write(units, project, (snapshot) => {
-    const { limits, warnings } = decideLimits(snapshot, project, request);
+    const { limits, warnings } = decideProjectLimits(snapshot, project, request);
     return { limits: { ...limits, origin }, warnings };
   });
 }
@@ -40,7 +40,9 @@ export async function removeLimits(
     if (first === undefined) return { limits: null, warnings: [] };
     const names = new Set(deployers.flatMap(({ name }) => name ?? []));
     const verb =
-      'hash' in first ? `token revoke ${tokenId(first.hash)}` : `certificate revoke ${first.name}`;
+      'hash' in first
+        ? `token revoke ${shortTokenId(first.hash)}`
+        : `certificate revoke ${first.name}`;
     const message = `project ${project} has deployers or tokens for them (${shortList([...names])}): revoke each, as with "musterctl ${verb}"`;
     throw new HttpError(409, 'in-use', message);
   });
@@ -54,11 +56,11 @@ async function write(
 ): Promise<LimitsWrittenBody> {
   const view = await units.cluster();
   // No single key shows the last submit or a removal, so only a full refresh is sure to see them.
-  await view.refresh(viewCatchUpMs);
+  await view.refresh(viewCatchUpTimeoutMs);
   const body = await retryOnConflict(async () => {
     const lastClaim = await units.lastClaim();
     const changed = await units.projects.modRevision(project);
-    const snapshot = await view.atLeast(Math.max(1, changed), viewCatchUpMs);
+    const snapshot = await view.atLeast(Math.max(1, changed), viewCatchUpTimeoutMs);
     const { limits, warnings } = decide(snapshot);
     const expect = {
       lastClaim,
@@ -67,7 +69,7 @@ async function write(
     };
     const revision = await units.projects.writeLimits({ project, limits, expect });
     if (revision === null) return null;
-    const after = await view.atLeast(revision, viewCatchUpMs);
+    const after = await view.atLeast(revision, viewCatchUpTimeoutMs);
     return { revision, limits: limits && renderLimits(after, limits), warnings };
   }, maxAttempts);
   if (body !== null) return body;

@@ -17,7 +17,7 @@ import { markReadOnlySocket } from '../http/caller.ts';
 import { handleMalformedRequests } from '../http/malformed-requests.ts';
 import { peerKeepAliveMs } from '../http/peers.ts';
 import type { TlsMaterial } from '../http/peers.ts';
-import { handleHttpUpgrades, upgradeOptions } from '../http/upgrade.ts';
+import { handleHttpUpgrades, httpUpgradeOptions } from '../http/upgrade.ts';
 import {
   formatListenAddress,
   listenAddressCovers,
@@ -88,7 +88,7 @@ export class ListenerSet {
 
   constructor(options: ListenerSetOptions) {
     this.#options = options;
-    const server = createHttpServer({ ...options.timeouts, ...upgradeOptions }, this.#handle);
+    const server = createHttpServer({ ...options.timeouts, ...httpUpgradeOptions }, this.#handle);
     this.#httpServer = prepareServer(server, this.#handle);
   }
 
@@ -171,7 +171,7 @@ export class ListenerSet {
     try {
       createSecureContext({ ...tls, ...protocol });
       const timeouts = { keepAliveTimeout: peerKeepAliveMs, ...this.#options.timeouts };
-      const settings = { ...timeouts, ...upgradeOptions, ...tls, ...demands };
+      const settings = { ...timeouts, ...httpUpgradeOptions, ...tls, ...demands };
       this.#httpsServer ??= prepareServer(createHttpsServer(settings, this.#handle), this.#handle);
     } catch (cause) {
       throw new InvalidInputError(`the certificates cannot be used: ${messageOf(cause)}`, {

@@ -5,9 +5,9 @@ import { gunzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { ListClient } from '../../../client/src/list-client.ts';
+import type { ClusterListClient } from '../../../client/src/list-client.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
-import { ListHistory } from './list-history.ts';
+import { ListDeltaHistory } from './list-history.ts';
 
 jest.setTimeout(120_000);
 
@@ -26,7 +26,7 @@ afterEach(() => api.close());
 
 const read = async (path: string) => JSON.parse((await api.request('GET', path)).text);
 
-async function listsOf(lists: ListClient): Promise<unknown> {
+async function listsOf(lists: ClusterListClient): Promise<unknown> {
   const { states, pending } = await lists.statesAfter(0);
   const { machines, absent } = await lists.allMachines();
   return { states, pending, machines, absent, units: await lists.units() };
@@ -80,7 +80,7 @@ test('only changed rows and the keys of removed ones are sent', async () => {
 });
 
 test('a revision from before a restore, or from long ago, gets the whole list', () => {
-  const history = new ListHistory<string>((row) => row);
+  const history = new ListDeltaHistory<string>((row) => row);
   history.add(5, ['a']);
   history.add(5, ['b']);
   history.add(6, ['b']);

@@ -1,5 +1,5 @@
 import type { Clock, UnitRegistry } from '@muster/core';
-import { rowKeys } from '@muster/protocol';
+import { listRowKeyFunctions } from '@muster/protocol';
 import type { HttpExchange } from '../http/exchange.ts';
 import { incrementalListHandler } from './list-handlers.ts';
 
@@ -12,7 +12,7 @@ test('a long list is written once for a snapshot, also while the store is silent
   const answer = incrementalListHandler(
     { units, clock: {} as Clock },
     'units',
-    rowKeys.units,
+    listRowKeyFunctions.units,
     ({ revision }) => {
       renders += 1;
       return { revision, units: [{ name: 'a}.service' }] };

@@ -3,10 +3,10 @@ import { gzip } from 'node:zlib';
 import type { ClusterSnapshot } from '@muster/core';
 import { sendJsonText } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { ResponseCache, toJson } from '../http/response-cache.ts';
+import { ResponseCache, toJsonBuffer } from '../http/response-cache.ts';
 import { readRevisionQuery } from '../v1/read-request.ts';
-import { ListHistory } from './list-history.ts';
-import { snapshotForRequest, storeOutageField } from './list-snapshot.ts';
+import { ListDeltaHistory } from './list-history.ts';
+import { snapshotForRequest, etcdOutageField } from './list-snapshot.ts';
 import type { ApiContext } from '../http/context.ts';
 
 type RenderFor = (snapshot: ClusterSnapshot, exchange: HttpExchange) => object;
@@ -15,15 +15,15 @@ type Handler = (exchange: HttpExchange) => Promise<void>;
 type Context = Pick<ApiContext, 'units' | 'clock'>;
 
 /** Creates a handler that renders a snapshot, and adds `silentSince` during an outage of etcd. */
-export function snapshotHandler(context: Context, render: RenderFor): Handler {
+export function snapshotGetHandler(context: Context, render: RenderFor): Handler {
   return async (exchange) => {
     const body = render(await snapshotForRequest(exchange, context), exchange);
-    await sendList(exchange, toJson({ ...body, ...(await storeOutageField(context)) }));
+    await sendList(exchange, toJsonBuffer({ ...body, ...(await etcdOutageField(context)) }));
   };
 }
 
 /**
- * Like `snapshotHandler`, but renders only once for each snapshot, and supports `?since=`.
+ * Like `snapshotGetHandler`, but renders only once for each snapshot, and supports `?since=`.
  * @param field - the field of the body that has the rows. All others are always sent in full.
  */
 export function incrementalListHandler<Field extends string, Row>(
@@ -37,19 +37,19 @@ export function incrementalListHandler<Field extends string, Row>(
   // All snapshots of a view share the map of units, so this cache is freed with an idle view.
   const byView = new WeakMap<
     ClusterSnapshot['units'],
-    { snapshot: ClusterSnapshot; body: object; history: ListHistory<Row> }
+    { snapshot: ClusterSnapshot; body: object; history: ListDeltaHistory<Row> }
   >();
   const textOf = (snapshot: ClusterSnapshot, since: number): Buffer => {
     let kept = byView.get(snapshot.units);
     if (kept?.snapshot !== snapshot) {
       const body = render(snapshot);
-      kept = { snapshot, body, history: kept?.history ?? new ListHistory(keyOf) };
+      kept = { snapshot, body, history: kept?.history ?? new ListDeltaHistory(keyOf) };
       kept.history.add(snapshot.revision, body[field]);
       byView.set(snapshot.units, kept);
     }
     const changes = kept.history.since(since);
     if (changes === null) return texts.of(kept.body, whole);
-    return toJson({ ...kept.body, [field]: changes.rows, since, gone: changes.gone });
+    return toJsonBuffer({ ...kept.body, [field]: changes.rows, since, gone: changes.gone });
   };
   return async (exchange) => {
     const since = readRevisionQuery(exchange.query, 'since');
@@ -58,7 +58,7 @@ export function incrementalListHandler<Field extends string, Row>(
     const text = exchange.query.has('since')
       ? textOf(snapshot, since)
       : plainTexts.of(snapshot, render);
-    const { silentSince } = await storeOutageField(context);
+    const { silentSince } = await etcdOutageField(context);
     await sendList(exchange, silentSince === undefined ? text : withSilence(text, silentSince));
   };
 }

@@ -6,7 +6,7 @@ const maxSteps = 1000;
 const maxRows = 10_000;
 
 /** Remembers how a list has changed between the revisions at which clients have asked for it. */
-export class ListHistory<Row> {
+export class ListDeltaHistory<Row> {
   readonly #keyOf: (row: Row) => string;
   #latest: { readonly revision: number; readonly rows: readonly Row[] } | null = null;
   #steps: { readonly from: number; readonly changed: Changed<Row> }[] = [];

@@ -2,7 +2,7 @@ import { linkSignals } from '@muster/core';
 import type { Clock, ClusterSnapshot, ClusterView } from '@muster/core';
 import { longPollTimeoutMs } from '@muster/protocol';
 import type { HttpExchange } from '../http/exchange.ts';
-import { viewCatchUpMs } from '../http/retry.ts';
+import { viewCatchUpTimeoutMs } from '../http/retry.ts';
 import { readRevisionQuery } from '../v1/read-request.ts';
 import type { ApiContext } from '../http/context.ts';
 
@@ -16,11 +16,11 @@ export async function snapshotForRequest(
   const view = await units.cluster();
   if (known > 0)
     await waitForView(view, () => revisionOf(view) > known, longPollTimeoutMs, { clock, signal });
-  return revision > 0 ? view.atLeast(revision, viewCatchUpMs) : view.snapshot();
+  return revision > 0 ? view.atLeast(revision, viewCatchUpTimeoutMs) : view.snapshot();
 }
 
 /** Returns the field `silentSince`, in ms since the epoch, during an outage of etcd. Else `{}`. */
-export async function storeOutageField(
+export async function etcdOutageField(
   context: Pick<ApiContext, 'units'>,
 ): Promise<{ readonly silentSince?: number }> {
   const silentSince = (await context.units.cluster()).silentSince();

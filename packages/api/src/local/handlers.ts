@@ -1,25 +1,31 @@
-import type { RestoreNoticeOutcome, SignedRestoreNotice, StoreReport } from '@muster/core/recovery';
-import { signedNotice } from '@muster/protocol/schemas/store-schemas';
+import type {
+  RestoreNoticeOutcome,
+  SignedRestoreNotice,
+  LocalEtcdReport,
+} from '@muster/core/recovery';
+import { signedRestoreNotice } from '@muster/protocol/schemas/store-schemas';
 import { addAuditFields } from '../http/audit.ts';
-import type { PeerCertificate } from '../http/caller.ts';
+import type { ClientCertificate } from '../http/caller.ts';
 import { sendJson } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { readValidJson } from '../v1/check-body.ts';
-import type { localStoreOperations } from './operations.ts';
+import type { localEtcdStatusOperations } from './operations.ts';
 
 /** Reports this machine's view of the store, and accepts restore notices. It needs no etcd. */
-export interface LocalStore {
-  report(): Promise<StoreReport>;
+export interface LocalEtcdStatusApi {
+  report(): Promise<LocalEtcdReport>;
   /** @throws {InvalidInputError} if the signature is wrong */
   take(notice: SignedRestoreNotice): Promise<RestoreNoticeOutcome>;
   /** Whether this machine has heard that the certificate is revoked. */
-  isRevoked(certificate: Pick<PeerCertificate, 'name' | 'generation' | 'expiresAt'>): boolean;
+  isRevoked(certificate: Pick<ClientCertificate, 'name' | 'generation' | 'expiresAt'>): boolean;
 }
 
 /** @param local - absent if the cluster was set up by hand */
-export function localStoreHandlers(local?: LocalStore): HandlersOf<typeof localStoreOperations> {
-  const store = (): LocalStore => {
+export function localEtcdStatusHandlers(
+  local?: LocalEtcdStatusApi,
+): HandlersOf<typeof localEtcdStatusOperations> {
+  const store = (): LocalEtcdStatusApi => {
     if (local !== undefined) return local;
     const message = 'this cluster was not made by "musterctl init", so it has no notices';
     throw new HttpError(409, 'no-authority', message);
@@ -37,7 +43,7 @@ export function localStoreHandlers(local?: LocalStore): HandlersOf<typeof localS
         if (certificate !== null && store().isRevoked(certificate)) {
           throw new HttpError(403, 'forbidden', `the certificate of ${name} is revoked`);
         }
-        const outcome = await store().take(await readValidJson(exchange, signedNotice));
+        const outcome = await store().take(await readValidJson(exchange, signedRestoreNotice));
         addAuditFields(exchange.req, { outcome });
         sendJson(exchange.res, 200, { outcome });
       },
@@ -45,7 +51,7 @@ export function localStoreHandlers(local?: LocalStore): HandlersOf<typeof localS
   };
 }
 
-const nothing: Omit<StoreReport, 'notice'> = {
+const nothing: Omit<LocalEtcdReport, 'notice'> = {
   cluster: null,
   restore: null,
   revision: 0,

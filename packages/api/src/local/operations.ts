@@ -1,9 +1,9 @@
 import {
-  noticeResponse,
-  signedNotice,
-  storeReportResponse,
+  restoreNoticeResponse,
+  signedRestoreNotice,
+  localEtcdStatusResponse,
 } from '@muster/protocol/schemas/store-schemas';
-import type { Operations } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 const common = {
   roles: ['server'],
@@ -12,18 +12,18 @@ const common = {
   errors: ['no-authority'],
 } as const;
 
-export const localStoreOperations = {
+export const localEtcdStatusOperations = {
   '/v1/local/store': {
     GET: {
       ...common,
       summary: 'What this machine knows of its store, and its newest notice. For other daemons.',
-      responses: { 200: storeReportResponse },
+      responses: { 200: localEtcdStatusResponse },
     },
     PUT: {
       ...common,
       summary: 'Tells this machine of a restore, or of new servers. For other daemons.',
-      body: signedNotice,
-      responses: { 200: noticeResponse },
+      body: signedRestoreNotice,
+      responses: { 200: restoreNoticeResponse },
     },
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

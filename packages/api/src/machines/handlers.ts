@@ -1,8 +1,8 @@
-import { rowKeys } from '@muster/protocol';
+import { listRowKeyFunctions } from '@muster/protocol';
 import type { BrakeStatusBody, CordonRequest, MachinesBody, MetadataBody } from '@muster/protocol';
 import { drainQuery } from '@muster/protocol/schemas/queries';
 import { cordonRequest, drainRequest, moveRequest } from '@muster/protocol/schemas/requests';
-import type { ClusterAccess } from '../access/cluster-access.ts';
+import type { ClusterAuthServices } from '../access/cluster-access.ts';
 import { revokeCertificates } from '../access/revoke.ts';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
@@ -10,28 +10,28 @@ import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { incrementalListHandler, snapshotHandler } from '../lists/list-handlers.ts';
+import { incrementalListHandler, snapshotGetHandler } from '../lists/list-handlers.ts';
 import { renderAbsentMachines, renderBrake } from '../render/absent-machines.ts';
-import { machineDrainBlocker, renderDrain, renderMoves } from '../render/drain.ts';
+import { machineDrainBlocker, renderDrainProgress, renderMoves } from '../render/drain.ts';
 import { renderMachines } from '../render/render.ts';
-import { checkQuery, readValidJson } from '../v1/check-body.ts';
+import { validateQuery, readValidJson } from '../v1/check-body.ts';
 import {
   machineIdInPath,
-  readMachinesRequest,
+  parseMachineIdsBody,
   readMetadataPatch,
   unitNameInPath,
 } from '../v1/read-request.ts';
 import { renderHomes } from './homes.ts';
 import { renderMachineNames } from './machine-names.ts';
-import { moveUnit } from './move-unit.ts';
+import { requestUnitMove } from './move-unit.ts';
 import type { machineOperations } from './operations.ts';
-import { drainRefusal, writeCordon, writeDrain } from './write-maintenance.ts';
-import { acceptMachineLosses, forgetMachine } from './write-losses.ts';
+import { drainRefusal, writeCordon, requestDrain } from './write-maintenance.ts';
+import { declareMachinesLost, forgetMachine } from './write-losses.ts';
 import { writeMetadata } from './write-metadata.ts';
 
 export function machineHandlers(
   context: ApiContext,
-  access?: ClusterAccess,
+  access?: ClusterAuthServices,
 ): HandlersOf<typeof machineOperations> {
   const writer = (exchange: HttpExchange) => writeContextOf(exchange, context);
   const setCordon = async (exchange: HttpExchange, request: CordonRequest | null) => {
@@ -40,15 +40,20 @@ export function machineHandlers(
   };
   return {
     '/v1/machines': {
-      GET: incrementalListHandler(context, 'machines', rowKeys.machines, (s): MachinesBody => {
-        const { revision } = s;
-        return { revision, machines: renderMachines(s), absent: renderAbsentMachines(s) };
-      }),
+      GET: incrementalListHandler(
+        context,
+        'machines',
+        listRowKeyFunctions.machines,
+        (s): MachinesBody => {
+          const { revision } = s;
+          return { revision, machines: renderMachines(s), absent: renderAbsentMachines(s) };
+        },
+      ),
     },
     '/v1/machine-names': {
       GET: async (exchange) => {
         const holders = (await access?.registry.follow())?.holders().values() ?? [];
-        await snapshotHandler(context, (s) => renderMachineNames(s, holders))(exchange);
+        await snapshotGetHandler(context, (s) => renderMachineNames(s, holders))(exchange);
       },
     },
     '/v1/machines/{id}': { DELETE: (exchange) => deleteMachine(exchange, context, access) },
@@ -65,37 +70,37 @@ export function machineHandlers(
       DELETE: (exchange) => setCordon(exchange, null),
     },
     '/v1/machines/{id}/drain': {
-      GET: snapshotHandler(context, (s, exchange) => {
+      GET: snapshotGetHandler(context, (s, exchange) => {
         const machine = machineIdInPath(exchange);
-        const isForced = checkQuery(drainQuery, exchange.query).force === 'true';
+        const isForced = validateQuery(drainQuery, exchange.query).force === 'true';
         const obstacle = drainRefusal(s, machine)?.message ?? machineDrainBlocker(s, machine);
-        return { ...renderDrain(s, context.explainer, { machine, isForced }), obstacle };
+        return { ...renderDrainProgress(s, context.explainer, { machine, isForced }), obstacle };
       }),
       PUT: async (exchange) => {
         const machine = machineIdInPath(exchange);
         const request = await readValidJson(exchange, drainRequest);
-        sendJson(exchange.res, 202, await writeDrain(writer(exchange), machine, request));
+        sendJson(exchange.res, 202, await requestDrain(writer(exchange), machine, request));
       },
     },
     '/v1/units/{name}/move': {
       POST: async (exchange) => {
         const name = unitNameInPath(exchange);
         const { machine, ...consent } = await readValidJson(exchange, moveRequest);
-        const body = await moveUnit(writer(exchange), name, machine, consent);
+        const body = await requestUnitMove(writer(exchange), name, machine, consent);
         sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
       },
     },
-    '/v1/moves': { GET: snapshotHandler(context, renderMoves) },
-    '/v1/homes': { GET: snapshotHandler(context, renderHomes) },
+    '/v1/moves': { GET: snapshotGetHandler(context, renderMoves) },
+    '/v1/homes': { GET: snapshotGetHandler(context, renderHomes) },
     '/v1/brake': {
-      GET: snapshotHandler(context, (s): BrakeStatusBody => {
+      GET: snapshotGetHandler(context, (s): BrakeStatusBody => {
         return { revision: s.revision, ...renderBrake(s), absent: renderAbsentMachines(s) };
       }),
     },
     '/v1/brake/release': {
       POST: async (exchange) => {
-        const machines = readMachinesRequest(await readJson(exchange));
-        sendJson(exchange.res, 200, await acceptMachineLosses(writer(exchange), machines));
+        const machines = parseMachineIdsBody(await readJson(exchange));
+        sendJson(exchange.res, 200, await declareMachinesLost(writer(exchange), machines));
       },
     },
   };
@@ -104,7 +109,7 @@ export function machineHandlers(
 async function deleteMachine(
   exchange: HttpExchange,
   context: ApiContext,
-  access?: ClusterAccess,
+  access?: ClusterAuthServices,
 ): Promise<void> {
   const machine = machineIdInPath(exchange);
   const writer = writeContextOf(exchange, context);

@@ -1,4 +1,4 @@
-import { factsOf, maxMoves, movesUnderWay, NotFoundError, parseUnitName } from '@muster/core';
+import { unitFactsOf, maxMoves, movesUnderWay, NotFoundError, parseUnitName } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import type { MoveBegunBody, MoveRequest } from '@muster/protocol';
 import { unitsRolledBackByMove } from '../changes/failed-file.ts';
@@ -18,7 +18,7 @@ const maxAttempts = 10;
  * @throws {NotFoundError} if there is no such unit
  * @throws {HttpError} 409 when it cannot be moved there now; nothing was written then
  */
-export async function moveUnit(
+export async function requestUnitMove(
   writer: PlanningWriteContext,
   name: string,
   machine: string,
@@ -107,7 +107,7 @@ async function writeHome(
 /** Whether the unit is sticky. For a destroyed unit, its remaining home record decides. */
 function keepsData({ units, files, homes }: ClusterSnapshot, name: string): boolean {
   const unit = units.get(name);
-  return unit === undefined ? homes.has(name) : factsOf(name, files.get(unit.hash)).isSticky;
+  return unit === undefined ? homes.has(name) : unitFactsOf(name, files.get(unit.hash)).isSticky;
 }
 
 function isStickyAndUnplaced(snapshot: ClusterSnapshot, name: string): boolean {

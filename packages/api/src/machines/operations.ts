@@ -2,22 +2,22 @@ import * as Type from '@sinclair/typebox';
 import { homesResponse } from '@muster/protocol/schemas/discovery-schemas';
 import * as machines from '@muster/protocol/schemas/machine-responses';
 import * as moves from '@muster/protocol/schemas/move-responses';
-import { drainQuery, listQuery, longListQuery } from '@muster/protocol/schemas/queries';
+import { drainQuery, listQuery, incrementalListQuery } from '@muster/protocol/schemas/queries';
 import * as requests from '@muster/protocol/schemas/requests';
-import { snapshotOperation } from '../v1/openapi.ts';
-import type { Operations } from '../v1/openapi.ts';
+import { snapshotGetOperation } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 export const machineOperations = {
   '/v1/machines': {
     GET: {
       roles: ['reader'],
       summary: 'Present machines, and absent ones that have units.',
-      query: longListQuery,
+      query: incrementalListQuery,
       responses: { 200: machines.machinesResponse },
     },
   },
   '/v1/machine-names': {
-    GET: snapshotOperation(
+    GET: snapshotGetOperation(
       'The host names and addresses of all known machines, also of absent ones.',
       machines.machineNamesResponse,
     ),
@@ -56,7 +56,7 @@ export const machineOperations = {
       roles: ['reader'],
       summary: 'How far the drain of the machine is, or what it would do.',
       query: Type.Object({ ...listQuery.properties, ...drainQuery.properties }),
-      responses: { 200: moves.drainResponse },
+      responses: { 200: moves.drainProgressResponse },
     },
     PUT: {
       changesUnits: true,
@@ -76,13 +76,13 @@ export const machineOperations = {
     },
   },
   '/v1/homes': {
-    GET: snapshotOperation(
+    GET: snapshotGetOperation(
       'The machines with the data of sticky units, also of destroyed ones.',
       homesResponse,
     ),
   },
   '/v1/brake': {
-    GET: snapshotOperation(
+    GET: snapshotGetOperation(
       'Whether units of absent machines stay where they are.',
       machines.brakeStatusResponse,
     ),
@@ -91,12 +91,12 @@ export const machineOperations = {
     POST: {
       changesUnits: true,
       summary: 'Accepts that absent machines are lost, so that their units are placed elsewhere.',
-      body: requests.machinesRequest,
-      responses: { 200: machines.lossesAcceptedResponse },
+      body: requests.machineIdsRequest,
+      responses: { 200: machines.declaredLostResponse },
       errors: ['conflict', 'store-full'],
     },
   },
   '/v1/moves': {
-    GET: snapshotOperation('Moves that drains and users have asked for.', moves.movesResponse),
+    GET: snapshotGetOperation('Moves that drains and users have asked for.', moves.movesResponse),
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

@@ -1,8 +1,8 @@
 import type { ClusterSnapshot, ClusterView, Revision } from '@muster/core';
-import type { MachineForgottenBody, LossesAcceptedBody } from '@muster/protocol';
+import type { MachineForgottenBody, MachinesDeclaredLostBody } from '@muster/protocol';
 import type { WriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
-import { retryWithSnapshot, viewCatchUpMs } from '../http/retry.ts';
+import { retryWithSnapshot, viewCatchUpTimeoutMs } from '../http/retry.ts';
 import { waitForView } from '../lists/list-snapshot.ts';
 import { isMachineAbsent, unitsAssignedTo } from '../render/absent-machines.ts';
 import { stickyHomesOnMachine } from './homes.ts';
@@ -14,11 +14,11 @@ const forgetMs = 10_000;
  * Declares absent machines as lost: the brake no longer stops failover of their units. The result
  * of a machine that is present is `present`, and nothing is written for it.
  */
-export async function acceptMachineLosses(
+export async function declareMachinesLost(
   writer: WriteContext,
   machines: readonly string[],
-): Promise<LossesAcceptedBody> {
-  const results: LossesAcceptedBody['machines'][number][] = [];
+): Promise<MachinesDeclaredLostBody> {
+  const results: MachinesDeclaredLostBody['machines'][number][] = [];
   let revision = 0;
   for (const machine of machines) {
     const { result, ...written } = await acceptLoss(writer, machine, false);
@@ -45,7 +45,7 @@ export async function forgetMachine(
   const { result, revision } = await acceptLoss(writer, machine, true);
   if (result === 'unknown') return { machine, result, units: [] };
   if (result === 'present') throw presentError(machine, view.snapshot());
-  await view.atLeast(revision, viewCatchUpMs);
+  await view.atLeast(revision, viewCatchUpTimeoutMs);
   if (dropsHomes) await removeHomes(writer, machine);
   await waitForView(view, () => isLossRemoved(view, machine), forgetMs, writer);
   const snapshot = view.snapshot();
@@ -69,7 +69,7 @@ async function removeHomes(writer: WriteContext, machine: string): Promise<void>
 }
 
 interface AcceptedLoss {
-  readonly result: LossesAcceptedBody['machines'][number]['result'];
+  readonly result: MachinesDeclaredLostBody['machines'][number]['result'];
   /** The revision of etcd at which the result applied. */
   readonly revision: Revision;
 }

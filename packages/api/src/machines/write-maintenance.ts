@@ -1,5 +1,5 @@
 import type { ClusterSnapshot, DrainTask, Maintenance } from '@muster/core';
-import { isHolder, rebootMachineInfo } from '@muster/core';
+import { isHolder, rebootFactsOf } from '@muster/core';
 import type { CordonBody, CordonRequest, DrainBegunBody, DrainRequest } from '@muster/protocol';
 import type { WriteContext } from '../http/context.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
@@ -30,7 +30,9 @@ export async function writeMaintenance(
 }
 
 /** Returns the count of futile reboots, which must survive cordons, drains and reboots. */
-export function rebootHistory(stored: Maintenance | undefined): Pick<Content, 'futileReboots'> {
+export function futileRebootFields(
+  stored: Maintenance | undefined,
+): Pick<Content, 'futileReboots'> {
   return stored?.futileReboots === undefined ? {} : { futileReboots: stored.futileReboots };
 }
 
@@ -56,7 +58,10 @@ export async function writeCordon(
     const accepted = acceptedNeed(now, machine) ?? stored?.accepted;
     // Uncordoning acknowledges a reboot loop, so the count of futile reboots is reset.
     const isLooping = task?.type === 'reboot' && task.isLooping === true;
-    const kept = { ...(accepted && { accepted }), ...(isLooping ? {} : rebootHistory(stored)) };
+    const kept = {
+      ...(accepted && { accepted }),
+      ...(isLooping ? {} : futileRebootFields(stored)),
+    };
     return Object.keys(kept).length === 0 ? null : kept;
   });
   const isPresent = snapshot.machines.has(machine);
@@ -68,7 +73,7 @@ function acceptedNeed(snapshot: ClusterSnapshot, id: string): Maintenance['accep
   const machine = snapshot.machines.get(id);
   const isChecked = snapshot.maintenance.get(id)?.task?.state === 'checking';
   if (!isChecked || machine?.system?.rebootNeed !== 'yes') return undefined;
-  const { bootId, nextVersion } = rebootMachineInfo(snapshot, machine);
+  const { bootId, nextVersion } = rebootFactsOf(snapshot, machine);
   return nextVersion === undefined ? { bootId } : { bootId, nextVersion };
 }
 
@@ -76,7 +81,7 @@ function acceptedNeed(snapshot: ClusterSnapshot, id: string): Maintenance['accep
  * Asks the leader to drain a machine. If a drain exists, its remaining units are retried.
  * @throws {HttpError} 409 from `writeMaintenance` or `drainRefusal`
  */
-export async function writeDrain(
+export async function requestDrain(
   writer: WriteContext,
   machine: string,
   { force = false }: DrainRequest,
@@ -97,7 +102,7 @@ export async function writeDrain(
     };
     return {
       ...(stored?.cordon === undefined ? {} : { cordon: stored.cordon }),
-      ...rebootHistory(stored),
+      ...futileRebootFields(stored),
       task,
     };
   });

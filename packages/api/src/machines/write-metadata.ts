@@ -4,7 +4,7 @@ import { patchMetadata } from '@muster/protocol/schemas/metadata';
 import type { WriteContext } from '../http/context.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
 
-export interface WrittenMetadata {
+export interface MetadataWriteResult {
   /** All metadata that operators have set. null hides a key of the machine's own configuration. */
   readonly metadata: Readonly<Record<string, string | null>>;
   /** False if no machine with this id is present. The metadata applies as soon as one registers. */
@@ -23,7 +23,7 @@ export function metadataAfterPatch(
   { machines, settings }: ClusterSnapshot,
   id: string,
   patch: ReadonlyMap<string, string | null>,
-): WrittenMetadata['metadata'] {
+): MetadataWriteResult['metadata'] {
   const metadata = patchMetadata(machines.get(id) ?? null, settings.get(id), patch);
   const bytes = Buffer.byteLength(JSON.stringify(metadata));
   if (bytes <= maxMetadataBytes) return metadata;
@@ -41,7 +41,7 @@ export async function writeMetadata(
   writer: WriteContext,
   id: string,
   patch: ReadonlyMap<string, string | null>,
-): Promise<WrittenMetadata> {
+): Promise<MetadataWriteResult> {
   const { units, origin } = writer;
   const message = `the settings of ${id} are being changed by others, try again`;
   return retryWithSnapshot(writer, message, async (snapshot) => {

@@ -2,26 +2,29 @@ import {
   healthCheckNote,
   hostsFileLines,
   buildHostNameTable,
-  networkNames,
+  unitDnsNames,
   parseUnitName,
 } from '@muster/core';
 import type { Address, ClusterSnapshot } from '@muster/core';
-import type { NamesBody } from '@muster/protocol';
+import type { DnsNamesBody } from '@muster/protocol';
 import type { PrometheusTargetsBody } from '@muster/protocol/schemas/discovery-schemas';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import type { ApiContext } from '../http/context.ts';
-import { toJson } from '../http/response-cache.ts';
+import { toJsonBuffer } from '../http/response-cache.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { sendList, snapshotHandler } from '../lists/list-handlers.ts';
+import { sendList, snapshotGetHandler } from '../lists/list-handlers.ts';
 import { snapshotForRequest } from '../lists/list-snapshot.ts';
-import type { nameOperations } from './operations.ts';
+import type { dnsNameOperations } from './operations.ts';
 
-export function nameHandlers(context: ApiContext): HandlersOf<typeof nameOperations> {
+export function dnsNameHandlers(context: ApiContext): HandlersOf<typeof dnsNameOperations> {
   return {
-    '/v1/names': { GET: snapshotHandler(context, renderNames) },
+    '/v1/names': { GET: snapshotGetHandler(context, renderNames) },
     '/v1/targets': {
       GET: async (exchange) =>
-        sendList(exchange, toJson(renderTargets(await snapshotForRequest(exchange, context)))),
+        sendList(
+          exchange,
+          toJsonBuffer(renderTargets(await snapshotForRequest(exchange, context))),
+        ),
     },
   };
 }
@@ -30,7 +33,7 @@ function addressesIn({ addresses }: ClusterSnapshot): Address[] {
   return [...addresses.values()].flatMap((byMachine) => [...byMachine.values()]);
 }
 
-function renderNames(snapshot: ClusterSnapshot): NamesBody {
+function renderNames(snapshot: ClusterSnapshot): DnsNamesBody {
   const addresses = addressesIn(snapshot);
   const names = buildHostNameTable(addresses).map(({ name, isGroup, address }) => {
     const { ip, ports, unit, machine, isUp } = address;
@@ -50,7 +53,7 @@ function renderTargets(snapshot: ClusterSnapshot): PrometheusTargetsBody {
       present === undefined ? {} : mergedMetadata(present, snapshot.settings.get(machine));
     const instance = parseUnitName(unit).instance ?? '';
     const common = {
-      ...labels('', { name: networkNames(unit)?.group ?? name, unit, instance, machine, hostname }),
+      ...labels('', { name: unitDnsNames(unit)?.group ?? name, unit, instance, machine, hostname }),
       ...labels('metadata_', metadata),
     };
     return ports

@@ -1,21 +1,21 @@
 import {
-  namesResponse,
+  dnsNamesResponse,
   prometheusTargetsResponse,
 } from '@muster/protocol/schemas/discovery-schemas';
-import { snapshotOperation } from '../v1/openapi.ts';
-import type { Operations } from '../v1/openapi.ts';
+import { snapshotGetOperation } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
-export const nameOperations = {
+export const dnsNameOperations = {
   '/v1/names': {
-    GET: snapshotOperation(
+    GET: snapshotGetOperation(
       'The names of units, and the addresses that they stand for.',
-      namesResponse,
+      dnsNamesResponse,
     ),
   },
   '/v1/targets': {
-    GET: snapshotOperation(
+    GET: snapshotGetOperation(
       "The TCP ports of all copies with a name, for Prometheus' `http_sd_configs`.",
       prometheusTargetsResponse,
     ),
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

@@ -1,6 +1,6 @@
 import { checkUnitName, InvalidInputError } from '@muster/core';
 import type { ClusterSnapshot, NotifyRegistry, Origin } from '@muster/core';
-import type { NotifyRequest } from '@muster/protocol';
+import type { NotifySettingsPatch } from '@muster/protocol';
 
 type Stored = NonNullable<Awaited<ReturnType<NotifyRegistry['read']>>>;
 
@@ -12,7 +12,7 @@ const maxUrlLength = 4000;
  * @throws {InvalidInputError} whose message never quotes a URL, which may be a secret
  */
 export function decideNotifySettings(
-  request: NotifyRequest,
+  request: NotifySettingsPatch,
   stored: Stored | null,
   { units, origin }: { readonly units: ClusterSnapshot['units']; readonly origin: Origin },
 ): Stored {

@@ -1,37 +1,41 @@
 import { ConflictError, InvalidInputError } from '@muster/core';
 import type { ClusterSnapshot, Revision } from '@muster/core';
-import type { NotifyBody, NotifyRequest, NotifyTestBody } from '@muster/protocol';
-import { notifyRequest } from '@muster/protocol/schemas/notify-schemas';
+import type { NotifySettingsBody, NotifySettingsPatch, NotifyTestBody } from '@muster/protocol';
+import { notifySettingsPatch } from '@muster/protocol/schemas/notify-schemas';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { viewCatchUpMs } from '../http/retry.ts';
+import { viewCatchUpTimeoutMs } from '../http/retry.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { snapshotHandler } from '../lists/list-handlers.ts';
+import { snapshotGetHandler } from '../lists/list-handlers.ts';
 import { readSecretBody } from '../v1/check-body.ts';
 import { decideNotifySettings } from './decide-settings.ts';
 import type { notifyOperations } from './operations.ts';
 
 /** Sends a test message to each target. Returns an empty list if notifications are off. */
-export type NotifyTest = (signal: AbortSignal) => Promise<NotifyTestBody['calls']>;
+export type TestWebhookSender = (signal: AbortSignal) => Promise<NotifyTestBody['calls']>;
 
 const maxBodyBytes = 64 * 1024;
 
 export function notifyHandlers(
   context: ApiContext,
-  test: NotifyTest | undefined,
+  test: TestWebhookSender | undefined,
 ): HandlersOf<typeof notifyOperations> {
   const { units } = context;
   const answerWrite = async ({ res }: HttpExchange, revision: Revision | null): Promise<void> => {
     if (revision === null)
       throw new ConflictError('somebody else has just changed the notifications: try again');
-    sendJson(res, 200, render(await (await units.cluster()).atLeast(revision, viewCatchUpMs)));
+    sendJson(
+      res,
+      200,
+      render(await (await units.cluster()).atLeast(revision, viewCatchUpTimeoutMs)),
+    );
   };
   return {
     '/v1/notify': {
-      GET: snapshotHandler(context, render),
+      GET: snapshotGetHandler(context, render),
       PATCH: async (exchange) => {
         const { origin } = writeContextOf(exchange, context);
         const request = await readRequest(exchange);
@@ -57,7 +61,7 @@ export function notifyHandlers(
   };
 }
 
-function render({ revision, notify, notified }: ClusterSnapshot): NotifyBody {
+function render({ revision, notify, notified }: ClusterSnapshot): NotifySettingsBody {
   const { open = [], unsent = [], dropped = 0, failure = null } = notified ?? {};
   const progress = { open, unsent: unsent.length + dropped, failure };
   if (notify === null) return { revision, settings: null, ...progress };
@@ -65,8 +69,8 @@ function render({ revision, notify, notified }: ClusterSnapshot): NotifyBody {
   return { revision, settings, ...progress };
 }
 
-async function readRequest(exchange: HttpExchange): Promise<NotifyRequest> {
-  const body = await readSecretBody(exchange, notifyRequest, maxBodyBytes);
+async function readRequest(exchange: HttpExchange): Promise<NotifySettingsPatch> {
+  const body = await readSecretBody(exchange, notifySettingsPatch, maxBodyBytes);
   if (body !== null) return body;
   throw new InvalidInputError(
     'the body must be JSON, and may have the texts "webhook", "unit" and "heartbeat", a "format" of json or text, and "afterMs" of up to a day',

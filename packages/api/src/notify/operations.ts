@@ -1,22 +1,22 @@
 import * as schemas from '@muster/protocol/schemas/notify-schemas';
-import { snapshotOperation } from '../v1/openapi.ts';
-import type { Operations } from '../v1/openapi.ts';
+import { snapshotGetOperation } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 export const notifyOperations = {
   '/v1/notify': {
-    GET: snapshotOperation(
+    GET: snapshotGetOperation(
       'The settings of notifications without their URLs, and what is not delivered.',
-      schemas.notifyResponse,
+      schemas.notifySettingsResponse,
     ),
     PATCH: {
       summary: 'Turns notifications on, or changes their settings.',
-      body: schemas.notifyRequest,
-      responses: { 200: schemas.notifyResponse },
+      body: schemas.notifySettingsPatch,
+      responses: { 200: schemas.notifySettingsResponse },
       errors: ['conflict', 'older-version', 'store-full'],
     },
     DELETE: {
       summary: 'Turns notifications off, and forgets the URLs and all unsent changes.',
-      responses: { 200: schemas.notifyResponse },
+      responses: { 200: schemas.notifySettingsResponse },
       errors: ['conflict'],
     },
   },
@@ -27,4 +27,4 @@ export const notifyOperations = {
       errors: ['conflict'],
     },
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

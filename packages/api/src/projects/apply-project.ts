@@ -1,6 +1,6 @@
 import type {
   ClusterSnapshot,
-  Explainer,
+  PlacementExplainer,
   Origin,
   ProjectRevisionSwitch,
   Revision,
@@ -13,40 +13,44 @@ import {
   RestoreHeldError,
   startsAfterAcceptance,
 } from '@muster/core/recovery';
-import type { ProjectAppliedBody, ProjectPlanBody, ProjectRequest } from '@muster/protocol';
-import { noLimitsError } from '../access/deployer-rights.ts';
-import { bytesChargedForUnits } from '../access/hourly-budgets.ts';
-import { pinTrees } from '../files/check-texts.ts';
+import type { ProjectAppliedBody, ProjectPlanBody, ProjectApplyRequest } from '@muster/protocol';
+import { projectNotConfinedError } from '../access/deployer-rights.ts';
+import { budgetBytesForUnits } from '../access/hourly-budgets.ts';
+import { protectTreesFromGc } from '../files/check-texts.ts';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
-import type { WriteBudget } from '../http/exchange.ts';
+import type { ProjectByteBudget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { retryOnConflict, viewCatchUpMs } from '../http/retry.ts';
+import { retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
 import { withRouteHostClaim } from '../routes/claim-hosts.ts';
-import { routingChangeOfRevision } from '../routes/routing-change.ts';
-import { UnitFileReader } from '../units/check-requests.ts';
+import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
+import { CachingUnitFileParser } from '../units/check-requests.ts';
 import { draftRevision } from './draft.ts';
 import type { RevisionDraft } from './draft.ts';
 import { wasRevisionUndone } from './next-revision.ts';
-import { forecastRollout, plannedMachines, plannedPlacementOf } from './placements.ts';
+import { forecastRollout, plannedMachineByUnit, plannedPlacementOf } from './placements.ts';
 import type { RolloutForecast } from './placements.ts';
-import { planWarnings } from './plan-warnings.ts';
+import { planWarningFinder } from './plan-warnings.ts';
 import { reasonsToRefuseApply } from './refusals.ts';
-import { planId, unitChanges } from './unit-changes.ts';
+import { hashPlanActions, describeUnitChanges } from './unit-changes.ts';
 import { unitFilesOfRevision } from './wanted-units.ts';
 import { destroyUnits } from '../units/destroy-units.ts';
 
-export interface ProjectWriter {
+export interface ProjectApplyContext {
   readonly units: UnitRegistry;
-  readonly explainer: Explainer;
+  readonly explainer: PlacementExplainer;
   readonly origin: Origin;
   /** The hourly write budget. It is set only for a deployer. */
-  readonly budget?: WriteBudget | undefined;
+  readonly budget?: ProjectByteBudget | undefined;
 }
 
 /** Caches the last plan, so that the apply after it need not check and place the units again. */
 const lastPlans = new WeakMap<
   ClusterSnapshot,
-  { readonly reader: UnitFileReader; readonly id: string; readonly forecast: RolloutForecast }
+  {
+    readonly reader: CachingUnitFileParser;
+    readonly id: string;
+    readonly forecast: RolloutForecast;
+  }
 >();
 
 const keptRevisions = 10;
@@ -56,21 +60,21 @@ const keptRevisions = 10;
  * @param review - adds warnings. For a confined project it gets the files with their sandbox.
  */
 export async function planProject(
-  { units, explainer, origin, budget }: ProjectWriter,
+  { units, explainer, origin, budget }: ProjectApplyContext,
   name: string,
-  request: ProjectRequest,
-  review?: (request: ProjectRequest, plan: ProjectPlanBody) => Promise<ProjectPlanBody>,
+  request: ProjectApplyRequest,
+  review?: (request: ProjectApplyRequest, plan: ProjectPlanBody) => Promise<ProjectPlanBody>,
 ): Promise<ProjectPlanBody> {
   const snapshot = await currentSnapshot({ units, budget }, name);
-  const reader = new UnitFileReader();
+  const reader = new CachingUnitFileParser();
   const draft = draftRevision(snapshot, name, request, reader);
   const { project, wanted, next } = draft;
-  const changes = unitChanges(draft);
+  const changes = describeUnitChanges(draft);
   const forecast = forecastRollout(explainer, draft);
   const { early, preview } = forecast;
-  const id = planId(draft, changes);
+  const id = hashPlanActions(draft, changes);
   lastPlans.set(snapshot, { reader, id, forecast });
-  const warningsOf = planWarnings(draft);
+  const warningsOf = planWarningFinder(draft);
   const placements = new Map(preview.units.map((each) => [each.unit, plannedPlacementOf(each)]));
   const plan: ProjectPlanBody = {
     revision: snapshot.revision,
@@ -106,7 +110,7 @@ export async function planProject(
   return review?.(draft.limits === null ? request : withStoredFiles(draft), plan) ?? plan;
 }
 
-function withStoredFiles({ request: { units = [] }, wanted }: RevisionDraft): ProjectRequest {
+function withStoredFiles({ request: { units = [] }, wanted }: RevisionDraft): ProjectApplyRequest {
   const fileOf = (name: string) => wanted.files.get(wanted.units.get(name)?.hash ?? '') ?? '';
   return {
     units: units.map((unit) =>
@@ -121,9 +125,9 @@ function withStoredFiles({ request: { units = [] }, wanted }: RevisionDraft): Pr
  * @throws {HttpError} 409 when it is refused, or when another apply has come first
  */
 export async function applyProject(
-  writer: ProjectWriter,
+  writer: ProjectApplyContext,
   name: string,
-  request: ProjectRequest,
+  request: ProjectApplyRequest,
 ): Promise<ProjectAppliedBody> {
   const { units, budget } = writer;
   let asked = request;
@@ -132,7 +136,7 @@ export async function applyProject(
     const snapshot = await currentSnapshot(writer, name);
     const last = lastPlans.get(snapshot);
     lastPlans.delete(snapshot);
-    const draft = draftRevision(snapshot, name, asked, last?.reader ?? new UnitFileReader());
+    const draft = draftRevision(snapshot, name, asked, last?.reader ?? new CachingUnitFileParser());
     const { project, next } = draft;
     const isPlanned = last !== undefined && last.id === asked.plan;
     const forecast = isPlanned ? last.forecast : forecastRollout(writer.explainer, draft);
@@ -140,9 +144,9 @@ export async function applyProject(
     const change = withSynced(draft, next.isNeeded ? switchOf(writer, draft, forecast) : null);
     const files = filesToStore(draft);
     const unitCount = next.isNeeded ? next.units.size : 0;
-    budget?.spend('etcd', bytesChargedForUnits(unitCount, files.values()));
-    await pinTrees(units, unitFilesOfRevision(draft.wanted.units, files));
-    // Skip files with trees, which `pinTrees` has stored. Written late, they could name lost trees.
+    budget?.spend('etcd', budgetBytesForUnits(unitCount, files.values()));
+    await protectTreesFromGc(units, unitFilesOfRevision(draft.wanted.units, files));
+    // Skip files with trees, which `protectTreesFromGc` has stored. Written late, they could name lost trees.
     await units.projects.storeFiles(new Map([...files].filter(([, text]) => !mayHaveTrees(text))));
     const revision = change === null ? snapshot.revision : await switchTo(units, change, draft);
     const number = next.isNeeded ? next.number : project.revision;
@@ -161,20 +165,20 @@ function switchTo(
   draft: RevisionDraft,
 ): Promise<Revision | null> {
   if (change.revision === null) return units.projects.switchTo(change);
-  return withRouteHostClaim(units, routingChangeOfRevision(draft), (claim) =>
+  return withRouteHostClaim(units, routeCheckInputOfRevision(draft), (claim) =>
     units.projects.switchTo(change, claim),
   );
 }
 
 /** Returns a snapshot that includes the project's last apply, even one through another musterd. */
 async function currentSnapshot(
-  { units, budget }: Pick<ProjectWriter, 'units' | 'budget'>,
+  { units, budget }: Pick<ProjectApplyContext, 'units' | 'budget'>,
   name: string,
 ): Promise<ClusterSnapshot> {
   const [view, revision] = await Promise.all([units.cluster(), units.projects.modRevision(name)]);
-  const snapshot = await view.atLeast(Math.max(1, revision), viewCatchUpMs);
+  const snapshot = await view.atLeast(Math.max(1, revision), viewCatchUpTimeoutMs);
   // If the limits were removed since the access check, the deployer's units would run as root.
-  if (budget !== undefined && !snapshot.limits.has(name)) throw noLimitsError(name);
+  if (budget !== undefined && !snapshot.limits.has(name)) throw projectNotConfinedError(name);
   return snapshot;
 }
 
@@ -187,7 +191,7 @@ function assertAllowed(draft: RevisionDraft, forecast: RolloutForecast): void {
   }
   const { plan } = draft.request;
   if (plan === undefined) return;
-  const id = planId(draft, unitChanges(draft));
+  const id = hashPlanActions(draft, describeUnitChanges(draft));
   if (id === plan) return;
   const message = `the plan is ${id} by now, because the directory or the cluster has changed. Plan again`;
   throw new HttpError(409, 'stale-plan', message);
@@ -202,7 +206,7 @@ function filesToStore({ snapshot, last, wanted }: RevisionDraft): ReadonlyMap<st
 }
 
 function switchOf(
-  { origin }: ProjectWriter,
+  { origin }: ProjectApplyContext,
   draft: RevisionDraft,
   { first, needRoom, handovers, preview }: RolloutForecast,
 ): ProjectRevisionSwitch {
@@ -232,7 +236,7 @@ function switchOf(
       adopted,
       needRoom,
       ...(handovers.length === 0 ? {} : { handovers }),
-      planned: plannedMachines(preview),
+      planned: plannedMachineByUnit(preview),
     },
     expired,
     passesHold: isAllowedDuringHold(draft.request),
@@ -255,7 +259,7 @@ function withCommit(origin: Origin, { wanted: { commit } }: RevisionDraft): Orig
 }
 
 /** Whether a request is allowed during the hold after a restore: only a manual undo or destroy. */
-export function isAllowedDuringHold({ undo, destroy, sync }: ProjectRequest): boolean {
+export function isAllowedDuringHold({ undo, destroy, sync }: ProjectApplyRequest): boolean {
   return sync === undefined && (undo !== undefined || destroy === true);
 }
 

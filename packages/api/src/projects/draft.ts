@@ -1,27 +1,27 @@
-import { dueUnitWrites, homesOfRenamedUnits, wantedRevision } from '@muster/core';
+import { dueUnitWrites, homesOfRenamedUnits, currentProjectRevision } from '@muster/core';
 import type {
   ClusterSnapshot,
   DueUnitWrites,
-  StickyHomeContent,
+  StickyHomeFields,
   Project,
   ProjectRevision,
 } from '@muster/core';
 import type { StoredLimits } from '@muster/core/confinement';
-import type { ProjectRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol';
 import { assertSourcesHaveTrees } from '../files/check-texts.ts';
 import { HttpError } from '../http/http-error.ts';
-import { storedLimits } from '../limits/decide-limits.ts';
-import type { UnitFileReader } from '../units/check-requests.ts';
+import { projectLimitsOf } from '../limits/decide-limits.ts';
+import type { CachingUnitFileParser } from '../units/check-requests.ts';
 import { isDestroyedInHold, nextRevision } from './next-revision.ts';
-import type { NextRevision } from './next-revision.ts';
-import { unitFilesOfRevision, wantedUnits } from './wanted-units.ts';
+import type { NextProjectRevision } from './next-revision.ts';
+import { unitFilesOfRevision, wantedProjectContent } from './wanted-units.ts';
 import type { WantedProjectContent } from './wanted-units.ts';
 
 /** A revision that is not stored yet, with what the leader would write for it. */
 export interface RevisionDraft extends DueUnitWrites {
   readonly snapshot: ClusterSnapshot;
-  readonly request: ProjectRequest;
-  readonly reader: UnitFileReader;
+  readonly request: ProjectApplyRequest;
+  readonly reader: CachingUnitFileParser;
   /** The stored project, minus pending units destroyed during the hold. Revision 0 if it is new. */
   readonly project: Project;
   /** The project's current revision, or null if it has none. */
@@ -29,11 +29,11 @@ export interface RevisionDraft extends DueUnitWrites {
   /** Null if the project is not confined. */
   readonly limits: StoredLimits | null;
   readonly wanted: WantedProjectContent;
-  readonly next: NextRevision;
+  readonly next: NextProjectRevision;
   /** The units that would be destroyed. */
   readonly destroyed: readonly string[];
   /** The homes that renamed sticky units take over from the old ones. See `homesOfRenamedUnits`. */
-  readonly homes: ReadonlyMap<string, StickyHomeContent | null>;
+  readonly homes: ReadonlyMap<string, StickyHomeFields | null>;
   /** The old units whose data the renamed units take over. */
   readonly predecessors: ReadonlySet<string>;
 }
@@ -42,19 +42,19 @@ export interface RevisionDraft extends DueUnitWrites {
 export function draftRevision(
   snapshot: ClusterSnapshot,
   name: string,
-  request: ProjectRequest,
-  reader: UnitFileReader,
+  request: ProjectApplyRequest,
+  reader: CachingUnitFileParser,
 ): RevisionDraft {
   const stored = readProject(snapshot, name);
   const unwritten = stored.unwritten.filter((unit) => !isDestroyedInHold(snapshot, unit));
   const project = { ...stored, unwritten };
-  const last = wantedRevision(snapshot, project);
+  const last = currentProjectRevision(snapshot, project);
   if (request.base !== undefined && request.base !== project.revision) throw overtaken(name, last);
   if (request.sync !== undefined && request.sync.before !== (project.synced ?? null)) {
     throw new HttpError(409, 'stale-plan', `another sync of project ${name} was faster`);
   }
-  const limits = storedLimits(snapshot, name);
-  const wanted = wantedUnits(snapshot, project, request, { reader, limits });
+  const limits = projectLimitsOf(snapshot, name);
+  const wanted = wantedProjectContent(snapshot, project, request, { reader, limits });
   assertSourcesHaveTrees(snapshot, unitFilesOfRevision(wanted.units, wanted.files));
   const { adopt = false, reset = false } = request;
   const prune = request.prune === true || request.destroy === true;

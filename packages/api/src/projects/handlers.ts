@@ -1,10 +1,10 @@
-import { projectRequest } from '@muster/protocol/schemas/project-schemas';
+import { projectApplyRequest } from '@muster/protocol/schemas/project-schemas';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { snapshotHandler } from '../lists/list-handlers.ts';
+import { snapshotGetHandler } from '../lists/list-handlers.ts';
 import { withSystemdWarnings } from '../units/lint-units.ts';
 import { readValidJson } from '../v1/check-body.ts';
 import { projectInPath } from '../v1/read-request.ts';
@@ -15,16 +15,16 @@ import { renderProjects, renderRevisions, renderRollout } from './render-project
 export function projectHandlers(context: ApiContext): HandlersOf<typeof projectOperations> {
   const { explainer } = context;
   const read = async (exchange: HttpExchange): Promise<Parameters<typeof applyProject>> => {
-    const request = await readValidJson(exchange, projectRequest);
+    const request = await readValidJson(exchange, projectApplyRequest);
     const writer = { ...writeContextOf(exchange, context), budget: exchange.budget };
     return [writer, projectInPath(exchange), request];
   };
   return {
     '/v1/projects': {
-      GET: snapshotHandler(context, (snapshot) => renderProjects(snapshot, explainer)),
+      GET: snapshotGetHandler(context, (snapshot) => renderProjects(snapshot, explainer)),
     },
     '/v1/projects/{project}': {
-      GET: snapshotHandler(context, (snapshot, exchange) =>
+      GET: snapshotGetHandler(context, (snapshot, exchange) =>
         renderRollout(snapshot, explainer, projectInPath(exchange)),
       ),
     },
@@ -38,7 +38,7 @@ export function projectHandlers(context: ApiContext): HandlersOf<typeof projectO
       },
     },
     '/v1/projects/{project}/revisions': {
-      GET: snapshotHandler(context, (snapshot, exchange) =>
+      GET: snapshotGetHandler(context, (snapshot, exchange) =>
         renderRevisions(snapshot, explainer, projectInPath(exchange)),
       ),
       POST: async (exchange) => {

@@ -1,4 +1,4 @@
-import { isDropped, templateOf, wantedRevision } from '@muster/core';
+import { isDroppedByRevision, templateOf, currentProjectRevision } from '@muster/core';
 import type {
   ClusterSnapshot,
   Project,
@@ -11,9 +11,9 @@ import type {
   WantedUnit,
 } from '@muster/core';
 import { isRestorePending, keptCopiesOf } from '@muster/core/recovery';
-import type { ProjectRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol';
 
-type RevisionOptions = Pick<ProjectRequest, 'prune' | 'adopt' | 'reset'>;
+type RevisionOptions = Pick<ProjectApplyRequest, 'prune' | 'adopt' | 'reset'>;
 
 /** The facts that a revision is decided from. */
 interface Basis extends RevisionOptions {
@@ -26,7 +26,7 @@ interface Basis extends RevisionOptions {
   readonly own: readonly Unit[];
 }
 
-export interface NextRevision extends RevisionContent {
+export interface NextProjectRevision extends RevisionContent {
   readonly number: number;
   /** False if it equals the current revision in effect, and so need not be stored. */
   readonly isNeeded: boolean;
@@ -41,8 +41,8 @@ export function nextRevision(
   project: Project,
   wanted: ReadonlyMap<string, WantedUnit>,
   options: RevisionOptions,
-): NextRevision {
-  const last = wantedRevision(snapshot, project);
+): NextProjectRevision {
+  const last = currentProjectRevision(snapshot, project);
   const own = [...snapshot.units.values()].filter((unit) => unit.project?.name === project.name);
   const basis = { ...options, snapshot, project, last, wanted, own };
   // Number it above all units too, since some may remain from an earlier project of this name.
@@ -194,7 +194,7 @@ function droppedUnits(basis: Basis, recounted: ReadonlySet<string>): Map<string,
     const isReleased =
       last?.units.get(template)?.isCounted === true && wanted.get(template)?.isCounted !== true;
     const unit = snapshot.units.get(name);
-    const wasDropped = last !== null && unit !== undefined && isDropped(last, unit);
+    const wasDropped = last !== null && unit !== undefined && isDroppedByRevision(last, unit);
     return isReleased || !(wasDropped || last?.units.has(name) === true);
   };
   // Include units not yet created, because the leader may create them before the switch.
@@ -222,7 +222,7 @@ function differs(
   });
   const dropsMore = [...dropped].some(([name, removal]) => {
     const unit = snapshot.units.get(name);
-    if (unit === undefined || !isDropped(last, unit)) return true;
+    if (unit === undefined || !isDroppedByRevision(last, unit)) return true;
     return removal !== 'never' && last.dropped.get(name) === 'never';
   });
   const unfinished = unfinishedAdoptions(project, last);

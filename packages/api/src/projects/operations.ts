@@ -1,6 +1,6 @@
 import * as projects from '@muster/protocol/schemas/project-schemas';
-import { snapshotOperation } from '../v1/openapi.ts';
-import type { Operations } from '../v1/openapi.ts';
+import { snapshotGetOperation } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 const planErrors = [
   'content-missing',
@@ -14,13 +14,13 @@ const planErrors = [
 
 export const projectOperations = {
   '/v1/projects': {
-    GET: snapshotOperation(
+    GET: snapshotGetOperation(
       'All projects, and how far their rollouts are.',
       projects.projectsResponse,
     ),
   },
   '/v1/projects/{project}': {
-    GET: snapshotOperation(
+    GET: snapshotGetOperation(
       'The rollout of the present revision, unit by unit.',
       projects.rolloutResponse,
       ['not-found'],
@@ -31,19 +31,19 @@ export const projectOperations = {
       isReadOnly: true,
       deployers: 'revision',
       summary: 'What an apply would do. Nothing is written.',
-      body: projects.projectRequest,
+      body: projects.projectApplyRequest,
       responses: { 200: projects.projectPlanResponse },
       errors: planErrors,
     },
   },
   '/v1/projects/{project}/revisions': {
-    GET: snapshotOperation('The stored revisions.', projects.revisionsResponse, ['not-found']),
+    GET: snapshotGetOperation('The stored revisions.', projects.revisionsResponse, ['not-found']),
     POST: {
       deployers: 'revision',
       summary: 'Applies: stores a revision that the leader rolls out (202), if anything differs.',
-      body: projects.projectRequest,
+      body: projects.projectApplyRequest,
       responses: { 200: projects.projectAppliedResponse, 202: projects.projectAppliedResponse },
       errors: [...planErrors, 'conflict', 'older-version', 'restore-held', 'store-full'],
     },
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

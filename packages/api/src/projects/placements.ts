@@ -1,16 +1,16 @@
 import { groupByReason, unitFactsIn, summarizeRefusals } from '@muster/core';
 import type {
-  Explainer,
-  Explanation,
+  PlacementExplainer,
+  UnitExplanation,
   Handover,
   PlacementPreview,
   RevisionContent,
   Unit,
 } from '@muster/core';
-import type { UnitChangeBody } from '@muster/protocol';
+import type { PlannedUnitChangeBody } from '@muster/protocol';
 import type { RevisionDraft } from './draft.ts';
-import { planHandovers } from './plan-handovers.ts';
-import type { PlannedCopy } from './plan-handovers.ts';
+import { planUnitReplacements } from './plan-handovers.ts';
+import type { PlannedUnitOnMachine } from './plan-handovers.ts';
 
 /** Bounds the total of units in the previews of `unitsInTheWay`. Each plans the whole cluster. */
 const maxPlannedUnits = 20_000;
@@ -18,7 +18,7 @@ const maxReasons = 3;
 
 /** Previews where a draft's units would be placed if the given units were destroyed. */
 function previewDraft(
-  explainer: Explainer,
+  explainer: PlacementExplainer,
   { snapshot, project, wanted, due, homes }: RevisionDraft,
   destroyed: readonly string[],
   destroyedLater: readonly string[] = [],
@@ -61,7 +61,10 @@ export interface RolloutForecast {
   readonly preview: PlacementPreview;
 }
 
-export function forecastRollout(explainer: Explainer, draft: RevisionDraft): RolloutForecast {
+export function forecastRollout(
+  explainer: PlacementExplainer,
+  draft: RevisionDraft,
+): RolloutForecast {
   const inherited = draft.destroyed.filter((name) => draft.predecessors.has(name));
   const room = unitsInTheWay(explainer, draft, inherited);
   const early = new Set([...inherited, ...room.first]);
@@ -70,7 +73,7 @@ export function forecastRollout(explainer: Explainer, draft: RevisionDraft): Rol
 }
 
 /** Maps each unit to the machine that it would newly get. Units that get several are left out. */
-export function plannedMachines({ units, others }: PlacementPreview): Map<string, string> {
+export function plannedMachineByUnit({ units, others }: PlacementPreview): Map<string, string> {
   const taken = [
     ...units.map((each) => ({ unit: each.unit, takes: plannedPlacementOf(each)?.machines ?? [] })),
     ...others,
@@ -88,7 +91,7 @@ export function plannedMachines({ units, others }: PlacementPreview): Map<string
  * @param inherited - units that end early in any case, because others take over their data
  */
 function unitsInTheWay(
-  explainer: Explainer,
+  explainer: PlacementExplainer,
   draft: RevisionDraft,
   inherited: readonly string[],
 ): Pick<RolloutForecast, 'first' | 'needRoom' | 'handovers'> {
@@ -118,7 +121,7 @@ function unitsInTheWay(
       .filter(({ name, hash }) => unitFactsIn(draft.wanted, name, hash).isGlobal)
       .map(({ name }) => name),
   );
-  const without = (destroyed: readonly string[]): readonly Explanation[] =>
+  const without = (destroyed: readonly string[]): readonly UnitExplanation[] =>
     previewDraft(explainer, all, [...inherited, ...destroyed]).units;
   /** Lists the units left unplaced. A global unit appears once for each machine that refuses it. */
   const pending = (destroyed: readonly string[]): string[] =>
@@ -139,18 +142,22 @@ function unitsInTheWay(
       else at += size;
     }
   }
-  const handovers = planHandovers(snapshot, first, (gone) => without(gone).flatMap(placesOf));
+  const handovers = planUnitReplacements(snapshot, first, (gone) =>
+    without(gone).flatMap(placesOf),
+  );
   const needRoom = new Set(handovers.flatMap(({ steps }) => steps.flatMap(({ starts }) => starts)));
   return { first: new Set(first), needRoom: [...needRoom], handovers };
 }
 
-function placesOf({ unit, machines }: Explanation): PlannedCopy[] {
+function placesOf({ unit, machines }: UnitExplanation): PlannedUnitOnMachine[] {
   return machines
     .filter(({ verdict }) => verdict === 'takes' || verdict === 'holds')
     .map(({ machine }) => ({ unit, machine }));
 }
 
-export function plannedPlacementOf(explanation: Explanation): UnitChangeBody['placement'] {
+export function plannedPlacementOf(
+  explanation: UnitExplanation,
+): PlannedUnitChangeBody['placement'] {
   const { status, reason, machines } = explanation;
   if (status === 'pending') {
     const reasons = shownRefusals(machines).map(summarizeRefusals);
@@ -163,13 +170,13 @@ export function plannedPlacementOf(explanation: Explanation): UnitChangeBody['pl
 }
 
 /** Picks the rarest reasons for refusal, because those tend to come from the suitable machines. */
-function shownRefusals(machines: Explanation['machines']): Explanation['machines'][] {
+function shownRefusals(machines: UnitExplanation['machines']): UnitExplanation['machines'][] {
   const groups = groupByReason(machines.filter(({ verdict }) => verdict === 'refuses'));
   return groups.slice(-maxReasons).map(({ items }) => items);
 }
 
 /** Returns a hint to use `--prune` if a dropped unit blocks the placement, and otherwise ''. */
-export function pruneHint({ machines }: Explanation, revision?: RevisionContent): string {
+export function pruneHint({ machines }: UnitExplanation, revision?: RevisionContent): string {
   const inTheWay = shownRefusals(machines).flatMap(([first]) => first?.blockedBy ?? []);
   const left = inTheWay.find((name) => revision?.dropped.get(name) === 'never');
   return left === undefined ? '' : ` (--prune destroys ${left})`;

@@ -3,7 +3,7 @@ import type { ClusterSnapshot, Handover, HandoverStep } from '@muster/core';
 import { holderAssignmentsOf } from '../render/current-state.ts';
 
 /** A copy of a new or changed unit in a preview. */
-export interface PlannedCopy {
+export interface PlannedUnitOnMachine {
   readonly unit: string;
   readonly machine: string;
 }
@@ -16,10 +16,10 @@ const maxPairings = 50;
  * @param first - the units that have to end before the others are up
  * @param placesWithout - previews the new and changed units after the end of some old ones
  */
-export function planHandovers(
+export function planUnitReplacements(
   snapshot: ClusterSnapshot,
   first: readonly string[],
-  placesWithout: (destroyed: readonly string[]) => readonly PlannedCopy[],
+  placesWithout: (destroyed: readonly string[]) => readonly PlannedUnitOnMachine[],
 ): Handover[] {
   const all = placesWithout(first);
   const before = placesWithout([]);
@@ -27,7 +27,7 @@ export function planHandovers(
   const local = placesBeyond(all, before, (copy) => `${templateOrName(copy.unit)} ${copy.machine}`);
   const old = [...groupBy(first, templateOrName).keys()];
   const newcomers = [...new Set(gained.map(({ unit }) => templateOrName(unit)))];
-  const countIn = (places: readonly PlannedCopy[], group: string): number =>
+  const countIn = (places: readonly PlannedUnitOnMachine[], group: string): number =>
     places.filter(({ unit }) => templateOrName(unit) === group).length;
   const needing = (group: string): string[] => {
     if (old.length === 1 || newcomers.length === 1 || old.length > maxPairings) return newcomers;
@@ -59,10 +59,10 @@ export function planHandovers(
 
 /** Returns the places gained. Only counts are compared, as any instance may get any place. */
 function placesBeyond(
-  after: readonly PlannedCopy[],
-  before: readonly PlannedCopy[],
-  keyOf: (place: PlannedCopy) => string,
-): PlannedCopy[] {
+  after: readonly PlannedUnitOnMachine[],
+  before: readonly PlannedUnitOnMachine[],
+  keyOf: (place: PlannedUnitOnMachine) => string,
+): PlannedUnitOnMachine[] {
   const had = groupBy(before, keyOf);
   return [...groupBy(after, keyOf)].flatMap(([key, places]) => places.slice(had.get(key)?.length));
 }
@@ -79,7 +79,7 @@ function holdersOf(snapshot: ClusterSnapshot, name: string): string[] {
  */
 function stepsByMachine(
   endsOn: ReadonlyMap<string, readonly string[]>,
-  places: readonly PlannedCopy[],
+  places: readonly PlannedUnitOnMachine[],
 ): HandoverStep[] | null {
   const placesOn = [...groupBy(places, ({ machine }) => machine)];
   if (placesOn.length !== endsOn.size || placesOn.some(([id]) => !endsOn.has(id))) return null;

@@ -1,25 +1,27 @@
 import { isHolder, unitFactsIn } from '@muster/core';
 import { treeDigestsBySource } from '@muster/core/files';
-import type { UnitChangeBody } from '@muster/protocol';
+import type { PlannedUnitChangeBody } from '@muster/protocol';
 import { machinesWithTree } from '../files/holders.ts';
 import { lostRouteWarnings, routeWarnings } from '../routes/route-warnings.ts';
-import { routingChangeOfRevision } from '../routes/routing-change.ts';
-import { destroyedDataWarning, lostHomeWarnings } from '../units/sticky-files.ts';
+import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
+import { destroyedDataWarning, stickyRemovedWarnings } from '../units/sticky-files.ts';
 import { unmatchedMachineOfWarnings } from '../units/unmatched-peers.ts';
 import type { RevisionDraft } from './draft.ts';
-import { sharedDataWarnings } from './shared-data.ts';
+import { sharedDataDirWarner } from './shared-data.ts';
 
 /** Returns a function that warns of what a change means for data, routes and the next failover. */
-export function planWarnings(draft: RevisionDraft): (change: UnitChangeBody) => string[] {
+export function planWarningFinder(
+  draft: RevisionDraft,
+): (change: PlannedUnitChangeBody) => string[] {
   const { snapshot, wanted, due, destroyed, predecessors } = draft;
   const hashes = new Map(due.map(({ name, hash }) => [name, hash]));
   const planned = { units: due, files: wanted.files, destroyed };
   const peers = unmatchedMachineOfWarnings(snapshot, planned);
-  const routing = routingChangeOfRevision(draft);
+  const routing = routeCheckInputOfRevision(draft);
   const ofRoutes = routeWarnings(snapshot, routing);
   const ofLostRoutes = lostRouteWarnings(snapshot, routing);
-  const ofSharedData = sharedDataWarnings(draft);
-  const ofData = ({ unit, action, to }: UnitChangeBody): string[] => {
+  const ofSharedData = sharedDataDirWarner(draft);
+  const ofData = ({ unit, action, to }: PlannedUnitChangeBody): string[] => {
     const home = snapshot.homes.get(unit);
     if (home === undefined) return [];
     if (action === 'destroy') {
@@ -28,16 +30,16 @@ export function planWarnings(draft: RevisionDraft): (change: UnitChangeBody) => 
     }
     const hash = hashes.get(unit);
     if (hash === undefined || (to === 'inactive' && action === 'create')) return [];
-    return lostHomeWarnings(snapshot, unit, unitFactsIn(wanted, unit, hash));
+    return stickyRemovedWarnings(snapshot, unit, unitFactsIn(wanted, unit, hash));
   };
-  const ofPlace = ({ unit, action, placement }: UnitChangeBody): string[] => {
+  const ofPlace = ({ unit, action, placement }: PlannedUnitChangeBody): string[] => {
     if (action !== 'update' || placement?.machines.length !== 0 || peers.has(unit)) return [];
     const copies = [...(snapshot.assignments.get(unit)?.values() ?? [])];
     const isPlaced = copies.some((copy) => isHolder(copy) && snapshot.machines.has(copy.machine));
     return isPlaced ? [`no machine can take it with its new file: ${placement.reason}`] : [];
   };
   // Only an undo can lack trees. Any other client has the files, and uploads them after the plan.
-  const ofFiles = ({ unit }: UnitChangeBody): string[] => {
+  const ofFiles = ({ unit }: PlannedUnitChangeBody): string[] => {
     if (draft.request.undo === undefined) return [];
     return treeDigestsBySource(wanted.files.get(hashes.get(unit) ?? '') ?? '')
       .filter(([, digest]) => machinesWithTree(snapshot, digest).length === 0)

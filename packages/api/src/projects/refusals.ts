@@ -4,7 +4,7 @@ import {
   dueUnitWrites,
   firstFewSentences,
   handoverStepBudget,
-  instanceCounter,
+  makeInstanceCounter,
   machinesTooOldFor,
   misspeltOptions,
   parseUnitName,
@@ -15,15 +15,15 @@ import type { PlacementPreview } from '@muster/core';
 import { confineUnit, projectLimitsIn } from '@muster/core/confinement';
 import { olderVersionProblem, unsupportedOptionProblem } from '../http/assert-supported.ts';
 import { decideRouteHostClaim } from '../routes/decide-claim.ts';
-import { routingChangeOfRevision } from '../routes/routing-change.ts';
+import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
 import type { RevisionDraft } from './draft.ts';
 import { isClaimedByProject } from './next-revision.ts';
 import type { RolloutForecast } from './placements.ts';
-import { onceProblem } from '../units/once-files.ts';
+import { onceOptionProblem } from '../units/once-files.ts';
 import { homeMachineName } from '../units/sticky-files.ts';
 import { unitFilesInUse, withLastGoodFiles } from '../limits/live-files.ts';
 import { quotaRefusals, quotaUsageOfFiles } from '../limits/quota.ts';
-import { unconfinedUnitProblem } from '../limits/violations.ts';
+import { confinedResourceConflict } from '../limits/violations.ts';
 import { unitFilesOfRevision } from './wanted-units.ts';
 
 /** This many units may always be pruned, even if they are most of a small project. */
@@ -43,7 +43,7 @@ export function reasonsToRefuseApply(
     ...firstFewSentences(foreignUnits(draft), (each) => each),
     ...firstFewSentences(newTypos(draft), (each) => each),
     ...(draft.next.isNeeded
-      ? decideRouteHostClaim(draft.snapshot, routingChangeOfRevision(draft)).refusals
+      ? decideRouteHostClaim(draft.snapshot, routeCheckInputOfRevision(draft)).refusals
       : []),
     beyondBudget(draft, forecast),
     tooMany(draft, first),
@@ -109,7 +109,7 @@ function brokenOnce({ snapshot, due, wanted, destroyed }: RevisionDraft): string
   const files = new Map<string, string | null>(destroyed.map((name) => [name, null]));
   for (const { name, current, hash } of due)
     if (current?.hash !== hash) files.set(name, wanted.files.get(hash) ?? null);
-  return onceProblem(snapshot, files);
+  return onceOptionProblem(snapshot, files);
 }
 
 function foreignUnits(draft: RevisionDraft): string[] {
@@ -146,7 +146,7 @@ function beyondBudget(
 ): string | null {
   if (handovers.length === 0 || !next.isNeeded) return null;
   const content = { units: next.units, files: wanted.files };
-  const sizeOf = instanceCounter(snapshot, content);
+  const sizeOf = makeInstanceCounter(snapshot, content);
   const phrases = handovers
     .flatMap(({ steps }) => steps)
     .map((step) => describeBudgetExcess(step, handoverStepBudget(snapshot, content, step, sizeOf)));
@@ -213,7 +213,7 @@ function limitRefusals(draft: RevisionDraft): string[] {
   const written = units.map(({ name, hash }) => ({ name, text: wanted.files.get(hash) ?? '' }));
   if (limits === null) {
     const owners = projectLimitsIn(snapshot);
-    const problems = written.flatMap((unit) => unconfinedUnitProblem(owners, unit) ?? []);
+    const problems = written.flatMap((unit) => confinedResourceConflict(owners, unit) ?? []);
     return firstFewSentences(problems, String);
   }
   // An instance that has left the directory, but is not pruned, gets the file of its template too.

@@ -6,12 +6,18 @@ import {
   machinesTooOldFor,
   unitProgress,
   waitsForTurn,
-  wantedRevision,
+  currentProjectRevision,
 } from '@muster/core';
-import type { ClusterSnapshot, Explainer, Project, ProjectRevision, Unit } from '@muster/core';
+import type {
+  ClusterSnapshot,
+  PlacementExplainer,
+  Project,
+  ProjectRevision,
+  Unit,
+} from '@muster/core';
 import type { ProjectsBody, RevisionsBody, RolloutBody } from '@muster/protocol';
 import { progressOfChangedUnits, rolloutProgressByUnit } from './rollout-units.ts';
-import type { RolloutUnit } from './rollout-units.ts';
+import type { RolloutUnitProgress } from './rollout-units.ts';
 import { noSuchProjectError } from './wanted-units.ts';
 
 type Summary = ProjectsBody['projects'][number];
@@ -22,11 +28,14 @@ type Source = Pick<Summary, 'number' | 'origin' | 'subject' | 'restores'>;
 const rendered = new WeakMap<ClusterSnapshot, ProjectsBody>();
 
 /** Lists the projects, except those with an unreadable revision, which `/v1/cluster` reports. */
-export function renderProjects(snapshot: ClusterSnapshot, explainer: Explainer): ProjectsBody {
+export function renderProjects(
+  snapshot: ClusterSnapshot,
+  explainer: PlacementExplainer,
+): ProjectsBody {
   const known = rendered.get(snapshot);
   if (known !== undefined) return known;
   const projects = [...snapshot.projects.values()].flatMap((project) => {
-    const revision = wantedRevision(snapshot, project);
+    const revision = currentProjectRevision(snapshot, project);
     if (revision === null) return [];
     const units = isRolledOut(project)
       ? []
@@ -42,7 +51,7 @@ export function renderProjects(snapshot: ClusterSnapshot, explainer: Explainer):
 /** Returns the rolling changes outside of rollouts that are stuck, by the rule for rollouts. */
 export function stuckRollingChanges(
   snapshot: ClusterSnapshot,
-  explainer: Explainer,
+  explainer: PlacementExplainer,
 ): (Status & { readonly group: string })[] {
   const isOutside = ({ rolling, project }: Unit): boolean => {
     const owner = project && snapshot.projects.get(project.name);
@@ -71,12 +80,12 @@ export function stuckRollingChanges(
 /** @throws {NotFoundError} */
 export function renderRollout(
   snapshot: ClusterSnapshot,
-  explainer: Explainer,
+  explainer: PlacementExplainer,
   name: string,
 ): RolloutBody {
   const project = snapshot.projects.get(name);
   if (project === undefined) throw noSuchProjectError(snapshot, name);
-  const revision = wantedRevision(snapshot, project);
+  const revision = currentProjectRevision(snapshot, project);
   if (revision === null) {
     throw new NotFoundError(`revision ${project.revision} of project ${name} cannot be read`);
   }
@@ -92,7 +101,7 @@ export function renderRollout(
 /** @throws {NotFoundError} */
 export function renderRevisions(
   snapshot: ClusterSnapshot,
-  explainer: Explainer,
+  explainer: PlacementExplainer,
   name: string,
 ): RevisionsBody {
   const present = renderRollout(snapshot, explainer, name);
@@ -122,7 +131,7 @@ function summaryOf(
   snapshot: ClusterSnapshot,
   project: Project,
   revision: ProjectRevision,
-  units: readonly RolloutUnit[],
+  units: readonly RolloutUnitProgress[],
 ): Summary {
   const common = { project: project.name, synced: project.synced ?? null, ...sourceOf(revision) };
   if (isRolledOut(project))
@@ -130,7 +139,7 @@ function summaryOf(
   return { ...common, ...rolloutStatusOf(snapshot, units), since: revision.origin.at ?? null };
 }
 
-function rolloutStatusOf(snapshot: ClusterSnapshot, units: readonly RolloutUnit[]): Status {
+function rolloutStatusOf(snapshot: ClusterSnapshot, units: readonly RolloutUnitProgress[]): Status {
   const { leader } = snapshot;
   if (leader === null) return { state: 'rolling', why: 'there is no leader' };
   if (machinesTooOldFor(snapshot, 'projects').includes(leader.machine)) {
@@ -140,7 +149,8 @@ function rolloutStatusOf(snapshot: ClusterSnapshot, units: readonly RolloutUnit[
       stuckAt: { code: 'leader-too-old', unit: null },
     };
   }
-  const phrase = ({ unit, state, reason }: RolloutUnit): string => `${unit}: ${reason ?? state}`;
+  const phrase = ({ unit, state, reason }: RolloutUnitProgress): string =>
+    `${unit}: ${reason ?? state}`;
   const busy =
     units.find(({ state }) => state === 'changing') ?? units.find(({ isUnderWay }) => isUnderWay);
   if (busy !== undefined) return { state: 'rolling', why: phrase(busy) };

@@ -21,7 +21,7 @@ import {
 import type {
   ChangeFailure,
   ClusterSnapshot,
-  Explainer,
+  PlacementExplainer,
   Project,
   ProjectRevision,
   Unit,
@@ -32,7 +32,7 @@ import { leaderSupportsChangeRecords } from '../changes/failed-file.ts';
 import { plannedPlacementOf, pruneHint } from './placements.ts';
 import { holderAssignmentsOf } from '../render/current-state.ts';
 
-export type RolloutUnit = RolloutBody['units'][number] & {
+export type RolloutUnitProgress = RolloutBody['units'][number] & {
   /** True if the unit makes progress without anybody's intervention. */
   readonly isUnderWay: boolean;
 };
@@ -40,10 +40,10 @@ export type RolloutUnit = RolloutBody['units'][number] & {
 /** Returns the progress of each unit of a rollout, from the `unitProgress` that the leader uses. */
 export function rolloutProgressByUnit(
   stored: ClusterSnapshot,
-  explainer: Explainer,
+  explainer: PlacementExplainer,
   project: Project,
   revision: ProjectRevision,
-): RolloutUnit[] {
+): RolloutUnitProgress[] {
   const isSupported = leaderSupportsChangeRecords(stored);
   const snapshot =
     isSupported || stored.changes.size === 0 ? stored : { ...stored, changes: new Map() };
@@ -54,9 +54,9 @@ export function rolloutProgressByUnit(
   );
   const set = (
     unit: string,
-    state: RolloutUnit['state'],
+    state: RolloutUnitProgress['state'],
     reason: string | null,
-    to: RolloutUnit['to'],
+    to: RolloutUnitProgress['to'],
   ): void => {
     rows.set(unit, { unit, to, state, machines: [], reason, isUnderWay: state === 'changing' });
   };
@@ -109,9 +109,9 @@ export function rolloutProgressByUnit(
 
 function addOwedRuns(
   snapshot: ClusterSnapshot,
-  explainer: Explainer,
+  explainer: PlacementExplainer,
   owed: ReturnType<typeof findRolloutBlockers>,
-  rows: Map<string, RolloutUnit>,
+  rows: Map<string, RolloutUnitProgress>,
 ): void {
   const isSkipped = (unit: string): boolean => rows.get(unit)?.state === 'skipped';
   const pending = [...owed.keys()].some(isSkipped) ? explainer.pending(snapshot) : [];
@@ -132,10 +132,10 @@ function addOwedRuns(
 
 export function progressOfChangedUnits(
   snapshot: ClusterSnapshot,
-  explainer: Explainer,
+  explainer: PlacementExplainer,
   units: readonly Unit[],
   revision?: ProjectRevision,
-): RolloutUnit[] {
+): RolloutUnitProgress[] {
   const moves = [...movesUnderWay(snapshot.moves), ...(snapshot.rebalance?.moves ?? [])];
   const moving = new Set(moves.flatMap((move) => move.units));
   const rows = units.map((unit) => {
@@ -150,7 +150,7 @@ export function progressOfChangedUnits(
   const isBusy = rows.some(({ state }) => state === 'changing');
   const unplaced = isBusy ? [] : units.filter((_, i) => rows[i]?.state === 'unplaced');
   const refused = refusedEverywhere(snapshot, explainer, unplaced, revision);
-  return rows.map(({ state, ...row }): RolloutUnit => {
+  return rows.map(({ state, ...row }): RolloutUnitProgress => {
     if (state === 'waiting') {
       const { reason, isStuck } = waiting?.get(row.unit) ?? { ...row, isStuck: false };
       return { ...row, state, reason, isUnderWay: !isStuck };
@@ -165,7 +165,7 @@ export function progressOfChangedUnits(
 /** Maps each unit that the leader cannot place on any machine to the reason. */
 function refusedEverywhere(
   snapshot: ClusterSnapshot,
-  explainer: Explainer,
+  explainer: PlacementExplainer,
   units: readonly Unit[],
   revision: ProjectRevision | undefined,
 ): ReadonlyMap<string, string> {
@@ -180,14 +180,14 @@ function refusedEverywhere(
   );
 }
 
-type Rollback = NonNullable<NonNullable<RolloutUnit['failure']>['rollback']>;
+type Rollback = NonNullable<NonNullable<RolloutUnitProgress['failure']>['rollback']>;
 
 /** Adds to a rollout's row which invocation of the unit failed, and the state of its rollback. */
 function withFailureDetails(
   snapshot: ClusterSnapshot,
   revision: ProjectRevision,
-  row: RolloutUnit,
-): RolloutUnit {
+  row: RolloutUnitProgress,
+): RolloutUnitProgress {
   if (row.state !== 'failed' && row.state !== 'waiting') return row;
   const unit = snapshot.units.get(row.unit);
   const stored = storedFailure(snapshot, revision, row.unit);

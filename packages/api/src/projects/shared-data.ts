@@ -19,7 +19,7 @@ interface Member {
 }
 
 /** Returns a function that warns of the data directories that a changed unit shares by mistake. */
-export function sharedDataWarnings(draft: RevisionDraft): (unit: string) => string[] {
+export function sharedDataDirWarner(draft: RevisionDraft): (unit: string) => string[] {
   const { snapshot, wanted, next, due, destroyed, predecessors } = draft;
   const project = draft.project.name;
   if (!due.some(({ name, hash }) => unitFactsIn(wanted, name, hash).data.length > 0))

@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto';
 import {
   changedOptions,
   describeUnitOwner,
-  factsOf,
+  unitFactsOf,
   isActive,
-  isJobDone,
+  isOnceJobDone,
   jobRunContentHash,
   lacksHealthCheck,
   needsRestart,
@@ -15,7 +15,7 @@ import {
 } from '@muster/core';
 import type { DueUnitWrite, Unit, UnitFile } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
-import type { UnitChangeBody } from '@muster/protocol';
+import type { PlannedUnitChangeBody } from '@muster/protocol';
 import type { RevisionDraft } from './draft.ts';
 import { unitCredentialWarnings } from '../credentials/credential-uses.ts';
 
@@ -36,9 +36,9 @@ const keptByHand = 'kept since the restore';
 const handVerbs = { inactive: 'unloaded', loaded: 'stopped', launched: 'started' } as const;
 
 /** Describes what a draft would do to each unit, but not where units would go. Pure. */
-export function unitChanges(draft: RevisionDraft): UnitChangeBody[] {
+export function describeUnitChanges(draft: RevisionDraft): PlannedUnitChangeBody[] {
   const { snapshot, project, next, due, blocked } = draft;
-  const changes = new Map<string, UnitChangeBody>();
+  const changes = new Map<string, PlannedUnitChangeBody>();
   const sizes = groupSizes(draft);
   for (const unit of due) {
     const { name, current, hash, desiredState } = unit;
@@ -62,9 +62,9 @@ export function unitChanges(draft: RevisionDraft): UnitChangeBody[] {
 }
 
 /** Hashes the actions of a plan, so that an apply can detect a change. Placement is left out. */
-export function planId(
+export function hashPlanActions(
   { project, due }: RevisionDraft,
-  changes: readonly UnitChangeBody[],
+  changes: readonly PlannedUnitChangeBody[],
 ): string {
   const hashes = new Map(due.map(({ name, current, hash }) => [name, [current?.hash, hash]]));
   const acts = changes
@@ -87,7 +87,7 @@ function written(
   draft: RevisionDraft,
   due: DueUnitWrite,
   sizes: ReadonlyMap<string, number>,
-): UnitChangeBody {
+): PlannedUnitChangeBody {
   const { snapshot, reader, wanted, next } = draft;
   const { name, current, hash, desiredState } = due;
   const text = wanted.files.get(hash) ?? '';
@@ -187,19 +187,22 @@ function changeByHand(
 }
 
 /** Adds to a plan's changes the warnings about jobs that will not run, or will run again. */
-function withOnceNotes(draft: RevisionDraft, changes: readonly UnitChangeBody[]): UnitChangeBody[] {
+function withOnceNotes(
+  draft: RevisionDraft,
+  changes: readonly PlannedUnitChangeBody[],
+): PlannedUnitChangeBody[] {
   const hashes = new Map(draft.due.map(({ name, hash }) => [name, hash]));
   let followers: ReadonlyMap<string, string> | undefined;
   return changes.map((change) => {
     const { unit, to, warnings } = change;
     const text = draft.wanted.files.get(hashes.get(unit) ?? '');
     if (to !== 'launched' || text?.includes('Type=oneshot') !== true) return change;
-    const facts = factsOf(unit, text);
+    const facts = unitFactsOf(unit, text);
     const runs = facts.isOnce ? draft.snapshot.runs.get(unit)?.runs : undefined;
     const content = jobRunContentHash(draft.snapshot, unit, facts);
     const run = runs?.findLast((each) => each.content === content);
     if (run !== undefined && run.outcome !== 'open') {
-      const how = isJobDone(run.outcome) ? 'has run before' : 'has failed before';
+      const how = isOnceJobDone(run.outcome) ? 'has run before' : 'has failed before';
       const warning = `this content ${how}, and with Once=yes only \`musterctl restart ${unit}\` runs it again`;
       return { ...change, isRestarted: false, atOnce: null, warnings: [...warnings, warning] };
     }
@@ -238,7 +241,7 @@ function followersOf({ wanted }: RevisionDraft): ReadonlyMap<string, string> {
   for (const [name, { hash }] of wanted.units) {
     const text = wanted.files.get(hash);
     if (text?.includes('After=') !== true) continue;
-    for (const earlier of factsOf(name, text).order.after)
+    for (const earlier of unitFactsOf(name, text).order.after)
       if (!followers.has(earlier)) followers.set(earlier, name);
   }
   return followers;

@@ -11,12 +11,12 @@ import {
 } from '@muster/core';
 import type { ClusterSnapshot, Project, ProjectRevision, WantedUnit } from '@muster/core';
 import type { ProjectLimits } from '@muster/core/confinement';
-import type { ProjectRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol';
 import type { NewUnitFile } from '../files/check-texts.ts';
-import { assertNoUnitProblems, HttpError, unitProblem } from '../http/http-error.ts';
-import type { UnitProblem } from '../http/http-error.ts';
-import { confineUnits } from '../limits/confine-units.ts';
-import type { UnitFileReader } from '../units/check-requests.ts';
+import { assertNoUnitRefusals, HttpError, unitRefusal } from '../http/http-error.ts';
+import type { UnitRefusal } from '../http/http-error.ts';
+import { addSandboxOptions } from '../limits/confine-units.ts';
+import type { CachingUnitFileParser } from '../units/check-requests.ts';
 
 /** The units that a request wants a project to have, and where they come from. */
 export interface WantedProjectContent extends Pick<ProjectRevision, 'subject' | 'restores'> {
@@ -26,10 +26,10 @@ export interface WantedProjectContent extends Pick<ProjectRevision, 'subject' | 
   readonly commit?: string;
 }
 
-type RequestedUnit = NonNullable<ProjectRequest['units']>[number];
+type RequestedUnit = NonNullable<ProjectApplyRequest['units']>[number];
 
 interface Reading {
-  readonly reader: UnitFileReader;
+  readonly reader: CachingUnitFileParser;
   /** Null if the project is not confined, so that its files get no sandbox. */
   readonly limits: ProjectLimits | null;
 }
@@ -37,10 +37,10 @@ interface Reading {
 const maxSubjectLength = 200;
 
 /** @throws {MusterError} when a unit file is wrong, or there is nothing to undo or to destroy */
-export function wantedUnits(
+export function wantedProjectContent(
   snapshot: ClusterSnapshot,
   project: Project,
-  { units, undo, destroy, commit }: ProjectRequest,
+  { units, undo, destroy, commit }: ProjectApplyRequest,
   reading: Reading,
 ): WantedProjectContent {
   if ([units !== undefined, undo !== undefined, destroy === true].filter(Boolean).length !== 1) {
@@ -112,11 +112,11 @@ function readUnits(
       `a project has at most ${maxProjectUnits} units, and this one has ${requested.length}: split it`,
     );
   }
-  const given = limits === null ? requested : confineUnits(snapshot, limits, requested);
+  const given = limits === null ? requested : addSandboxOptions(snapshot, limits, requested);
   const texts = new Map(given.map(({ name, file }) => [name, file]));
   const units = new Map<string, WantedUnit>();
   const files = new Map<string, string>();
-  const problems: UnitProblem[] = [];
+  const problems: UnitRefusal[] = [];
   for (const unit of given) {
     const { name, desiredState, isCounted } = unit;
     if (units.has(name)) throw new InvalidInputError(`units has "${name}" twice`);
@@ -136,25 +136,25 @@ function readUnits(
     units.set(name, { hash, desiredState, ...(isCounted === true ? { isCounted } : {}) });
     files.set(hash, parsed.content.text);
   }
-  assertNoUnitProblems(problems);
+  assertNoUnitRefusals(problems);
   return { units, files };
 }
 
 function problemsOf(
   { name, desiredState }: RequestedUnit,
   text: string,
-  reader: UnitFileReader,
-): readonly UnitProblem[] {
+  reader: CachingUnitFileParser,
+): readonly UnitRefusal[] {
   const { problems: errors, systemdRefusals, isGlobal } = reader.check(name, text);
   const problems = [
     ...errors,
-    ...systemdRefusals.map((reason) => unitProblem(name, 'unit-file', reason)),
+    ...systemdRefusals.map((reason) => unitRefusal(name, 'unit-file', reason)),
   ];
   const isAllowed = desiredState === 'inactive' || (desiredState === 'loaded' && isGlobal);
   if (isAllowed || !parseUnitName(name).isTemplate) return problems;
   const reason =
     'a template cannot be launched, and can be loaded only with Global=true in [X-Fleet]';
-  return [...problems, unitProblem(name, 'template', reason)];
+  return [...problems, unitRefusal(name, 'template', reason)];
 }
 
 /** @param number - 0 selects the last completed revision before the current one */

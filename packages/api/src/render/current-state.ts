@@ -4,12 +4,12 @@ import type {
   ClusterSnapshot,
   DesiredState,
   Unit,
-  UnitDetail,
+  StoredUnitDetail,
   UnitState,
 } from '@muster/core';
 
 /** A unit with its assignments and states at one revision. The keys are machine ids. */
-export interface UnitRecords {
+export interface UnitWithCopies {
   readonly unit: Unit;
   readonly assignments: ReadonlyMap<string, Assignment>;
   readonly states: ReadonlyMap<string, UnitState>;
@@ -19,7 +19,7 @@ export interface UnitRecords {
  * Whether the machine reported this state after it carried out the assignment. An older state says
  * nothing about the assignment.
  */
-export function isStateForAssignment(
+export function isStateUpToDate(
   state: UnitState | undefined,
   assignment: Assignment,
 ): state is UnitState {
@@ -30,7 +30,7 @@ export function isStateForAssignment(
  * Returns the assignments of the machines that are to run the unit. Assignments from before the
  * unit was destroyed and created again do not count.
  */
-export function currentHolders({ unit, assignments }: UnitRecords): Assignment[] {
+export function currentHolderAssignments({ unit, assignments }: UnitWithCopies): Assignment[] {
   return [...assignments.values()].filter(
     (each) => isHolder(each) && each.incarnation === unit.createRevision,
   );
@@ -40,18 +40,22 @@ export function currentHolders({ unit, assignments }: UnitRecords): Assignment[]
  * Derives a unit's current state from the machines' reports. It is `inactive` if no machine has the
  * unit or has reported yet. With several reports, as for a global unit, the lowest counts.
  */
-export function deriveCurrentState(records: UnitRecords): DesiredState {
+export function deriveCurrentState(records: UnitWithCopies): DesiredState {
   let current: DesiredState = 'inactive';
-  for (const assignment of currentHolders(records)) {
-    if (!isStateForAssignment(records.states.get(assignment.machine), assignment)) continue;
+  for (const assignment of currentHolderAssignments(records)) {
+    if (!isStateUpToDate(records.states.get(assignment.machine), assignment)) continue;
     if (assignment.desiredState === 'loaded') return 'loaded';
     current = 'launched';
   }
   return current;
 }
 
-/** Converts a unit that was read directly from etcd into `UnitRecords`. */
-export function recordsOfDetail({ unit, assignments, states }: UnitDetail): UnitRecords {
+/** Converts a unit that was read directly from etcd into `UnitWithCopies`. */
+export function unitWithCopiesOfDetail({
+  unit,
+  assignments,
+  states,
+}: StoredUnitDetail): UnitWithCopies {
   return {
     unit,
     assignments: new Map(assignments.map((each) => [each.machine, each])),
@@ -59,7 +63,7 @@ export function recordsOfDetail({ unit, assignments, states }: UnitDetail): Unit
   };
 }
 
-export function recordsInSnapshot(snapshot: ClusterSnapshot, unit: Unit): UnitRecords {
+export function unitWithCopiesIn(snapshot: ClusterSnapshot, unit: Unit): UnitWithCopies {
   const assignments = snapshot.assignments.get(unit.name) ?? none;
   return { unit, assignments, states: snapshot.states.get(unit.name) ?? none };
 }

@@ -1,13 +1,18 @@
 import { movesUnderWay } from '@muster/core';
-import type { ClusterSnapshot, Explainer, MaintenanceTask, DrainDeparture } from '@muster/core';
-import type { DrainBody, MachineBody, MovesBody } from '@muster/protocol';
+import type {
+  ClusterSnapshot,
+  PlacementExplainer,
+  MaintenanceTask,
+  DrainDeparture,
+} from '@muster/core';
+import type { DrainProgressBody, MachineBody, MovesBody } from '@muster/protocol';
 
 /** Returns the progress of a machine's drain, or a preview if none has begun. */
-export function renderDrain(
+export function renderDrainProgress(
   snapshot: ClusterSnapshot,
-  explainer: Explainer,
+  explainer: PlacementExplainer,
   { machine, isForced }: { readonly machine: string; readonly isForced: boolean },
-): DrainBody {
+): DrainProgressBody {
   const { revision, maintenance } = snapshot;
   const task = maintenance.get(machine)?.task;
   const units = explainer.drain(snapshot, machine, isForced);
@@ -53,7 +58,7 @@ export function renderMoves({ revision, moves }: ClusterSnapshot): MovesBody {
 }
 
 /** Renders a machine's drain or reboot for the list of machines. */
-export function renderMaintenanceTask(task: MaintenanceTask | undefined): MachineBody['task'] {
+export function renderDrainOrReboot(task: MaintenanceTask | undefined): MachineBody['task'] {
   if (task === undefined) return null;
   const { type, state, since, origin } = task;
   return { type, state, since, origin };

@@ -8,11 +8,11 @@ import { mergedMetadata } from '@muster/protocol/schemas/metadata';
  * Whether a global unit has a machine that it can run on now: one that is present and not away. A
  * machine is away after an orderly stop of its musterd.
  */
-export function hasMatchingMachine(constraints: Requirements, snapshot: ClusterSnapshot): boolean {
-  return matchingMachines(constraints, snapshot).next().done !== true;
+export function canGlobalUnitRun(constraints: Requirements, snapshot: ClusterSnapshot): boolean {
+  return machinesForGlobalUnit(constraints, snapshot).next().done !== true;
 }
 
-export function* matchingMachines(
+export function* machinesForGlobalUnit(
   constraints: Requirements,
   snapshot: ClusterSnapshot,
 ): Generator<Machine> {

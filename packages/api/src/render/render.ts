@@ -1,10 +1,10 @@
 import {
-  activityOf,
+  processActivityOf,
   amountOnMachine,
   capacityOf,
   conditionOf,
   formatProcessExit,
-  factsOf,
+  unitFactsOf,
   describeUnitProblems,
   describeHaltedChange,
   machinesTooOldFor,
@@ -19,7 +19,7 @@ import type {
   Feature,
   Leader,
   Unit,
-  UnitDetail,
+  StoredUnitDetail,
   UnitFacts,
   UnitState,
 } from '@muster/core';
@@ -37,12 +37,12 @@ import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import { renderAbsentWithHostnames, renderBrake } from './absent-machines.ts';
 import {
   deriveCurrentState,
-  isStateForAssignment,
-  recordsInSnapshot,
-  recordsOfDetail,
+  isStateUpToDate,
+  unitWithCopiesIn,
+  unitWithCopiesOfDetail,
 } from './current-state.ts';
-import type { UnitRecords } from './current-state.ts';
-import { renderMaintenanceTask } from './drain.ts';
+import type { UnitWithCopies } from './current-state.ts';
+import { renderDrainOrReboot } from './drain.ts';
 import { renderRescheduleFailures } from './unit-failure.ts';
 
 export function renderUnits(snapshot: ClusterSnapshot): UnitBody[] {
@@ -51,7 +51,7 @@ export function renderUnits(snapshot: ClusterSnapshot): UnitBody[] {
     const text = snapshot.files.get(unit.hash) ?? null;
     const { isGlobal } = unitFactsIn(snapshot, unit.name, unit.hash);
     const failures = failuresIn(snapshot, unit);
-    const body = renderUnit(recordsInSnapshot(snapshot, unit), { isGlobal, text, failures });
+    const body = renderUnit(unitWithCopiesIn(snapshot, unit), { isGlobal, text, failures });
     const home = snapshot.homes.get(unit.name)?.machine;
     bodies.push(home === undefined ? body : { ...body, home });
   }
@@ -67,7 +67,7 @@ function failuresIn(
 }
 
 function renderUnit(
-  records: UnitRecords,
+  records: UnitWithCopies,
   details: Pick<UnitBody, 'isGlobal' | 'failures'> & { readonly text: string | null },
 ): UnitBody {
   const { isGlobal, text, failures } = details;
@@ -92,7 +92,7 @@ function renderUnit(
   };
 }
 
-function renderKept(states: UnitRecords['states']): Pick<UnitBody, 'keptOn'> {
+function renderKept(states: UnitWithCopies['states']): Pick<UnitBody, 'keptOn'> {
   const keptOn: string[] = [];
   for (const { machine, kept } of states.values()) if (kept !== undefined) keptOn.push(machine);
   return keptOn.length === 0 ? {} : { keptOn: keptOn.sort() };
@@ -118,11 +118,11 @@ function descriptionIn(text: string | null): string | null {
   return line === '' ? null : line;
 }
 
-export function renderUnitDetail(detail: UnitDetail): UnitDetailBody {
-  const { unit, assignments, states } = recordsOfDetail(detail);
+export function renderUnitDetail(detail: StoredUnitDetail): UnitDetailBody {
+  const { unit, assignments, states } = unitWithCopiesOfDetail(detail);
   const text = detail.file;
   const failures = renderRescheduleFailures(unit, text, detail.failures);
-  const facts = factsOf(unit.name, text);
+  const facts = unitFactsOf(unit.name, text);
   return {
     ...renderUnit({ unit, assignments, states }, { isGlobal: facts.isGlobal, text, failures }),
     file: detail.file,
@@ -189,7 +189,7 @@ function renderState(
     unit !== null &&
     assignment !== undefined &&
     assignment.incarnation === unit.createRevision &&
-    isStateForAssignment(state, assignment);
+    isStateUpToDate(state, assignment);
   const desiredState = kept?.desiredState ?? (isCurrent ? assignment.desiredState : null);
   return {
     unit: state.unit,
@@ -240,7 +240,7 @@ export function renderMachines(snapshot: ClusterSnapshot): MachineBody[] {
       bootId: machine.bootId,
       awaySince: machine.awaySince,
       cordon: snapshot.maintenance.get(machine.id)?.cordon ?? null,
-      task: renderMaintenanceTask(snapshot.maintenance.get(machine.id)?.task),
+      task: renderDrainOrReboot(snapshot.maintenance.get(machine.id)?.task),
       units: unitCounts.get(machine.id) ?? 0,
     }));
 }
@@ -267,7 +267,7 @@ export function renderCluster(snapshot: ClusterSnapshot): ClusterBody {
     for (const state of byMachine.values()) {
       const { machine, flapping, problem } = state;
       states += 1;
-      if (activityOf(state) === 'failed') failed.add(unit);
+      if (processActivityOf(state) === 'failed') failed.add(unit);
       if (flapping !== undefined) flaps.add(unit);
       if (state.check?.status === 'failing') unhealthy.add(unit);
       if (problem !== null) problems.push({ unit, machine, problem });

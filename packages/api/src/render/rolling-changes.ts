@@ -1,5 +1,5 @@
 import { templateOf, waitsForTurn } from '@muster/core';
-import type { ClusterSnapshot, Explainer } from '@muster/core';
+import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
 import type { ClusterBody } from '@muster/protocol';
 
 /** How long the reasons are cached, per unit in the cluster. They need a whole scheduler model. */
@@ -17,7 +17,7 @@ const keptReasons = new WeakMap<
  */
 export function renderRollingChanges(
   snapshot: ClusterSnapshot,
-  explainer: Explainer,
+  explainer: PlacementExplainer,
   now: number,
 ): Pick<ClusterBody, 'rolling'> {
   const groups = new Map<string, { of: number; waiting: string[] }>();

@@ -1,4 +1,4 @@
-import { factsOf } from '@muster/core';
+import { unitFactsOf } from '@muster/core';
 import type { PlacementFailures, Unit } from '@muster/core';
 import type { RescheduleFailuresBody } from '@muster/protocol';
 
@@ -13,7 +13,7 @@ export function renderRescheduleFailures(
 ): RescheduleFailuresBody | null {
   if (failures === null || failures.unitRevision !== unit.modRevision) return null;
   const { attempts, machines } = failures;
-  const limit = factsOf(unit.name, text).requirements.reschedule?.limit ?? 0;
+  const limit = unitFactsOf(unit.name, text).requirements.reschedule?.limit ?? 0;
   return {
     attempts,
     limit: limit === Infinity ? null : limit,

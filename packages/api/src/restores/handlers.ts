@@ -5,7 +5,7 @@ import type {
   KeptCopiesReleasedBody,
   KeptFilesBody,
   RestoreAcceptedBody,
-  RestoreBody,
+  RestoreStatusBody,
 } from '@muster/protocol';
 import {
   acceptRestoreRequest,
@@ -18,7 +18,7 @@ import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { proxyToPeer } from '../http/peers.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { snapshotHandler } from '../lists/list-handlers.ts';
+import { snapshotGetHandler } from '../lists/list-handlers.ts';
 import { readValidJson } from '../v1/check-body.ts';
 import { machineIdInPath } from '../v1/read-request.ts';
 import type { restoreOperations } from './operations.ts';
@@ -32,7 +32,7 @@ export function restoreHandlers(context: ApiContext): HandlersOf<typeof restoreO
       GET: async (exchange) => {
         const isOpen = (await context.units.cluster()).snapshot().restore?.hold === 'held';
         const refusal = isOpen ? await restoreAcceptanceBlocker(context.servers) : null;
-        await snapshotHandler(context, (snapshot) => renderRestore(snapshot, refusal))(exchange);
+        await snapshotGetHandler(context, (snapshot) => renderRestore(snapshot, refusal))(exchange);
       },
     },
     '/v1/restore/accept': {
@@ -104,7 +104,7 @@ async function acceptRestore(
 
 /** Refuses if more machines are missing, or more units would start, than the operator has seen. */
 function assertNoWorse(
-  { missing, copies, hostnames }: RestoreBody,
+  { missing, copies, hostnames }: RestoreStatusBody,
   seen: AcceptRestoreRequest,
 ): void {
   const [lost, starting] = [new Set(seen.missing), new Set(seen.starting)];

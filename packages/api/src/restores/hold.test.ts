@@ -1,7 +1,7 @@
 import { recordVersion } from '@muster/core';
-import { operations } from '../operations.ts';
+import { apiOperations } from '../operations.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
-import type { Operations } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 const file = '[Service]\nExecStart=/bin/sleep 1\n';
 const web = { name: 'web.service', file, desiredState: 'launched' };
@@ -28,7 +28,7 @@ const refusal = {
 test('each operation that changes units is refused, and writes nothing', async () => {
   await api.cluster.restore();
   const { revision } = api.cluster.store;
-  const declared: Operations = operations;
+  const declared: OperationsByPath = apiOperations;
   const refused: string[] = [];
   for (const [path, methods] of Object.entries(declared)) {
     for (const [method, { changesUnits }] of Object.entries(methods)) {

@@ -1,12 +1,12 @@
 import * as schemas from '@muster/protocol/schemas/restore-schemas';
-import { snapshotOperation } from '../v1/openapi.ts';
-import type { Operations } from '../v1/openapi.ts';
+import { snapshotGetOperation } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 export const restoreOperations = {
   '/v1/restore': {
-    GET: snapshotOperation(
+    GET: snapshotGetOperation(
       'What the end of the hold after a restore will do, or which units are kept.',
-      schemas.restoreResponse,
+      schemas.restoreStatusResponse,
     ),
   },
   '/v1/restore/accept': {
@@ -40,4 +40,4 @@ export const restoreOperations = {
       isLocal: true,
     },
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

@@ -7,17 +7,20 @@ import {
   strayMachineAddresses,
   twoClustersRemedy,
 } from '@muster/core/recovery';
-import type { RestoreBody } from '@muster/protocol';
+import type { RestoreStatusBody } from '@muster/protocol';
 import type { ServerHealthSource } from '../http/context.ts';
 
 const surveyLimitMs = 5000;
 
 /** @param refusal - why the restore cannot be accepted now, or null */
-export function renderRestore(snapshot: ClusterSnapshot, refusal: string | null): RestoreBody {
+export function renderRestore(
+  snapshot: ClusterSnapshot,
+  refusal: string | null,
+): RestoreStatusBody {
   const { revision, restore, machines } = snapshot;
   const { missing, cordoned, rollouts, rolling, undone, ...preview } =
     previewRestoreAcceptance(snapshot);
-  const copies = preview.copies.map((copy): RestoreBody['copies'][number] => {
+  const copies = preview.copies.map((copy): RestoreStatusBody['copies'][number] => {
     const own = keptCopiesOf(snapshot, copy.unit).find(({ machine }) => machine === copy.machine);
     if (own === undefined) return copy;
     return { ...copy, kept: { hash: own.hash, desiredState: own.kept.desiredState } };

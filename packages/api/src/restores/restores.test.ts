@@ -1,7 +1,7 @@
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { recordVersion } from '@muster/core';
-import type { RestoreBody } from '@muster/protocol';
+import type { RestoreStatusBody } from '@muster/protocol';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { KeptCopies } from '../testing/kept-copies.ts';
 
@@ -42,7 +42,7 @@ function amend(key: string, fields: object): void {
   store.put(`/muster/${key}`, JSON.stringify({ ...before, ...fields }));
 }
 
-async function read(): Promise<RestoreBody> {
+async function read(): Promise<RestoreStatusBody> {
   const path = `/v1/restore?afterRevision=${api.cluster.store.revision}`;
   return JSON.parse((await api.request('GET', path)).text);
 }

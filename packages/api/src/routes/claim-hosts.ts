@@ -1,12 +1,12 @@
 import { Mutex } from '@muster/core';
 import type { Revision, UnitRegistry, UnitWrite, UnitWriteResult } from '@muster/core';
-import type { HostClaim } from '@muster/core/routes';
+import type { RouteClaimWrite } from '@muster/core/routes';
 import { HttpError } from '../http/http-error.ts';
-import { retryOnConflict, viewCatchUpMs } from '../http/retry.ts';
-import { describeConfinementViolation, findPortOrHostViolation } from '../limits/violations.ts';
+import { retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
+import { describeConfinementViolation, findPortOrDomainViolation } from '../limits/violations.ts';
 import { decideRouteHostClaim } from './decide-claim.ts';
-import { concernsRoutes, routingChangeOfWrites } from './routing-change.ts';
-import type { RoutingChange } from './routing-change.ts';
+import { hasRouteOrProxyUnit, routeCheckInputOfWrites } from './routing-change.ts';
+import type { RouteCheckInput } from './routing-change.ts';
 
 /** An attempt is repeated only after another claim has succeeded, so this is no busy loop. */
 const maxAttempts = 50;
@@ -19,15 +19,15 @@ const queues = new WeakMap<UnitRegistry, Mutex>();
  */
 export async function prepareRouteHostClaim(
   registry: UnitRegistry,
-  change: RoutingChange,
-): Promise<HostClaim> {
+  change: RouteCheckInput,
+): Promise<RouteClaimWrite> {
   const [view, lastClaim] = await Promise.all([registry.cluster(), registry.lastClaim()]);
-  const snapshot = await view.atLeast(Math.max(1, lastClaim), viewCatchUpMs);
+  const snapshot = await view.atLeast(Math.max(1, lastClaim), viewCatchUpTimeoutMs);
   const { owners, refusals } = decideRouteHostClaim(snapshot, change);
   if (refusals[0] !== undefined) throw new HttpError(409, 'refused', refusals[0]);
   // Check the limits again. If they change later still, the write fails on `last-claim`.
   for (const { name, project, facts } of change.units) {
-    const trespass = findPortOrHostViolation(snapshot.limits, facts);
+    const trespass = findPortOrDomainViolation(snapshot.limits, facts);
     if (trespass !== null && trespass.project !== project)
       throw new HttpError(409, 'refused', describeConfinementViolation(name, trespass));
   }
@@ -41,10 +41,10 @@ export async function prepareRouteHostClaim(
  */
 export function withRouteHostClaim<T>(
   registry: UnitRegistry,
-  change: RoutingChange,
-  write: (claim?: HostClaim) => Promise<T | null>,
+  change: RouteCheckInput,
+  write: (claim?: RouteClaimWrite) => Promise<T | null>,
 ): Promise<T | null> {
-  if (!concernsRoutes(change)) return write();
+  if (!hasRouteOrProxyUnit(change)) return write();
   let tried: Revision | null = null;
   const attempt = async (): Promise<{ readonly written: T | null } | null> => {
     const claim = await prepareRouteHostClaim(registry, change);
@@ -63,13 +63,13 @@ export function withRouteHostClaim<T>(
  * Like `UnitRegistry.write`, but also claims the hosts of the units' routes.
  * @param fresh - the writes to check, which include all that bring a new file
  */
-export async function writeUnitsClaimingHosts(
+export async function writeUnitsClaimingDomains(
   registry: UnitRegistry,
   writes: readonly UnitWrite[],
   fresh: readonly UnitWrite[],
 ): Promise<readonly UnitWriteResult[]> {
   const written = new Map<UnitWrite, UnitWriteResult>();
-  await withRouteHostClaim(registry, routingChangeOfWrites(fresh), async (claim) => {
+  await withRouteHostClaim(registry, routeCheckInputOfWrites(fresh), async (claim) => {
     const left = writes.filter((write) => !written.has(write));
     const results = await registry.write(left, claim);
     for (const [i, write] of left.entries())

@@ -4,20 +4,20 @@ import {
   isRolledOut,
   parseUnitName,
   unitFactsIn,
-  wantedRevision,
+  currentProjectRevision,
 } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
 import { findProxy, haproxyMismatch, routeHostRefs, routeKey } from '@muster/core/routes';
-import type { HostClaim, RouteHostRef } from '@muster/core/routes';
-import { matchingMachines } from '../render/global-machines.ts';
-import { concernsRoutes, routingChangeOfRevision } from './routing-change.ts';
-import type { RoutingChange, UnitToStore } from './routing-change.ts';
+import type { RouteClaimWrite, RouteHostRef } from '@muster/core/routes';
+import { machinesForGlobalUnit } from '../render/global-machines.ts';
+import { hasRouteOrProxyUnit, routeCheckInputOfRevision } from './routing-change.ts';
+import type { RouteCheckInput, PendingUnitWrite } from './routing-change.ts';
 
 const maxRoutes = 2000;
 const maxEntryMachines = 20;
 
-interface ClaimDecision extends Pick<HostClaim, 'owners'> {
+interface ClaimDecision extends Pick<RouteClaimWrite, 'owners'> {
   /** One sentence for each reason why the change must not be stored. */
   readonly refusals: readonly string[];
 }
@@ -28,9 +28,9 @@ interface ClaimDecision extends Pick<HostClaim, 'owners'> {
  */
 export function decideRouteHostClaim(
   snapshot: ClusterSnapshot,
-  change: RoutingChange,
+  change: RouteCheckInput,
 ): ClaimDecision {
-  if (!concernsRoutes(change)) return { owners: new Map(), refusals: [] };
+  if (!hasRouteOrProxyUnit(change)) return { owners: new Map(), refusals: [] };
   const coming = unitsOfRollouts(snapshot, change.project);
   const uses = [...[...routeHostRefs(snapshot).values()].flat(), ...coming.flatMap(usesOf)];
   const owned = ownedUses(snapshot, uses, coming, change);
@@ -45,16 +45,19 @@ export function decideRouteHostClaim(
 }
 
 /** Returns the units that the leader still has to write, with instances that no revision lists. */
-function unitsOfRollouts(snapshot: ClusterSnapshot, except: string | undefined): UnitToStore[] {
+function unitsOfRollouts(
+  snapshot: ClusterSnapshot,
+  except: string | undefined,
+): PendingUnitWrite[] {
   return [...snapshot.projects.values()].flatMap((project) => {
-    const revision = wantedRevision(snapshot, project);
+    const revision = currentProjectRevision(snapshot, project);
     if (revision === null || project.name === except || isRolledOut(project)) return [];
     const { due } = dueUnitWrites(snapshot, project, revision);
-    return routingChangeOfRevision({ project, wanted: snapshot, due, destroyed: [] }).units;
+    return routeCheckInputOfRevision({ project, wanted: snapshot, due, destroyed: [] }).units;
   });
 }
 
-function usesOf({ name: unit, project, facts }: UnitToStore): RouteHostRef[] {
+function usesOf({ name: unit, project, facts }: PendingUnitWrite): RouteHostRef[] {
   return (facts.routing.routes ?? []).map((route) => ({ ...route, unit, project, source: 'unit' }));
 }
 
@@ -62,8 +65,8 @@ function usesOf({ name: unit, project, facts }: UnitToStore): RouteHostRef[] {
 function ownedUses(
   snapshot: ClusterSnapshot,
   uses: readonly RouteHostRef[],
-  coming: readonly UnitToStore[],
-  change: RoutingChange,
+  coming: readonly PendingUnitWrite[],
+  change: RouteCheckInput,
 ): Map<string, RouteHostRef[]> {
   const next = new Map([...coming, ...change.units].map(({ name, project }) => [name, project]));
   const ownerOf = ({ unit, host, project, source }: RouteHostRef): RouteHostRef['project'] => {
@@ -88,7 +91,7 @@ function ownedUses(
 
 function decideHosts(
   snapshot: ClusterSnapshot,
-  { units }: RoutingChange,
+  { units }: RouteCheckInput,
   owned: ReadonlyMap<string, readonly RouteHostRef[]>,
 ): ClaimDecision {
   const owners = new Map<string, string | null>();
@@ -125,10 +128,10 @@ function belongsTo({ project, unit, source }: RouteHostRef): string {
 /** Refuses a second proxy. A rename is safe: the old unit keeps its ports until it ends. */
 function secondProxy(
   snapshot: ClusterSnapshot,
-  change: RoutingChange,
-  coming: readonly UnitToStore[],
+  change: RouteCheckInput,
+  coming: readonly PendingUnitWrite[],
 ): string | null {
-  const proxiesIn = (units: readonly Pick<UnitToStore, 'name' | 'facts'>[]): string[] =>
+  const proxiesIn = (units: readonly Pick<PendingUnitWrite, 'name' | 'facts'>[]): string[] =>
     units
       .filter(({ name, facts }) => facts.routing.proxy && !parseUnitName(name).isTemplate)
       .map(({ name }) => name);
@@ -148,11 +151,11 @@ function secondProxy(
   return `${added} has Proxy=, but a cluster has one proxy, and that is ${other}: ${remedy}`;
 }
 
-export function replacedUnitNames({ units, destroyed }: RoutingChange): ReadonlySet<string> {
+export function replacedUnitNames({ units, destroyed }: RouteCheckInput): ReadonlySet<string> {
   return new Set([...units.map(({ name }) => name), ...destroyed]);
 }
 
-function tooManyRoutes(uses: readonly RouteHostRef[], change: RoutingChange): string | null {
+function tooManyRoutes(uses: readonly RouteHostRef[], change: RouteCheckInput): string | null {
   const count = (some: readonly RouteHostRef[]): number => new Set(some.map(routeKey)).size;
   const replaced = replacedUnitNames(change);
   const before = uses.filter(({ source }) => source === 'unit' || source === 'template');
@@ -162,10 +165,10 @@ function tooManyRoutes(uses: readonly RouteHostRef[], change: RoutingChange): st
   return `the cluster would have ${after} routes, and its limit is ${maxRoutes}: remove some lines Route=, or destroy units that are not needed`;
 }
 
-function tooManyEntries(snapshot: ClusterSnapshot, unit: UnitToStore): string | null {
+function tooManyEntries(snapshot: ClusterSnapshot, unit: PendingUnitWrite): string | null {
   const { name, desiredState, facts } = unit;
   if (facts.routing.proxy === undefined || desiredState !== 'launched') return null;
-  const { length } = [...matchingMachines(facts.requirements, snapshot)].filter(
+  const { length } = [...machinesForGlobalUnit(facts.requirements, snapshot)].filter(
     ({ haproxy }) => haproxyMismatch(facts.routing, haproxy) === null,
   );
   const present = findProxy(snapshot, [name])?.entryMachines.length ?? 0;

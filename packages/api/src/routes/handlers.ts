@@ -2,25 +2,25 @@ import { ApiError } from '@muster/client';
 import { messageOf } from '@muster/core';
 import { routesStatus } from '@muster/core/routes';
 import type { RoutesBody } from '@muster/protocol';
-import type { ClusterAccess } from '../access/cluster-access.ts';
+import type { ClusterAuthServices } from '../access/cluster-access.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { peerUnreachableError } from '../http/peers.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { snapshotHandler } from '../lists/list-handlers.ts';
-import type { routeOperations } from './operations.ts';
+import { snapshotGetHandler } from '../lists/list-handlers.ts';
+import type { ingressRouteOperations } from './operations.ts';
 
 const noAuthority =
   'there is no internal CA yet: it is made when the proxy runs and the first route needs a certificate from it';
 
-export function routeHandlers(
+export function ingressRouteHandlers(
   context: ApiContext,
-  access: ClusterAccess | undefined,
-): HandlersOf<typeof routeOperations> {
+  access: ClusterAuthServices | undefined,
+): HandlersOf<typeof ingressRouteOperations> {
   return {
     '/v1/routes': {
-      GET: snapshotHandler(context, (snapshot): RoutesBody => ({
+      GET: snapshotGetHandler(context, (snapshot): RoutesBody => ({
         revision: snapshot.revision,
         ...routesStatus(snapshot, context.clock.now()),
       })),

@@ -1,10 +1,10 @@
-import { routeAuthorityResponse, routesResponse } from '@muster/protocol/schemas/route-responses';
-import { snapshotOperation } from '../v1/openapi.ts';
-import type { Operations } from '../v1/openapi.ts';
+import { routeCaResponse, routesResponse } from '@muster/protocol/schemas/route-responses';
+import { snapshotGetOperation } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
-export const routeOperations = {
+export const ingressRouteOperations = {
   '/v1/routes': {
-    GET: snapshotOperation(
+    GET: snapshotGetOperation(
       'The routes of units with their copies and certificates, and the proxies.',
       routesResponse,
     ),
@@ -13,8 +13,8 @@ export const routeOperations = {
     GET: {
       roles: ['reader', 'worker', 'server'],
       summary: 'The certificate of the internal CA for routes.',
-      responses: { 200: routeAuthorityResponse },
+      responses: { 200: routeCaResponse },
       errors: ['machine-unreachable', 'not-found'],
     },
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

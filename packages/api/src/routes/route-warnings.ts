@@ -8,12 +8,12 @@ import {
 } from '@muster/core/routes';
 import type { Route } from '@muster/core/routes';
 import { replacedUnitNames } from './decide-claim.ts';
-import type { RoutingChange, UnitToStore } from './routing-change.ts';
+import type { RouteCheckInput, PendingUnitWrite } from './routing-change.ts';
 
 /** Maps each unit to the reason why its routes will not work as soon as it is up. */
 export function routeWarnings(
   snapshot: ClusterSnapshot,
-  change: RoutingChange,
+  change: RouteCheckInput,
 ): ReadonlyMap<string, string> {
   const warnings = new Map<string, string>();
   const routed = change.units.filter(
@@ -39,7 +39,7 @@ export function routeWarnings(
   return warnings;
 }
 
-function missingProxy(snapshot: ClusterSnapshot, change: RoutingChange): string | null {
+function missingProxy(snapshot: ClusterSnapshot, change: RouteCheckInput): string | null {
   const replaced = replacedUnitNames(change);
   const names = [...snapshot.units.keys()].filter((name) => !replaced.has(name));
   const staying = findProxy(snapshot, names);
@@ -55,9 +55,9 @@ function missingProxy(snapshot: ClusterSnapshot, change: RoutingChange): string 
 /** Warns, by unit, of the routes, the proxy and the access rules that a change removes. */
 export function lostRouteWarnings(
   snapshot: ClusterSnapshot,
-  change: RoutingChange,
+  change: RouteCheckInput,
 ): ReadonlyMap<string, readonly string[]> {
-  const stored = (name: string): UnitToStore[] => {
+  const stored = (name: string): PendingUnitWrite[] => {
     const unit = snapshot.units.get(name);
     if (unit?.desiredState !== 'launched') return [];
     const facts = unitFactsIn(snapshot, name, unit.hash);
@@ -77,7 +77,7 @@ export function lostRouteWarnings(
   const newHosts = hostsOf(change.units.flatMap(routesOf)).filter(
     (host) => !snapshot.routes.get(host)?.paths.length && !hasDirectives(snapshot, host),
   );
-  const warningsOf = (unit: UnitToStore): string[] => {
+  const warningsOf = (unit: PendingUnitWrite): string[] => {
     const lost = routesOf(unit).filter((route) => !served.has(routeKey(route)));
     const next = change.units.filter(({ name }) => name === unit.name).flatMap(routesOf);
     // A unit that loses routes may have been renamed, so any new host could be its replacement.
@@ -95,7 +95,7 @@ export function lostRouteWarnings(
   return new Map(before.map((unit) => [unit.name, warningsOf(unit)]));
 }
 
-function routesOf({ facts }: UnitToStore): readonly Route[] {
+function routesOf({ facts }: PendingUnitWrite): readonly Route[] {
   return facts.routing.routes ?? [];
 }
 
@@ -107,7 +107,7 @@ function nameOf({ host, path }: Route): string {
   return path === '/' ? host : host + path;
 }
 
-function hostsWithOwners(units: readonly UnitToStore[]): string[] {
+function hostsWithOwners(units: readonly PendingUnitWrite[]): string[] {
   const named = units.flatMap((unit) =>
     hostsOf(routesOf(unit)).map((host) =>
       unit.project === null ? host : `${host} of project ${unit.project}`,

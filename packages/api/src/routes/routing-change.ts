@@ -1,8 +1,8 @@
-import { factsOf, unitFactsIn } from '@muster/core';
+import { unitFactsOf, unitFactsIn } from '@muster/core';
 import type { DesiredState, DueUnitWrite, UnitFacts, UnitWrite } from '@muster/core';
 
 /** A unit as it is about to be stored. */
-export interface UnitToStore {
+export interface PendingUnitWrite {
   readonly name: string;
   /** Null if the unit belongs to no project. */
   readonly project: string | null;
@@ -11,28 +11,28 @@ export interface UnitToStore {
 }
 
 /** The changes that a request or a revision makes to units. */
-export interface RoutingChange {
-  readonly units: readonly UnitToStore[];
+export interface RouteCheckInput {
+  readonly units: readonly PendingUnitWrite[];
   readonly destroyed: readonly string[];
   /** The project whose current revision this change replaces. */
   readonly project?: string;
 }
 
-export function routingChangeOfWrites(writes: readonly UnitWrite[]): RoutingChange {
+export function routeCheckInputOfWrites(writes: readonly UnitWrite[]): RouteCheckInput {
   const units = writes.flatMap(({ name, set }) => {
     if (set === null) return [];
     const { desiredState, project, file } = set;
-    return { name, project: project?.name ?? null, desiredState, facts: factsOf(name, file) };
+    return { name, project: project?.name ?? null, desiredState, facts: unitFactsOf(name, file) };
   });
   return { units, destroyed: [] };
 }
 
-export function routingChangeOfRevision(draft: {
+export function routeCheckInputOfRevision(draft: {
   readonly project: { readonly name: string };
   readonly wanted: { readonly files: ReadonlyMap<string, string> };
   readonly due: readonly DueUnitWrite[];
   readonly destroyed: readonly string[];
-}): RoutingChange {
+}): RouteCheckInput {
   const project = draft.project.name;
   const units = draft.due.map(({ name, hash, desiredState }) => {
     return { name, project, desiredState, facts: unitFactsIn(draft.wanted, name, hash) };
@@ -41,6 +41,6 @@ export function routingChangeOfRevision(draft: {
 }
 
 /** Whether a change has a unit with `Route=` or `Proxy=`. Only then are routes checked. */
-export function concernsRoutes({ units }: RoutingChange): boolean {
+export function hasRouteOrProxyUnit({ units }: RouteCheckInput): boolean {
   return units.some(({ facts: { routing } }) => (routing.routes ?? routing.proxy) !== undefined);
 }

@@ -9,14 +9,14 @@ import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { assertUpgrade, upgradeToRunChannel } from '../http/upgrade.ts';
-import { checkQuery } from '../v1/check-body.ts';
-import { readUnitName } from '../v1/read-request.ts';
+import { assertHttpUpgrade, upgradeToRunChannel } from '../http/upgrade.ts';
+import { validateQuery } from '../v1/check-body.ts';
+import { validateUnitName } from '../v1/read-request.ts';
 import { candidateUnitNames, chooseCopyForRun, resolveRunTarget } from './choose-place.ts';
 import type { runOperations } from './operations.ts';
 import { connectToRunner, isTooOldForRuns, peerClientOf } from './reach-runner.ts';
-import type { OpenRun, RunContext } from './reach-runner.ts';
-import { serveRun } from './serve-run.ts';
+import type { RemoteRunStarter, RemoteRunContext } from './reach-runner.ts';
+import { serveRunChannel } from './serve-run.ts';
 
 /** Limits the command in an audit line, because journald splits long lines. */
 const maxAuditedLength = 8000;
@@ -39,12 +39,12 @@ export function runHandlers(context: ApiContext): HandlersOf<typeof runOperation
     },
     '/v1/local/runs': {
       POST: async (exchange) => {
-        assertUpgrade(exchange.req);
+        assertHttpUpgrade(exchange.req);
         const open = await connectToRunner(context, context.self.machineId, exchange.signal);
         await serve(exchange, open);
       },
       DELETE: async ({ req, res, query }) => {
-        const { unit } = checkQuery(localRunsQuery, query);
+        const { unit } = validateQuery(localRunsQuery, query);
         addAuditUnits(req, [unit]);
         sendJson(res, 200, { units: (await context.runner?.stop(unit)) ?? [] });
       },
@@ -53,13 +53,16 @@ export function runHandlers(context: ApiContext): HandlersOf<typeof runOperation
 }
 
 function targetOf({ params, query }: HttpExchange): { name: string; only: string | undefined } {
-  return { name: readUnitName(params['name'] ?? ''), only: checkQuery(runQuery, query).machine };
+  return {
+    name: validateUnitName(params['name'] ?? ''),
+    only: validateQuery(runQuery, query).machine,
+  };
 }
 
 async function relayRun(exchange: HttpExchange, context: ApiContext): Promise<void> {
   const { name, only: machine } = targetOf(exchange);
   const { origin, signal, units } = writeContextOf(exchange, context);
-  assertUpgrade(exchange.req);
+  assertHttpUpgrade(exchange.req);
   if (machine === undefined) throw new InvalidInputError('machine is missing: run-place names it');
   addAuditFields(exchange.req, { machine });
   const open = await connectToRunner(context, machine, signal);
@@ -77,9 +80,9 @@ async function relayRun(exchange: HttpExchange, context: ApiContext): Promise<vo
 }
 
 /** Resolves as soon as the request is known, so that its audit line does not wait for the run's end. */
-function serve(exchange: HttpExchange, open: OpenRun): Promise<void> {
+function serve(exchange: HttpExchange, open: RemoteRunStarter): Promise<void> {
   return new Promise((resolve) => {
-    void serveRun(upgradeToRunChannel(exchange), (request) => {
+    void serveRunChannel(upgradeToRunChannel(exchange), (request) => {
       addAuditFields(exchange.req, auditFields(request));
       resolve();
       return open(request);
@@ -107,7 +110,7 @@ const machinesAtOnce = 32;
 
 /** Stops a unit's runs on all machines, because a run stays when its unit moves or is destroyed. */
 async function stopRuns(
-  context: RunContext,
+  context: RemoteRunContext,
   { name, only }: { readonly name: string; readonly only: string | undefined },
   signal: AbortSignal,
 ): Promise<RunsStoppedBody> {
@@ -137,7 +140,7 @@ async function stopRuns(
 }
 
 async function stopOn(
-  context: RunContext,
+  context: RemoteRunContext,
   machine: string,
   unit: string,
   signal: AbortSignal,

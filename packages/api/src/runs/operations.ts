@@ -6,7 +6,7 @@ import {
   runsStoppedResponse,
   runTargetResponse,
 } from '@muster/protocol/schemas/run-schemas';
-import type { Operations } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 const frames = {
   responses: { 101: Type.String({ description: 'The frames of `Upgrade: muster-run`.' }) },
@@ -56,4 +56,4 @@ export const runOperations = {
       errors: ['systemd-unavailable', 'systemd-refused'],
     },
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

@@ -6,14 +6,14 @@ import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { findPeerApiUrl, peerUnreachableError } from '../http/peers.ts';
 
-export interface RunContext extends Pick<ApiContext, 'units' | 'peers' | 'runner'> {
+export interface RemoteRunContext extends Pick<ApiContext, 'units' | 'peers' | 'runner'> {
   readonly self: { readonly machineId: string };
 }
 
-export type OpenRun = (request: ExecRequest) => Promise<RemoteRun>;
+export type RemoteRunStarter = (request: ExecRequest) => Promise<RemoteRun>;
 
 export async function peerClientOf(
-  { peers, units }: RunContext,
+  { peers, units }: RemoteRunContext,
   machine: string,
 ): Promise<ApiClient> {
   return peers(machine, await findPeerApiUrl(machine, units));
@@ -30,10 +30,10 @@ export async function isTooOldForRuns(peer: ApiClient, error: unknown): Promise<
  * @param signal - ends the connection
  */
 export async function connectToRunner(
-  context: RunContext,
+  context: RemoteRunContext,
   machine: string,
   signal: AbortSignal,
-): Promise<OpenRun> {
+): Promise<RemoteRunStarter> {
   if (machine === context.self.machineId) {
     const { runner } = context;
     if (runner === undefined)

@@ -4,9 +4,9 @@ import { messageOf } from '@muster/core';
 import type { ExecResult } from '@muster/core';
 import { chooseCopyForRun } from './choose-place.ts';
 import { connectToRunner } from './reach-runner.ts';
-import type { RunContext } from './reach-runner.ts';
+import type { RemoteRunContext } from './reach-runner.ts';
 
-export interface OwnCommand {
+export interface UnitCommandRequest {
   readonly unit: string;
   readonly input: string;
   /** The machine stops the run after this time. */
@@ -19,7 +19,10 @@ export interface OwnCommand {
  * Runs a loaded unit's own command in a transient copy on the unit's machine, and never rejects. No
  * event is recorded, and the output is dropped, because it may quote credentials.
  */
-export async function runOwnCommand(context: RunContext, command: OwnCommand): Promise<ExecResult> {
+export async function runUnitCommand(
+  context: RemoteRunContext,
+  command: UnitCommandRequest,
+): Promise<ExecResult> {
   const { input, timeoutMs, signal } = command;
   const over = new AbortController();
   signal.addEventListener('abort', () => over.abort(), { signal: over.signal });

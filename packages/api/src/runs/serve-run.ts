@@ -1,14 +1,14 @@
 import { ApiError } from '@muster/client';
 import type { RemoteRun, RunChannel } from '@muster/client';
 import { InvalidInputError, messageOf, ExecRefusedError } from '@muster/core';
-import { runRequest, windowSize } from '@muster/protocol/schemas/run-schemas';
+import { runRequest, terminalSize } from '@muster/protocol/schemas/run-schemas';
 import { httpStatusOfError } from '../http/exchange.ts';
 import { parseJson } from '../http/request-body.ts';
-import { checkBody } from '../v1/check-body.ts';
-import type { OpenRun } from './reach-runner.ts';
+import { validateBody } from '../v1/check-body.ts';
+import type { RemoteRunStarter } from './reach-runner.ts';
 
 /** Serves the one run of a channel, until the channel is closed. It never rejects. */
-export async function serveRun(channel: RunChannel, open: OpenRun): Promise<void> {
+export async function serveRunChannel(channel: RunChannel, open: RemoteRunStarter): Promise<void> {
   let opening: Promise<RemoteRun | null> | undefined;
   let isStopped = false;
   const withRun = async (act: (run: RemoteRun) => unknown): Promise<void> => {
@@ -36,7 +36,7 @@ export async function serveRun(channel: RunChannel, open: OpenRun): Promise<void
       void withRun(passInput);
       void withRun(passOutput);
     } else if (type === 'resize') {
-      const size = checkBody(windowSize, parse(json));
+      const size = validateBody(terminalSize, parse(json));
       void withRun((run) => run.resize(size));
     } else if (type === 'stop') {
       isStopped = true;
@@ -50,10 +50,10 @@ export async function serveRun(channel: RunChannel, open: OpenRun): Promise<void
 async function answerOpen(
   channel: RunChannel,
   json: string,
-  open: OpenRun,
+  open: RemoteRunStarter,
 ): Promise<RemoteRun | null> {
   try {
-    const run = await open(checkBody(runRequest, parse(json)));
+    const run = await open(validateBody(runRequest, parse(json)));
     channel.send('opened', { unit: run.unit, isNew: run.isNew });
     return run;
   } catch (error) {

@@ -5,17 +5,17 @@ import { addAuditFields } from '../http/audit.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { workerRefusalMessage } from '../http/permission.ts';
+import { serversOnlyMessage } from '../http/permission.ts';
 import type { HandlersOf } from '../http/router.ts';
-import type { serverOperations } from './operations.ts';
+import type { etcdServerOperations } from './operations.ts';
 
-export function serverHandlers(context: ApiContext): HandlersOf<typeof serverOperations> {
+export function etcdServerHandlers(context: ApiContext): HandlersOf<typeof etcdServerOperations> {
   const { servers, maintenance } = context;
   const maintainer = (): NonNullable<ApiContext['maintenance']> => {
     if (maintenance !== undefined) return maintenance;
     const why =
       servers?.isManaged === true
-        ? workerRefusalMessage
+        ? serversOnlyMessage
         : 'muster maintains only an etcd that "musterctl init" has made; use etcdctl for your own';
     throw new HttpError(409, 'not-now', why);
   };

@@ -2,9 +2,9 @@ import {
   etcdMaintenanceResponse,
   serversResponse,
 } from '@muster/protocol/schemas/server-responses';
-import type { Operations } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
-export const serverOperations = {
+export const etcdServerOperations = {
   '/v1/servers': {
     GET: {
       roles: ['reader'],
@@ -26,4 +26,4 @@ export const serverOperations = {
       errors: ['not-now', 'store-full'],
     },
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

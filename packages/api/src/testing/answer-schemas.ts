@@ -1,6 +1,6 @@
 import { Ajv2020 } from 'ajv/dist/2020.js';
 import type { ValidateFunction } from 'ajv/dist/2020.js';
-import { operations } from '../operations.ts';
+import { apiOperations } from '../operations.ts';
 import { routePatternOf } from '../http/router.ts';
 import { buildOpenApi } from '../v1/openapi.ts';
 
@@ -30,12 +30,12 @@ interface Document {
 
 /** The published document, but answers may have no field that it does not name. */
 const document: Document = JSON.parse(
-  JSON.stringify(buildOpenApi(operations, '0'), (_, part: unknown) => {
+  JSON.stringify(buildOpenApi(apiOperations, '0'), (_, part: unknown) => {
     const isClosed = typeof part !== 'object' || part === null || !('properties' in part);
     return isClosed ? part : { additionalProperties: false, ...part };
   }),
 );
-const routes = Object.keys(operations).map((path) => ({ path, methods: {} }));
+const routes = Object.keys(apiOperations).map((path) => ({ path, methods: {} }));
 const ajv = new Ajv2020({ strict: false, validateFormats: false }).addSchema(document, 'openapi');
 const validators = new Map<string, ValidateFunction>();
 

@@ -4,15 +4,21 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { ApiClient } from '@muster/client';
 import { makeManifest, selectedFiles } from '@muster/core/files';
-import type { Digest, FileStream, Manifest, FileSelection, TreeStore } from '@muster/core/files';
+import type {
+  Digest,
+  TreeContentStream,
+  Manifest,
+  FileSelection,
+  TreeStore,
+} from '@muster/core/files';
 import type { TreeStoredBody } from '@muster/protocol';
-import { openTreeStore, packFiles } from '../../../files/src/index.ts';
+import { openTreeStore, gzipFileStream } from '../../../files/src/index.ts';
 import { silentLog } from '../../../registry/src/fake-registry.ts';
-import { keysOf } from '../../../registry/src/records/keys.ts';
+import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import { encodeKeepers } from '../../../registry/src/records/tree-codec.ts';
 import type { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 
 /** Plays the leader and the machines' loops for the trees of a cluster in memory. */
 export class TestKeepers {
@@ -57,7 +63,7 @@ export class TestKeepers {
     const [source, target] = [this.storeOf(from), this.storeOf(to)];
     const manifest = await source.manifest(digest);
     if (manifest === null) throw new Error(`${from} cannot give ${to} the tree`);
-    const open = async (selection: FileSelection): Promise<FileStream> => {
+    const open = async (selection: FileSelection): Promise<TreeContentStream> => {
       return { selection, chunks: source.send(digest, selection) };
     };
     await target.add(manifest, open, { signal: new AbortController().signal });
@@ -118,9 +124,9 @@ export class TestTree {
     this.digest = this.manifest.digest;
   }
 
-  stream(selection: FileSelection): FileStream {
+  stream(selection: FileSelection): TreeContentStream {
     const files = selectedFiles(this.manifest, selection);
-    const chunks = packFiles(files, (file) => [Buffer.from(this.#contents[file.path] ?? '')]);
+    const chunks = gzipFileStream(files, (file) => [Buffer.from(this.#contents[file.path] ?? '')]);
     return { selection, chunks };
   }
 

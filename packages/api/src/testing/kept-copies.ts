@@ -1,9 +1,9 @@
 import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
 import type { KeptFile } from '@muster/core/recovery';
-import { keysOf } from '../../../registry/src/records/keys.ts';
+import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import type { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 
 /** Plays the agents of machines that keep units since a restore. */
 export class KeptCopies {

@@ -1,12 +1,12 @@
 import type { Address, ClusterSnapshot } from '@muster/core';
 import type { ProxyReport, RouteCertificate, RouteHost } from '@muster/core/routes';
 import { encodeAddress, encodeCredential } from '../../../registry/src/records/discovery-codec.ts';
-import { keysOf } from '../../../registry/src/records/keys.ts';
+import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import { encodeRouteHost } from '../../../registry/src/records/route-codec.ts';
 import { idOf } from '../../../web/src/testing/made-up-cluster.ts';
 import type { MadeUpCluster } from '../../../web/src/testing/made-up-cluster.ts';
 
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 const dayMs = 86_400_000;
 
 export const shop = 'shop.example.com';

@@ -17,10 +17,10 @@ import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
 import {
   createAuthorities,
   storeClusterAuthorities,
-  issueFirstServer,
+  issueFirstServerCerts,
 } from '../../../trust/src/certificates.ts';
-import { anyMachineDnsName } from '../../../trust/src/names.ts';
-import type { MachineHooks } from '../access/cluster-access.ts';
+import { sharedMachineTlsName } from '../../../trust/src/names.ts';
+import type { EtcdAccessHooks } from '../access/cluster-access.ts';
 import { createPeers } from '../http/peers.ts';
 import type { TlsMaterial } from '../http/peers.ts';
 import { createApiServer } from '../server.ts';
@@ -46,7 +46,7 @@ export class TrustedCluster {
   readonly audit: object[] = [];
   /** The calls of the hooks that concern users of etcd. */
   readonly etcdCalls: string[] = [];
-  readonly hooks: MachineHooks = {
+  readonly hooks: EtcdAccessHooks = {
     admit: async ({ etcdUser, details }) => {
       this.etcdCalls.push(`admit ${etcdUser}`);
       return details;
@@ -68,7 +68,7 @@ export class TrustedCluster {
     const authorities = await createAuthorities('m1', now);
     const origin = { by: 'root@m1', at: now };
     await storeClusterAuthorities(cluster.registry.access, authorities, { ...server, origin });
-    const { ca, cert } = await issueFirstServer(authorities, { ...server, now });
+    const { ca, cert } = await issueFirstServerCerts(authorities, { ...server, now });
     cluster.first = await cluster.serve(firstId, 'server', { ca, cert, key });
     return cluster;
   }
@@ -79,7 +79,7 @@ export class TrustedCluster {
   }
 
   client(tls: ClientTls, { url } = this.first): ApiClient {
-    return createApiClient({ endpoint: url, tls: { ...tls, servername: anyMachineDnsName } });
+    return createApiClient({ endpoint: url, tls: { ...tls, servername: sharedMachineTlsName } });
   }
 
   async confine(project: string): Promise<void> {
@@ -160,7 +160,7 @@ export class TrustedCluster {
 /** Sends a request without a body over TLS, and returns the status of the response. */
 export function statusAt(url: string, options: RequestOptions): Promise<number> {
   return new Promise((resolve, reject) => {
-    request(url, { agent: false, servername: anyMachineDnsName, ...options }, (res) => {
+    request(url, { agent: false, servername: sharedMachineTlsName, ...options }, (res) => {
       resolve(res.statusCode ?? 0);
       // A stream has no end. After any other response, an agent can use the connection again.
       if (res.headers['content-length'] === undefined) res.destroy();

@@ -9,7 +9,7 @@ import type { ClusterSnapshot, TimerRun, Unit } from '@muster/core';
 import type { TimersBody } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { snapshotHandler } from '../lists/list-handlers.ts';
+import { snapshotGetHandler } from '../lists/list-handlers.ts';
 import { holderAssignmentsOf } from '../render/current-state.ts';
 import type { timerOperations } from './operations.ts';
 
@@ -23,7 +23,7 @@ export function timerHandlers(context: ApiContext): HandlersOf<typeof timerOpera
       .sort((a, b) => (a.name < b.name ? -1 : 1))
       .flatMap((unit) => rowsOf(snapshot, unit, context.clock.now())),
   });
-  return { '/v1/timers': { GET: snapshotHandler(context, render) } };
+  return { '/v1/timers': { GET: snapshotGetHandler(context, render) } };
 }
 
 function rowsOf(snapshot: ClusterSnapshot, { name, hash }: Unit, now: number): Row[] {

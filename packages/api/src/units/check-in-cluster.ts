@@ -1,6 +1,6 @@
-import { factsOf, mayNameCredentials } from '@muster/core';
+import { unitFactsOf, mayNameCredentials } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
-import type { UnitResultBody } from '@muster/protocol';
+import type { UnitWriteResultBody } from '@muster/protocol';
 import { unitCredentialWarnings } from '../credentials/credential-uses.ts';
 import type { StoredUnit, UnitWriteDecision } from './decide-unit-write.ts';
 import { checkSourcesHaveTrees, unitFilesOfWrites } from '../files/check-texts.ts';
@@ -8,11 +8,11 @@ import { assertOptionsSupported } from '../http/assert-supported.ts';
 import { assertNoConfinementViolations } from '../limits/violations.ts';
 import { prepareRouteHostClaim } from '../routes/claim-hosts.ts';
 import { routeWarnings } from '../routes/route-warnings.ts';
-import { concernsRoutes, routingChangeOfWrites } from '../routes/routing-change.ts';
-import { lostHomeWarnings } from './sticky-files.ts';
+import { hasRouteOrProxyUnit, routeCheckInputOfWrites } from '../routes/routing-change.ts';
+import { stickyRemovedWarnings } from './sticky-files.ts';
 import { unmatchedMachineOfWarnings } from './unmatched-peers.ts';
 import { HttpError } from '../http/http-error.ts';
-import { mayConcernOnce, onceProblem, timerWarnings } from './once-files.ts';
+import { mayHaveOnceOption, onceOptionProblem, timerLaunchWarnings } from './once-files.ts';
 
 type Writing = readonly Extract<UnitWriteDecision, { type: 'write' }>[];
 
@@ -41,7 +41,7 @@ export async function validateWritesInCluster(
     .map(({ write }) => ({ name: write.name, text: write.set.file }));
   const warnings = new Map(await fileWarnings(registry, writing, stored));
   const ofRoutes = await checkRoutes(registry, writing, stored);
-  for (const [name, warning] of [...(await timerWarnings(registry, launched)), ...ofRoutes])
+  for (const [name, warning] of [...(await timerLaunchWarnings(registry, launched)), ...ofRoutes])
     warnings.set(name, [...(warnings.get(name) ?? []), warning]);
   return warnings;
 }
@@ -56,8 +56,8 @@ async function checkRoutes(
     const wasLaunched = stored.get(name)?.unit.desiredState === 'launched';
     return isNewContent || (set.desiredState === 'launched' && !wasLaunched);
   });
-  const change = routingChangeOfWrites(checked.map(({ write }) => write));
-  if (!concernsRoutes(change)) return [];
+  const change = routeCheckInputOfWrites(checked.map(({ write }) => write));
+  if (!hasRouteOrProxyUnit(change)) return [];
   await prepareRouteHostClaim(registry, change);
   const warnings = routeWarnings((await registry.cluster()).snapshot(), change);
   const unsaid = new Set(warnings.values());
@@ -67,8 +67,8 @@ async function checkRoutes(
 async function assertOnceWorks(registry: UnitRegistry, writing: Writing): Promise<void> {
   const fresh = writing.filter(({ isNewContent }) => isNewContent);
   const files = new Map(fresh.map(({ write }) => [write.name, write.set.file]));
-  if (![...files].some(([name, text]) => mayConcernOnce(name, text))) return;
-  const problem = onceProblem((await registry.cluster()).snapshot(), files);
+  if (![...files].some(([name, text]) => mayHaveOnceOption(name, text))) return;
+  const problem = onceOptionProblem((await registry.cluster()).snapshot(), files);
   if (problem !== null) throw new HttpError(409, 'refused', problem);
 }
 
@@ -86,7 +86,9 @@ async function fileWarnings(
   const replacing = writing.filter(({ isNewContent, write: { name, set } }) => {
     const before = isNewContent ? stored.get(name) : undefined;
     if (before === undefined) return false;
-    return factsOf(name, before.file).isSticky || factsOf(name, set.file).machineOf.length > 0;
+    return (
+      unitFactsOf(name, before.file).isSticky || unitFactsOf(name, set.file).machineOf.length > 0
+    );
   });
   if (starting.length + replacing.length === 0) return new Map();
   const snapshot = (await registry.cluster()).snapshot();
@@ -106,13 +108,16 @@ async function fileWarnings(
   const peers = unmatchedMachineOfWarnings(snapshot, { units, files, destroyed: [] });
   for (const { write } of replacing) {
     const { name, set } = write;
-    const lost = lostHomeWarnings(snapshot, name, factsOf(name, set.file));
+    const lost = stickyRemovedWarnings(snapshot, name, unitFactsOf(name, set.file));
     warnings.set(name, [...(warnings.get(name) ?? []), ...lost, ...(peers.get(name) ?? [])]);
   }
   return warnings;
 }
 
-export function withWarnings(result: UnitResultBody, warnings: WarningsByUnit): UnitResultBody {
+export function withWarnings(
+  result: UnitWriteResultBody,
+  warnings: WarningsByUnit,
+): UnitWriteResultBody {
   const more = warnings.get(result.name);
   return more === undefined ? result : { ...result, warnings: [...result.warnings, ...more] };
 }

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { UnitFileReader } from './check-requests.ts';
+import { CachingUnitFileParser } from './check-requests.ts';
 
 const names = [
   'a.service',
@@ -32,9 +32,9 @@ test('a unit gets the same result, whichever units with its file were checked be
   fc.assert(
     fc.property(order, fc.subarray(options, { maxLength: 2 }), (units, some) => {
       const text = ['[Service]\nExecStart=/bin/true', ...some].join('\n');
-      const reader = new UnitFileReader();
+      const reader = new CachingUnitFileParser();
       for (const name of units)
-        expect(reader.check(name, text)).toEqual(new UnitFileReader().check(name, text));
+        expect(reader.check(name, text)).toEqual(new CachingUnitFileParser().check(name, text));
     }),
     { numRuns: 300 },
   );
@@ -44,13 +44,13 @@ describe('a request with too many options is refused', () => {
   const options = (count: number): string => `[Service]\n${'A=b\n'.repeat(count)}`;
 
   test('in its files', () => {
-    const reader = new UnitFileReader();
+    const reader = new CachingUnitFileParser();
     for (let i = 0; i < 8; i += 1) reader.read(options(120_000 + i));
     expect(() => reader.read(options(50_000))).toThrow('more than 1000000 options');
   });
 
   test('in the instances of a template', () => {
-    const reader = new UnitFileReader();
+    const reader = new CachingUnitFileParser();
     const text = `[Service]\nExecStart=/${'a'.repeat(500_000)}\n`;
     for (let i = 0; i < 536; i += 1) reader.check(`web@${i}.service`, text);
     expect(() => reader.check('web@last.service', text)).toThrow('more than 256 MiB of options');

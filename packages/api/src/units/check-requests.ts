@@ -1,5 +1,5 @@
 import {
-  factsOf,
+  unitFactsOf,
   hashUnitFile,
   OptionSizeLimiter,
   parseUnitFile,
@@ -9,21 +9,21 @@ import {
   UnitFileSyntaxError,
 } from '@muster/core';
 import type { UnitFile } from '@muster/core';
-import type { UnitRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol';
 import { checkUnitFileLeniently } from '../files/check-texts.ts';
-import { HttpError, unitProblem } from '../http/http-error.ts';
-import type { UnitProblem } from '../http/http-error.ts';
-import type { CheckedUnitRequest, UnitContent } from './decide-unit-write.ts';
+import { HttpError, unitRefusal } from '../http/http-error.ts';
+import type { UnitRefusal } from '../http/http-error.ts';
+import type { CheckedUnitRequest, ParsedUnitFileContent } from './decide-unit-write.ts';
 
 interface Parsed {
-  readonly content: UnitContent;
+  readonly content: ParsedUnitFileContent;
   readonly file: UnitFile;
 }
 
 /** The result of checking a unit file for a unit with a certain name. */
-export interface CheckedContent {
+export interface UnitFileCheckResult {
   /** The unit file must not be stored if there are any. */
-  readonly problems: readonly UnitProblem[];
+  readonly problems: readonly UnitRefusal[];
   readonly warnings: readonly string[];
   /** What systemd would refuse in the file. See `UnitFileCheck`. */
   readonly systemdRefusals: readonly string[];
@@ -34,10 +34,10 @@ export interface CheckedContent {
  * Parses and checks unit files. Results are cached, because many instances have the same text. A
  * reader is made for each request, and throws an {@link HttpError} 413 if that has too many options.
  */
-export class UnitFileReader {
+export class CachingUnitFileParser {
   readonly #parsed = new Map<string, Parsed | UnitFileSyntaxError>();
   /** The cached results, by text and then by unit name or the key from `likenessOf`. */
-  readonly #checked = new Map<string, Map<string, CheckedContent>>();
+  readonly #checked = new Map<string, Map<string, UnitFileCheckResult>>();
   readonly #ofFiles = new OptionSizeLimiter('files');
   readonly #ofUnits = new OptionSizeLimiter('units');
 
@@ -50,8 +50,8 @@ export class UnitFileReader {
     return parsed;
   }
 
-  check(name: string, text: string): CheckedContent {
-    const byName = this.#checked.get(text) ?? new Map<string, CheckedContent>();
+  check(name: string, text: string): UnitFileCheckResult {
+    const byName = this.#checked.get(text) ?? new Map<string, UnitFileCheckResult>();
     this.#checked.set(text, byName);
     const known = byName.get(name);
     if (known !== undefined) return known;
@@ -100,12 +100,12 @@ function parse(text: string): Parsed | UnitFileSyntaxError {
  * Checks requests as far as that is possible without data from etcd. `checked` has the order of the
  * requests. If there are problems, nothing may be stored.
  */
-export function checkRequests(
-  requests: readonly UnitRequest[],
-  reader: UnitFileReader,
-): { checked: readonly CheckedUnitRequest[]; problems: readonly UnitProblem[] } {
+export function precheckUnitRequests(
+  requests: readonly UnitWriteRequest[],
+  reader: CachingUnitFileParser,
+): { checked: readonly CheckedUnitRequest[]; problems: readonly UnitRefusal[] } {
   const checked: CheckedUnitRequest[] = [];
-  const problems: UnitProblem[] = [];
+  const problems: UnitRefusal[] = [];
   for (const request of requests) {
     const { name, file, desiredState, restart, startFailed, stop, replace, rolling } = request;
     const parsed = file === undefined ? null : reader.read(file);
@@ -129,7 +129,7 @@ export function checkRequests(
   return { checked, problems };
 }
 
-function checkContent(name: string, parsed: Parsed | UnitFileSyntaxError): CheckedContent {
+function checkContent(name: string, parsed: Parsed | UnitFileSyntaxError): UnitFileCheckResult {
   if (parsed instanceof UnitFileSyntaxError) {
     const problems = [syntaxProblem(name, parsed)];
     return { problems, warnings: [], systemdRefusals: [], isGlobal: false };
@@ -137,12 +137,12 @@ function checkContent(name: string, parsed: Parsed | UnitFileSyntaxError): Check
   const { file, content } = parsed;
   const { problems, ...rest } = checkUnitFileLeniently(file, name);
   return {
-    problems: problems.map((problem) => unitProblem(name, 'unit-file', problem)),
+    problems: problems.map((problem) => unitRefusal(name, 'unit-file', problem)),
     ...rest,
-    isGlobal: factsOf(name, content.text).isGlobal,
+    isGlobal: unitFactsOf(name, content.text).isGlobal,
   };
 }
 
-function syntaxProblem(name: string, { line, reason }: UnitFileSyntaxError): UnitProblem {
-  return unitProblem(name, 'unit-file-syntax', reason, { line });
+function syntaxProblem(name: string, { line, reason }: UnitFileSyntaxError): UnitRefusal {
+  return unitRefusal(name, 'unit-file-syntax', reason, { line });
 }

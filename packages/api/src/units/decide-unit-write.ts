@@ -1,8 +1,8 @@
 import {
   bumpMachineCounters,
   bumpRestartCounter,
-  endsWhenDone,
-  factsOf,
+  isInactiveWhenDone,
+  unitFactsOf,
   carryOverRerun,
   tryParseUnitFile,
 } from '@muster/core';
@@ -17,12 +17,12 @@ import type {
 } from '@muster/core';
 import type { KeptCopy } from '@muster/core/recovery';
 import { storedFailureOfUnitFile } from '../changes/failed-file.ts';
-import { unitProblem } from '../http/http-error.ts';
-import type { UnitProblem } from '../http/http-error.ts';
+import { unitRefusal } from '../http/http-error.ts';
+import type { UnitRefusal } from '../http/http-error.ts';
 import type { UnitPlacements } from './unit-placements.ts';
 
 /** A unit file that was parsed successfully. */
-export interface UnitContent {
+export interface ParsedUnitFileContent {
   readonly hash: string;
   /** Normalised text. */
   readonly text: string;
@@ -41,7 +41,7 @@ export interface CheckedUnitRequest {
   readonly template: string | null;
   readonly isTemplate: boolean;
   /** The unit file, or null if the request contains none. */
-  readonly content: UnitContent | null;
+  readonly content: ParsedUnitFileContent | null;
   /** Null if the request names no desired state. */
   readonly desiredState: DesiredState | null;
   /** True restarts the unit on all its machines, and a list only on those machines. */
@@ -56,7 +56,7 @@ export interface CheckedUnitRequest {
 }
 
 /** Whether the decision depends on where the unit runs now. */
-export function needsPlacements({ restart, startFailed }: CheckedUnitRequest): boolean {
+export function writeNeedsPlacements({ restart, startFailed }: CheckedUnitRequest): boolean {
   return startFailed || typeof restart !== 'boolean';
 }
 
@@ -64,10 +64,10 @@ export interface UnitWriteContext {
   /** The stored unit, or null if it does not exist. */
   readonly current: StoredUnit | null;
   /** The template's file, from the same request or from etcd. Null if there is none. */
-  readonly template: UnitContent | null;
+  readonly template: ParsedUnitFileContent | null;
   /** The project of the stored template. A new instance belongs to it, too. */
   readonly templateProject?: Unit['project'];
-  /** Where the unit runs now. It is `noPlacements` unless `needsPlacements` is true. */
+  /** Where the unit runs now. It is `noPlacements` unless `writeNeedsPlacements` is true. */
   readonly placements: UnitPlacements;
   /** The records of rolling changes, by `RollingChange.name`. */
   readonly changes: ReadonlyMap<string, RollingChange>;
@@ -92,7 +92,7 @@ export type UnitWriteDecision =
       readonly wasLoaded?: true;
     }
   | { readonly type: 'nothing'; readonly stored: StoredUnit }
-  | { readonly type: 'refused'; readonly problem: UnitProblem };
+  | { readonly type: 'refused'; readonly problem: UnitRefusal };
 
 /** Decides what to write for one request. `nothing`: the unit is already as requested. */
 export function decideUnitWrite(
@@ -109,7 +109,7 @@ export function decideUnitWrite(
   }
   if ('type' in content) return content;
   const isOnMachines = request.isTemplate && wanted.desiredState === 'loaded';
-  if (isOnMachines && !factsOf(request.name, content.text).isGlobal) {
+  if (isOnMachines && !unitFactsOf(request.name, content.text).isGlobal) {
     if (request.desiredState === null) return refuseLoadedTemplate(request);
     const message = `cannot activate template "${request.name}": only one with Global=true in [X-Fleet] can be loaded, for instances that systemd starts`;
     return refuse(request, 400, 'template', message);
@@ -208,9 +208,9 @@ function withoutPendingRestart(
 function rerunPart(
   { name, restart }: CheckedUnitRequest,
   before: Unit | undefined,
-  next: UnitContent & Target,
+  next: ParsedUnitFileContent & Target,
 ): Pick<Unit, 'rerun'> {
-  const isRerun = before !== undefined && restart !== false && factsOf(name, next.text).isOnce;
+  const isRerun = before !== undefined && restart !== false && unitFactsOf(name, next.text).isOnce;
   return isRerun ? { rerun: before.modRevision } : carryOverRerun(before, next);
 }
 
@@ -310,7 +310,7 @@ function machinesToStart(
  */
 function isDoneWhenDown(text: StoredUnit['file']): boolean {
   const file = tryParseUnitFile(text);
-  return file === null || endsWhenDone(file);
+  return file === null || isInactiveWhenDone(file);
 }
 
 function target(desiredState: DesiredState, { restarts, perMachine }: RestartCounters): Target {
@@ -336,7 +336,7 @@ function refuseOnMachines(
 function chooseContent(
   request: CheckedUnitRequest,
   { current, template }: UnitWriteContext,
-): UnitContent | Refused {
+): ParsedUnitFileContent | Refused {
   const given = request.content ?? (current === null || request.replace ? template : null);
   if (current === null) return given ?? refuseMissing(request);
   const stored = current.file === null ? null : { hash: current.unit.hash, text: current.file };
@@ -363,12 +363,12 @@ function refuseMissing(request: CheckedUnitRequest): Refused {
 function refuseLoadedTemplate({ name }: CheckedUnitRequest): Refused {
   const reason =
     'a template that is loaded needs Global=true in [X-Fleet]: add it, or unload the template first';
-  return { type: 'refused', problem: unitProblem(name, 'unit-file', reason) };
+  return { type: 'refused', problem: unitRefusal(name, 'unit-file', reason) };
 }
 
 function refuse(
   { name }: CheckedUnitRequest,
-  status: UnitProblem['status'],
+  status: UnitRefusal['status'],
   code: string,
   message: string,
 ): Refused {
@@ -402,5 +402,5 @@ export function decideKeptUnitWrite(
     ? ['the cluster lacks', `"musterctl destroy ${name}" ends it`]
     : ['this would replace', `"musterctl accept --replace ${name}" lets the backup win`];
   const reason = `it is kept since the restore, with a file that ${why}: "musterctl accept --save DIR" writes that out, "musterctl start --replace FILE" gives it another one, and ${way}`;
-  return { type: 'refused', problem: unitProblem(name, 'kept', reason, { status: 409 }) };
+  return { type: 'refused', problem: unitRefusal(name, 'kept', reason, { status: 409 }) };
 }

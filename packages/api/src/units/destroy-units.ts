@@ -1,4 +1,4 @@
-import { factsOf } from '@muster/core';
+import { unitFactsOf } from '@muster/core';
 import type { Origin, UnitRegistry, UnitWrite } from '@muster/core';
 import type { DestroyResultBody } from '@muster/protocol';
 import { retryOnConflict } from '../http/retry.ts';
@@ -38,7 +38,7 @@ export async function destroyUnits(
               result: 'destroyed',
               revision: result.revision,
               ...renderOwningProject(stored.get(name)?.unit ?? {}),
-              ...(factsOf(name, stored.get(name)?.file).isSticky ? { isSticky: true } : {}),
+              ...(unitFactsOf(name, stored.get(name)?.file).isSticky ? { isSticky: true } : {}),
             }
           : { name, result: 'conflict', revision: 0 },
       );

@@ -1,7 +1,7 @@
-import { factsOf, MusterError } from '@muster/core';
+import { unitFactsOf, MusterError } from '@muster/core';
 import type { Clock, UnitRegistry } from '@muster/core';
-import type { WaitLine, WaitRequest } from '@muster/protocol';
-import { recordsOfDetail } from '../render/current-state.ts';
+import type { WaitProgressLine, WaitRequest } from '@muster/protocol';
+import { unitWithCopiesOfDetail } from '../render/current-state.ts';
 import { waitOutcome } from './wait-outcome.ts';
 
 interface Sources {
@@ -23,7 +23,7 @@ export async function waitByDirectPolling(
   sources: Sources,
   request: Required<WaitRequest>,
   opening: Promise<unknown>,
-): Promise<readonly WaitLine[] | null> {
+): Promise<readonly WaitProgressLine[] | null> {
   const isPlaced = request.until === 'launched' || request.until === 'loaded';
   if (request.rolling !== null) return null;
   if (!isPlaced || request.machines !== null || request.units.length > maxUnits) return null;
@@ -43,7 +43,7 @@ async function poll(
   sources: Sources,
   request: Required<WaitRequest>,
   signal: AbortSignal,
-): Promise<readonly WaitLine[] | null> {
+): Promise<readonly WaitProgressLine[] | null> {
   const names = [...new Set(request.units)];
   for (let attempt = 1; ; attempt += 1) {
     await sources.clock.sleep(Math.min(maxPauseMs, attempt * firstPauseMs), signal);
@@ -59,13 +59,13 @@ async function doneLine(
   { units }: Sources,
   request: Required<WaitRequest>,
   name: string,
-): Promise<WaitLine | 'pending' | 'give-up'> {
+): Promise<WaitProgressLine | 'pending' | 'give-up'> {
   const detail = await units.detail(name);
   if (detail === null || detail.revision < request.afterRevision) return 'give-up';
-  const facts = factsOf(name, detail.file);
+  const facts = unitFactsOf(name, detail.file);
   if (facts.isGlobal) return 'give-up';
   const subject = {
-    ...recordsOfDetail(detail),
+    ...unitWithCopiesOfDetail(detail),
     isGlobal: false,
     hasCheck: () => facts.requirements.check !== null,
     hasMatchingMachine: true,

@@ -1,28 +1,28 @@
-import { closestWithin, NotFoundError, shortList } from '@muster/core';
-import type { ClusterSnapshot, Explanation } from '@muster/core';
+import { closestWordWithin, NotFoundError, shortList } from '@muster/core';
+import type { ClusterSnapshot, UnitExplanation } from '@muster/core';
 import { isRestorePending, keptCopiesOf, keptCopyDifference } from '@muster/core/recovery';
-import type { ExplanationBody, UnitsPlannedBody } from '@muster/protocol';
+import type { ExplanationBody, UnitsDryRunBody } from '@muster/protocol';
 import type { ApiContext, PlanningWriteContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
-import { snapshotForRequest, storeOutageField } from '../lists/list-snapshot.ts';
+import { snapshotForRequest, etcdOutageField } from '../lists/list-snapshot.ts';
 import { readPlanRequest, unitNameInPath } from '../v1/read-request.ts';
 import { dryRunUnits } from './write-units.ts';
 import { writeContextOf } from '../http/context.ts';
 
 /** Explains a unit's placement from this musterd's own snapshot, so it works without a leader. */
-export async function getExplanation(exchange: HttpExchange, context: ApiContext): Promise<void> {
+export async function serveExplanation(exchange: HttpExchange, context: ApiContext): Promise<void> {
   const name = unitNameInPath(exchange);
   const snapshot = await snapshotForRequest(exchange, context);
   const explanation = withRestoreNotes(snapshot, name, context.explainer.explain(snapshot, name));
   if (explanation === null) throw new NotFoundError(notFoundMessage(name, snapshot));
   const body: ExplanationBody = { revision: snapshot.revision, ...explanation };
-  sendJson(exchange.res, 200, { ...body, ...(await storeOutageField(context)) });
+  sendJson(exchange.res, 200, { ...body, ...(await etcdOutageField(context)) });
 }
 
 /** Handles `POST /v1/plan`, the dry run of a write of units. */
-export async function postPlan(exchange: HttpExchange, context: ApiContext): Promise<void> {
+export async function serveUnitsDryRun(exchange: HttpExchange, context: ApiContext): Promise<void> {
   const request = readPlanRequest(await readJson(exchange));
   sendJson(exchange.res, 200, await planUnits(writeContextOf(exchange, context), request));
 }
@@ -30,7 +30,7 @@ export async function postPlan(exchange: HttpExchange, context: ApiContext): Pro
 export async function planUnits(
   writer: Pick<PlanningWriteContext, 'units' | 'explainer' | 'origin'>,
   { units: requests, destroy }: ReturnType<typeof readPlanRequest>,
-): Promise<UnitsPlannedBody> {
+): Promise<UnitsDryRunBody> {
   const { units: registry, explainer, origin } = writer;
   const dryRun = await dryRunUnits(registry, requests, origin);
   const snapshot = (await registry.cluster()).snapshot();
@@ -64,14 +64,14 @@ export async function planUnits(
 }
 
 /** For a unit that has a machine, leaves out why it is not on the others. */
-function summarize({ machines, ...explanation }: Explanation): Explanation {
+function summarize({ machines, ...explanation }: UnitExplanation): UnitExplanation {
   if (explanation.status !== 'placed') return { ...explanation, machines };
   const own = machines.filter(({ verdict }) => verdict === 'holds' || verdict === 'takes');
   return { ...explanation, machines: own };
 }
 
 function notFoundMessage(name: string, { units }: ClusterSnapshot): string {
-  const near = closestWithin(name, units.keys(), Math.max(2, Math.floor(name.length / 4)));
+  const near = closestWordWithin(name, units.keys(), Math.max(2, Math.floor(name.length / 4)));
   const hint = near === null ? '' : `; the nearest name is "${near}"`;
   return `unit "${name}" does not exist${hint}`;
 }
@@ -89,8 +89,8 @@ const differences = {
 function withRestoreNotes(
   snapshot: ClusterSnapshot,
   unit: string,
-  explanation: Explanation | null,
-): Explanation | null {
+  explanation: UnitExplanation | null,
+): UnitExplanation | null {
   const hold = isRestorePending(snapshot.restore)
     ? ['no unit changes before "musterctl accept"']
     : [];

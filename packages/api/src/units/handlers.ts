@@ -1,13 +1,13 @@
 import { NotFoundError } from '@muster/core';
-import { rowKeys } from '@muster/protocol';
+import { listRowKeyFunctions } from '@muster/protocol';
 import type {
   StatesBody,
-  UnitRequest,
-  UnitResultBody,
+  UnitWriteRequest,
+  UnitWriteResultBody,
   UnitsBody,
-  WaitLine,
+  WaitProgressLine,
 } from '@muster/protocol';
-import { bytesChargedForUnits } from '../access/hourly-budgets.ts';
+import { budgetBytesForUnits } from '../access/hourly-budgets.ts';
 import { addAuditUnits } from '../http/audit.ts';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
@@ -27,9 +27,9 @@ import {
 } from '../v1/read-request.ts';
 import { destroyUnits } from './destroy-units.ts';
 import { waitByDirectPolling } from './direct-polling.ts';
-import { getExplanation, postPlan } from './explain-units.ts';
+import { serveExplanation, serveUnitsDryRun } from './explain-units.ts';
 import { restoreHoldField } from './held-requests.ts';
-import { writeWithWarnings } from './lint-units.ts';
+import { writeAndLintUnits } from './lint-units.ts';
 import type { unitOperations } from './operations.ts';
 import { waitForUnits } from './wait.ts';
 import { writeUnits } from './write-units.ts';
@@ -37,7 +37,7 @@ import { writeUnits } from './write-units.ts';
 export function unitHandlers(context: ApiContext): HandlersOf<typeof unitOperations> {
   return {
     '/v1/units': {
-      GET: incrementalListHandler(context, 'units', rowKeys.units, (s): UnitsBody => {
+      GET: incrementalListHandler(context, 'units', listRowKeyFunctions.units, (s): UnitsBody => {
         return { revision: s.revision, units: renderUnits(s) };
       }),
       POST: (exchange) => postUnits(exchange, context),
@@ -48,14 +48,19 @@ export function unitHandlers(context: ApiContext): HandlersOf<typeof unitOperati
       PUT: (exchange) => putUnit(exchange, context),
       DELETE: (exchange) => deleteUnit(exchange, context),
     },
-    '/v1/units/{name}/explanation': { GET: (exchange) => getExplanation(exchange, context) },
+    '/v1/units/{name}/explanation': { GET: (exchange) => serveExplanation(exchange, context) },
     '/v1/states': {
-      GET: incrementalListHandler(context, 'states', rowKeys.states, (s): StatesBody => {
-        const pending = context.explainer.pending(s);
-        return { revision: s.revision, states: renderStates(s), pending };
-      }),
+      GET: incrementalListHandler(
+        context,
+        'states',
+        listRowKeyFunctions.states,
+        (s): StatesBody => {
+          const pending = context.explainer.pending(s);
+          return { revision: s.revision, states: renderStates(s), pending };
+        },
+      ),
     },
-    '/v1/plan': { POST: (exchange) => postPlan(exchange, context) },
+    '/v1/plan': { POST: (exchange) => serveUnitsDryRun(exchange, context) },
     '/v1/wait': { POST: (exchange) => postWait(exchange, context) },
   };
 }
@@ -86,20 +91,20 @@ async function postUnits(exchange: HttpExchange, context: ApiContext): Promise<v
 }
 
 async function writeRequests(
-  requests: readonly UnitRequest[],
+  requests: readonly UnitWriteRequest[],
   exchange: HttpExchange,
   context: ApiContext,
-): Promise<readonly UnitResultBody[]> {
+): Promise<readonly UnitWriteResultBody[]> {
   const names = requests.map(({ name }) => name);
   addAuditUnits(exchange.req, names);
   if (exchange.budget !== undefined) {
     const { units, files } = (await context.units.cluster()).snapshot();
     // The unit files count against the budget, because each write of a unit stores its file again.
     const texts = new Set(names.map((name) => files.get(units.get(name)?.hash ?? '') ?? ''));
-    exchange.budget.spend('etcd', bytesChargedForUnits(names.length, texts));
+    exchange.budget.spend('etcd', budgetBytesForUnits(names.length, texts));
   }
   const write = () => writeUnits(context, requests, writeContextOf(exchange, context).origin);
-  return writeWithWarnings(context, requests, write);
+  return writeAndLintUnits(context, requests, write);
 }
 
 async function postDestroy(exchange: HttpExchange, context: ApiContext): Promise<void> {
@@ -145,7 +150,7 @@ async function postWait(exchange: HttpExchange, context: ApiContext): Promise<vo
   view.snapshot();
   res.writeHead(200, headers);
   res.flushHeaders();
-  const send = (lines: readonly WaitLine[]): void => {
+  const send = (lines: readonly WaitProgressLine[]): void => {
     // Drop progress lines for a client that does not read, or they would fill the memory.
     const isIdle = lines[0]?.type === 'waiting' && res.writableNeedDrain;
     if (!signal.aborted && !isIdle) res.write(asText(lines));
@@ -154,6 +159,6 @@ async function postWait(exchange: HttpExchange, context: ApiContext): Promise<vo
   res.end();
 }
 
-function asText(lines: readonly WaitLine[]): string {
+function asText(lines: readonly WaitProgressLine[]): string {
   return lines.map((line) => `${JSON.stringify(line)}\n`).join('');
 }

@@ -1,10 +1,10 @@
 import { companionUnitNames, companionWarnings, tryParseUnitFile, withTimeout } from '@muster/core';
-import type { Clock, KnownUnit, UnitFile, UnitLinter, UnitRegistry } from '@muster/core';
+import type { Clock, CompanionUnit, UnitFile, UnitLinter, UnitRegistry } from '@muster/core';
 import type {
   ProjectPlanBody,
-  ProjectRequest,
-  UnitRequest,
-  UnitResultBody,
+  ProjectApplyRequest,
+  UnitWriteRequest,
+  UnitWriteResultBody,
 } from '@muster/protocol';
 
 interface Sources {
@@ -24,11 +24,11 @@ const maxPlannedFiles = 200;
  * companions: units that systemd starts on the same machine, such as the service of a timer.
  * @param write - carries out the requests
  */
-export async function writeWithWarnings(
+export async function writeAndLintUnits(
   { units, linter, clock }: Sources,
-  requests: readonly UnitRequest[],
-  write: () => Promise<readonly UnitResultBody[]>,
-): Promise<readonly UnitResultBody[]> {
+  requests: readonly UnitWriteRequest[],
+  write: () => Promise<readonly UnitWriteResultBody[]>,
+): Promise<readonly UnitWriteResultBody[]> {
   const files = new Map(
     requests.flatMap(({ name, file }) => (file === undefined ? [] : [[name, file]])),
   );
@@ -50,7 +50,7 @@ export async function writeWithWarnings(
 /** Adds the findings of systemd to the warnings of the units for which a plan has a new file. */
 export async function withSystemdWarnings(
   { linter, clock }: Sources,
-  { units = [] }: ProjectRequest,
+  { units = [] }: ProjectApplyRequest,
   plan: ProjectPlanBody,
 ): Promise<ProjectPlanBody> {
   const isNew = new Set(
@@ -97,7 +97,7 @@ async function missingCompanions(
   // The units are already written. If etcd fails now, only these warnings are missing.
   const stored = await registry.units([...names]).catch(() => null);
   if (stored === null) return new Map();
-  const find = (name: string): KnownUnit | null => {
+  const find = (name: string): CompanionUnit | null => {
     const found = stored.get(name);
     const file = found?.file == null ? null : tryParseUnitFile(found.file);
     if (found === undefined || file === null) return null;

@@ -3,7 +3,7 @@ import { openFakeRegistry } from '../../../registry/src/fake-registry.ts';
 import { MemoryStore } from '../../../registry/src/memory/memory-store.ts';
 import { assignment, state as up, unit } from '../testing/active-unit.ts';
 import { fakePeers } from '../testing/fake-peers.ts';
-import { readLiveStates } from './live-states.ts';
+import { queryLiveUnitStates } from './live-states.ts';
 import type { LiveStateOptions } from './live-states.ts';
 import { readPlacements } from './unit-placements.ts';
 
@@ -34,7 +34,7 @@ function machinesWith(answers: Answers, asked: string[] = []): LiveStateOptions 
 /** Returns a line for each machine that has answered. */
 async function read(machines: readonly string[], answers: Answers): Promise<string[]> {
   const copies = machines.map((machine) => ({ unit: unit.name, machine }));
-  const found = (await readLiveStates(copies, machinesWith(answers))).get(unit.name) ?? [];
+  const found = (await queryLiveUnitStates(copies, machinesWith(answers))).get(unit.name) ?? [];
   return [...found].map(([machine, now]) => `${machine} ${now.activeState} ${now.subState}`);
 }
 

@@ -15,7 +15,7 @@ export interface LiveStateOptions extends Partial<PeerContext> {
 export type UnitCopy = Pick<UnitState, 'unit' | 'machine'>;
 
 /** Above this number of copies, the machines are not asked, and their reports in etcd are used. */
-export const maxLiveReads = 10;
+export const maxLiveStateCopies = 10;
 const timeoutMs = 1000;
 
 /**
@@ -24,12 +24,12 @@ const timeoutMs = 1000;
  * start`, the unit would still seem active and would stay down.
  * @returns the states by unit and machine, without machines that took longer than a second
  */
-export async function readLiveStates(
+export async function queryLiveUnitStates(
   copies: readonly UnitCopy[],
   options: LiveStateOptions,
 ): Promise<ReadonlyMap<string, ReadonlyMap<string, SystemdState>>> {
   const found = new Map<string, Map<string, SystemdState>>();
-  if (copies.length > maxLiveReads) return found;
+  if (copies.length > maxLiveStateCopies) return found;
   await Promise.all(
     copies.map(async (copy) => {
       const state = await readState(copy, options);

@@ -1,4 +1,4 @@
-import { factsOf, onceJobMisuses, tryParseUnitFile, triggeredUnit } from '@muster/core';
+import { unitFactsOf, onceJobMisuses, tryParseUnitFile, triggeredUnit } from '@muster/core';
 import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { olderVersionProblem } from '../http/assert-supported.ts';
 import type { StoredUnit } from './decide-unit-write.ts';
@@ -8,9 +8,9 @@ type NewFiles = ReadonlyMap<string, string | null>;
 
 const triggerNames = /\.(?:timer|path|socket)$/;
 
-/** A cheap filter. If it is false for all new files, `onceProblem` need not be called. */
-export function mayConcernOnce(name: string, text: string): boolean {
-  return factsOf(name, text).isOnce || mayMisuse(name, text);
+/** A cheap filter. If it is false for all new files, `onceOptionProblem` need not be called. */
+export function mayHaveOnceOption(name: string, text: string): boolean {
+  return unitFactsOf(name, text).isOnce || mayMisuse(name, text);
 }
 
 function mayMisuse(name: string, text: string): boolean {
@@ -18,8 +18,8 @@ function mayMisuse(name: string, text: string): boolean {
 }
 
 /** Returns why `Once=yes` would not work in the cluster with these files, or null if it would. */
-export function onceProblem(snapshot: ClusterSnapshot, files: NewFiles): string | null {
-  const jobs = [...files].filter(([name, text]) => factsOf(name, text).isOnce);
+export function onceOptionProblem(snapshot: ClusterSnapshot, files: NewFiles): string | null {
+  const jobs = [...files].filter(([name, text]) => unitFactsOf(name, text).isOnce);
   const older = jobs[0] === undefined ? null : olderVersionProblem(snapshot, 'once');
   if (older !== null) return `${jobs[0]?.[0]} has Once=yes, but ${older}`;
   for (const name of jobs.length > 0 ? allNames(snapshot, files) : files.keys()) {
@@ -30,7 +30,7 @@ export function onceProblem(snapshot: ClusterSnapshot, files: NewFiles): string 
       const other = textOf(snapshot, files, unit);
       if (other === null) return null;
       // Two units that the request leaves as they are give no reason to refuse it.
-      return (files.has(name) || files.has(unit)) && factsOf(unit, other).isOnce;
+      return (files.has(name) || files.has(unit)) && unitFactsOf(unit, other).isOnce;
     });
     if (problem !== undefined) return problem;
   }
@@ -38,14 +38,14 @@ export function onceProblem(snapshot: ClusterSnapshot, files: NewFiles): string 
 }
 
 /** Warns, by unit, of services that were started only by their timers and are now launched. */
-export async function timerWarnings(
+export async function timerLaunchWarnings(
   registry: UnitRegistry,
   launched: readonly { readonly name: string; readonly text: string }[],
 ): Promise<ReadonlyMap<string, string>> {
   const services = new Set(launched.map(({ name }) => name).filter((n) => n.endsWith('.service')));
   if (services.size === 0) return new Map();
   // Reading the whole cluster is expensive, so timers of another name are sought only for oneshots.
-  const timers = launched.some(({ name, text }) => factsOf(name, text).isOneshot)
+  const timers = launched.some(({ name, text }) => unitFactsOf(name, text).isOneshot)
     ? allTimers((await registry.cluster()).snapshot())
     : (
         await registry.units([...services].map((name) => name.replace(/service$/, 'timer')))

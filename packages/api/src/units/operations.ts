@@ -1,9 +1,9 @@
-import { longListQuery } from '@muster/protocol/schemas/queries';
+import { incrementalListQuery } from '@muster/protocol/schemas/queries';
 import * as requests from '@muster/protocol/schemas/requests';
 import * as units from '@muster/protocol/schemas/unit-responses';
-import { waitLine } from '@muster/protocol/schemas/wait-line';
-import { snapshotOperation } from '../v1/openapi.ts';
-import type { Operations } from '../v1/openapi.ts';
+import { waitProgressLine } from '@muster/protocol/schemas/wait-line';
+import { snapshotGetOperation } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 const unitErrors = [
   'confined',
@@ -28,13 +28,13 @@ export const unitOperations = {
     GET: {
       roles: ['reader'],
       summary: 'All units.',
-      query: longListQuery,
+      query: incrementalListQuery,
       responses: { 200: units.unitsResponse },
     },
     POST: {
       deployers: 'unit-states',
       summary: 'Creates or changes units: all of them, or none if one is refused.',
-      body: requests.unitsRequest,
+      body: requests.unitsWriteRequest,
       responses: { 200: units.unitsWrittenResponse },
       errors: [...unitErrors, 'restore-held'],
     },
@@ -57,8 +57,8 @@ export const unitOperations = {
     },
     PUT: {
       summary: 'Creates (201) or changes a unit.',
-      body: requests.namedUnitRequest,
-      responses: { 200: units.unitResult, 201: units.unitResult },
+      body: requests.putUnitRequest,
+      responses: { 200: units.unitWriteResult, 201: units.unitWriteResult },
       errors: [...unitErrors, 'restore-held'],
     },
     DELETE: {
@@ -69,7 +69,7 @@ export const unitOperations = {
     },
   },
   '/v1/units/{name}/explanation': {
-    GET: snapshotOperation(
+    GET: snapshotGetOperation(
       'Why the unit is on its machines, or why it is on none.',
       units.explanationResponse,
       ['not-found'],
@@ -79,16 +79,16 @@ export const unitOperations = {
     GET: {
       roles: ['reader'],
       summary: 'What systemd says of all units, and which units wait for a machine.',
-      query: longListQuery,
-      responses: { 200: units.statesResponse },
+      query: incrementalListQuery,
+      responses: { 200: units.unitStatesResponse },
     },
   },
   '/v1/plan': {
     POST: {
       isReadOnly: true,
       summary: 'What `POST /v1/units` would do. Nothing is written.',
-      body: requests.planRequest,
-      responses: { 200: units.unitsPlannedResponse },
+      body: requests.unitsDryRunRequest,
+      responses: { 200: units.unitsDryRunResponse },
       errors: unitErrors,
     },
   },
@@ -98,8 +98,8 @@ export const unitOperations = {
       isReadOnly: true,
       summary: 'Waits until units have reached a state. Answers with lines of JSON.',
       body: requests.waitRequest,
-      responses: { 200: waitLine },
+      responses: { 200: waitProgressLine },
       contentType: 'application/x-ndjson',
     },
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

@@ -1,11 +1,11 @@
-import type { ClusterSnapshot, StickyHome, StickyHomeContent, UnitFacts } from '@muster/core';
+import type { ClusterSnapshot, StickyHome, StickyHomeFields, UnitFacts } from '@muster/core';
 
 export function destroyedDataWarning(snapshot: ClusterSnapshot, home: StickyHome): string {
   return `its data stay on ${homeMachineName(snapshot, home)}, and only a unit of the same name returns to them`;
 }
 
 /** Warns if a sticky unit's new file lacks `Sticky=yes`, so that it could leave its data. */
-export function lostHomeWarnings(
+export function stickyRemovedWarnings(
   snapshot: ClusterSnapshot,
   name: string,
   next: Pick<UnitFacts, 'isSticky'>,
@@ -17,6 +17,6 @@ export function lostHomeWarnings(
   ];
 }
 
-export function homeMachineName({ machines }: ClusterSnapshot, home: StickyHomeContent): string {
+export function homeMachineName({ machines }: ClusterSnapshot, home: StickyHomeFields): string {
   return machines.get(home.machine)?.hostname ?? home.hostname ?? home.machine;
 }

@@ -1,14 +1,19 @@
-import { activityOf, unitFailureReason, hasCurrentCounters, waitsForTurn } from '@muster/core';
-import type { SystemdState, Unit, UnitRegistry, UnitState } from '@muster/core';
-import { viewCatchUpMs } from '../http/retry.ts';
 import {
-  currentHolders,
-  isStateForAssignment,
-  recordsInSnapshot,
-  recordsOfDetail,
+  processActivityOf,
+  unitFailureReason,
+  hasCurrentCounters,
+  waitsForTurn,
+} from '@muster/core';
+import type { SystemdState, Unit, UnitRegistry, UnitState } from '@muster/core';
+import { viewCatchUpTimeoutMs } from '../http/retry.ts';
+import {
+  currentHolderAssignments,
+  isStateUpToDate,
+  unitWithCopiesIn,
+  unitWithCopiesOfDetail,
 } from '../render/current-state.ts';
-import type { UnitRecords } from '../render/current-state.ts';
-import { maxLiveReads, readLiveStates } from './live-states.ts';
+import type { UnitWithCopies } from '../render/current-state.ts';
+import { maxLiveStateCopies, queryLiveUnitStates } from './live-states.ts';
 import type { LiveStateOptions, UnitCopy } from './live-states.ts';
 
 /** The machines of a stored unit, and those of them on which it is down. */
@@ -52,7 +57,7 @@ interface Holder {
  * @param live - states that were just read from the machines, and are newer than their reports
  */
 export function placementsOf(
-  records: UnitRecords,
+  records: UnitWithCopies,
   live: ReadonlyMap<string, SystemdState> = none,
 ): UnitPlacements {
   const down = { failed: new Set<string>(), ended: new Set<string>() };
@@ -60,7 +65,7 @@ export function placementsOf(
     const how = howDown(report, live.get(machine));
     if (how !== null) down[how].add(machine);
   }
-  const all = currentHolders(records);
+  const all = currentHolderAssignments(records);
   const behind = all.filter(({ restarts }) => restarts < records.unit.restarts);
   const assigned = new Map(behind.map(({ machine, restarts }) => [machine, restarts]));
   return {
@@ -70,9 +75,9 @@ export function placementsOf(
   };
 }
 
-function upToDateHolders(records: UnitRecords): Holder[] {
+function upToDateHolders(records: UnitWithCopies): Holder[] {
   const { unit, states } = records;
-  return currentHolders(records).flatMap((assignment) => {
+  return currentHolderAssignments(records).flatMap((assignment) => {
     const { machine } = assignment;
     const state = states.get(machine);
     const isSameContent = assignment.hash === unit.hash && hasCurrentCounters(unit, assignment);
@@ -80,26 +85,26 @@ function upToDateHolders(records: UnitRecords): Holder[] {
       (isSameContent || waitsForTurn(unit, assignment)) &&
       assignment.desiredState === unit.desiredState;
     return isUpToDate
-      ? [{ machine, report: isStateForAssignment(state, assignment) ? state : null }]
+      ? [{ machine, report: isStateUpToDate(state, assignment) ? state : null }]
       : [];
   });
 }
 
 /** Returns null if the unit is up or starting on the machine, or if nothing is known. */
 function howDown(report: UnitState | null, live?: SystemdState): 'failed' | 'ended' | null {
-  const now = live && activityOf(live);
+  const now = live && processActivityOf(live);
   // The failure may predate the assignment, whose start is then still to come. A oneshot must not
   // be started twice, so this does not count as `failed`.
   if (report === null) return now === 'failed' || now === 'restarting' ? 'ended' : null;
   if (unitFailureReason(report) !== null || now === 'failed') return 'failed';
-  const activity = now ?? activityOf(report);
+  const activity = now ?? processActivityOf(report);
   // Without a result it is not known yet whether the unit ever ran.
   if (activity === 'stopped') return now === undefined && report.result === null ? null : 'ended';
   return activity === 'stopping' || activity === 'restarting' ? 'ended' : null;
 }
 
 /** Returns the copies that may have gone down since their last report, or that have none. */
-function copiesToAsk(units: readonly UnitRecords[]): readonly UnitCopy[] {
+function copiesToAsk(units: readonly UnitWithCopies[]): readonly UnitCopy[] {
   const copies = units
     .filter(({ unit }) => unit.desiredState === 'launched')
     .flatMap((records) =>
@@ -107,10 +112,12 @@ function copiesToAsk(units: readonly UnitRecords[]): readonly UnitCopy[] {
     )
     .filter(
       ({ report }) =>
-        report === null || activityOf(report) === 'restarting' || howDown(report) === null,
+        report === null || processActivityOf(report) === 'restarting' || howDown(report) === null,
     );
   // Drop unreported copies, as of a global unit on absent machines, if they would exceed the limit.
-  return copies.length > maxLiveReads ? copies.filter(({ report }) => report !== null) : copies;
+  return copies.length > maxLiveStateCopies
+    ? copies.filter(({ report }) => report !== null)
+    : copies;
 }
 
 /**
@@ -128,9 +135,9 @@ export async function readPlacements(
   const details = await Promise.all(units.map(({ name }) => registry.detail(name)));
   const records = units.flatMap((unit, i) => {
     const detail = details[i];
-    return detail == null ? [] : [{ ...recordsOfDetail(detail), unit }];
+    return detail == null ? [] : [{ ...unitWithCopiesOfDetail(detail), unit }];
   });
-  const states = live === null ? none : await readLiveStates(copiesToAsk(records), live);
+  const states = live === null ? none : await queryLiveUnitStates(copiesToAsk(records), live);
   return new Map(
     records.map((each) => [each.unit.name, placementsOf(each, states.get(each.unit.name))]),
   );
@@ -142,6 +149,6 @@ async function placementsInView(
 ): Promise<ReadonlyMap<string, UnitPlacements>> {
   const view = await registry.cluster();
   const latest = units.reduce((max, { modRevision }) => Math.max(max, modRevision), 0);
-  const snapshot = await view.atLeast(latest, viewCatchUpMs);
-  return new Map(units.map((unit) => [unit.name, placementsOf(recordsInSnapshot(snapshot, unit))]));
+  const snapshot = await view.atLeast(latest, viewCatchUpTimeoutMs);
+  return new Map(units.map((unit) => [unit.name, placementsOf(unitWithCopiesIn(snapshot, unit))]));
 }

@@ -1,5 +1,5 @@
 import type { Assignment, Unit, UnitState } from '@muster/core';
-import type { WaitTarget } from '@muster/protocol';
+import type { AwaitedUnitState } from '@muster/protocol';
 import { deriveCurrentState } from '../render/current-state.ts';
 import { assignment, state, unit } from '../testing/active-unit.ts';
 import { waitOutcome } from './wait-outcome.ts';
@@ -31,7 +31,7 @@ function machinesOf({ present = ['m1', 'm2'], away = [] }: Row): AwaitedUnit['ma
   return new Map(present.map((id) => [id, { awaySince: away.includes(id) ? 1 : null }]));
 }
 
-function summarize(until: WaitTarget, row: Row, afterRevision = 20): string {
+function summarize(until: AwaitedUnitState, row: Row, afterRevision = 20): string {
   const outcome = waitOutcome(
     {
       ...records(row),
@@ -60,7 +60,7 @@ const loaded = { desiredState: 'loaded' } as const;
 const draining = { activeState: 'deactivating', subState: 'draining' };
 const idle = { activeState: 'inactive', subState: 'dead', result: null };
 
-test.each<[string, WaitTarget, Row, string]>([
+test.each<[string, AwaitedUnitState, Row, string]>([
   ['active', 'launched', { assignments: [{}], states: [{}] }, 'done m1'],
   ['not placed', 'launched', {}, 'pending: not placed on any machine yet'],
   ['it does not exist', 'launched', { unit: null }, 'failed -: it does not exist'],

@@ -1,5 +1,5 @@
 import {
-  activityOf,
+  processActivityOf,
   healthCheckNote,
   conditionOf,
   drainingSubState,
@@ -14,8 +14,8 @@ import {
 import type { Assignment, Machine, UnitState } from '@muster/core';
 import { describeDownload } from '@muster/core/files';
 import type { WaitRequest } from '@muster/protocol';
-import { currentHolders, isStateForAssignment } from '../render/current-state.ts';
-import type { UnitRecords } from '../render/current-state.ts';
+import { currentHolderAssignments, isStateUpToDate } from '../render/current-state.ts';
+import type { UnitWithCopies } from '../render/current-state.ts';
 
 export type WaitOutcome =
   | {
@@ -38,8 +38,8 @@ export type WaitOutcome =
     };
 
 /** What a wait needs to know about a unit; `unit` is null when it does not exist. */
-export interface AwaitedUnit extends Omit<UnitRecords, 'unit'> {
-  readonly unit: UnitRecords['unit'] | null;
+export interface AwaitedUnit extends Omit<UnitWithCopies, 'unit'> {
+  readonly unit: UnitWithCopies['unit'] | null;
   readonly isGlobal: boolean;
   /** Whether a global unit has a machine that it can run on now; see the function of this name. */
   readonly hasMatchingMachine: boolean;
@@ -51,7 +51,7 @@ export interface AwaitedUnit extends Omit<UnitRecords, 'unit'> {
   readonly hasCheck?: (hash: string) => boolean;
 }
 
-type Records = AwaitedUnit & UnitRecords;
+type Records = AwaitedUnit & UnitWithCopies;
 
 /**
  * Decides whether a unit has reached the state that the client waits for. The outcome `failed`
@@ -101,7 +101,7 @@ function whenPlaced(
     return failed(null, `its desired state is ${unit.desiredState} now`);
   }
   const records = { ...subject, unit };
-  const all = currentHolders(records);
+  const all = currentHolderAssignments(records);
   if (selected !== null) {
     const requested = all.filter(({ machine }) => selected.includes(machine));
     if (requested.length === 0) return failed(null, `it is not on ${selected.join(', ')} any more`);
@@ -179,7 +179,7 @@ function onMachine(
   const download = describeDownload(state);
   if (download !== null) return pending(`${download} on ${assignment.machine}`);
   if (state?.subState === drainingSubState) return waitsForClients(state.machine);
-  if (!isStateForAssignment(state, assignment)) {
+  if (!isStateUpToDate(state, assignment)) {
     return pending(`${assignment.machine} has not carried it out yet`);
   }
   if (until === 'launched' && state.problemDetails?.code === 'files-replaced')
@@ -214,7 +214,7 @@ function checkOutcome(state: UnitState, hasCheck: AwaitedUnit['hasCheck']): Wait
  */
 function hasReached(state: UnitState, until: 'loaded' | 'launched'): boolean {
   // A loaded unit may be active: its timer, its socket or another unit can start it.
-  if (until === 'loaded') return activityOf(state) !== 'stopping';
+  if (until === 'loaded') return processActivityOf(state) !== 'stopping';
   // Without a result it is not known yet whether the unit has run.
   return isActive(state) || (isDown(state) && state.result !== null);
 }

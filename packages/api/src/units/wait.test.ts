@@ -7,7 +7,7 @@ import type {
   UnitState,
 } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
-import type { WaitLine, WaitTarget } from '@muster/protocol';
+import type { WaitProgressLine, AwaitedUnitState } from '@muster/protocol';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
 import { assignment, state, unit } from '../testing/active-unit.ts';
 import { waitForUnits } from './wait.ts';
@@ -141,7 +141,7 @@ class View {
 
 const global = '[X-Fleet]\nGlobal=true\n';
 
-test.each<[ChangedPart, WaitTarget, (before: Cluster) => void, (then: Cluster) => void]>([
+test.each<[ChangedPart, AwaitedUnitState, (before: Cluster) => void, (then: Cluster) => void]>([
   [
     'units',
     'absent',
@@ -179,7 +179,7 @@ test.each<[ChangedPart, WaitTarget, (before: Cluster) => void, (then: Cluster) =
   const only = part === 'machines' ? ['m1'] : null;
   const view = new View(cluster, name);
   const clock = new VirtualClock();
-  const lines: WaitLine[] = [];
+  const lines: WaitProgressLine[] = [];
   const waiting = waitForUnits({
     view: view.view(),
     explainer: createExplainer(),
@@ -219,7 +219,7 @@ test.each([
     explainedAt.push(clock.monotonic() - began);
     return [];
   };
-  const lines: WaitLine[] = [];
+  const lines: WaitProgressLine[] = [];
   const waiting = waitForUnits({
     view: new View(cluster, 'a.service').view(),
     explainer: { ...createExplainer(), pending },

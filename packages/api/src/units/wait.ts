@@ -6,20 +6,26 @@ import {
   unitFactsIn,
   templateOf,
 } from '@muster/core';
-import type { ChangedRecords, Clock, ClusterSnapshot, ClusterView, Explainer } from '@muster/core';
-import type { WaitLine, WaitRequest } from '@muster/protocol';
+import type {
+  ChangedRecords,
+  Clock,
+  ClusterSnapshot,
+  ClusterView,
+  PlacementExplainer,
+} from '@muster/core';
+import type { WaitProgressLine, WaitRequest } from '@muster/protocol';
 import { storedFailureOfUnitFile } from '../changes/failed-file.ts';
-import { hasMatchingMachine } from '../render/global-machines.ts';
+import { canGlobalUnitRun } from '../render/global-machines.ts';
 import { RollingFailureDetector } from './rolling-failures.ts';
 import { waitOutcome } from './wait-outcome.ts';
 import type { AwaitedUnit } from './wait-outcome.ts';
 
-export interface WaitOptions {
+export interface WaitForUnitsOptions {
   readonly view: ClusterView;
-  readonly explainer: Explainer;
+  readonly explainer: PlacementExplainer;
   readonly clock: Clock;
   readonly request: Required<WaitRequest>;
-  readonly send: (lines: readonly WaitLine[]) => void;
+  readonly send: (lines: readonly WaitProgressLine[]) => void;
   /** Aborts when the client disconnects. */
   readonly signal: AbortSignal;
 }
@@ -44,7 +50,7 @@ const explainDelayMsPerUnit = 0.5;
  * a line for each of these units, and then `end`. Continues through an outage of etcd. Closes the
  * view.
  */
-export async function waitForUnits(options: WaitOptions): Promise<void> {
+export async function waitForUnits(options: WaitForUnitsOptions): Promise<void> {
   const { view, clock, request, send, signal } = options;
   const over = new AbortController();
   const stop = (): void => over.abort('over');
@@ -74,7 +80,7 @@ export async function waitForUnits(options: WaitOptions): Promise<void> {
 
 /** The progress of one wait. */
 class Wait {
-  readonly #options: WaitOptions;
+  readonly #options: WaitForUnitsOptions;
   /** Maps each pending unit to the reason why it has not reached the state yet. */
   readonly #pending: Map<string, string>;
   /** The pending units that no machine has. */
@@ -91,7 +97,7 @@ class Wait {
   #lastLine: number;
   #lastResult: number;
 
-  constructor(options: WaitOptions) {
+  constructor(options: WaitForUnitsOptions) {
     this.#options = options;
     this.#pending = new Map(options.request.units.map((name) => [name, 'not checked yet']));
     for (const name of this.#pending.keys()) this.#count(name, 1);
@@ -148,7 +154,7 @@ class Wait {
     send([{ type: 'waiting', pending: this.#pending.size, examples }]);
   }
 
-  end(): WaitLine {
+  end(): WaitProgressLine {
     return {
       type: 'end',
       done: this.#done,
@@ -199,9 +205,9 @@ class Wait {
     return [...names].filter((name) => this.#pending.has(name));
   }
 
-  #lines(snapshot: ClusterSnapshot, affected: Iterable<string>): WaitLine[] {
+  #lines(snapshot: ClusterSnapshot, affected: Iterable<string>): WaitProgressLine[] {
     const { request } = this.#options;
-    const lines: WaitLine[] = [];
+    const lines: WaitProgressLine[] = [];
     const changes = new RollingFailureDetector(snapshot, (name) => this.#subject(name, snapshot));
     for (const unit of new Set([...affected, ...this.#inTurn, ...this.#watched])) {
       const subject = this.#subject(unit, snapshot);
@@ -252,7 +258,7 @@ class Wait {
       assignments: snapshot.assignments.get(name) ?? none,
       states: snapshot.states.get(name) ?? none,
       isGlobal: facts.isGlobal,
-      hasMatchingMachine: !facts.isGlobal || hasMatchingMachine(facts.requirements, snapshot),
+      hasMatchingMachine: !facts.isGlobal || canGlobalUnitRun(facts.requirements, snapshot),
       machines: snapshot.machines,
     };
   }

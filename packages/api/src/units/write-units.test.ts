@@ -1,4 +1,4 @@
-import type { UnitRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { writeUnits } from './write-units.ts';
 
@@ -17,7 +17,7 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.close());
 
-function write(...requests: UnitRequest[]): ReturnType<typeof writeUnits> {
+function write(...requests: UnitWriteRequest[]): ReturnType<typeof writeUnits> {
   const refuse = (): Promise<never> => Promise.reject(new Error('no machine answers'));
   const machines = { inspector: { status: refuse }, peers: refuse, self: { machineId: '' } };
   const units = isCopyEmpty ? { ...cluster.units, seemsAbsent: () => true } : cluster.units;

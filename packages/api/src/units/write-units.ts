@@ -1,25 +1,25 @@
 import { randomUUID } from 'node:crypto';
-import { factsOf, StoreFullError } from '@muster/core';
+import { unitFactsOf, StoreFullError } from '@muster/core';
 import type { Origin, Unit, UnitRegistry } from '@muster/core';
-import type { UnitRequest, UnitResultBody } from '@muster/protocol';
+import type { UnitWriteRequest, UnitWriteResultBody } from '@muster/protocol';
 import { failedChangeNotes } from '../changes/change-notes.ts';
 import { readApplicableChanges } from '../changes/failed-file.ts';
-import { pinTrees, requirePinnedTrees, unitFilesOfWrites } from '../files/check-texts.ts';
+import { protectTreesFromGc, withTreeGcGuard, unitFilesOfWrites } from '../files/check-texts.ts';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
-import { assertNoUnitProblems, HttpError } from '../http/http-error.ts';
-import type { UnitProblem } from '../http/http-error.ts';
+import { assertNoUnitRefusals, HttpError } from '../http/http-error.ts';
+import type { UnitRefusal } from '../http/http-error.ts';
 import { retryOnConflict } from '../http/retry.ts';
 import { assertNoConfinementViolations } from '../limits/violations.ts';
 import { renderOwningProject } from '../render/render.ts';
-import { writeUnitsClaimingHosts } from '../routes/claim-hosts.ts';
+import { writeUnitsClaimingDomains } from '../routes/claim-hosts.ts';
 import { validateWritesInCluster, withWarnings } from './check-in-cluster.ts';
 import type { WarningsByUnit } from './check-in-cluster.ts';
-import { checkRequests, UnitFileReader } from './check-requests.ts';
-import { decideKeptUnitWrite, decideUnitWrite, needsPlacements } from './decide-unit-write.ts';
+import { precheckUnitRequests, CachingUnitFileParser } from './check-requests.ts';
+import { decideKeptUnitWrite, decideUnitWrite, writeNeedsPlacements } from './decide-unit-write.ts';
 import type {
   CheckedUnitRequest,
   StoredUnit,
-  UnitContent,
+  ParsedUnitFileContent,
   UnitWriteContext,
   UnitWriteDecision,
 } from './decide-unit-write.ts';
@@ -42,16 +42,16 @@ type Settled = Exclude<UnitWriteDecision, { type: 'refused' }>;
  */
 export async function writeUnits(
   options: LiveStateOptions,
-  requests: readonly UnitRequest[],
+  requests: readonly UnitWriteRequest[],
   origin: Origin,
-): Promise<readonly UnitResultBody[]> {
+): Promise<readonly UnitWriteResultBody[]> {
   const { units: registry } = options;
-  const reader = new UnitFileReader();
-  const { checked, problems } = checkRequests(requests, reader);
-  assertNoUnitProblems(problems);
+  const reader = new CachingUnitFileParser();
+  const { checked, problems } = precheckUnitRequests(requests, reader);
+  assertNoUnitRefusals(problems);
   if (checked.some(({ rolling }) => rolling))
     assertFeatureSupported((await registry.cluster()).snapshot());
-  const results = new Map<string, UnitResultBody>();
+  const results = new Map<string, UnitWriteResultBody>();
   const requestId = randomUUID();
   const kept = await registry.kept(checked.map(({ name }) => name));
   const created = await createUnread(registry, checked, reader, { origin, requestId, kept });
@@ -75,7 +75,7 @@ export async function writeUnits(
     // Only the first attempt can refuse the whole request, because later some units are written. A
     // unit that is refused later was changed by another client, so its result is a conflict.
     if (attempt === 1) {
-      assertNoUnitProblems(problemsOf(decided, reader));
+      assertNoUnitRefusals(problemsOf(decided, reader));
       warnings = await validateWritesInCluster(registry, decided, stored);
     } else {
       // Check again, because a unit destroyed meanwhile would now be recreated from its template.
@@ -101,9 +101,9 @@ export async function writeUnits(
 async function createUnread(
   registry: UnitRegistry,
   requests: readonly CheckedUnitRequest[],
-  reader: UnitFileReader,
+  reader: CachingUnitFileParser,
   context: Pick<UnitWriteContext, 'origin' | 'requestId'> & { readonly kept: Kept },
-): Promise<UnitResultBody | null> {
+): Promise<UnitWriteResultBody | null> {
   const [request] = requests;
   // An instance needs a read of its template, which the transaction does not compare.
   if (requests.length > 1 || request?.template !== null) return null;
@@ -128,7 +128,7 @@ async function createUnread(
 
 /** What a request would do to one unit. */
 interface DryRunResult {
-  readonly result: Omit<UnitResultBody, 'revision'>;
+  readonly result: Omit<UnitWriteResultBody, 'revision'>;
   /** The unit as it would be stored; `createRevision` is 0 if it does not exist yet. */
   readonly unit: Unit;
   /** The text of its unit file if that would be written, else null. */
@@ -142,12 +142,12 @@ interface DryRunResult {
  */
 export async function dryRunUnits(
   registry: UnitRegistry,
-  requests: readonly UnitRequest[],
+  requests: readonly UnitWriteRequest[],
   origin: Origin,
 ): Promise<readonly DryRunResult[]> {
-  const reader = new UnitFileReader();
-  const { checked, problems } = checkRequests(requests, reader);
-  assertNoUnitProblems(problems);
+  const reader = new CachingUnitFileParser();
+  const { checked, problems } = precheckUnitRequests(requests, reader);
+  assertNoUnitRefusals(problems);
   const { stored, changes } = await readStored(registry, checked);
   const placements = await readPlacements(registry, unitsToLocate(checked, stored), null);
   const decided = decideAll(checked, templatesOf(checked, stored), {
@@ -158,7 +158,7 @@ export async function dryRunUnits(
     origin,
     requestId: randomUUID(),
   });
-  assertNoUnitProblems(problemsOf(decided, reader));
+  assertNoUnitRefusals(problemsOf(decided, reader));
   const warnings = await validateWritesInCluster(registry, decided, stored);
   return decided.flatMap((decision) => {
     if (decision.type === 'refused') return [];
@@ -202,12 +202,12 @@ async function notesOf(
   requests: readonly CheckedUnitRequest[],
   decisions: readonly UnitWriteDecision[],
   changes: UnitWriteContext['changes'],
-): Promise<ReadonlyMap<string, Partial<UnitResultBody>>> {
+): Promise<ReadonlyMap<string, Partial<UnitWriteResultBody>>> {
   const units = decisions.flatMap((each) => {
     if (each.type === 'refused') return [];
     return unitAfter(each, new Map()).unit;
   });
-  const notes = new Map<string, Partial<UnitResultBody>>(
+  const notes = new Map<string, Partial<UnitWriteResultBody>>(
     await failedChangeNotes(registry, changes, units),
   );
   const asked = new Set(requests.filter(({ rolling }) => rolling).map(({ name }) => name));
@@ -221,7 +221,7 @@ async function notesOf(
 function unitsToLocate(remaining: readonly CheckedUnitRequest[], stored: Stored): Unit[] {
   return remaining.flatMap((request) => {
     const unit = stored.get(request.name)?.unit;
-    return unit?.desiredState === 'launched' && needsPlacements(request) ? [unit] : [];
+    return unit?.desiredState === 'launched' && writeNeedsPlacements(request) ? [unit] : [];
   });
 }
 
@@ -229,8 +229,8 @@ function unitsToLocate(remaining: readonly CheckedUnitRequest[], stored: Stored)
 function templatesOf(
   checked: readonly CheckedUnitRequest[],
   stored: Stored,
-): Map<string, UnitContent> {
-  const templates = new Map<string, UnitContent>();
+): Map<string, ParsedUnitFileContent> {
+  const templates = new Map<string, ParsedUnitFileContent>();
   for (const [name, { unit, file }] of stored) {
     if (file !== null) templates.set(name, { hash: unit.hash, text: file });
   }
@@ -240,7 +240,7 @@ function templatesOf(
 
 function decideAll(
   checked: readonly CheckedUnitRequest[],
-  templates: ReadonlyMap<string, UnitContent>,
+  templates: ReadonlyMap<string, ParsedUnitFileContent>,
   state: Pick<UnitWriteContext, 'origin' | 'requestId' | 'changes'> & {
     readonly stored: Stored;
     readonly placements: ReadonlyMap<string, UnitPlacements>;
@@ -265,8 +265,8 @@ function decideAll(
 
 function problemsOf(
   decisions: readonly UnitWriteDecision[],
-  reader: UnitFileReader,
-): UnitProblem[] {
+  reader: CachingUnitFileParser,
+): UnitRefusal[] {
   return decisions.flatMap((decision) => {
     if (decision.type === 'refused') return [decision.problem];
     if (decision.type === 'nothing' || !decision.isNewContent) return [];
@@ -277,9 +277,9 @@ function problemsOf(
 async function carryOut(
   registry: UnitRegistry,
   decisions: readonly UnitWriteDecision[],
-  reader: UnitFileReader,
-): Promise<Map<string, UnitResultBody>> {
-  const results = new Map<string, UnitResultBody>();
+  reader: CachingUnitFileParser,
+): Promise<Map<string, UnitWriteResultBody>> {
+  const results = new Map<string, UnitWriteResultBody>();
   const changing: WriteDecision[] = [];
   for (const decision of decisions) {
     if (decision.type === 'write') changing.push(decision);
@@ -290,11 +290,11 @@ async function carryOut(
   }
   if (changing.length === 0) return results;
   const fresh = changing.filter(({ isNewContent }) => isNewContent).map(({ write }) => write);
-  await pinTrees(registry, unitFilesOfWrites(fresh));
+  await protectTreesFromGc(registry, unitFilesOfWrites(fresh));
   const writing = changing.length > fewUnits ? inPlacementOrder(changing) : changing;
-  const written = await writeUnitsClaimingHosts(
+  const written = await writeUnitsClaimingDomains(
     registry,
-    writing.map(({ write, isNewContent }) => (isNewContent ? requirePinnedTrees(write) : write)),
+    writing.map(({ write, isNewContent }) => (isNewContent ? withTreeGcGuard(write) : write)),
     fresh,
   );
   writing.forEach((decision, i) => {
@@ -315,12 +315,16 @@ const fewUnits = 16;
 function inPlacementOrder(decisions: readonly WriteDecision[]): WriteDecision[] {
   const keyed = decisions.map((decision) => {
     const { name, set } = decision.write;
-    return { decision, key: `${factsOf(name, set.file).machineOf.length > 0 ? 0 : 1} ${name}` };
+    return { decision, key: `${unitFactsOf(name, set.file).machineOf.length > 0 ? 0 : 1} ${name}` };
   });
   return keyed.sort((a, b) => (a.key < b.key ? -1 : 1)).map(({ decision }) => decision);
 }
 
-function resultOf(decision: Settled, reader: UnitFileReader, revision: number): UnitResultBody {
+function resultOf(
+  decision: Settled,
+  reader: CachingUnitFileParser,
+  revision: number,
+): UnitWriteResultBody {
   const isWrite = decision.type === 'write';
   const name = isWrite ? decision.write.name : decision.stored.unit.name;
   const { hash, desiredState } = isWrite ? decision.write.set : decision.stored.unit;
@@ -340,7 +344,7 @@ function resultOf(decision: Settled, reader: UnitFileReader, revision: number): 
   };
 }
 
-function conflictOf({ name }: UnitProblem): UnitResultBody {
+function conflictOf({ name }: UnitRefusal): UnitWriteResultBody {
   return {
     name,
     result: 'conflict',

@@ -3,55 +3,55 @@ import type { UpdateGroupPatch } from '@muster/protocol';
 import { rebootQuery } from '@muster/protocol/schemas/queries';
 import { drainRequest } from '@muster/protocol/schemas/requests';
 import { updateGroupName, updateGroupPatch } from '@muster/protocol/schemas/update-schemas';
-import type { ClusterAccess } from '../access/cluster-access.ts';
+import type { ClusterAuthServices } from '../access/cluster-access.ts';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { toJson } from '../http/response-cache.ts';
+import { toJsonBuffer } from '../http/response-cache.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { sendList } from '../lists/list-handlers.ts';
-import { snapshotForRequest, storeOutageField } from '../lists/list-snapshot.ts';
-import { checkBody, checkQuery, readValidJson } from '../v1/check-body.ts';
+import { snapshotForRequest, etcdOutageField } from '../lists/list-snapshot.ts';
+import { validateBody, validateQuery, readValidJson } from '../v1/check-body.ts';
 import { machineIdInPath } from '../v1/read-request.ts';
-import type { updateOperations } from './operations.ts';
-import { planReboot, writeReboot } from './write-reboot.ts';
-import { renderAbsentRows, renderUpdates } from './render-updates.ts';
+import type { osUpdateOperations } from './operations.ts';
+import { previewReboot, requestReboot } from './write-reboot.ts';
+import { renderAbsentUpdateRows, renderOsUpdates } from './render-updates.ts';
 import { writeUpdateGroup } from './write-group.ts';
 
-export function updateHandlers(
+export function osUpdateHandlers(
   context: ApiContext,
-  access?: ClusterAccess,
-): HandlersOf<typeof updateOperations> {
+  access?: ClusterAuthServices,
+): HandlersOf<typeof osUpdateOperations> {
   const { units, explainer, clock } = context;
   const writer = (exchange: HttpExchange) => writeContextOf(exchange, context);
   const changeGroup = async (
     exchange: HttpExchange,
     patch: UpdateGroupPatch | null,
   ): Promise<void> => {
-    const name = checkBody(updateGroupName, exchange.params['group'], 'the name of a group');
+    const name = validateBody(updateGroupName, exchange.params['group'], 'the name of a group');
     sendJson(exchange.res, 200, await writeUpdateGroup(writer(exchange), name, patch));
   };
   return {
     '/v1/machines/{id}/reboot': {
       GET: async (exchange) => {
         const machine = machineIdInPath(exchange);
-        const { force, with: others = '' } = checkQuery(rebootQuery, exchange.query);
+        const { force, with: others = '' } = validateQuery(rebootQuery, exchange.query);
         const asked = { machine, isForced: force === 'true', rebooted: others.split(',') };
         const snapshot = await snapshotForRequest(exchange, context);
-        const body = await planReboot(context, writer(exchange), snapshot, asked);
-        await sendList(exchange, toJson({ ...body, ...(await storeOutageField(context)) }));
+        const body = await previewReboot(context, writer(exchange), snapshot, asked);
+        await sendList(exchange, toJsonBuffer({ ...body, ...(await etcdOutageField(context)) }));
       },
       PUT: async (exchange) => {
         const machine = machineIdInPath(exchange);
         const request = await readValidJson(exchange, drainRequest);
-        sendJson(exchange.res, 202, await writeReboot(writer(exchange), machine, request));
+        sendJson(exchange.res, 202, await requestReboot(writer(exchange), machine, request));
       },
     },
     '/v1/updates': {
       GET: async (exchange) => {
         const isNeeded = concernsEtcd(await snapshotForRequest(exchange, context));
-        const silence = await storeOutageField(context);
+        const silence = await etcdOutageField(context);
         const members =
           isNeeded && silence.silentSince === undefined
             ? await context.members?.probe().catch(() => null)
@@ -59,9 +59,9 @@ export function updateHandlers(
         const holders = (await access?.registry.follow())?.holders().values() ?? [];
         const snapshot = (await units.cluster()).snapshot();
         const now = { at: clock.now(), members: members ?? null };
-        const body = renderUpdates(snapshot, explainer, now);
-        const absent = renderAbsentRows(snapshot, holders, body);
-        await sendList(exchange, toJson({ ...body, absent, ...silence }));
+        const body = renderOsUpdates(snapshot, explainer, now);
+        const absent = renderAbsentUpdateRows(snapshot, holders, body);
+        await sendList(exchange, toJsonBuffer({ ...body, absent, ...silence }));
       },
     },
     '/v1/updates/{group}': {

@@ -1,18 +1,18 @@
 import * as Type from '@sinclair/typebox';
-import { drainResponse } from '@muster/protocol/schemas/move-responses';
+import { drainProgressResponse } from '@muster/protocol/schemas/move-responses';
 import { listQuery, rebootQuery } from '@muster/protocol/schemas/queries';
 import { drainRequest } from '@muster/protocol/schemas/requests';
 import * as updates from '@muster/protocol/schemas/update-schemas';
-import { snapshotOperation } from '../v1/openapi.ts';
-import type { Operations } from '../v1/openapi.ts';
+import { snapshotGetOperation } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
-export const updateOperations = {
+export const osUpdateOperations = {
   '/v1/machines/{id}/reboot': {
     GET: {
       roles: ['reader'],
       summary: 'What a reboot of the machine would do, and what would keep it from beginning.',
       query: Type.Object({ ...listQuery.properties, ...rebootQuery.properties }),
-      responses: { 200: drainResponse },
+      responses: { 200: drainProgressResponse },
     },
     PUT: {
       changesUnits: true,
@@ -23,9 +23,9 @@ export const updateOperations = {
     },
   },
   '/v1/updates': {
-    GET: snapshotOperation(
+    GET: snapshotGetOperation(
       'Which machines need a reboot, how far they are, and what they wait for.',
-      updates.updatesResponse,
+      updates.osUpdatesResponse,
     ),
   },
   '/v1/updates/{group}': {
@@ -41,4 +41,4 @@ export const updateOperations = {
       errors: ['conflict', 'not-found'],
     },
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

@@ -1,32 +1,37 @@
-import { unknownNextOsVersion, updateGroupKey, updateGroupOf, windowState } from '@muster/core';
+import {
+  unknownNextOsVersion,
+  updateGroupMetadataKey,
+  updateGroupOf,
+  windowState,
+} from '@muster/core';
 import type {
   ClusterSnapshot,
-  Explainer,
+  PlacementExplainer,
   Identity,
   Machine,
   RebootTask,
   UpdateGroup,
 } from '@muster/core';
-import type { UpdatesBody } from '@muster/protocol';
+import type { OsUpdatesBody } from '@muster/protocol';
 import { renderMachineNames } from '../machines/machine-names.ts';
-import { renderDrain } from '../render/drain.ts';
+import { renderDrainProgress } from '../render/drain.ts';
 
-type Row = UpdatesBody['machines'][number];
+type Row = OsUpdatesBody['machines'][number];
 
 const stateByNeed = { yes: 'waiting', no: 'updated', unknown: 'unknown' } as const;
 
-export function renderUpdates(
+export function renderOsUpdates(
   snapshot: ClusterSnapshot,
-  explainer: Explainer,
-  now: Parameters<Explainer['reboots']>[1],
-): UpdatesBody {
+  explainer: PlacementExplainer,
+  now: Parameters<PlacementExplainer['reboots']>[1],
+): OsUpdatesBody {
   const { revision, machines, maintenance, updateGroups, leader } = snapshot;
   const rows = new Map([...machines.values()].map((each) => [each.id, machineRow(snapshot, each)]));
   for (const { machine, task } of maintenance.values()) {
     if (task?.type !== 'reboot') continue;
     const isDraining = task.state === 'draining';
     const { moved = 0, of = 0 } = isDraining
-      ? renderDrain(snapshot, explainer, { machine, isForced: false })
+      ? renderDrainProgress(snapshot, explainer, { machine, isForced: false })
       : {};
     rows.set(machine, { ...taskRow(machine, task, rows.get(machine)), moved, of });
   }
@@ -44,29 +49,29 @@ export function renderUpdates(
     revision,
     groups: [...updateGroups.values()]
       .sort((a, b) => (a.name < b.name ? -1 : 1))
-      .map((group) => renderGroup(group, now.at)),
+      .map((group) => renderUpdateGroup(group, now.at)),
     machines: [...rows.values()].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1)),
   };
 }
 
 /** Lists the absent machines that have no row in `machines`. */
-export function renderAbsentRows(
+export function renderAbsentUpdateRows(
   snapshot: ClusterSnapshot,
   holders: Iterable<Identity>,
-  { machines }: UpdatesBody,
-): NonNullable<UpdatesBody['absent']> {
+  { machines }: OsUpdatesBody,
+): NonNullable<OsUpdatesBody['absent']> {
   const listed = new Set(machines.map(({ machine }) => machine));
   // An absent machine's configured metadata is gone, so its update group may be unknown.
   const [first = null, ...others] = new Set(machines.map(({ group }) => group));
   const onlyGroup = others.length === 0 ? first : null;
   return renderMachineNames(snapshot, holders).machines.flatMap(({ id, state, names }) => {
     if (state !== 'absent' || listed.has(id)) return [];
-    const group = snapshot.settings.get(id)?.metadata[updateGroupKey] ?? onlyGroup;
+    const group = snapshot.settings.get(id)?.metadata[updateGroupMetadataKey] ?? onlyGroup;
     return { machine: id, hostname: names[0] ?? null, group };
   });
 }
 
-export function renderGroup(group: UpdateGroup, at: number): UpdatesBody['groups'][number] {
+export function renderUpdateGroup(group: UpdateGroup, at: number): OsUpdatesBody['groups'][number] {
   const { name, slots, zone = null, window = null, settleMs, paused = null, origin } = group;
   const { isOpen, text } = windowState(group, at);
   return { name, slots, zone, window, settleMs, isOpen, windowState: text, paused, origin };

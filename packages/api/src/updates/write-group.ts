@@ -11,7 +11,7 @@ import type { UpdateGroupWrittenBody } from '@muster/protocol/schemas/update-sch
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { WriteContext } from '../http/context.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
-import { renderGroup } from './render-updates.ts';
+import { renderUpdateGroup } from './render-updates.ts';
 
 /** @param patch - null turns the updates of the group off */
 export async function writeUpdateGroup(
@@ -40,7 +40,7 @@ export async function writeUpdateGroup(
     const written = await units.writeUpdateGroup(name, next, stored?.modRevision ?? 0);
     if (written.type !== 'written') return null;
     const { revision } = written;
-    const group = next && renderGroup({ ...next, name, modRevision: revision }, clock.now());
+    const group = next && renderUpdateGroup({ ...next, name, modRevision: revision }, clock.now());
     return { revision, group };
   });
 }

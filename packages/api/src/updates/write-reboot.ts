@@ -1,4 +1,4 @@
-import { rebootMachineInfo } from '@muster/core';
+import { rebootFactsOf } from '@muster/core';
 import type {
   ClusterSnapshot,
   Machine,
@@ -6,18 +6,18 @@ import type {
   MaintenanceTask,
   RebootTask,
 } from '@muster/core';
-import type { DrainBody, DrainRequest, RebootBegunBody } from '@muster/protocol';
+import type { DrainProgressBody, DrainRequest, RebootBegunBody } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
-import { rebootHistory, writeMaintenance } from '../machines/write-maintenance.ts';
+import { futileRebootFields, writeMaintenance } from '../machines/write-maintenance.ts';
 import type { ApiContext, WriteContext } from '../http/context.ts';
 import { olderVersionProblem } from '../http/assert-supported.ts';
-import { renderDrain } from '../render/drain.ts';
+import { renderDrainProgress } from '../render/drain.ts';
 
 /**
  * Asks the leader to reboot a machine. A second request before the reboot joins the first one.
  * @throws {HttpError} 409 when the machine cannot be rebooted, or as `writeMaintenance` does
  */
-export async function writeReboot(
+export async function requestReboot(
   writer: WriteContext,
   id: string,
   { force = false }: DrainRequest,
@@ -26,7 +26,7 @@ export async function writeReboot(
   const { revision } = await writeMaintenance(writer, id, (stored, snapshot) => {
     const machine = machineToRebootOrError(snapshot, id);
     if (machine instanceof HttpError) throw machine;
-    const record = rebootRecord(writer, snapshot, machine, force);
+    const record = withRebootRequested(writer, snapshot, machine, force);
     const hasJoined = stored?.task?.type === 'reboot' && stored.task.state !== 'checking';
     answer = { bootId: record.task.bootId, result: hasJoined ? 'joined' : 'begun' };
     return record;
@@ -46,7 +46,7 @@ export function machineToRebootOrError(snapshot: ClusterSnapshot, id: string): M
 }
 
 /** The record of a machine after a request to reboot it. */
-export function rebootRecord(
+export function withRebootRequested(
   { origin, clock }: Pick<WriteContext, 'origin' | 'clock'>,
   snapshot: ClusterSnapshot,
   machine: Machine,
@@ -60,12 +60,12 @@ export function rebootRecord(
     state: 'waiting',
     since: clock.now(),
     units: 0,
-    ...rebootMachineInfo(snapshot, machine),
+    ...rebootFactsOf(snapshot, machine),
   } as const;
   const task = { ...nextTask(before, fresh), ...(isForced ? { isForced: true as const } : {}) };
   // A user who has drained the machine does not want it to get units.
   const cordon = stored?.cordon ?? (before?.type === 'drain' ? { origin: before.origin } : null);
-  return { ...(cordon === null ? {} : { cordon }), ...rebootHistory(stored), task };
+  return { ...(cordon === null ? {} : { cordon }), ...futileRebootFields(stored), task };
 }
 
 function nextTask(before: MaintenanceTask | undefined, fresh: RebootTask): RebootTask {
@@ -96,12 +96,12 @@ interface Asked {
 }
 
 /** Previews the reboot of a machine with the leader's own decision logic. Nothing is written. */
-export async function planReboot(
+export async function previewReboot(
   context: ApiContext,
   writer: WriteContext,
   snapshot: ClusterSnapshot,
   asked: Asked,
-): Promise<DrainBody> {
+): Promise<DrainProgressBody> {
   const { explainer, clock } = context;
   const { machine: id, isForced, rebooted } = asked;
   const known = snapshot.machines.get(id);
@@ -112,7 +112,11 @@ export async function planReboot(
   // Take a new snapshot after the wait, because the view changes the maps of the old one in place.
   const latest = (await context.units.cluster()).snapshot();
   const others = rebooted.filter((each) => each !== id);
-  const plan = renderDrain(withReboots(latest, others, { writer, isForced }), explainer, asked);
+  const plan = renderDrainProgress(
+    withReboots(latest, others, { writer, isForced }),
+    explainer,
+    asked,
+  );
   const refusal = machineToRebootOrError(latest, id);
   if (refusal instanceof HttpError) return { ...plan, obstacle: refusal.message };
   if (latest.leader === null) return { ...plan, obstacle: 'there is no leader' };
@@ -153,7 +157,7 @@ function withReboots(
   for (const id of ids) {
     const machine = snapshot.machines.get(id);
     if (machine === undefined) continue;
-    const record = rebootRecord(writer, snapshot, machine, isForced);
+    const record = withRebootRequested(writer, snapshot, machine, isForced);
     maintenance.set(id, { ...record, machine: id, modRevision: snapshot.revision });
   }
   return { ...snapshot, maintenance };

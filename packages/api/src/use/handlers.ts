@@ -3,7 +3,7 @@ import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
-import { checkQuery } from '../v1/check-body.ts';
+import { validateQuery } from '../v1/check-body.ts';
 import { collectUsage, localUsageSample, machinesToPollForUsage } from './collect-usage.ts';
 import type { usageOperations } from './operations.ts';
 
@@ -15,7 +15,7 @@ export function usageHandlers(context: ApiContext): HandlersOf<typeof usageOpera
     '/v1/use': {
       GET: ({ query, res, signal }) =>
         rounds.run(async () => {
-          const filter = checkQuery(usageQuery, query);
+          const filter = validateQuery(usageQuery, query);
           const chosen = machinesToPollForUsage((await context.units.cluster()).snapshot(), filter);
           sendJson(res, 200, await collectUsage(chosen, context, signal));
         }),

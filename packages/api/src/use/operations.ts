@@ -3,7 +3,7 @@ import {
   usageQuery,
   usageResponse,
 } from '@muster/protocol/schemas/use-schemas';
-import type { Operations } from '../v1/openapi.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 export const usageOperations = {
   '/v1/use': {
@@ -24,4 +24,4 @@ export const usageOperations = {
       errors: ['systemd-unavailable'],
     },
   },
-} as const satisfies Operations;
+} as const satisfies OperationsByPath;

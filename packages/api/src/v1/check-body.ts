@@ -13,7 +13,11 @@ import { readJson } from '../http/request-body.ts';
  * @param name - what the message calls the body itself
  * @throws {InvalidInputError} for one fault, with the field's path and what belongs there
  */
-export function checkBody<S extends TSchema>(schema: S, body: unknown, name = 'body'): BodyOf<S> {
+export function validateBody<S extends TSchema>(
+  schema: S,
+  body: unknown,
+  name = 'body',
+): BodyOf<S> {
   if (matchesSchema(schema, body)) return body;
   const error = firstError(Errors(schema, body));
   if (error === null) throw new TypeError('the body does not fit its schema, but has no error');
@@ -21,9 +25,9 @@ export function checkBody<S extends TSchema>(schema: S, body: unknown, name = 'b
 }
 
 /** Checks the parameters of a URL that the schema names. Others are ignored. */
-export function checkQuery<S extends TObject>(schema: S, query: URLSearchParams): BodyOf<S> {
+export function validateQuery<S extends TObject>(schema: S, query: URLSearchParams): BodyOf<S> {
   const names = Object.keys(schema.properties).filter((name) => query.has(name));
-  return checkBody(schema, Object.fromEntries(names.map((name) => [name, query.get(name)])));
+  return validateBody(schema, Object.fromEntries(names.map((name) => [name, query.get(name)])));
 }
 
 export function matchesSchema<S extends TSchema>(schema: S, body: unknown): body is BodyOf<S> {
@@ -134,12 +138,12 @@ function unescapeKey(key: string): string {
   return key.replaceAll('~1', '/').replaceAll('~0', '~');
 }
 
-/** Reads the JSON body of a request, and validates it as `checkBody` does. */
+/** Reads the JSON body of a request, and validates it as `validateBody` does. */
 export async function readValidJson<S extends TSchema>(
   exchange: HttpExchange,
   schema: S,
 ): Promise<BodyOf<S>> {
-  return checkBody(schema, await readJson(exchange));
+  return validateBody(schema, await readJson(exchange));
 }
 
 /**

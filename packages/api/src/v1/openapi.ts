@@ -8,11 +8,11 @@ import { listQuery } from '@muster/protocol/schemas/queries';
 import { machineId, unitName } from '@muster/protocol/schemas/requests';
 import { treeDigest } from '@muster/protocol/schemas/tree-schemas';
 import { updateGroupName } from '@muster/protocol/schemas/update-schemas';
-import { isForDeployers, isMutatingRequest } from '../http/permission.ts';
-import type { Permission } from '../http/permission.ts';
+import { allowsDeployers, isMutatingRequest } from '../http/permission.ts';
+import type { EndpointAccessRule } from '../http/permission.ts';
 
 /** One method of one route. */
-export interface Operation extends Permission {
+export interface Operation extends EndpointAccessRule {
   readonly summary: string;
   readonly query?: TObject;
   readonly headers?: TObject;
@@ -30,7 +30,7 @@ export interface Operation extends Permission {
 }
 
 /** The operations by path and HTTP method. Parts of a path in braces are parameters. */
-export type Operations = Readonly<Record<string, Readonly<Record<string, Operation>>>>;
+export type OperationsByPath = Readonly<Record<string, Readonly<Record<string, Operation>>>>;
 
 interface Json {
   readonly [key: string]: unknown;
@@ -55,7 +55,7 @@ const description =
   'Every musterd answers for the whole cluster. Later versions may add fields to answers.';
 
 /** Writes the OpenAPI document. */
-export function buildOpenApi(operations: Operations, version: string): Json {
+export function buildOpenApi(operations: OperationsByPath, version: string): Json {
   const components = new Components();
   const paths = mapEntries(operations, (methods, path) =>
     Object.fromEntries(
@@ -103,7 +103,7 @@ function describeOperation(
         ? [roles]
         : [
             ...(operation.isForMachines === true ? [] : ['admin']),
-            ...(isForDeployers(operation) ? ['deployer'] : []),
+            ...(allowsDeployers(operation) ? ['deployer'] : []),
             ...roles,
           ],
     parameters: [
@@ -180,8 +180,8 @@ function mapEntries<T>(
   return Object.fromEntries(Object.entries(entries).map(([key, value]) => [key, map(value, key)]));
 }
 
-/** Describes a GET operation that readers may call, and that `snapshotHandler` or the like answers. */
-export function snapshotOperation(
+/** Describes a GET operation that readers may call, and that `snapshotGetHandler` or the like answers. */
+export function snapshotGetOperation(
   summary: string,
   response: TSchema,
   errors: readonly ErrorCode[] = [],

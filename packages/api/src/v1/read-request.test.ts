@@ -1,19 +1,19 @@
 import fc from 'fast-check';
 import { InvalidInputError } from '@muster/core';
 import { policyPatch, rebalanceRequest } from '@muster/protocol/schemas/requests';
-import { checkBody } from './check-body.ts';
+import { validateBody } from './check-body.ts';
 import {
   readDestroyRequest,
   readJournalQuery,
-  readMachinesRequest,
+  parseMachineIdsBody,
   readMetadataPatch,
   readPlanRequest,
   readUnitsRequest,
   readWaitRequest,
 } from './read-request.ts';
 
-const readPolicyRequest = (body: unknown) => checkBody(policyPatch, body);
-const readRebalanceRequest = (body: unknown) => checkBody(rebalanceRequest, body);
+const readPolicyRequest = (body: unknown) => validateBody(policyPatch, body);
+const readRebalanceRequest = (body: unknown) => validateBody(rebalanceRequest, body);
 
 const machine = 'a'.repeat(32);
 
@@ -43,7 +43,7 @@ test.each<[string, Read, unknown, string]>([
   ],
   [
     'no machine id',
-    readMachinesRequest,
+    parseMachineIdsBody,
     { machines: [machine, 'x'] },
     'machines[1] must be 32 lower-case hexadecimal digits',
   ],

@@ -1,55 +1,55 @@
 import { InvalidInputError, reservedNameProblem } from '@muster/core';
 import type { JournalQuery } from '@muster/core';
-import type { PlanRequest, UnitRequest, WaitRequest } from '@muster/protocol';
+import type { UnitsDryRunRequest, UnitWriteRequest, WaitRequest } from '@muster/protocol';
 import { projectName } from '@muster/protocol/schemas/project-schemas';
-import { journalQuery, longListQuery } from '@muster/protocol/schemas/queries';
+import { journalQuery, incrementalListQuery } from '@muster/protocol/schemas/queries';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import {
   destroyRequest,
   machineId,
-  machinesRequest,
+  machineIdsRequest,
   metadataPatch,
-  namedUnitRequest,
-  planRequest,
+  putUnitRequest,
+  unitsDryRunRequest,
   unitName,
-  unitsRequest,
+  unitsWriteRequest,
   waitRequest,
 } from '@muster/protocol/schemas/requests';
 import type { HttpExchange } from '../http/exchange.ts';
-import { checkBody, checkQuery, matchesSchema } from './check-body.ts';
+import { validateBody, validateQuery, matchesSchema } from './check-body.ts';
 
 /*
  * Each function reads a body, a query or a part of the path. It throws {InvalidInputError} with one
  * sentence that names the field.
  */
 
-export function readUnitRequest(body: unknown, name: string): UnitRequest {
-  const { name: repeated = name, ...fields } = checkBody(namedUnitRequest, body);
+export function readUnitRequest(body: unknown, name: string): UnitWriteRequest {
+  const { name: repeated = name, ...fields } = validateBody(putUnitRequest, body);
   if (repeated === name) return readUnit({ name, ...fields }, '');
   throw new InvalidInputError(
     `name in the URL "${name}" differs from name in the body ${quoted(repeated)}`,
   );
 }
 
-export function readUnitsRequest(body: unknown): readonly UnitRequest[] {
-  return readUnits(checkBody(unitsRequest, body).units);
+export function readUnitsRequest(body: unknown): readonly UnitWriteRequest[] {
+  return readUnits(validateBody(unitsWriteRequest, body).units);
 }
 
-export function readPlanRequest(body: unknown): Required<PlanRequest> {
-  const { units, destroy = [] } = checkBody(planRequest, body);
+export function readPlanRequest(body: unknown): Required<UnitsDryRunRequest> {
+  const { units, destroy = [] } = validateBody(unitsDryRunRequest, body);
   const requests = readUnits(units);
   refuseTwice([...requests.map(({ name }) => name), ...destroy]);
   return { units: requests, destroy };
 }
 
 export function readDestroyRequest(body: unknown): readonly string[] {
-  const { names } = checkBody(destroyRequest, body);
+  const { names } = validateBody(destroyRequest, body);
   refuseTwice(names);
   return names;
 }
 
 export function readWaitRequest(body: unknown): Required<WaitRequest> {
-  const { units, until, machines, afterRevision, rolling, timeoutMs } = checkBody(
+  const { units, until, machines, afterRevision, rolling, timeoutMs } = validateBody(
     waitRequest,
     body,
   );
@@ -68,39 +68,39 @@ export function readWaitRequest(body: unknown): Required<WaitRequest> {
 
 /** Validates a patch of metadata. Returns a map, because an object could not hold `__proto__`. */
 export function readMetadataPatch(body: unknown): ReadonlyMap<string, string | null> {
-  return new Map(Object.entries(checkBody(metadataPatch, body)));
+  return new Map(Object.entries(validateBody(metadataPatch, body)));
 }
 
-export function readMachinesRequest(body: unknown): readonly string[] {
-  return unique(checkBody(machinesRequest, body).machines);
+export function parseMachineIdsBody(body: unknown): readonly string[] {
+  return unique(validateBody(machineIdsRequest, body).machines);
 }
 
-export function readMachineId(id: string): string {
-  return checkBody(machineId, id, `machine id ${quoted(id)}`);
+export function validateMachineId(id: string): string {
+  return validateBody(machineId, id, `machine id ${quoted(id)}`);
 }
 
 export function isMachineId(id: string): boolean {
   return matchesSchema(machineId, id);
 }
 
-export function readUnitName(name: string): string {
-  return checkBody(unitName, name, 'unit name');
+export function validateUnitName(name: string): string {
+  return validateBody(unitName, name, 'unit name');
 }
 
 export function unitNameInPath({ params }: HttpExchange): string {
-  return readUnitName(params['name'] ?? '');
+  return validateUnitName(params['name'] ?? '');
 }
 
 export function machineIdInPath({ params }: HttpExchange): string {
-  return readMachineId(params['id'] ?? '');
+  return validateMachineId(params['id'] ?? '');
 }
 
 export function projectInPath({ params }: HttpExchange): string {
-  return checkBody(projectName, params['project'], 'the name of a project');
+  return validateBody(projectName, params['project'], 'the name of a project');
 }
 
 export function readJournalQuery(query: URLSearchParams): JournalQuery {
-  const { lines = '10', follow, since, output, ...limits } = checkQuery(journalQuery, query);
+  const { lines = '10', follow, since, output, ...limits } = validateQuery(journalQuery, query);
   return {
     lines: lines === 'all' ? null : Number(lines),
     follow: follow === 'true',
@@ -117,17 +117,17 @@ export function readRevisionQuery(
 ): number {
   const text = query.get(name) ?? '0';
   const value = /^\d{1,16}$/.test(text) ? Number(text) : text;
-  return checkBody(longListQuery.properties[name], value, name);
+  return validateBody(incrementalListQuery.properties[name], value, name);
 }
 
-function readUnits(units: readonly UnitRequest[]): readonly UnitRequest[] {
+function readUnits(units: readonly UnitWriteRequest[]): readonly UnitWriteRequest[] {
   const requests = units.map((unit, i) => readUnit(unit, `units[${i}].`));
   refuseTwice(requests.map(({ name }) => name));
   return requests;
 }
 
 /** @param path - the prefix for the names of fields in error messages */
-function readUnit(unit: UnitRequest, path: string): UnitRequest {
+function readUnit(unit: UnitWriteRequest, path: string): UnitWriteRequest {
   const { name, restart = false, desiredState, startFailed, stop } = unit;
   const reserved = reservedNameProblem(name);
   if (reserved !== null) throw new InvalidInputError(`${path}name "${name}": ${reserved}`);

@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { selectedFiles } from '@muster/core/files';
 import type { Manifest } from '@muster/core/files';
-import { packFiles } from '@muster/files';
+import { gzipFileStream } from '@muster/files';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
-import { backupFormat, createBackupEncryption, packBackup } from '../index.ts';
+import { backupFormatVersion, createBackupEncryption, packBackup } from '../index.ts';
 import type { BackupManifest, TreeToPack } from '../index.ts';
 
 export interface TestBackup {
@@ -32,7 +32,7 @@ export async function newKey(): Promise<{ identity: string; recipient: string }>
 export async function writeBackup(path: string, backup: TestBackup = {}): Promise<void> {
   const { snapshot = fakeSnapshot(), trees = [], recipients = [] } = backup;
   const manifest: BackupManifest = {
-    format: backupFormat,
+    format: backupFormatVersion,
     parts: backup.trees === undefined ? ['etcd'] : ['etcd', 'files'],
     cluster: { id: 'c1', name: 'm1' },
     prefix: '/muster',
@@ -43,7 +43,9 @@ export async function writeBackup(path: string, backup: TestBackup = {}): Promis
   const toPack = trees.map((tree): TreeToPack => ({
     manifest: tree.manifest,
     send: (selection) =>
-      packFiles(selectedFiles(tree.manifest, selection), (file) => [tree.contentOf(file.path)]),
+      gzipFileStream(selectedFiles(tree.manifest, selection), (file) => [
+        tree.contentOf(file.path),
+      ]),
   }));
   const chunks = packBackup(
     { manifest, snapshot: { bytes: snapshot.length, chunks: [snapshot] }, trees: toPack },

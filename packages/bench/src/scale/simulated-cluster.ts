@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { waitFor } from '@muster/lab/lab';
 import { fetchMetrics } from '@muster/lab/prometheus';
 import type { Samples } from '@muster/lab/prometheus';
-import type { UnitRequest, WaitTarget } from '@muster/protocol';
+import type { UnitWriteRequest, AwaitedUnitState } from '@muster/protocol';
 import { startEtcd } from '@muster/registry/testing';
 import type { Arguments } from './arguments.ts';
 import { Endings } from './endings.ts';
@@ -137,7 +137,7 @@ export class SimulatedCluster {
   }
 
   /** Submits units. @returns the revision to pass to `wait` */
-  async put(units: readonly UnitRequest[]): Promise<number> {
+  async put(units: readonly UnitWriteRequest[]): Promise<number> {
     let revision = 0;
     for (let i = 0; i < units.length; i += unitsPerRequest) {
       const some = units.slice(i, i + unitsPerRequest);
@@ -149,7 +149,7 @@ export class SimulatedCluster {
   }
 
   /** @throws with some of the units that have not reached the state, and the reasons */
-  async wait(names: readonly string[], until: WaitTarget, afterRevision = 0): Promise<void> {
+  async wait(names: readonly string[], until: AwaitedUnitState, afterRevision = 0): Promise<void> {
     const request = { units: names, until, afterRevision, timeoutMs: timeoutMsFor(names.length) };
     const problems: string[] = [];
     for await (const line of this.leader.api.wait(request)) {
@@ -162,7 +162,7 @@ export class SimulatedCluster {
     throw new Error(`${problems.length} of ${names.length} units are not ${until}:\n${some}`);
   }
 
-  async launch(units: readonly UnitRequest[]): Promise<void> {
+  async launch(units: readonly UnitWriteRequest[]): Promise<void> {
     const revision = await this.put(units);
     await this.wait(
       units.map(({ name }) => name),

@@ -10,7 +10,7 @@ import {
   EtcdStore,
   openRegistryOn,
 } from '@muster/registry';
-import type { MachineFacts, Registry, Store } from '@muster/registry';
+import type { MachineSelfReport, Registry, Store } from '@muster/registry';
 import { FakeProber, MemoryCheckpointStore } from '@muster/systemd';
 import { architecture, etcdTlsOf, memberParts, programTree } from './member-parts.ts';
 import type { Member } from './member-parts.ts';
@@ -41,7 +41,7 @@ export function machineId(number: number): string {
 /** Number of different values of the metadata `zone`. */
 export const zones = 10;
 
-function factsOf({ number, member }: SimulatedMachineOptions): MachineFacts {
+function factsOf({ number, member }: SimulatedMachineOptions): MachineSelfReport {
   return {
     id: member?.id ?? machineId(number),
     bootId: `boot-of-${number}`,
@@ -136,7 +136,7 @@ export class SimulatedMachine {
   }
 
   #run(
-    facts: MachineFacts,
+    facts: MachineSelfReport,
     { clock, ttlSeconds, member }: SimulatedMachineOptions,
   ): Promise<unknown> {
     const { agent: registry, presence } = this.#registry;

@@ -1,11 +1,11 @@
 import { sleeper } from '@muster/lab/cluster';
-import type { UnitRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol';
 import { zones } from './simulated-machine.ts';
 
 /** The units of one case, and a check of their placement. */
 export interface Spec {
   readonly label: string;
-  readonly units: readonly UnitRequest[];
+  readonly units: readonly UnitWriteRequest[];
   /** Number of machines on which each unit runs. */
   readonly copies: number;
   /** Gets the machines of each unit. Returns what is wrong with them, for people; null: nothing. */
@@ -95,6 +95,6 @@ export function failing(count: number): Spec {
 }
 
 /** Returns units that no machine can take. */
-export function unschedulable(count: number): readonly UnitRequest[] {
+export function unschedulable(count: number): readonly UnitWriteRequest[] {
   return numbered(count).map((i) => sleeper(`nowhere-${i}.service`, 'MachineMetadata=zone=none'));
 }

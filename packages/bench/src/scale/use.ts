@@ -5,7 +5,7 @@ import { createSecureContext } from 'node:tls';
 import { collectUsage, createPeers, peerKeepAliveMs } from '@muster/api';
 import type { TlsMaterial } from '@muster/api';
 import { MemoryStore, openFakeRegistry } from '@muster/registry';
-import { createAuthorities, createKey, issueFirstServer, machineDnsName } from '@muster/trust';
+import { createAuthorities, createKey, issueFirstServerCerts, machineDnsName } from '@muster/trust';
 import type { Row } from '../row.ts';
 import { clock } from './simulator.ts';
 
@@ -19,7 +19,7 @@ export async function useRows(count: number): Promise<Row[]> {
   const tlsOf = async (id: string): Promise<TlsMaterial> => {
     const key = createKey();
     const machine = { id, hostname: 'bench', address: '127.0.0.1' };
-    const { ca, cert } = await issueFirstServer(authorities, { key, machine, now });
+    const { ca, cert } = await issueFirstServerCerts(authorities, { key, machine, now });
     return { ca, cert, key };
   };
   const ids = Array.from({ length: count }, (_, i) => idOf(i + 1));

@@ -6,7 +6,7 @@ export class UsageError extends Error {
 }
 
 /** A request failed, or failed for some of the units. The program ends with status 1. */
-export class OperationError extends Error {
+export class CommandFailedError extends Error {
   override readonly name = 'OperationError';
 }
 
@@ -40,7 +40,7 @@ export function alreadyReportedError(
 ): Error {
   return programName === 'fleetctl'
     ? new ExitStatusError(exitStatus.failed, '', options)
-    : new OperationError(summary, options);
+    : new CommandFailedError(summary, options);
 }
 
 /** The user pressed Ctrl-C while the program waited. It ends with status 130, as in a shell. */

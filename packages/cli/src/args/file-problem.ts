@@ -9,7 +9,7 @@ interface FileProblem {
 }
 
 /** @param cause - an error of node:fs, such as `ENOENT: no such file or directory, open 'x'` */
-export function fileProblem(cause: unknown): FileProblem {
+export function describeFsError(cause: unknown): FileProblem {
   const message = messageOf(cause);
   const [, code = '', text = message] = /^(E[A-Z0-9]+): ([^,]+)/.exec(message) ?? [];
   return { code, text };

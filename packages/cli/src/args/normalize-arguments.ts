@@ -1,5 +1,5 @@
 import type { Command, Option } from 'commander';
-import { closestWithin } from '@muster/core';
+import { closestWordWithin } from '@muster/core';
 import { UsageError } from './errors.ts';
 import type { ProgramName } from './program-name.ts';
 
@@ -165,7 +165,11 @@ export function parseBooleanOption(flag: string, value: string): boolean {
 
 /** Returns the same message that commander has for unknown verbs at the top level. */
 function unknownVerb(command: Command, word: string): UsageError {
-  const near = closestWithin(word, command.commands.flatMap(namesOf), Math.ceil(word.length / 2));
+  const near = closestWordWithin(
+    word,
+    command.commands.flatMap(namesOf),
+    Math.ceil(word.length / 2),
+  );
   const hint = near === null ? '' : `\n(Did you mean ${near}?)`;
   return new UsageError(`unknown command '${word}'${hint}`);
 }

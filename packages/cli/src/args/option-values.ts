@@ -20,6 +20,9 @@ export function parseProjectName(text: string): string {
 }
 
 /** Collects the values of an option that can be repeated. */
-export function collectValues(value: string, before: readonly string[] = []): readonly string[] {
+export function collectRepeatedOption(
+  value: string,
+  before: readonly string[] = [],
+): readonly string[] {
   return [...before, value];
 }

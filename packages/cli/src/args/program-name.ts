@@ -42,7 +42,7 @@ interface ProgramBehaviour {
   readonly stopsAtFirstStatus: boolean;
 }
 
-export const behaviourByProgram: Readonly<Record<ProgramName, ProgramBehaviour>> = {
+export const behaviourByCliName: Readonly<Record<ProgramName, ProgramBehaviour>> = {
   musterctl: {
     skipsUnchanged: false,
     waitsForGlobals: true,

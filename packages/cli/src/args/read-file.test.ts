@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { readTlsFiles } from '../connection/endpoint-option.ts';
 import { readUnitFile } from '../units/read-unit-file.ts';
-import { readLimited } from './read-file.ts';
+import { readFileWithLimit } from './read-file.ts';
 
 test('a file is read up to exactly its limit', () => {
   const whole = readFileSync(__filename);
-  expect(readLimited(__filename, whole.length)).toEqual(whole);
-  expect(() => readLimited(__filename, whole.length - 1)).toThrow('larger than');
+  expect(readFileWithLimit(__filename, whole.length)).toEqual(whole);
+  expect(() => readFileWithLimit(__filename, whole.length - 1)).toThrow('larger than');
 });
 
 test('a file without an end is refused', () => {

@@ -8,7 +8,7 @@ export const maxFileBytes = 16 * 1024 * 1024;
  * Reads a whole file with a size limit, because the path may be an endless pipe or device.
  * @throws an error of node:fs, or one that says that the file has more than `maxBytes`
  */
-export function readLimited(file: string, maxBytes = maxFileBytes): Buffer {
+export function readFileWithLimit(file: string, maxBytes = maxFileBytes): Buffer {
   const fd = openSync(file, 'r');
   try {
     const { size } = fstatSync(fd);

@@ -2,7 +2,7 @@ import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { maxCredentialBytes } from '@muster/core';
 import { InterruptedError, UsageError } from './errors.ts';
-import { fileProblem } from './file-problem.ts';
+import { describeFsError } from './file-problem.ts';
 
 /** Input that arrives this soon after Enter is treated as a part of a multi-line paste. */
 const pasteMs = 100;
@@ -25,7 +25,7 @@ export async function readSecret(name: string, file: string): Promise<Buffer> {
   } catch (cause) {
     // The message omits the path, because the user may have passed the secret by mistake.
     throw new UsageError(
-      `cannot read the file with the value of ${name}: ${fileProblem(cause).text.replaceAll(`'${file}'`, 'it')}`,
+      `cannot read the file with the value of ${name}: ${describeFsError(cause).text.replaceAll(`'${file}'`, 'it')}`,
     );
   }
   if (size <= maxCredentialBytes) return Buffer.concat(pieces);
@@ -55,7 +55,7 @@ function askHidden(name: string): Promise<string> {
 }
 
 /** Returns the argument as the token, or reads a line from standard input if it is `-`. */
-export async function readToken(argument: string): Promise<string> {
+export async function readTokenArgument(argument: string): Promise<string> {
   if (argument !== '-') return argument;
   let text = '';
   for await (const piece of process.stdin) {

@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync } f
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import type { BackupSource } from '@muster/api';
+import type { BackupStreamFactory } from '@muster/api';
 import { checkBackup } from '@muster/backup';
 import { fakeSnapshot, newKey, writeBackup } from '../../../backup/src/testing/write-backup.ts';
 import type { TestBackup } from '../../../backup/src/testing/write-backup.ts';
@@ -15,7 +15,7 @@ const cli = useCliCluster();
 const at = (name: string): string => join(cli().dir, name);
 const files = (): string[] => readdirSync(cli().dir).filter((name) => name !== 'muster.sock');
 
-async function serve(source: BackupSource): Promise<void> {
+async function serve(source: BackupStreamFactory): Promise<void> {
   cli().backups = source;
   await cli().restartServer();
 }

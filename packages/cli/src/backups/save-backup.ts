@@ -6,10 +6,10 @@ import { checkBackup, createBackupEncryption } from '@muster/backup';
 import type { CheckedBackup } from '@muster/backup';
 import { UnreachableError } from '@muster/client';
 import { formatBytes, InvalidInputError } from '@muster/core';
-import { exitStatus, OperationError, UsageError } from '../args/errors.ts';
-import { fileProblem } from '../args/file-problem.ts';
+import { exitStatus, CommandFailedError, UsageError } from '../args/errors.ts';
+import { describeFsError } from '../args/file-problem.ts';
 import { throwUpgradeHint } from '../connection/api-errors.ts';
-import type { Context } from '../connection/context.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { TransferProgress } from '../files/transfer-progress.ts';
 import { foldInstanceNames } from '../output/fold-names.ts';
 import { escapeControls } from '../output/plain-text.ts';
@@ -25,7 +25,7 @@ const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** Downloads a backup to a temporary file, verifies that file, and then renames it to `path`. */
 export async function saveBackup(
-  context: Context,
+  context: CommandContext,
   path: string,
   options: BackupOptions,
 ): Promise<void> {
@@ -64,7 +64,7 @@ export async function saveBackup(
     assertFree(path, force);
     const lack = lackOf(checked);
     if (lack !== null && existsSync(path)) {
-      throw new OperationError(
+      throw new CommandFailedError(
         `nothing was saved, because ${lack}: ${escapeControls(path)} may have their last copy, so choose another name`,
       );
     }
@@ -73,14 +73,14 @@ export async function saveBackup(
     report(terminal, checked, { path, bytes, isEncrypted: encryption !== null });
   } catch (error) {
     if (error instanceof InvalidInputError)
-      throw new OperationError(`nothing was saved, because ${error.message}`);
+      throw new CommandFailedError(`nothing was saved, because ${error.message}`);
     if (error instanceof UnreachableError && bytes > 0) {
       throw new UnreachableError(
         `the backup broke off, and nothing was saved (${error.message}); try again, and see the log of that musterd`,
       );
     }
-    const { code, text } = fileProblem(error);
-    if (code !== '') throw new OperationError(`cannot write ${escapeControls(path)}: ${text}`);
+    const { code, text } = describeFsError(error);
+    if (code !== '') throw new CommandFailedError(`cannot write ${escapeControls(path)}: ${text}`);
     throwUpgradeHint(error);
   } finally {
     progress.close();
@@ -96,7 +96,7 @@ function asUsageError(error: unknown): never {
 function assertFree(path: string, force: boolean): void {
   const found = lstatSync(path, { throwIfNoEntry: false });
   if (found === undefined || (found.isFile() && force)) return;
-  throw new OperationError(
+  throw new CommandFailedError(
     found.isFile()
       ? `${escapeControls(path)} exists: choose another name, or say --force to replace it`
       : `${escapeControls(path)} is not a regular file: choose another name`,
@@ -165,7 +165,7 @@ function report(
   }
   const lack = lackOf({ manifest });
   if (lack !== null) {
-    throw new OperationError(`${lack}: apply or start these units again, and save another one`);
+    throw new CommandFailedError(`${lack}: apply or start these units again, and save another one`);
   }
   if (manifest?.missingTrees !== undefined) {
     warn('the backup lacks files of revisions that no unit has now, which its server cannot get.');

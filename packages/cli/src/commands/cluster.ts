@@ -1,29 +1,29 @@
 import type { Command } from 'commander';
 import type { PolicyBody } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
-import { assertNotStale } from '../connection/api-errors.ts';
-import type { Context } from '../connection/context.ts';
-import { formatOption, printData } from '../output/print-data.ts';
+import { assertFreshResponse } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { textFormatOption, printData } from '../output/print-data.ts';
 import type { OutputOptions } from '../output/print-data.ts';
 
-export function addClusterCommand(program: Command, context: Context): void {
+export function addClusterCommand(program: Command, context: CommandContext): void {
   const cluster = program
     .command('cluster')
     .description('show or change the settings of the cluster');
   cluster
     .command('show', { isDefault: true })
     .description('show the settings, and who set them')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async ({ output }: OutputOptions) => {
       const { policy } = await context.connect().cluster();
       await printPolicy(context, output, policy);
-      assertNotStale(context);
+      assertFreshResponse(context);
     });
   cluster
     .command('set')
     .description('change a setting; running units stay where they are')
     .argument('<key=value>', 'placement=spread|pack or rebalance=manual|auto')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async (pair: string, { output }: OutputOptions) => {
       const setting = readSetting(pair);
       await printPolicy(context, output, await context.connect().setPolicy(setting));
@@ -31,7 +31,7 @@ export function addClusterCommand(program: Command, context: Context): void {
 }
 
 async function printPolicy(
-  { terminal }: Context,
+  { terminal }: CommandContext,
   output: OutputOptions['output'],
   policy: PolicyBody,
 ): Promise<void> {

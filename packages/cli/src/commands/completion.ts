@@ -1,11 +1,11 @@
 import { Argument } from 'commander';
 import type { Command } from 'commander';
-import type { Context } from '../connection/context.ts';
+import type { CommandContext } from '../connection/context.ts';
 
 const shells = ['bash', 'zsh', 'fish'] as const;
 type Shell = (typeof shells)[number];
 
-export function addCompletionCommand(program: Command, context: Context): void {
+export function addCompletionCommand(program: Command, context: CommandContext): void {
   program
     .command('completion')
     .description('print a completion script for a shell')
@@ -17,7 +17,7 @@ export function addCompletionCommand(program: Command, context: Context): void {
 }
 
 /** The hidden verb that the completion scripts call. It needs all other verbs to be defined. */
-export function addHiddenCompleteCommand(program: Command, context: Context): void {
+export function addHiddenCompleteCommand(program: Command, context: CommandContext): void {
   program
     .command('__complete', { hidden: true })
     .addArgument(new Argument('<shell>').choices(shells))

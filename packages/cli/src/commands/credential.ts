@@ -3,18 +3,18 @@ import { credentialNameProblem } from '@muster/core';
 import type { CredentialListBody, CredentialWrittenBody } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
 import { readSecret } from '../args/read-secret.ts';
-import { assertNotStale, throwUpgradeHint } from '../connection/api-errors.ts';
-import type { Context } from '../connection/context.ts';
+import { assertFreshResponse, throwUpgradeHint } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { printList, withListOptions } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
 import { foldInstanceNames } from '../output/fold-names.ts';
 import { escapeControls } from '../output/plain-text.ts';
-import { formatOption, printData } from '../output/print-data.ts';
+import { textFormatOption, printData } from '../output/print-data.ts';
 import type { OutputOptions } from '../output/print-data.ts';
 import { formatLocalDateTime } from '../output/time-text.ts';
 import type { WaitOptions } from '../progress/poll-operation.ts';
 import { waitForProxies } from '../progress/wait-for-proxies.ts';
-import { waitForRestarts } from '../progress/wait-for-restarts.ts';
+import { awaitCredentialRestarts } from '../progress/wait-for-restarts.ts';
 
 interface SetOptions extends OutputOptions, WaitOptions {
   readonly restart: boolean;
@@ -40,7 +40,7 @@ const columns: Columns<CredentialListBody['credentials'][number]> = {
   nameOf: ({ name }) => name,
 };
 
-export function addCredentialCommand(program: Command, context: Context): void {
+export function addCredentialCommand(program: Command, context: CommandContext): void {
   const { terminal, connect } = context;
   const credential = program.command('credential').description('give secrets to units');
   credential
@@ -52,7 +52,7 @@ export function addCredentialCommand(program: Command, context: Context): void {
     .option('--no-block', 'do not wait for the restarts')
     .option('--allow-empty', 'accept an empty value')
     .option('--discard-previous', 'do not keep the present value for an undo, as after a leak')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action((name: string, file: string | undefined, options: SetOptions) =>
       set(context, options, checkedName(name), file),
     );
@@ -62,13 +62,13 @@ export function addCredentialCommand(program: Command, context: Context): void {
     .argument('<name>', 'name of a credential')
     .option('--force', 'try a value again that was rolled back')
     .option('--no-block', 'do not wait for the restarts')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action((name: string, options: UndoOptions) => undo(context, options, checkedName(name)));
   credential
     .command('discard')
     .description('remove the previous value, so that it cannot come back')
     .argument('<name>', 'name of a credential')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async (name: string, { output }: OutputOptions) => {
       const done = await connect().discardPreviousValue(checkedName(name)).catch(throwUpgradeHint);
       if (output === 'text') terminal.print(`No previous value of ${name} is kept.`);
@@ -79,13 +79,13 @@ export function addCredentialCommand(program: Command, context: Context): void {
     .action(async (options: ListOptions) => {
       const { credentials } = await connect().credentials().catch(throwUpgradeHint);
       await printList(context, columns, options, credentials);
-      assertNotStale(context);
+      assertFreshResponse(context);
     });
   credential
     .command('remove')
     .description('remove a credential that no unit names')
     .argument('<name>', 'name of a credential')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async (name: string, { output }: OutputOptions) => {
       const removed = await connect().removeCredential(checkedName(name)).catch(throwUpgradeHint);
       if (output === 'text') terminal.print(`${name} is removed.`);
@@ -102,7 +102,12 @@ function checkedName(name: string): string {
   return name;
 }
 
-async function set(context: Context, options: SetOptions, name: string, file = '-'): Promise<void> {
+async function set(
+  context: CommandContext,
+  options: SetOptions,
+  name: string,
+  file = '-',
+): Promise<void> {
   const { restart, allowEmpty, discardPrevious } = options;
   const client = context.connect();
   const value = await readSecret(name, file);
@@ -117,7 +122,7 @@ async function set(context: Context, options: SetOptions, name: string, file = '
   await followValue(context, options, written);
 }
 
-async function undo(context: Context, options: UndoOptions, name: string): Promise<void> {
+async function undo(context: CommandContext, options: UndoOptions, name: string): Promise<void> {
   const { terminal, connect } = context;
   const { force = false, output } = options;
   const written = await connect().undoCredential(name, force).catch(throwUpgradeHint);
@@ -129,7 +134,7 @@ async function undo(context: Context, options: UndoOptions, name: string): Promi
 
 /** Reports a stored credential, and waits for the restarts or proxy reloads that it causes. */
 async function followValue(
-  { terminal, connect }: Context,
+  { terminal, connect }: CommandContext,
   { restart, block, output, timeout }: SetOptions,
   written: CredentialWrittenBody,
 ): Promise<void> {
@@ -152,7 +157,7 @@ async function followValue(
   } else
     print(`${name} is stored. ${effect(new Set(copies.map(({ unit }) => unit)).size, restart)}`);
   if (!restart || !block || copies.length === 0) return;
-  await waitForRestarts(waiting);
+  await awaitCredentialRestarts(waiting);
 }
 
 function effect(units: number, restart: boolean): string {

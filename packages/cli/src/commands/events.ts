@@ -1,16 +1,16 @@
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
-import { ApiError, resumeEvents } from '@muster/client';
+import { ApiError, streamEventsWithRetry } from '@muster/client';
 import type { ApiClient, EventsQuery } from '@muster/client';
 import { conditionOf, escapeGlob, isServing } from '@muster/core';
 import { eventTypes } from '@muster/protocol';
 import type { EventBody } from '@muster/protocol';
-import { InterruptedError, OperationError } from '../args/errors.ts';
+import { InterruptedError, CommandFailedError } from '../args/errors.ts';
 import { expandBraces } from '../args/expand-braces.ts';
-import { collectValues, parseCount } from '../args/option-values.ts';
-import type { Context } from '../connection/context.ts';
+import { collectRepeatedOption, parseCount } from '../args/option-values.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { findMachine } from '../connection/find-machine.ts';
-import { isPattern, unitNameOf } from '../directory/file-names.ts';
+import { isUnitGlob, unitNameOf } from '../directory/file-names.ts';
 import { outputOption } from '../output/print-data.ts';
 import { paintCell } from '../output/table.ts';
 import type { TableCell } from '../output/table.ts';
@@ -27,7 +27,7 @@ interface Options {
   readonly output: 'text' | 'json';
 }
 
-export function addEventsCommand(program: Command, context: Context): void {
+export function addEventsCommand(program: Command, context: CommandContext): void {
   program
     .command('events')
     .description('show what happened, who asked for it, and why')
@@ -35,7 +35,11 @@ export function addEventsCommand(program: Command, context: Context): void {
     .option('-f, --follow', 'keep printing new events, until Ctrl-C')
     .option('-n, --lines <n>', 'show only the last n events', parseCount)
     .option('--after <id>', 'start after this event id or etcd revision', parseId)
-    .option('--machine <machine>', 'only events of this machine; can be repeated', collectValues)
+    .option(
+      '--machine <machine>',
+      'only events of this machine; can be repeated',
+      collectRepeatedOption,
+    )
     .option('--type <type>', 'only events of this type; can be repeated', collectTypes)
     .addOption(outputOption(['text', 'json'], 'output format; json prints one object per line'))
     .action(async (args: string[], options: Options) => {
@@ -65,7 +69,7 @@ async function queryFor(
 
 /** Converts a unit argument to globs. As in the list verbs, `.service` may be omitted. */
 function patternsFor(argument: string): string[] {
-  return isPattern(argument)
+  return isUnitGlob(argument)
     ? [argument, `${argument}.service`]
     : [escapeGlob(unitNameOf(argument))];
 }
@@ -107,7 +111,7 @@ async function read(
 ): Promise<string | null> {
   let lastId: string | null = null;
   const fullQuery = { ...query, ...range };
-  const lines = resumeEvents((each, until) => client.events(each, until), fullQuery, {
+  const lines = streamEventsWithRetry((each, until) => client.events(each, until), fullQuery, {
     signal,
     onInterruption: (error) => terminal.printError(`${error.message}; trying again`),
     onResumption: () => terminal.printError('connected again; nothing was missed'),
@@ -120,7 +124,7 @@ async function read(
   } catch (error) {
     if (!(error instanceof ApiError) || error.oldest === null) throw error;
     const message = `${error.message}; --after ${error.oldest} shows what came then`;
-    throw new OperationError(message, { cause: error });
+    throw new CommandFailedError(message, { cause: error });
   }
   return lastId;
 }

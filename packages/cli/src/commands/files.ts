@@ -1,25 +1,25 @@
 import type { Command } from 'commander';
 import { shortList } from '@muster/core';
 import type { TreesBody } from '@muster/protocol';
-import { assertNotStale } from '../connection/api-errors.ts';
-import type { Context } from '../connection/context.ts';
-import { compareNames } from '../directory/file-names.ts';
+import { assertFreshResponse } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { compareByCodeUnit } from '../directory/file-names.ts';
 import { printList, withListOptions } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
-import { escapeControls, sizeText } from '../output/plain-text.ts';
+import { escapeControls, formatByteSize } from '../output/plain-text.ts';
 
 type Row = TreesBody['trees'][number];
 
 const mostUsers = 3;
 
-export function addFilesCommand(program: Command, context: Context): void {
+export function addFilesCommand(program: Command, context: CommandContext): void {
   withListOptions(program.command('files'), columns(0, false).wide)
     .description('list the trees of files that travel with units')
     .action(async (options: ListOptions) => {
       const { trees, keepers } = await context.connect().trees();
       const isWhole = options.full === true;
       await printList(context, columns(keepers.length, isWhole), options, trees.toSorted(byUse));
-      assertNotStale(context);
+      assertFreshResponse(context);
     });
 }
 
@@ -27,7 +27,7 @@ export function addFilesCommand(program: Command, context: Context): void {
 function byUse(a: Row, b: Row): number {
   const [[first], [second]] = [usersOf(a), usersOf(b)];
   if (first === undefined || second === undefined) return b.usedBy.length - a.usedBy.length;
-  return compareNames(first, second);
+  return compareByCodeUnit(first, second);
 }
 
 function usersOf({ usedBy }: Row): string[] {
@@ -38,7 +38,7 @@ function columns(allKeepers: number, isFull: boolean): Columns<Row> {
   return {
     cells: {
       tree: ({ digest }) => (isFull ? digest : digest.slice(0, 8)),
-      size: ({ bytes }) => sizeText(bytes),
+      size: ({ bytes }) => formatByteSize(bytes),
       files: ({ files }) => String(files),
       keepers: ({ keepers: { length } }) => {
         const text = `${length} of ${allKeepers}`;

@@ -1,16 +1,16 @@
 import type { Command } from 'commander';
-import type { NamesBody } from '@muster/protocol';
-import { assertNotStale, throwUpgradeHint } from '../connection/api-errors.ts';
-import type { Context } from '../connection/context.ts';
+import type { DnsNamesBody } from '@muster/protocol';
+import { assertFreshResponse, throwUpgradeHint } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { FieldsOption, printList } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
 import { machineLabel } from '../output/machine-label.ts';
 import { outputOption } from '../output/print-data.ts';
 
-type Row = NamesBody['names'][number];
+type Row = DnsNamesBody['names'][number];
 type Options = Omit<ListOptions, 'output'> & { readonly output: ListOptions['output'] | 'hosts' };
 
-export function addNamesCommand(program: Command, context: Context): void {
+export function addDnsNamesCommand(program: Command, context: CommandContext): void {
   program
     .command('names')
     .description('list the names under which programs find units')
@@ -27,7 +27,7 @@ export function addNamesCommand(program: Command, context: Context): void {
         const shown = columns(options.full === true, hasNotes);
         await printList(context, shown, { ...options, output }, rows);
       }
-      assertNotStale(context);
+      assertFreshResponse(context);
     });
 }
 

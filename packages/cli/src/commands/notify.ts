@@ -8,24 +8,28 @@ import {
   parseTimeSpan,
   withDefaultSuffix,
 } from '@muster/core';
-import type { NotifyBody, NotifyRequest } from '@muster/protocol';
-import { OperationError, UsageError } from '../args/errors.ts';
+import type { NotifySettingsBody, NotifySettingsPatch } from '@muster/protocol';
+import { CommandFailedError, UsageError } from '../args/errors.ts';
 import { readSecret } from '../args/read-secret.ts';
-import { assertNotStale, throwUpgradeHint } from '../connection/api-errors.ts';
-import type { Context } from '../connection/context.ts';
+import { assertFreshResponse, throwUpgradeHint } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { escapeControls } from '../output/plain-text.ts';
-import { formatOption, printData } from '../output/print-data.ts';
+import { textFormatOption, printData } from '../output/print-data.ts';
 import type { OutputOptions } from '../output/print-data.ts';
 import { formatLocalDateTime } from '../output/time-text.ts';
 
-interface SetOptions extends OutputOptions, Pick<NotifyRequest, 'webhook' | 'unit' | 'format'> {
+interface SetOptions
+  extends OutputOptions, Pick<NotifySettingsPatch, 'webhook' | 'unit' | 'format'> {
   readonly heartbeat?: string | false;
   readonly after?: number;
 }
 
-export function addNotifyCommand(program: Command, context: Context): void {
+export function addNotifyCommand(program: Command, context: CommandContext): void {
   const { terminal, connect } = context;
-  const show = async (answer: Promise<NotifyBody>, { output }: OutputOptions): Promise<void> => {
+  const show = async (
+    answer: Promise<NotifySettingsBody>,
+    { output }: OutputOptions,
+  ): Promise<void> => {
     const body = await answer.catch(throwUpgradeHint);
     if (output === 'text') for (const line of linesOf(body)) terminal.print(escapeControls(line));
     else await printData(terminal, output, body);
@@ -40,27 +44,27 @@ export function addNotifyCommand(program: Command, context: Context): void {
     .option('--no-heartbeat', 'remove the heartbeat')
     .addOption(new Option('--format <format>', 'of the messages').choices(notifyFormats))
     .option('--after <time>', 'how long a cause has to hold (at first: 1min)', parseAfter)
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async (options: SetOptions) =>
       show(connect().setNotify(await requestOf(options)), options),
     );
   notify
     .command('show')
     .description('show the settings, and what is not delivered')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async (options: OutputOptions) => {
       await show(connect().notify(), options);
-      assertNotStale(context);
+      assertFreshResponse(context);
     });
   notify
     .command('test')
     .description('send a test message, and call the heartbeat')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action((options: OutputOptions) => sendTest(context, options));
   notify
     .command('off')
     .description('turn notifications off, and forget the URLs')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action((options: OutputOptions) => show(connect().removeNotify(), options));
 }
 
@@ -70,7 +74,7 @@ function parseAfter(text: string): number {
   throw new InvalidArgumentError('Give a time of up to a day, such as 30s or 5min.');
 }
 
-async function requestOf(options: SetOptions): Promise<NotifyRequest> {
+async function requestOf(options: SetOptions): Promise<NotifySettingsPatch> {
   const { webhook, unit, heartbeat, format, after } = options;
   if (webhook === '-' && heartbeat === '-' && !process.stdin.isTTY)
     throw new UsageError('only one URL can come from standard input: set one after the other');
@@ -92,16 +96,19 @@ async function readUrl(option: string, file: string): Promise<string> {
   );
 }
 
-async function sendTest({ terminal, connect }: Context, { output }: OutputOptions): Promise<void> {
+async function sendTest(
+  { terminal, connect }: CommandContext,
+  { output }: OutputOptions,
+): Promise<void> {
   const { calls } = await connect().testNotify().catch(throwUpgradeHint);
   if (output !== 'text') await printData(terminal, output, { calls });
   for (const { target, failure } of calls)
     if (output === 'text' && failure === null) terminal.print(`The ${target} works.`);
   const failures = calls.flatMap(({ failure }) => failure ?? []);
-  if (failures.length > 0) throw new OperationError(escapeControls(failures.join('; ')));
+  if (failures.length > 0) throw new CommandFailedError(escapeControls(failures.join('; ')));
 }
 
-function linesOf({ settings, open, unsent, failure }: NotifyBody): string[] {
+function linesOf({ settings, open, unsent, failure }: NotifySettingsBody): string[] {
   if (settings === null) return ['Notifications are off.'];
   const { hasWebhook, unit, hasHeartbeat, format, afterMs } = settings;
   const target = hasWebhook ? 'a webhook' : unit;

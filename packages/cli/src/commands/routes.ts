@@ -2,15 +2,15 @@ import { Option } from 'commander';
 import type { Command } from 'commander';
 import { shortList } from '@muster/core';
 import type { RoutesBody } from '@muster/protocol';
-import { assertNotStale, throwUpgradeHint } from '../connection/api-errors.ts';
-import type { Context } from '../connection/context.ts';
+import { assertFreshResponse, throwUpgradeHint } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { printList, withListOptions } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
 import { labelAndEscape, machineLabeler } from '../output/machine-label.ts';
 import { escapeControls } from '../output/plain-text.ts';
 import type { TableCell } from '../output/table.ts';
 
-export function addRoutesCommand(program: Command, context: Context): void {
+export function addRoutesCommand(program: Command, context: CommandContext): void {
   const routes = program
     .command('routes')
     .description('list the hosts that the proxy serves, and their certificates');
@@ -26,19 +26,19 @@ export function addRoutesCommand(program: Command, context: Context): void {
     );
 }
 
-async function printAuthority(context: Context): Promise<void> {
+async function printAuthority(context: CommandContext): Promise<void> {
   const { certificate } = await context.connect().routeAuthority().catch(throwUpgradeHint);
   context.terminal.print(certificate.trimEnd());
 }
 
-async function listRoutes(context: Context, options: ListOptions): Promise<void> {
+async function listRoutes(context: CommandContext, options: ListOptions): Promise<void> {
   const body = await context.connect().routes().catch(throwUpgradeHint);
   const isFull = options.full === true;
   await printList(context, routeColumns(body.proxies.length, isFull), options, body.routes);
   const isTable = options.output === 'table' || options.output === 'wide';
   const notes = isTable && options.legend ? routeTableNotes(body, isFull) : [];
   if (notes.length > 0) context.terminal.print(['', ...notes].join('\n'));
-  assertNotStale(context);
+  assertFreshResponse(context);
 }
 
 type Row = RoutesBody['routes'][number];

@@ -1,15 +1,18 @@
 import type { Command } from 'commander';
 import { version } from '@muster/core';
 import { versionLine } from '../args/program-name.ts';
-import type { Context } from '../connection/context.ts';
-import { formatOption, printData } from '../output/print-data.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { textFormatOption, printData } from '../output/print-data.ts';
 import type { OutputOptions } from '../output/print-data.ts';
 
-export function addVersionCommand(program: Command, { terminal, programName }: Context): void {
+export function addVersionCommand(
+  program: Command,
+  { terminal, programName }: CommandContext,
+): void {
   program
     .command('version')
     .description('print the version of this program')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(({ output }: OutputOptions) =>
       output === 'text'
         ? terminal.print(versionLine(programName))

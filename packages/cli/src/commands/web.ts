@@ -1,12 +1,12 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import type { Context } from '../connection/context.ts';
+import type { CommandContext } from '../connection/context.ts';
 import type { WebOptions } from '../web/run-web.ts';
 
 /** The size of `sun_path` on macOS without the final NUL. Node would truncate a longer path. */
 const maxSocketPathBytes = 103;
 
-export function addWebCommand(program: Command, context: Context): void {
+export function addWebCommand(program: Command, context: CommandContext): void {
   program
     .command('web')
     .description('show the cluster in a browser')

@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 import path from 'node:path';
 import { Command } from 'commander';
 import type { ProgramName } from '../args/program-name.ts';
-import { createContext } from '../connection/create-context.ts';
+import { createCommandContext } from '../connection/create-context.ts';
 import { verbPath } from '../help/help.ts';
 import { FieldsOption } from '../lists/list.ts';
 import type { Terminal } from '../output/terminal.ts';
@@ -32,7 +32,7 @@ async function programFor(
   environment: Record<string, string>,
 ): Promise<{ program: Command; offer: (args: string[]) => Promise<string[]> }> {
   const program = new Command();
-  const context = createContext(program, { terminal, environment, programName });
+  const context = createCommandContext(program, { terminal, environment, programName });
   await defineProgram(program, context);
   return {
     program,

@@ -6,15 +6,15 @@ import type { Command, Option } from 'commander';
 import type { ApiClient } from '@muster/client';
 import { unitTypes } from '@muster/core';
 import { implicitShowCommand } from '../args/normalize-arguments.ts';
-import type { Context } from '../connection/context.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { verbPath } from '../help/help.ts';
 import { FieldsOption } from '../lists/list.ts';
-import { findCursorContext } from './cursor-context.ts';
-import type { CursorContext } from './cursor-context.ts';
-import { parseShellLine, quoteForShell } from './shell-line.ts';
-import type { ShellLine } from './shell-line.ts';
+import { findCompletionPosition } from './cursor-context.ts';
+import type { CompletionPosition } from './cursor-context.ts';
+import { parseShellLine, quoteCompletion } from './shell-line.ts';
+import type { ParsedBashLine } from './shell-line.ts';
 import { operandCompletionSources, optionCompletionSource } from './sources.ts';
-import type { ClusterLists, Completion, CompletionSource } from './sources.ts';
+import type { CompletionListCache, Completion, CompletionSource } from './sources.ts';
 
 /**
  * Returns the words that a shell offers at the cursor. Errors give an empty result and no message.
@@ -23,12 +23,12 @@ import type { ClusterLists, Completion, CompletionSource } from './sources.ts';
  */
 export async function completeCommandLine(
   program: Command,
-  context: Context,
+  context: CommandContext,
   { shell, args }: { readonly shell: 'bash' | 'zsh' | 'fish'; readonly args: readonly string[] },
 ): Promise<string[]> {
   const [text = '', breaks = ''] = args;
   const line = shell === 'bash' ? parseShellLine(text, breaks) : null;
-  const cursor = findCursorContext(program, line === null ? args : line.words.slice(1));
+  const cursor = findCompletionPosition(program, line === null ? args : line.words.slice(1));
   applyGlobals(program, cursor);
   const cluster = clusterOf(() => context.connect({ isBrief: true }));
   const found = await findCompletions(cursor, cluster);
@@ -40,7 +40,7 @@ export async function completeCommandLine(
  * Applies the global options of the completed line, such as --endpoint, to this process. Invalid
  * ones are ignored.
  */
-function applyGlobals(program: Command, { globals }: CursorContext): void {
+function applyGlobals(program: Command, { globals }: CompletionPosition): void {
   for (const [option, given] of globals) {
     const preset: unknown = option.presetArg ?? given;
     const text = given === true ? preset : given;
@@ -56,7 +56,7 @@ function applyGlobals(program: Command, { globals }: CursorContext): void {
   }
 }
 
-function clusterOf(connect: () => ApiClient): ClusterLists {
+function clusterOf(connect: () => ApiClient): CompletionListCache {
   const client = once(connect);
   const all = once(() => client().allMachines());
   return {
@@ -87,12 +87,18 @@ interface Completions {
  * Returns the words that fit at the cursor. Names from the cluster are missing if it does not
  * answer.
  */
-async function findCompletions(cursor: CursorContext, cluster: ClusterLists): Promise<Completions> {
+async function findCompletions(
+  cursor: CompletionPosition,
+  cluster: CompletionListCache,
+): Promise<Completions> {
   const { list, files } = await candidatesAt(cursor, cluster);
   return { list: list.filter(({ value }) => value.startsWith(cursor.typed)), files };
 }
 
-async function candidatesAt(cursor: CursorContext, cluster: ClusterLists): Promise<Completions> {
+async function candidatesAt(
+  cursor: CompletionPosition,
+  cluster: CompletionListCache,
+): Promise<Completions> {
   const { wanted, command } = cursor;
   switch (wanted.type) {
     case 'nothing':
@@ -109,7 +115,10 @@ async function candidatesAt(cursor: CursorContext, cluster: ClusterLists): Promi
 }
 
 /** Completes subcommands, and the operands of an implied one, as in `rollout PROJECT`. */
-async function verbsAt(cursor: CursorContext, cluster: ClusterLists): Promise<Completions> {
+async function verbsAt(
+  cursor: CompletionPosition,
+  cluster: CompletionListCache,
+): Promise<Completions> {
   const command = implicitShowCommand(cursor.command, '');
   const operands = command === null ? null : await operandsAt(0, { ...cursor, command }, cluster);
   return { list: [...verbsOf(cursor.command), ...(operands?.list ?? [])], files: null };
@@ -138,8 +147,8 @@ function flagsOf(command: Command): Completion[] {
 
 function valuesOf(
   option: Option,
-  cursor: CursorContext,
-  cluster: ClusterLists,
+  cursor: CompletionPosition,
+  cluster: CompletionListCache,
 ): Completions | Promise<Completions> {
   if (option.argChoices !== undefined) return fixedCandidates(option.argChoices);
   if (option instanceof FieldsOption) {
@@ -153,8 +162,8 @@ function valuesOf(
 
 async function operandsAt(
   index: number,
-  cursor: CursorContext,
-  cluster: ClusterLists,
+  cursor: CompletionPosition,
+  cluster: CompletionListCache,
 ): Promise<Completions> {
   const all = cursor.command.registeredArguments;
   const last = all.at(-1);
@@ -168,8 +177,8 @@ async function operandsAt(
 
 async function collect(
   sources: readonly CompletionSource[],
-  cursor: CursorContext,
-  cluster: ClusterLists,
+  cursor: CompletionPosition,
+  cluster: CompletionListCache,
 ): Promise<Completions> {
   const kinds = sources.filter((source) => typeof source === 'string');
   const queries = sources.filter((source) => typeof source === 'function');
@@ -192,25 +201,28 @@ function fixedCandidates(values: readonly string[]): Completions {
  */
 function bashCompletions(
   { list, files }: Completions,
-  { before, typed }: CursorContext,
-  { kept, quote }: ShellLine,
+  { before, typed }: CompletionPosition,
+  { kept, quote }: ParsedBashLine,
 ): string[] {
   const words = [...list.map(({ value }) => value), ...filesLike(typed, files)];
   const whole = [...new Set(words)].map((value) => `${before}${value}`);
-  return whole.flatMap((word) => quoteForShell(word.slice(kept.length), quote) ?? []);
+  return whole.flatMap((word) => quoteCompletion(word.slice(kept.length), quote) ?? []);
 }
 
 /**
  * Returns the completions for zsh: the word, a tab and its description. The first line says which
  * files zsh adds: `-` for none, `*` for all, or a list of file extensions.
  */
-function zshCompletions({ list, files }: Completions, { before }: CursorContext): string[] {
+function zshCompletions({ list, files }: Completions, { before }: CompletionPosition): string[] {
   const kind = { file: '*', 'unit file': unitTypes.join(' ') };
   return [files === null ? '-' : kind[files], ...list.map((each) => lineOf(before, each))];
 }
 
 /** Returns the completions for fish: the word, a tab and its description. */
-function fishCompletions({ list, files }: Completions, { before, typed }: CursorContext): string[] {
+function fishCompletions(
+  { list, files }: Completions,
+  { before, typed }: CompletionPosition,
+): string[] {
   const found = filesLike(typed, files);
   const all = [...list, ...found.map((value) => ({ value, about: '' }))];
   return all.map((each) => lineOf(before, each));

@@ -7,7 +7,7 @@ import {
 } from '../args/normalize-arguments.ts';
 
 /** The position of the cursor in a command line, and what can be completed there. */
-export interface CursorContext {
+export interface CompletionPosition {
   /** The verb before the cursor; the program itself if there is none yet. */
   readonly command: Command;
   readonly wanted:
@@ -24,7 +24,10 @@ export interface CursorContext {
 }
 
 /** @param words - the words after the program; the last one, which may be empty, is completed */
-export function findCursorContext(program: Command, words: readonly string[]): CursorContext {
+export function findCompletionPosition(
+  program: Command,
+  words: readonly string[],
+): CompletionPosition {
   const line = new LineParser(program);
   for (const word of words.slice(0, -1)) line.readWord(word);
   return line.cursorContext(words.at(-1) ?? '');
@@ -66,7 +69,7 @@ class LineParser {
     }
   }
 
-  cursorContext(word: string): CursorContext {
+  cursorContext(word: string): CompletionPosition {
     const equals = word.indexOf('=');
     const flag = word.slice(0, equals + 1);
     const own = this.#haveOptionsEnded ? undefined : this.#find(flag.slice(0, -1));
@@ -82,7 +85,7 @@ class LineParser {
     };
   }
 
-  #wantedAt(word: string): CursorContext['wanted'] {
+  #wantedAt(word: string): CompletionPosition['wanted'] {
     if (this.#isVerbUnknown) return { type: 'nothing' };
     if (word.startsWith('-') && !this.#haveOptionsEnded) return { type: 'flag' };
     if (this.#wantsVerb()) return { type: 'verb' };

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { parseShellLine, quoteForShell } from './shell-line.ts';
+import { parseShellLine, quoteCompletion } from './shell-line.ts';
 
 const breaks = ' \t\n"\'@><=;|&(:';
 
@@ -28,7 +28,7 @@ test('a quoted word is parsed to the same word, whichever quote is open', () => 
   fc.assert(
     fc.property(fc.string({ minLength: 1, unit: 'grapheme' }), quotes, (text, quote) => {
       fc.pre(!text.includes('\n') || quote !== '');
-      const quoted = quoteForShell(text, quote);
+      const quoted = quoteCompletion(text, quote);
       if (quoted === null) return text.includes("'");
       return parseShellLine(`m ${quote}${quoted}`, breaks).words.at(-1) === text;
     }),

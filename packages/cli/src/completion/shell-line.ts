@@ -1,5 +1,5 @@
 /** A command line of bash up to the cursor. */
-export interface ShellLine {
+export interface ParsedBashLine {
   /** The words without quotes. The last one is at the cursor, and '' if it has not begun. */
   readonly words: readonly string[];
   /** The beginning of the last word, which bash keeps when it inserts a completion. */
@@ -15,12 +15,12 @@ const prefixes = new Set(['$', '@']);
  * Splits a simple command into words. It expands neither `~` nor variables.
  * @param breaks - the value of COMP_WORDBREAKS: at these characters bash begins a new part
  */
-export function parseShellLine(line: string, breaks: string): ShellLine {
+export function parseShellLine(line: string, breaks: string): ParsedBashLine {
   const words: string[] = [];
   let word = '';
   let kept = 0;
   let isOpen = false;
-  let quote: ShellLine['quote'] = '';
+  let quote: ParsedBashLine['quote'] = '';
   for (let at = 0; at < line.length; at += 1) {
     const char = line.charAt(at);
     if (quote !== '' && char === quote) {
@@ -49,7 +49,7 @@ export function parseShellLine(line: string, breaks: string): ShellLine {
  * Quotes text that is inserted at the cursor.
  * @returns null if the text cannot stand inside the open quote
  */
-export function quoteForShell(text: string, quote: ShellLine['quote']): string | null {
+export function quoteCompletion(text: string, quote: ParsedBashLine['quote']): string | null {
   switch (quote) {
     case "'":
       return text.includes("'") ? null : text;
@@ -60,7 +60,7 @@ export function quoteForShell(text: string, quote: ShellLine['quote']): string |
   }
 }
 
-function canEscape(quote: ShellLine['quote'], next: string): boolean {
+function canEscape(quote: ParsedBashLine['quote'], next: string): boolean {
   if (quote === "'") return false;
   return quote === '' || /["$`\\]/.test(next);
 }

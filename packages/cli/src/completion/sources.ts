@@ -4,9 +4,9 @@ import { accessRoles, desiredStates, isDown, parseUnitName } from '@muster/core'
 import { eventTypes } from '@muster/protocol';
 import type { AbsentMachineBody, MachineBody, UnitBody } from '@muster/protocol';
 import { matchesMachine } from '../connection/find-machine.ts';
-import { clusterNames } from '../connection/logins.ts';
+import { savedClusterNames } from '../connection/logins.ts';
 import { pluralize, escapeControls } from '../output/plain-text.ts';
-import type { CursorContext } from './cursor-context.ts';
+import type { CompletionPosition } from './cursor-context.ts';
 
 /** The output formats of journalctl. @see journalctl(1), --output */
 const journalFormats = (
@@ -27,7 +27,7 @@ export interface Completion {
 }
 
 /** The lists from the API that completion uses. Each is requested at most once. */
-export interface ClusterLists extends Pick<ApiClient, ListName> {
+export interface CompletionListCache extends Pick<ApiClient, ListName> {
   readonly machines: () => Promise<readonly MachineBody[]>;
   readonly absent: () => Promise<readonly AbsentMachineBody[]>;
 }
@@ -39,8 +39,8 @@ export type CompletionSource =
   | 'file'
   | 'unit file'
   | ((
-      cluster: ClusterLists,
-      place: Pick<CursorContext, 'operands' | 'typed'>,
+      cluster: CompletionListCache,
+      place: Pick<CompletionPosition, 'operands' | 'typed'>,
     ) => Promise<readonly Completion[]>);
 
 /**
@@ -155,7 +155,7 @@ export const operandCompletionSources: Readonly<
 };
 
 async function logins(): Promise<readonly Completion[]> {
-  return clusterNames(process.env).map((value) => ({ value, about: '' }));
+  return savedClusterNames(process.env).map((value) => ({ value, about: '' }));
 }
 
 function units(isWanted: (unit: UnitBody) => boolean): CompletionSource {
@@ -172,7 +172,7 @@ function isPlaced({ machines: places }: UnitBody): boolean {
 }
 
 /** Returns the units that `start` can change. These include launched units that are down. */
-async function stoppedUnits(cluster: ClusterLists): Promise<readonly Completion[]> {
+async function stoppedUnits(cluster: CompletionListCache): Promise<readonly Completion[]> {
   const [all, states] = await Promise.all([cluster.units(), cluster.states()]);
   const down = new Set(states.filter(isDown).map(({ unit }) => unit));
   const isStopped = (unit: UnitBody): boolean =>
@@ -181,7 +181,7 @@ async function stoppedUnits(cluster: ClusterLists): Promise<readonly Completion[
 }
 
 /** Returns the names of templates up to the `@`, so that the user can add an instance. */
-async function instances(cluster: ClusterLists): Promise<readonly Completion[]> {
+async function instances(cluster: CompletionListCache): Promise<readonly Completion[]> {
   const templates = (await cluster.units()).filter(({ name }) => parseUnitName(name).isTemplate);
   return templates.map(({ name }) => ({
     value: name.slice(0, name.indexOf('@') + 1),
@@ -194,21 +194,21 @@ function unitCandidate({ name, desiredState, isGlobal }: UnitBody): Completion {
   return { value: name, about: isGlobal ? `${desiredState}, global` : desiredState };
 }
 
-async function updateGroups(cluster: ClusterLists): Promise<readonly Completion[]> {
+async function updateGroups(cluster: CompletionListCache): Promise<readonly Completion[]> {
   return (await cluster.updates()).groups.map(({ name, paused }) => ({
     value: name,
     about: paused === null ? 'on' : 'paused',
   }));
 }
 
-async function credentials(cluster: ClusterLists): Promise<readonly Completion[]> {
+async function credentials(cluster: CompletionListCache): Promise<readonly Completion[]> {
   return (await cluster.credentials()).credentials.map(({ name, units: users }) => ({
     value: name,
     about: pluralize(users.length, 'unit'),
   }));
 }
 
-async function projects(cluster: ClusterLists): Promise<readonly Completion[]> {
+async function projects(cluster: CompletionListCache): Promise<readonly Completion[]> {
   return (await cluster.projects()).projects.map(({ project, number, state }) => ({
     value: project,
     about: `revision ${number}, ${state}`,
@@ -216,8 +216,8 @@ async function projects(cluster: ClusterLists): Promise<readonly Completion[]> {
 }
 
 async function revisions(
-  cluster: ClusterLists,
-  { operands: [project = ''] }: Pick<CursorContext, 'operands'>,
+  cluster: CompletionListCache,
+  { operands: [project = ''] }: Pick<CompletionPosition, 'operands'>,
 ): Promise<readonly Completion[]> {
   return (await cluster.revisions(project)).revisions.map(({ number, state, subject }) => ({
     value: String(number),
@@ -238,8 +238,8 @@ function machinesThat(isWanted: (machine: MachineBody) => boolean): CompletionSo
  * something, addresses and ids are offered as well.
  */
 async function machines(
-  cluster: ClusterLists,
-  { typed }: Pick<CursorContext, 'typed'>,
+  cluster: CompletionListCache,
+  { typed }: Pick<CompletionPosition, 'typed'>,
 ): Promise<readonly Completion[]> {
   const all = await cluster.machines();
   return all.flatMap(({ id, hostname, address }) => {
@@ -271,7 +271,7 @@ function metadataKeys(ending: string): CompletionSource {
 }
 
 /** Returns the metadata of all machines as `key=value`. */
-async function metadataPairs(cluster: ClusterLists): Promise<readonly Completion[]> {
+async function metadataPairs(cluster: CompletionListCache): Promise<readonly Completion[]> {
   const all = (await cluster.machines()).flatMap(({ metadata }) => Object.entries(metadata));
   const pairs = new Set(all.map(([key, value]) => `${key}=${value}`));
   return [...pairs].sort().map((value) => ({ value, about: '' }));
@@ -281,7 +281,7 @@ function words(values: readonly string[]): CompletionSource {
   return async () => values.map((value) => ({ value, about: '' }));
 }
 
-async function keptUnits(cluster: ClusterLists): Promise<readonly Completion[]> {
+async function keptUnits(cluster: CompletionListCache): Promise<readonly Completion[]> {
   const kept = (await cluster.states()).filter((state) => state.kept !== undefined);
   return [...new Set(kept.map(({ unit }) => unit))].map((value) => ({ value, about: '' }));
 }

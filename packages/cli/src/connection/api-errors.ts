@@ -1,13 +1,13 @@
 import { ApiError, UnreachableError } from '@muster/client';
-import { exitStatus, ExitStatusError, OperationError } from '../args/errors.ts';
-import type { Context } from './context.ts';
+import { exitStatus, ExitStatusError, CommandFailedError } from '../args/errors.ts';
+import type { CommandContext } from './context.ts';
 
 /**
  * Fails if musterd responded from its cache because etcd is unreachable. A command calls this last,
  * after it has printed the stale data.
  * @throws {ExitStatusError} with the time of etcd's last response
  */
-export function assertNotStale({ programName, connect }: Context): void {
+export function assertFreshResponse({ programName, connect }: CommandContext): void {
   const since = connect().takeSilence();
   if (since === null) return;
   const status = programName === 'fleetctl' ? exitStatus.failed : exitStatus.unreachable;
@@ -19,7 +19,9 @@ export function assertNotStale({ programName, connect }: Context): void {
 export function throwUpgradeHint(error: unknown): never {
   const isOld = error instanceof ApiError && error.code === 'no-such-path';
   if (!isOld) throw error;
-  throw new OperationError('the musterd that answers here is too old for this: upgrade it first');
+  throw new CommandFailedError(
+    'the musterd that answers here is too old for this: upgrade it first',
+  );
 }
 
 /** Checks for an error that means musterd, etcd or a machine is unreachable. A retry may work. */

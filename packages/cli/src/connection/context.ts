@@ -3,7 +3,7 @@ import type { ProgramName } from '../args/program-name.ts';
 import type { Terminal } from '../output/terminal.ts';
 
 /** The objects that every command gets from `main`. */
-export interface Context {
+export interface CommandContext {
   readonly terminal: Terminal;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly programName: ProgramName;

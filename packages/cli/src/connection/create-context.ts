@@ -2,12 +2,12 @@ import { userInfo } from 'node:os';
 import type { Command } from 'commander';
 import { createApiClient } from '@muster/client';
 import type { ApiClient, ApiClientOptions, ConnectionTarget } from '@muster/client';
-import { fingerprintOf } from '@muster/trust';
+import { caFingerprintOf } from '@muster/trust';
 import { UsageError } from '../args/errors.ts';
-import type { ConnectOptions, Context } from './context.ts';
+import type { ConnectOptions, CommandContext } from './context.ts';
 import { chooseEndpoint, localApiSocket, readTlsFiles } from './endpoint-option.ts';
 import type { EndpointOptions } from './endpoint-option.ts';
-import { hostNameRefresher, wantsHostNames } from './host-names.ts';
+import { hostNameRefresher, shouldShowHostNames } from './host-names.ts';
 import { apiTargetOfLogin, readLogin, selectedCluster } from './logins.ts';
 import type { SshOptions } from './ssh-arguments.ts';
 import { openTunnel } from './tunnel.ts';
@@ -27,16 +27,16 @@ interface GlobalOptions extends EndpointOptions, SshOptions {
 }
 
 /** @param program - has the global options, once the command line is parsed */
-export function createContext(
+export function createCommandContext(
   program: Command,
-  given: Omit<Context, 'connect' | 'close'>,
-): Context {
+  given: Omit<CommandContext, 'connect' | 'close'>,
+): CommandContext {
   const tunnels: Tunnel[] = [];
   let connected: ApiClient | null = null;
   let showsHostNames = false;
   program.hook('preAction', (_, verb) => {
     const isGiven = (name: string): boolean => verb.getOptionValueSource(name) === 'cli';
-    showsHostNames = wantsHostNames(given, Object.keys(verb.opts()).filter(isGiven));
+    showsHostNames = shouldShowHostNames(given, Object.keys(verb.opts()).filter(isGiven));
   });
   const open = (options: GlobalOptions): ApiClient => {
     // Host names are fetched after the first response, so that an outage costs only one timeout.
@@ -63,7 +63,7 @@ export function createContext(
 
 function clientOptions(
   options: GlobalOptions,
-  given: Omit<Context, 'connect' | 'close'>,
+  given: Omit<CommandContext, 'connect' | 'close'>,
 ): ApiClientOptions {
   const { terminal, environment } = given;
   const target = chooseApiTarget(options, given);
@@ -89,7 +89,7 @@ function optionsOf(program: Command, connectOptions?: ConnectOptions): GlobalOpt
   return { ...options, timeout: ms / 1000, sshTimeout: ms / 1000, isUnattended: true };
 }
 
-function userName(environment: Context['environment']): string {
+function userName(environment: CommandContext['environment']): string {
   const behindSudo = environment['SUDO_USER'];
   if (behindSudo !== undefined) return behindSudo;
   try {
@@ -107,7 +107,7 @@ function userName(environment: Context['environment']): string {
  */
 function chooseApiTarget(
   options: EndpointOptions,
-  context: Pick<Context, 'environment' | 'programName' | 'terminal'>,
+  context: Pick<CommandContext, 'environment' | 'programName' | 'terminal'>,
 ): ConnectionTarget & Pick<ApiClientOptions, 'fallback'> {
   const { environment, programName, terminal } = context;
   const { cluster, endpoint, tunnel } = options;
@@ -127,7 +127,7 @@ function chooseApiTarget(
     const selected = selectedCluster(environment);
     if (selected === null) return null;
     const login = readLogin(selected, environment);
-    return fingerprintOf(login.tls.ca) === fingerprint ? apiTargetOfLogin(login, terminal) : null;
+    return caFingerprintOf(login.tls.ca) === fingerprint ? apiTargetOfLogin(login, terminal) : null;
   };
   return { ...direct, fallback };
 }

@@ -3,10 +3,10 @@ import path from 'node:path';
 import type { ClientTls } from '@muster/client';
 import { decodeLeniently } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
-import { fileProblem } from '../args/file-problem.ts';
+import { describeFsError } from '../args/file-problem.ts';
 import type { ProgramName } from '../args/program-name.ts';
-import { readLimited } from '../args/read-file.ts';
-import type { Context } from './context.ts';
+import { readFileWithLimit } from '../args/read-file.ts';
+import type { CommandContext } from './context.ts';
 import type { SshDestination } from './ssh-arguments.ts';
 
 /** The options about the API that every verb accepts. They may stand before or after the verb. */
@@ -42,7 +42,11 @@ export const defaultEndpoints: Readonly<Record<ProgramName, string>> = {
  */
 export function chooseEndpoint(
   { endpoint, driver, tunnel }: EndpointOptions,
-  { environment, programName, terminal }: Pick<Context, 'environment' | 'programName' | 'terminal'>,
+  {
+    environment,
+    programName,
+    terminal,
+  }: Pick<CommandContext, 'environment' | 'programName' | 'terminal'>,
 ): string {
   if (driver !== undefined) refuseDriver(driver);
   // The remote sockets cannot be probed through a tunnel, so use musterd's default path.
@@ -89,7 +93,7 @@ function mayUse(endpoint: string): boolean {
 }
 
 /** Returns a socket of the system's musterd, or of the user's own if only that one can be used. */
-function findSocket(environment: Context['environment']): string {
+function findSocket(environment: CommandContext['environment']): string {
   const runtimeDir = environment['XDG_RUNTIME_DIR'];
   const system = localApiSocket();
   if (runtimeDir === undefined || system !== null) return system ?? defaultEndpoint;
@@ -111,8 +115,8 @@ function refuseDriver(driver: string): void {
 
 function readPem(file: string): string {
   try {
-    return decodeLeniently(readLimited(file));
+    return decodeLeniently(readFileWithLimit(file));
   } catch (cause) {
-    throw new UsageError(`cannot read ${file}: ${fileProblem(cause).text}`, { cause });
+    throw new UsageError(`cannot read ${file}: ${describeFsError(cause).text}`, { cause });
   }
 }

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import type { MachineBody, MachineNamesBody } from '@muster/protocol';
-import { OperationError } from '../args/errors.ts';
-import { collectValues } from '../args/option-values.ts';
+import { CommandFailedError } from '../args/errors.ts';
+import { collectRepeatedOption } from '../args/option-values.ts';
 
 type KnownMachine = MachineNamesBody['machines'][number];
 type NamedMachine = Pick<KnownMachine, 'id' | 'names'>;
@@ -13,7 +13,11 @@ export const machineArgHelp = 'host name, address, or the beginning of the id';
 
 /** Adds the option --machine, which can be repeated. */
 export function withMachineOption(command: Command, description: string): Command {
-  return command.option('--machine <machine>', `${description}: ${machineArgHelp}`, collectValues);
+  return command.option(
+    '--machine <machine>',
+    `${description}: ${machineArgHelp}`,
+    collectRepeatedOption,
+  );
 }
 
 /**
@@ -24,7 +28,7 @@ export function withMachineOption(command: Command, description: string): Comman
  */
 export async function findMachine(client: ApiClient, text: string): Promise<string> {
   const [id] = await findMachines(client, [text]);
-  if (id === undefined) throw new OperationError(`no machine is "${text}"`);
+  if (id === undefined) throw new CommandFailedError(`no machine is "${text}"`);
   return id;
 }
 
@@ -59,7 +63,7 @@ export async function findAbsentMachines(
 }
 
 /** Returns the present and absent machines that have this name, or once had it. */
-export async function machinesNamed(
+export async function machinesWithName(
   client: ApiClient,
   text: string,
 ): Promise<readonly KnownMachine[]> {
@@ -101,9 +105,9 @@ function choose(
     const matches = groups.map((group) => group.filter((machine) => isNamed(machine, text)));
     const found = matches.find((group) => group.length > 0) ?? [];
     const [machine, ...others] = found;
-    if (machine === undefined) throw new OperationError(`no machine is "${text}"`);
+    if (machine === undefined) throw new CommandFailedError(`no machine is "${text}"`);
     if (others.length === 0) return machine.id;
-    throw new OperationError(
+    throw new CommandFailedError(
       `several machines are "${text}": ${found.map(({ id }) => id).join(', ')}`,
     );
   });

@@ -2,7 +2,7 @@ import type { ApiClient } from '@muster/client';
 import { machineDisplayNames } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
 import { setMachineHostNames } from '../output/machine-label.ts';
-import type { Context } from './context.ts';
+import type { CommandContext } from './context.ts';
 
 /** The timeout for fetching host names. It is short, because they are only cosmetic. */
 const limitMs = 2000;
@@ -13,8 +13,8 @@ const freshForMs = 30_000;
  * Decides whether machines are shown by their host names. Output for scripts keeps the ids.
  * @param options - the names of the verb's options that were given
  */
-export function wantsHostNames(
-  { terminal, environment, programName }: Omit<Context, 'connect' | 'close'>,
+export function shouldShowHostNames(
+  { terminal, environment, programName }: Omit<CommandContext, 'connect' | 'close'>,
   options: readonly string[],
 ): boolean {
   const choice = environment['MUSTER_HOSTNAMES'] ?? '';

@@ -6,18 +6,18 @@ import type { ConnectionTarget } from '@muster/client';
 import type { IssuedCertificates } from '@muster/protocol';
 import {
   certificateExpiryOf,
-  fingerprintOf,
+  caFingerprintOf,
   isBetterCertificate,
   isRenewalDue,
   serverName,
 } from '@muster/trust';
-import { OperationError, UsageError } from '../args/errors.ts';
-import { fileProblem } from '../args/file-problem.ts';
-import { readLimited } from '../args/read-file.ts';
+import { CommandFailedError, UsageError } from '../args/errors.ts';
+import { describeFsError } from '../args/file-problem.ts';
+import { readFileWithLimit } from '../args/read-file.ts';
 import type { Terminal } from '../output/terminal.ts';
-import type { Context } from './context.ts';
+import type { CommandContext } from './context.ts';
 
-type Environment = Context['environment'];
+type Environment = CommandContext['environment'];
 
 /** The credentials that `musterctl login` has written to a directory. */
 interface Login {
@@ -40,7 +40,7 @@ export function loginDirectory(name: string, environment: Environment): string {
   return path.join(configDirectory(environment), 'clusters', name);
 }
 
-export function clusterNames(environment: Environment): string[] {
+export function savedClusterNames(environment: Environment): string[] {
   const parent = loginDirectory('', environment);
   if (!existsSync(parent)) return [];
   return readdirSync(parent)
@@ -51,7 +51,7 @@ export function clusterNames(environment: Environment): string[] {
 /** Returns null if no cluster is selected, or its directory was removed. */
 export function selectedCluster(environment: Environment): string | null {
   try {
-    const name = readLimited(path.join(configDirectory(environment), 'context'))
+    const name = readFileWithLimit(path.join(configDirectory(environment), 'context'))
       .toString()
       .trim();
     return name !== '' && existsSync(loginDirectory(name, environment)) ? name : null;
@@ -68,7 +68,7 @@ export function selectCluster(name: string, environment: Environment): void {
 /** @param cluster - a name, or a directory if it has a slash @throws {UsageError} */
 export function readLogin(cluster: string, environment: Environment): Login {
   const isPath = cluster.includes('/');
-  if (!isPath && !clusterNames(environment).includes(cluster)) {
+  if (!isPath && !savedClusterNames(environment).includes(cluster)) {
     throw new UsageError(
       `you are not logged in to a cluster ${JSON.stringify(cluster)}: see "musterctl context"`,
     );
@@ -77,16 +77,16 @@ export function readLogin(cluster: string, environment: Environment): Login {
   const read = (name: string, check: (text: string) => unknown): string => {
     const file = path.join(directory, name);
     try {
-      const text = readLimited(file).toString();
+      const text = readFileWithLimit(file).toString();
       check(text);
       return text;
     } catch (cause) {
-      const { code, text } = fileProblem(cause);
+      const { code, text } = describeFsError(cause);
       const why = code === '' ? 'it is damaged' : text;
       throw new UsageError(`cannot read ${file}: ${why}; log in again`, { cause });
     }
   };
-  const pem = (name: string): string => read(name, fingerprintOf);
+  const pem = (name: string): string => read(name, caFingerprintOf);
   const urls = (name: string): string[] => read(name, () => true).match(/https:\/\/[^\s,]+/g) ?? [];
   return {
     directory,
@@ -97,9 +97,11 @@ export function readLogin(cluster: string, environment: Environment): Login {
 }
 
 /** Checks whether the directory already holds keys or certificates of another cluster. */
-export function holdsOtherLogin(directory: string, fingerprint: string): boolean {
+export function hasOtherClusterKeys(directory: string, fingerprint: string): boolean {
   try {
-    return fingerprintOf(readLimited(path.join(directory, 'ca.pem')).toString()) !== fingerprint;
+    return (
+      caFingerprintOf(readFileWithLimit(path.join(directory, 'ca.pem')).toString()) !== fingerprint
+    );
   } catch {
     return ['ca.pem', 'cert.pem', 'key.pem'].some((name) => existsSync(path.join(directory, name)));
   }
@@ -139,7 +141,7 @@ function writeFileAtomically(file: string, text: string, mode = 0o644): void {
     writeFileSync(temporary, text, { mode, flag: 'wx', flush: true });
     renameSync(temporary, file);
   } catch (cause) {
-    throw new OperationError(`cannot write ${file}: ${fileProblem(cause).text}`, { cause });
+    throw new CommandFailedError(`cannot write ${file}: ${describeFsError(cause).text}`, { cause });
   }
 }
 
@@ -176,7 +178,9 @@ export function apiTargetOfLogin(
         return isBetter ? writeFileAtomically(path.join(directory, 'cert.pem'), cert) : undefined;
       })
       .catch((error: unknown) => {
-        terminal.printError(`warning: the certificate was not renewed: ${fileProblem(error).text}`);
+        terminal.printError(
+          `warning: the certificate was not renewed: ${describeFsError(error).text}`,
+        );
       });
   };
   return { ...target, onServers };
@@ -185,7 +189,7 @@ export function apiTargetOfLogin(
 /** @throws {OperationError} */
 export function assertLoginNotExpired({ directory, tls }: Login): void {
   if (certificateExpiryOf(tls.cert) >= Date.now()) return;
-  throw new OperationError(
+  throw new CommandFailedError(
     `the certificate in ${directory} has expired: log in again with a new token`,
   );
 }

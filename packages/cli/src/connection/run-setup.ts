@@ -3,13 +3,13 @@ import { existsSync, realpathSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
 import type { SetupMessage, SetupRequest } from '@muster/core';
-import { exitStatus, ExitStatusError, OperationError, UsageError } from '../args/errors.ts';
+import { exitStatus, ExitStatusError, CommandFailedError, UsageError } from '../args/errors.ts';
 import { confirm } from '../output/confirm.ts';
-import type { Context } from './context.ts';
+import type { CommandContext } from './context.ts';
 
 /** Runs a setup command such as `init` in a `musterd setup` child, and relays its messages. */
-export async function runSetup(
-  { terminal }: Context,
+export async function spawnMusterdSetup(
+  { terminal }: CommandContext,
   command: Command,
   request: SetupRequest,
 ): Promise<void> {
@@ -29,12 +29,12 @@ export async function runSetup(
     await new Promise<void>((resolve, reject) => {
       child.on('message', (message: SetupMessage) => void show(message).catch(reject));
       child.on('error', ({ message }) =>
-        reject(new OperationError(`cannot run musterd: ${message}`)),
+        reject(new CommandFailedError(`cannot run musterd: ${message}`)),
       );
       child.once('close', (status, signal) => {
         if (status === 0) return resolve();
         const how = signal ?? `status ${status}`;
-        reject(new OperationError(`musterd has ended with ${how}; the same command continues`));
+        reject(new CommandFailedError(`musterd has ended with ${how}; the same command continues`));
       });
       child.send(request);
     });
@@ -51,7 +51,8 @@ function assertLocal(command: Command): void {
     if (command.getOptionValueSourceWithGlobals(option) !== 'cli') continue;
     throw new UsageError(`${verb} changes the machine that it runs on, so it takes no --${option}`);
   }
-  if (process.getuid?.() !== 0) throw new OperationError(`${verb} needs root: run it with sudo`);
+  if (process.getuid?.() !== 0)
+    throw new CommandFailedError(`${verb} needs root: run it with sudo`);
 }
 
 function startMusterd(): ChildProcess {
@@ -63,6 +64,6 @@ function startMusterd(): ChildProcess {
   const beside = join(dirname(realpathSync(process.argv[1] ?? '')), 'musterd.cjs');
   const script = [beside, '/usr/local/lib/muster/musterd.cjs'].find((path) => existsSync(path));
   if (script === undefined)
-    throw new OperationError(`musterd is not installed: there is no ${beside}`);
+    throw new CommandFailedError(`musterd is not installed: there is no ${beside}`);
   return spawn(process.execPath, [script, 'setup'], options);
 }

@@ -1,5 +1,5 @@
 import { constants } from 'node:os';
-import { OperationError } from '../args/errors.ts';
+import { CommandFailedError } from '../args/errors.ts';
 
 const fromTerminal = ['SIGINT', 'SIGQUIT'] as const;
 const fromOthers = ['SIGTERM', 'SIGHUP'] as const;
@@ -23,7 +23,7 @@ export function runSsh(args: readonly string[]): Promise<number> {
   return new Promise<number>((resolve, reject) => {
     child.once('error', (cause: NodeJS.ErrnoException) => {
       const why = cause.code === 'ENOENT' ? 'there is no program ssh in PATH' : cause.message;
-      reject(new OperationError(`cannot run ssh: ${why}`, { cause }));
+      reject(new CommandFailedError(`cannot run ssh: ${why}`, { cause }));
     });
     child.once('exit', (status, signal) => {
       resolve(status ?? 128 + (signal === null ? 0 : constants.signals[signal]));

@@ -1,4 +1,4 @@
-import { parseSshDestination, sshLoginArguments } from './ssh-arguments.ts';
+import { parseSshDestination, sshCommandArguments } from './ssh-arguments.ts';
 import { sshTunnelArguments } from './tunnel.ts';
 
 test.each([
@@ -26,14 +26,14 @@ describe('the arguments for a login', () => {
   const login = { host: '10.0.0.1', port: null, flags: [], command: [] };
 
   test('override nothing by default', () => {
-    expect(line(sshLoginArguments({}, login))).toBe('--|10.0.0.1');
-    expect(line(sshLoginArguments({ strictHostKeyChecking: true }, login))).toBe('--|10.0.0.1');
+    expect(line(sshCommandArguments({}, login))).toBe('--|10.0.0.1');
+    expect(line(sshCommandArguments({ strictHostKeyChecking: true }, login))).toBe('--|10.0.0.1');
   });
 
   test('have all options before the host and do not change the command', () => {
     const options = { sshUsername: 'core', sshTimeout: 2.5, knownHostsFile: '~/my hosts' };
     const command = ['ls', '-l', 'a  b'];
-    const args = sshLoginArguments(options, {
+    const args = sshCommandArguments(options, {
       host: '::1',
       port: 2222,
       flags: ['-A', '-t'],
@@ -50,7 +50,7 @@ describe('the arguments for a login', () => {
       sshUsername: 'core',
       knownHostsFile: '/etc/my hosts',
     };
-    const args = sshLoginArguments(options, { ...login, port: 22 });
+    const args = sshCommandArguments(options, { ...login, port: 22 });
     expect(args.slice(0, 7).join(' ')).toBe(
       '-l core -p 22 -o UserKnownHostsFile="/etc/my hosts" -o',
     );
@@ -62,7 +62,7 @@ describe('the arguments for a login', () => {
   });
 
   test('store no host keys if keys are not checked', () => {
-    const args = sshLoginArguments({ strictHostKeyChecking: false, knownHostsFile: 'x' }, login);
+    const args = sshCommandArguments({ strictHostKeyChecking: false, knownHostsFile: 'x' }, login);
     expect(line(args.filter((each) => each !== '-o'))).toBe(
       'StrictHostKeyChecking=no|UserKnownHostsFile=/dev/null|GlobalKnownHostsFile=/dev/null|LogLevel=ERROR|--|10.0.0.1',
     );

@@ -77,7 +77,7 @@ function isPort(port: number): boolean {
 }
 
 /** Returns the arguments for ssh to run a command on a host. Without a command it opens a shell. */
-export function sshLoginArguments(
+export function sshCommandArguments(
   options: SshOptions,
   { host, port, flags, command }: SshLogin,
 ): string[] {

@@ -1,12 +1,12 @@
 import { existsSync, opendirSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import type { Dirent, Stats } from 'node:fs';
 import path from 'node:path';
-import { readLimited } from '../args/read-file.ts';
+import { readFileWithLimit } from '../args/read-file.ts';
 import { maxDirectoryEntries } from './file-tree.ts';
-import type { DirectoryEntry, FileTree } from './file-tree.ts';
+import type { DirectoryEntry, FileSystemReader } from './file-tree.ts';
 
 /** Reads from the local disk. Links may point into `directories` and their git repositories. */
-export function diskTree(directories: readonly string[]): FileTree {
+export function diskFileReader(directories: readonly string[]): FileSystemReader {
   const real = directories
     .filter((each) => existsSync(each))
     .map((each) => realpathSync.native(each));
@@ -22,7 +22,7 @@ export function diskTree(directories: readonly string[]): FileTree {
       const isOutside = !roots.some((root) => isUnderRoot(root, target));
       return { type: typeOf(stats), name, isOutside };
     },
-    read: readLimited,
+    read: readFileWithLimit,
   };
 }
 

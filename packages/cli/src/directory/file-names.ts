@@ -1,6 +1,6 @@
 import path from 'node:path';
 import {
-  closestWithin,
+  closestWordWithin,
   isUnitType,
   parseUnitName,
   quadletUnitName,
@@ -8,7 +8,7 @@ import {
   withDefaultSuffix,
 } from '@muster/core';
 
-export const settingsFileName = 'muster.yaml';
+export const musterYamlFileName = 'muster.yaml';
 
 /**
  * Returns the unit name for an argument, which may be a path. `.service` is added if there is no
@@ -45,16 +45,16 @@ export function guessIntendedUnitName(fileName: string): string | null {
   const { stem, type } = parseUnitName(fileName);
   if (type.toLowerCase() === 'txt' && hasUnitType(stem)) return unitFileNameOf(stem);
   if (!/^[a-z ]+$/i.test(type) || hasUnitType(stem)) return null;
-  const near = closestWithin(type, [...unitTypes, 'container'], 2);
+  const near = closestWordWithin(type, [...unitTypes, 'container'], 2);
   return near === null ? null : `${stem}.${near}`;
 }
 
 /** Compares strings by code unit, as systemd sorts file names, regardless of the locale. */
-export function compareNames(a: string, b: string): number {
+export function compareByCodeUnit(a: string, b: string): number {
   return Number(a > b) - Number(a < b);
 }
 
 /** Tells whether the argument is a pattern for unit names. */
-export function isPattern(argument: string): boolean {
+export function isUnitGlob(argument: string): boolean {
   return /[*?[]/.test(argument);
 }

@@ -20,7 +20,7 @@ export interface LinkTarget {
  * Where directories of unit files are read from, such as a disk or a commit. Paths may lead through
  * links. A method that fails throws an error whose message says why.
  */
-export interface FileTree {
+export interface FileSystemReader {
   /** Lists a directory. The list may be cut off once it is longer than `maxDirectoryEntries`. */
   list(directory: string): readonly DirectoryEntry[];
   follow(link: string): LinkTarget;

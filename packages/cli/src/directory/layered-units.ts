@@ -1,16 +1,21 @@
 import {
-  closestWithin,
+  closestWordWithin,
   isUnitType,
   maxUnitsPerRequest,
   parseUnitName,
   quadletTypeOf,
   templateOf,
 } from '@muster/core';
-import { compareNames, fullUnitName, guessIntendedUnitName, hasUnitType } from './file-names.ts';
+import {
+  compareByCodeUnit,
+  fullUnitName,
+  guessIntendedUnitName,
+  hasUnitType,
+} from './file-names.ts';
 import type { DirectoryLayer, LayerFile } from './list-layer.ts';
-import type { ProjectSettings, UnitSetting } from './parse-settings.ts';
-import { LimitError } from './problems.ts';
-import type { OnProblem } from './problems.ts';
+import type { ProjectSettings, MusterYamlUnitEntry } from './parse-settings.ts';
+import { DirectorySizeError } from './problems.ts';
+import type { ProblemCallback } from './problems.ts';
 import { isVolumeOrNetwork } from './quadlet-files.ts';
 
 /** A unit, and the files that make it up. */
@@ -20,18 +25,18 @@ export interface LayeredUnit {
   readonly path: string;
   /** The drop-in paths in merge order. Instances without their own share the template's array. */
   readonly dropIns: readonly string[];
-  readonly setting: UnitSetting | undefined;
+  readonly setting: MusterYamlUnitEntry | undefined;
 }
 
 /**
  * Decides which units there are, and which files count for each. Later layers have precedence.
  * @returns the units, sorted by name
- * @throws {LimitError}
+ * @throws {DirectorySizeError}
  */
 export function resolveLayeredUnits(
   layers: readonly DirectoryLayer[],
   allSettings: readonly ProjectSettings[],
-  report: OnProblem,
+  report: ProblemCallback,
 ): LayeredUnit[] {
   const files = new Map(layers.flatMap(({ units }) => [...units]));
   const everySetting = allSettings.flatMap(({ units }) => [...units]);
@@ -39,7 +44,7 @@ export function resolveLayeredUnits(
   const names = new Set([...files.keys(), ...namesIn([...settings])]);
   if (names.size > maxUnitsPerRequest) {
     const paths = layers.map(({ path }) => path).join(', ');
-    throw new LimitError(paths, `there are more than ${maxUnitsPerRequest} units`);
+    throw new DirectorySizeError(paths, `there are more than ${maxUnitsPerRequest} units`);
   }
   const suggestion = suggester(files);
   for (const [name, { place }] of settings) {
@@ -62,7 +67,7 @@ export function resolveLayeredUnits(
     lists.set(owner, list);
     return list;
   };
-  return [...names].sort(compareNames).flatMap((name) => {
+  return [...names].sort(compareByCodeUnit).flatMap((name) => {
     const file = fileFor(name, files);
     if (file === undefined || file.type === 'masked' || file.type === 'refused') return [];
     return {
@@ -76,7 +81,7 @@ export function resolveLayeredUnits(
 
 type Files = ReadonlyMap<string, LayerFile>;
 
-function namesIn(settings: readonly (readonly [string, UnitSetting])[]): string[] {
+function namesIn(settings: readonly (readonly [string, MusterYamlUnitEntry])[]): string[] {
   return settings.flatMap(([name, { instances = [] }]) => [name, ...instances]);
 }
 
@@ -100,7 +105,7 @@ function dropInsFor(name: string, layers: readonly DirectoryLayer[]): string[] {
   );
   return [...byName]
     .filter(([, { type }]) => type === 'file')
-    .sort(([a], [b]) => compareNames(a, b))
+    .sort(([a], [b]) => compareByCodeUnit(a, b))
     .map(([, { path }]) => path);
 }
 
@@ -131,7 +136,7 @@ function suggester(files: Files): (name: string) => string {
   let left = 20;
   return (name) => {
     left -= 1;
-    const near = left < 0 ? null : closestWithin(templateOf(name) ?? name, files.keys(), 2);
+    const near = left < 0 ? null : closestWordWithin(templateOf(name) ?? name, files.keys(), 2);
     return near === null ? '' : `; did you mean ${near}?`;
   };
 }

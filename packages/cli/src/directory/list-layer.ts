@@ -2,15 +2,15 @@ import { join } from 'node:path';
 import { isUnitType, quadletTypeOf, templateOf, unsupportedQuadlet } from '@muster/core';
 import { maxFileBytes } from '../args/read-file.ts';
 import {
-  compareNames,
+  compareByCodeUnit,
   guessIntendedUnitName,
   hasUnitType,
-  settingsFileName,
+  musterYamlFileName,
   unitNameOf,
 } from './file-names.ts';
 import { maxDirectoryEntries } from './file-tree.ts';
-import type { DirectoryEntry, FileTree, LinkTarget } from './file-tree.ts';
-import type { OnProblem } from './problems.ts';
+import type { DirectoryEntry, FileSystemReader, LinkTarget } from './file-tree.ts';
+import type { ProblemCallback } from './problems.ts';
 import { isVolumeOrNetwork } from './quadlet-files.ts';
 import { readTextOrReport, unreadableFileProblem } from './read-text.ts';
 import { subdirectoryHint } from './subdirectory-hint.ts';
@@ -41,9 +41,9 @@ interface DropInDirectory {
   readonly files: ReadonlyMap<string, LayerFile>;
 }
 
-export interface ReadContext {
-  readonly tree: FileTree;
-  readonly report: OnProblem;
+export interface DirectoryReadContext {
+  readonly tree: FileSystemReader;
+  readonly report: ProblemCallback;
   /** Whether links that leave the repository are followed. They are reported either way. */
   readonly followsAllLinks: boolean;
 }
@@ -51,7 +51,10 @@ export interface ReadContext {
 type Entry = DirectoryEntry & { readonly path: string };
 
 /** Finds the unit files, drop-ins and muster.yaml of a directory. Other files are ignored. */
-export function listDirectoryLayer(directory: string, reading: ReadContext): DirectoryLayer {
+export function listDirectoryLayer(
+  directory: string,
+  reading: DirectoryReadContext,
+): DirectoryLayer {
   const units = new Map<string, LayerFile>();
   const dropIns = new Map<string, DropInDirectory>();
   let settings: string | null = null;
@@ -60,7 +63,7 @@ export function listDirectoryLayer(directory: string, reading: ReadContext): Dir
     const { name, path } = entry;
     if (isOfOtherProgram(entry, reading)) continue;
     const unsupported = unsupportedQuadlet(name);
-    if (name === settingsFileName) {
+    if (name === musterYamlFileName) {
       if (fileOf(entry, reading).type === 'file') settings = path;
     } else if (unsupported !== null) {
       reading.report({ kind: 'invalid', path, line: null, message: unsupported });
@@ -92,14 +95,14 @@ export function listDirectoryLayer(directory: string, reading: ReadContext): Dir
   }
   const hasDropIns = [...dropIns.values()].some(({ files }) => files.size > 0);
   if (entries !== null && units.size === 0 && !hasDropIns && settings === null) {
-    const message = `it has no unit file, drop-in or ${settingsFileName}${subdirectoryHint([directory], reading.tree)}`;
+    const message = `it has no unit file, drop-in or ${musterYamlFileName}${subdirectoryHint([directory], reading.tree)}`;
     reading.report({ kind: 'empty', path: directory, line: null, message });
   }
   return { path: directory, units, dropIns, settings };
 }
 
 /** Detects unrelated files with a Quadlet extension, such as `meson.build` or `manual.pod`. */
-function isOfOtherProgram({ name, type, path }: Entry, { tree }: ReadContext): boolean {
+function isOfOtherProgram({ name, type, path }: Entry, { tree }: DirectoryReadContext): boolean {
   if (quadletTypeOf(name.toLowerCase()) === null && unsupportedQuadlet(name) === null) return false;
   if (type !== 'file' || name.endsWith('.container')) return type === 'directory';
   try {
@@ -115,7 +118,7 @@ function isOfOtherProgram({ name, type, path }: Entry, { tree }: ReadContext): b
   }
 }
 
-function listDropIns(directory: Entry, reading: ReadContext): Map<string, LayerFile> {
+function listDropIns(directory: Entry, reading: DirectoryReadContext): Map<string, LayerFile> {
   const files = new Map<string, LayerFile>();
   const target = resolve(directory, reading);
   if (target === null) return files;
@@ -135,11 +138,11 @@ function listDropIns(directory: Entry, reading: ReadContext): Map<string, LayerF
 }
 
 /** Reports a misnamed file. Silently ignoring it would look as if its unit had been removed. */
-function checkOtherFile(entry: Entry, reading: ReadContext): void {
+function checkOtherFile(entry: Entry, reading: DirectoryReadContext): void {
   const { name, type } = entry;
   const intended = type === 'directory' ? null : guessIntendedUnitName(name);
   if (/^muster\.ya?ml(?:\.txt)?$/i.test(name)) {
-    reportUnused(entry, `it is not read: rename it to ${settingsFileName}`, reading);
+    reportUnused(entry, `it is not read: rename it to ${musterYamlFileName}`, reading);
   } else if (hasUnitType(name.replace(/\.(?:wants|requires|upholds)$/, ''))) {
     const advice = 'name the units in Wants=, Requires= or Upholds=';
     reportUnused(entry, `directories of dependencies are not supported: ${advice}`, reading);
@@ -151,7 +154,7 @@ function checkOtherFile(entry: Entry, reading: ReadContext): void {
   }
 }
 
-function hasUnitSection({ type, path }: Entry, { tree }: ReadContext): boolean {
+function hasUnitSection({ type, path }: Entry, { tree }: DirectoryReadContext): boolean {
   if (type !== 'file') return false;
   const [first = ''] = /^[ \t]*[^\s#;].*/m.exec(readTextOrReport(tree, path, () => {}) ?? '') ?? [];
   const section = /^\s*\[([\w-]+)\]/.exec(first)?.[1] ?? '';
@@ -161,7 +164,7 @@ function hasUnitSection({ type, path }: Entry, { tree }: ReadContext): boolean {
   );
 }
 
-function fileOf(entry: Entry, reading: ReadContext): LayerFile {
+function fileOf(entry: Entry, reading: DirectoryReadContext): LayerFile {
   const { name, path } = entry;
   const target = resolve(entry, reading);
   if (target === null) return { path, type: 'refused' };
@@ -179,7 +182,7 @@ function isInstanceLink(name: string, target: LinkTarget): boolean {
 }
 
 /** Resolves an entry that may be a link. If that fails, it reports why and returns null. */
-function resolve(entry: Entry, reading: ReadContext): LinkTarget | null {
+function resolve(entry: Entry, reading: DirectoryReadContext): LinkTarget | null {
   const { name, type, path } = entry;
   if (type !== 'link') return { type, name, isOutside: false };
   try {
@@ -200,7 +203,7 @@ function resolve(entry: Entry, reading: ReadContext): LinkTarget | null {
 }
 
 /** Lists a directory in sorted order, without hidden files and Emacs auto-save files. */
-function list(directory: string, { tree, report }: ReadContext): Entry[] | null {
+function list(directory: string, { tree, report }: DirectoryReadContext): Entry[] | null {
   try {
     const entries = tree.list(directory);
     if (entries.length > maxDirectoryEntries)
@@ -208,13 +211,13 @@ function list(directory: string, { tree, report }: ReadContext): Entry[] | null 
     return entries
       .filter(({ name }) => !/^\.|^#.*#$/.test(name))
       .map((entry) => ({ ...entry, path: join(directory, entry.name) }))
-      .sort((a, b) => compareNames(a.name, b.name));
+      .sort((a, b) => compareByCodeUnit(a.name, b.name));
   } catch (cause) {
     report(unreadableFileProblem(directory, cause));
     return null;
   }
 }
 
-function reportUnused({ path }: Entry, message: string, { report }: ReadContext): void {
+function reportUnused({ path }: Entry, message: string, { report }: DirectoryReadContext): void {
   report({ kind: 'unused', path, line: null, message });
 }

@@ -3,7 +3,7 @@ import type { UnitOption } from '@muster/core';
 import type { FileLocation } from './problems.ts';
 
 /** An option with the file and line that it comes from. */
-export interface PlacedOption extends UnitOption {
+export interface OptionWithLocation extends UnitOption {
   readonly path: string;
   readonly line: number;
 }
@@ -15,7 +15,9 @@ export interface PlacedOption extends UnitOption {
  * The files have to be parsed one by one. In joined texts, an open section or a backslash at the
  * end of one file would reach into the next.
  */
-export function mergeOptions(files: readonly (readonly PlacedOption[])[]): PlacedOption[] {
+export function mergeDropInOptions(
+  files: readonly (readonly OptionWithLocation[])[],
+): OptionWithLocation[] {
   return [...groupBy(files.flat(), ({ section }) => section).values()].flat();
 }
 
@@ -25,7 +27,7 @@ export function mergeOptions(files: readonly (readonly PlacedOption[])[]): Place
  * @param line - from 1; null gives the unit file as a whole
  */
 export function locationOfMergedLine(
-  unit: { readonly path: string; readonly options: readonly PlacedOption[] },
+  unit: { readonly path: string; readonly options: readonly OptionWithLocation[] },
   line: number | null,
 ): FileLocation {
   const option = line === null ? undefined : optionsByLine(unit.options)[Math.max(0, line - 1)];
@@ -35,11 +37,11 @@ export function locationOfMergedLine(
 }
 
 /** Caches the last line index, because a search for each finding would take quadratic time. */
-let indexed: { options: readonly PlacedOption[]; byLine: PlacedOption[] } | undefined;
+let indexed: { options: readonly OptionWithLocation[]; byLine: OptionWithLocation[] } | undefined;
 
-function optionsByLine(options: readonly PlacedOption[]): readonly PlacedOption[] {
+function optionsByLine(options: readonly OptionWithLocation[]): readonly OptionWithLocation[] {
   if (indexed?.options === options) return indexed.byLine;
-  const byLine: PlacedOption[] = [];
+  const byLine: OptionWithLocation[] = [];
   let section: string | null = null;
   for (const option of options) {
     let lines = option.value.split('\n').length;

@@ -11,17 +11,17 @@ import {
 } from '@muster/core';
 import type { DesiredState } from '@muster/core';
 import { fullUnitName } from './file-names.ts';
-import { LimitError } from './problems.ts';
-import type { FileLocation, OnProblem } from './problems.ts';
+import { DirectorySizeError } from './problems.ts';
+import type { FileLocation, ProblemCallback } from './problems.ts';
 
 /** The settings of one muster.yaml. */
 export interface ProjectSettings {
   readonly project: string | null;
-  readonly units: ReadonlyMap<string, UnitSetting>;
+  readonly units: ReadonlyMap<string, MusterYamlUnitEntry>;
 }
 
 /** The entry of one unit in muster.yaml. It sets either a desired state or instances. */
-export interface UnitSetting {
+export interface MusterYamlUnitEntry {
   readonly place: FileLocation;
   readonly desiredState?: DesiredState;
   /** The full names of a template's instances. */
@@ -31,30 +31,30 @@ export interface UnitSetting {
 /** Limits the size of muster.yaml. An entry such as `web@: 3` counts as three words. */
 const maxWords = 150_000;
 
-/** Parses a muster.yaml. Invalid entries are reported and skipped. @throws {LimitError} */
+/** Parses a muster.yaml. Invalid entries are reported and skipped. @throws {DirectorySizeError} */
 export function parseProjectSettings(
   path: string,
   text: string,
-  report: OnProblem,
+  report: ProblemCallback,
 ): ProjectSettings {
   // The library is loaded on demand, because it takes a third of the start-up time.
   const yaml = require('yaml') as typeof Yaml;
   const unified = text.replace(/\r\n?/g, '\n');
   const excess = yamlLimitProblem(yaml, unified, maxWords);
-  if (excess !== null) throw new LimitError(path, excess);
+  if (excess !== null) throw new DirectorySizeError(path, excess);
   return new SettingsParser(yaml, { path, text: unified }, report).parse();
 }
 
 class SettingsParser {
   readonly #yaml: typeof Yaml;
   readonly #path: string;
-  readonly #report: OnProblem;
+  readonly #report: ProblemCallback;
   readonly #lines: Yaml.LineCounter;
   readonly #document: Yaml.Document;
   readonly #aliases: ReadonlyMap<unknown, Yaml.Node>;
   #instanceCount = 0;
 
-  constructor(yaml: typeof Yaml, file: { path: string; text: string }, report: OnProblem) {
+  constructor(yaml: typeof Yaml, file: { path: string; text: string }, report: ProblemCallback) {
     this.#yaml = yaml;
     this.#path = file.path;
     this.#report = report;
@@ -72,7 +72,7 @@ class SettingsParser {
 
   parse(): ProjectSettings {
     let project: string | null = null;
-    let units = new Map<string, UnitSetting>();
+    let units = new Map<string, MusterYamlUnitEntry>();
     const [error] = this.#document.errors;
     if (error !== undefined) {
       const reason = error.code === 'MULTIPLE_DOCS' ? 'a second document begins' : error.message;
@@ -96,8 +96,8 @@ class SettingsParser {
     );
   }
 
-  #units(node: unknown): Map<string, UnitSetting> {
-    const units = new Map<string, UnitSetting>();
+  #units(node: unknown): Map<string, MusterYamlUnitEntry> {
+    const units = new Map<string, MusterYamlUnitEntry>();
     for (const { key, value, place } of this.#pairs(node, 'web@: 3', fullUnitName)) {
       const setting = this.#unit(key, value, place);
       if (setting !== null) units.set(key, setting);
@@ -105,7 +105,7 @@ class SettingsParser {
     return units;
   }
 
-  #unit(name: string, value: unknown, place: FileLocation): UnitSetting | null {
+  #unit(name: string, value: unknown, place: FileLocation): MusterYamlUnitEntry | null {
     const nameProblem = checkUnitName(name);
     if (nameProblem !== null) return this.#refuse(place, `${name}: ${nameProblem}`);
     const text = this.#text(value) ?? '';
@@ -133,7 +133,10 @@ class SettingsParser {
   #countInstances(more: number): void {
     this.#instanceCount += more;
     if (this.#instanceCount <= maxUnitsPerRequest) return;
-    throw new LimitError(this.#path, `it asks for more than ${maxUnitsPerRequest} instances`);
+    throw new DirectorySizeError(
+      this.#path,
+      `it asks for more than ${maxUnitsPerRequest} instances`,
+    );
   }
 
   #instances(items: readonly unknown[], nameOf: (instance: string) => string): string[] {

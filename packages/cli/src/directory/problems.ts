@@ -1,4 +1,4 @@
-import { OperationError } from '../args/errors.ts';
+import { CommandFailedError } from '../args/errors.ts';
 
 /** A position in a file. */
 export interface FileLocation {
@@ -21,10 +21,10 @@ export interface DirectoryProblem extends FileLocation {
   readonly message: string;
 }
 
-export type OnProblem = (problem: DirectoryProblem) => void;
+export type ProblemCallback = (problem: DirectoryProblem) => void;
 
 /** Reports problems in unit directories, with one line `path:line: message` for each. */
-export class DirectoryError extends OperationError {
+export class DirectoryError extends CommandFailedError {
   readonly problems: readonly DirectoryProblem[];
 
   constructor(problems: readonly DirectoryProblem[]) {
@@ -50,7 +50,7 @@ export function formatProblem({
 }
 
 /** The directories exceed a size limit. Reading stops, and no other problem is reported. */
-export class LimitError extends DirectoryError {
+export class DirectorySizeError extends DirectoryError {
   constructor(path: string, message: string) {
     super([{ kind: 'invalid', path, line: null, message }]);
   }

@@ -1,7 +1,7 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { basename, dirname, isAbsolute } from 'node:path';
 import { findRepositoryRoot } from './disk-tree.ts';
-import { hasUnitType, settingsFileName } from './file-names.ts';
+import { hasUnitType, musterYamlFileName } from './file-names.ts';
 
 interface GitCommit {
   /** At least 7 hex digits, and `-dirty` if the directories differ from the commit. */
@@ -76,7 +76,7 @@ export async function notIgnoredByGit(
 /** Checks if a `git status` entry is a change. Ignored files count only if muster reads them. */
 function isChange(entry: string): boolean {
   if (!entry.startsWith('!! ')) return entry !== '';
-  return hasUnitType(entry) || entry.endsWith('.conf') || entry.endsWith(settingsFileName);
+  return hasUnitType(entry) || entry.endsWith('.conf') || entry.endsWith(musterYamlFileName);
 }
 
 /** Resolves the paths. Returns none if one is missing, which `readUnitDirectories` reports. */

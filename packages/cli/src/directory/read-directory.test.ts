@@ -6,10 +6,10 @@ import path from 'node:path';
 import { optionsWithLineNumbers } from '@muster/core';
 import { writeFiles } from '../testing/write-files.ts';
 import type { Files } from '../testing/write-files.ts';
-import type { FileTree } from './file-tree.ts';
+import type { FileSystemReader } from './file-tree.ts';
 import { locationOfMergedLine } from './merge-options.ts';
 import { readUnitDirectories } from './read-directory.ts';
-import type { UnitDirectory } from './read-directory.ts';
+import type { ParsedUnitDirectory } from './read-directory.ts';
 
 let root: string;
 beforeEach(() => {
@@ -18,7 +18,7 @@ beforeEach(() => {
 afterEach(() => rmSync(root, { recursive: true }));
 
 /** Reads the layer `a`, and `b` if it has files. */
-function read(files: Files): Promise<UnitDirectory> {
+function read(files: Files): Promise<ParsedUnitDirectory> {
   writeFiles(root, files);
   const layers = Object.keys(files).some((name) => name.startsWith('b/')) ? ['a', 'b'] : ['a'];
   return readUnitDirectories(layers.map((layer) => path.join(root, layer)));
@@ -334,7 +334,7 @@ describe('what is beyond a limit is refused with one sentence', () => {
     expect(await problems(files())).toEqual([expect.stringContaining(sentence)]);
   });
 
-  const treeOf = (count: number, content: string): FileTree => ({
+  const treeOf = (count: number, content: string): FileSystemReader => ({
     list: () => Array.from({ length: count }, (_, i) => ({ name: `u${i}.service`, type: 'file' })),
     follow: () => ({ type: 'missing', name: '', isOutside: false }),
     read: () => Buffer.from(content),

@@ -15,25 +15,25 @@ import {
   UnitFileSyntaxError,
 } from '@muster/core';
 import type { DesiredState, UnitFile, UnitOption } from '@muster/core';
-import { diskTree } from './disk-tree.ts';
-import { compareNames } from './file-names.ts';
-import type { FileTree } from './file-tree.ts';
+import { diskFileReader } from './disk-tree.ts';
+import { compareByCodeUnit } from './file-names.ts';
+import type { FileSystemReader } from './file-tree.ts';
 import { resolveLayeredUnits } from './layered-units.ts';
 import type { LayeredUnit } from './layered-units.ts';
 import { listDirectoryLayer } from './list-layer.ts';
-import type { ReadContext } from './list-layer.ts';
-import { mergeOptions } from './merge-options.ts';
-import type { PlacedOption } from './merge-options.ts';
+import type { DirectoryReadContext } from './list-layer.ts';
+import { mergeDropInOptions } from './merge-options.ts';
+import type { OptionWithLocation } from './merge-options.ts';
 import { parseProjectSettings } from './parse-settings.ts';
 import type { ProjectSettings } from './parse-settings.ts';
-import { DirectoryError, LimitError } from './problems.ts';
-import type { DirectoryProblem, OnProblem } from './problems.ts';
+import { DirectoryError, DirectorySizeError } from './problems.ts';
+import type { DirectoryProblem, ProblemCallback } from './problems.ts';
 import { isVolumeOrNetwork, quadletPlaceholderOptions } from './quadlet-files.ts';
 import { readTextOrReport } from './read-text.ts';
 import { subdirectoryHint } from './subdirectory-hint.ts';
 
 /** The desired state, as read from one or more directories of unit files. */
-export interface UnitDirectory {
+export interface ParsedUnitDirectory {
   readonly project: string | null;
   /** The units, sorted by name. They include templates and the requested instances. */
   readonly units: readonly DirectoryUnit[];
@@ -51,7 +51,7 @@ export interface DirectoryUnit {
   /**
    * The options in text order, with their files and lines. Set even if `text` is null.
    */
-  readonly options: readonly PlacedOption[];
+  readonly options: readonly OptionWithLocation[];
 }
 
 /**
@@ -61,34 +61,37 @@ export interface DirectoryUnit {
  */
 export async function readUnitDirectories(
   paths: readonly string[],
-  tree: FileTree = diskTree(paths),
-): Promise<UnitDirectory> {
+  tree: FileSystemReader = diskFileReader(paths),
+): Promise<ParsedUnitDirectory> {
   const { problems, ...directory } = inspectUnitDirectories(paths, { tree });
   if (problems.length > 0) throw new DirectoryError(problems);
   return directory;
 }
 
-type Inspected = UnitDirectory & { readonly problems: readonly DirectoryProblem[] };
+type Inspected = ParsedUnitDirectory & { readonly problems: readonly DirectoryProblem[] };
 
 /** Like `readUnitDirectories`, but returns the problems together with the readable units. */
 export function inspectUnitDirectories(
   paths: readonly string[],
-  { tree = diskTree(paths), followsAllLinks = false }: Partial<Omit<ReadContext, 'report'>>,
+  {
+    tree = diskFileReader(paths),
+    followsAllLinks = false,
+  }: Partial<Omit<DirectoryReadContext, 'report'>>,
 ): Inspected {
   try {
     return inspect(paths, { tree, followsAllLinks });
   } catch (error) {
-    if (!(error instanceof LimitError)) throw error;
+    if (!(error instanceof DirectorySizeError)) throw error;
     return { project: null, units: [], problems: error.problems };
   }
 }
 
 function inspect(
   paths: readonly string[],
-  { tree, followsAllLinks }: Omit<ReadContext, 'report'>,
+  { tree, followsAllLinks }: Omit<DirectoryReadContext, 'report'>,
 ): Inspected {
   const problems: DirectoryProblem[] = [];
-  const report: OnProblem = (problem) => void problems.push(problem);
+  const report: ProblemCallback = (problem) => void problems.push(problem);
   const reading = { tree, report, followsAllLinks };
   const layers = paths.map((path) => listDirectoryLayer(path, reading));
   const settings: ProjectSettings[] = [];
@@ -102,7 +105,7 @@ function inspect(
     const message = `there is no unit file, or all are taken away by links to /dev/null${subdirectoryHint(paths, tree)}`;
     report({ kind: 'empty', path: paths.join(', '), line: null, message });
   }
-  problems.sort((a, b) => compareNames(a.path, b.path) || (a.line ?? 0) - (b.line ?? 0));
+  problems.sort((a, b) => compareByCodeUnit(a.path, b.path) || (a.line ?? 0) - (b.line ?? 0));
   const project = settings.findLast((each) => each.project !== null)?.project ?? null;
   return { project, units, problems };
 }
@@ -110,7 +113,7 @@ function inspect(
 type MergedUnit = LayeredUnit & Pick<DirectoryUnit, 'options'>;
 
 /** Parses and merges the files of each unit. Units with a broken file are left out. */
-function readUnits(units: readonly LayeredUnit[], reading: ReadContext): MergedUnit[] {
+function readUnits(units: readonly LayeredUnit[], reading: DirectoryReadContext): MergedUnit[] {
   const parsed = readFiles(units, reading);
   const total = new OptionSizeLimiter('units');
   const merged = new Map<readonly string[], Pick<MergedUnit, 'path' | 'options'>>();
@@ -131,7 +134,7 @@ function readUnits(units: readonly LayeredUnit[], reading: ReadContext): MergedU
     if (!files.every((file) => file !== null)) return [];
     // Reuse merged options, because the instances of a template share one array of drop-ins.
     const known = merged.get(unit.dropIns);
-    const options = known?.path === unit.path ? known.options : mergeOptions(files);
+    const options = known?.path === unit.path ? known.options : mergeDropInOptions(files);
     merged.set(unit.dropIns, { path: unit.path, options });
     count(total, unit.path, options);
     return { ...unit, options };
@@ -144,10 +147,10 @@ const maxTextMebibytes = 128;
 /** Parses each file once, and maps its path to its options, or to null if it has a problem. */
 function readFiles(
   units: readonly LayeredUnit[],
-  { tree, report }: ReadContext,
-): Map<string, PlacedOption[] | null> {
+  { tree, report }: DirectoryReadContext,
+): Map<string, OptionWithLocation[] | null> {
   const dropIns = [...new Set(units.map((unit) => unit.dropIns))].flat();
-  const parsed = new Map<string, PlacedOption[] | null>();
+  const parsed = new Map<string, OptionWithLocation[] | null>();
   const total = new OptionSizeLimiter('files');
   let size = 0;
   for (const path of new Set([...units.map((unit) => unit.path), ...dropIns])) {
@@ -155,7 +158,7 @@ function readFiles(
     size += text?.length ?? 0;
     if (size > maxTextMebibytes * 1024 ** 2) {
       const message = `the unit files have more than ${maxTextMebibytes} MiB together: divide them`;
-      throw new LimitError(path, message);
+      throw new DirectorySizeError(path, message);
     }
     const options = text === null ? null : readOptions(path, text, report);
     count(total, path, options ?? []);
@@ -166,7 +169,7 @@ function readFiles(
 
 function count(total: OptionSizeLimiter, path: string, options: readonly UnitOption[]): void {
   const excess = total.add(options);
-  if (excess !== null) throw new LimitError(path, excess);
+  if (excess !== null) throw new DirectorySizeError(path, excess);
 }
 
 /** Embeds the files that each Quadlet file refers to, and drops volumes and networks as units. */
@@ -190,7 +193,11 @@ function embedNamedFiles(files: readonly MergedUnit[]): MergedUnit[] {
     });
 }
 
-function readOptions(path: string, text: string, report: OnProblem): PlacedOption[] | null {
+function readOptions(
+  path: string,
+  text: string,
+  report: ProblemCallback,
+): OptionWithLocation[] | null {
   try {
     const options = Array.from(optionsWithLineNumbers(text), ({ section, name, value, line }) => {
       return { section, name, value, path, line };
@@ -204,7 +211,7 @@ function readOptions(path: string, text: string, report: OnProblem): PlacedOptio
   }
 }
 
-function describeUnits(units: readonly MergedUnit[], report: OnProblem): DirectoryUnit[] {
+function describeUnits(units: readonly MergedUnit[], report: ProblemCallback): DirectoryUnit[] {
   const byName = new Map(units.map((unit) => [unit.name, unit]));
   const defaultState = defaultDesiredStates(units);
   return units.map((unit) => {

@@ -1,11 +1,15 @@
 import { decodeText, TextEncodingError } from '@muster/core';
-import { fileProblem } from '../args/file-problem.ts';
+import { describeFsError } from '../args/file-problem.ts';
 import { maxFileBytes } from '../args/read-file.ts';
-import type { FileTree } from './file-tree.ts';
-import type { DirectoryProblem, OnProblem } from './problems.ts';
+import type { FileSystemReader } from './file-tree.ts';
+import type { DirectoryProblem, ProblemCallback } from './problems.ts';
 
 /** Reads a text file. If that fails, it reports the problem and returns null. */
-export function readTextOrReport(tree: FileTree, path: string, report: OnProblem): string | null {
+export function readTextOrReport(
+  tree: FileSystemReader,
+  path: string,
+  report: ProblemCallback,
+): string | null {
   try {
     const text = decodeText(tree.read(path, maxFileBytes));
     if (!text.startsWith('version https://git-lfs.')) return text;
@@ -20,5 +24,5 @@ export function readTextOrReport(tree: FileTree, path: string, report: OnProblem
 export function unreadableFileProblem(path: string, cause: unknown): DirectoryProblem {
   return cause instanceof TextEncodingError
     ? { kind: 'unreadable', path, line: cause.line, message: cause.reason }
-    : { kind: 'unreadable', path, line: null, message: fileProblem(cause).text };
+    : { kind: 'unreadable', path, line: null, message: describeFsError(cause).text };
 }

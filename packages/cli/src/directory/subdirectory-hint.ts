@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { shortList } from '@muster/core';
-import { compareNames, hasUnitType } from './file-names.ts';
-import type { DirectoryEntry, FileTree } from './file-tree.ts';
+import { compareByCodeUnit, hasUnitType } from './file-names.ts';
+import type { DirectoryEntry, FileSystemReader } from './file-tree.ts';
 
 /** Limits the search, which only serves a hint and must be quick even in a home directory. */
 const maxDirectories = 1000;
@@ -11,7 +11,7 @@ const shownDirectories = 5;
  * Returns a hint for the "no unit file" error that names subdirectories with unit files, or '' if
  * there are none. Links, hidden directories and drop-in directories are skipped.
  */
-export function subdirectoryHint(directories: readonly string[], tree: FileTree): string {
+export function subdirectoryHint(directories: readonly string[], tree: FileSystemReader): string {
   const found: string[] = [];
   const queue = [...directories];
   for (const directory of queue) {
@@ -28,12 +28,12 @@ export function subdirectoryHint(directories: readonly string[], tree: FileTree)
   return `; subdirectories are not read, so name one that has unit files: ${shortList(found, shownDirectories)}`;
 }
 
-function entriesOf(directory: string, tree: FileTree): DirectoryEntry[] {
+function entriesOf(directory: string, tree: FileSystemReader): DirectoryEntry[] {
   try {
     return tree
       .list(directory)
       .filter(({ name }) => !name.startsWith('.'))
-      .sort((a, b) => compareNames(a.name, b.name));
+      .sort((a, b) => compareByCodeUnit(a.name, b.name));
   } catch {
     // A directory that cannot be read is left out of the hint.
     return [];

@@ -4,7 +4,7 @@ import {
   excerptAroundDifference,
   pluralize,
   shorten,
-  sizeText,
+  formatByteSize,
 } from '../output/plain-text.ts';
 import type { FileChange, TreeChange, TreeComparison } from './compare-trees.ts';
 
@@ -27,7 +27,7 @@ export function treeChangeLines(change: TreeChange, isFull: boolean): string[] {
 /** Returns a summary, which may be empty, and then the lines below it. */
 function describe({ before, after, size, comparison }: TreeChange, isFull: boolean): string[] {
   if (after === null) return ['removed'];
-  const amount = size && `${pluralize(size.files, 'file')}, ${sizeText(size.bytes)}`;
+  const amount = size && `${pluralize(size.files, 'file')}, ${formatByteSize(size.bytes)}`;
   if (before === null) {
     const hasList = isFull && comparison !== null && comparison.files[0]?.path !== '';
     return [amount ?? 'new', ...(hasList ? listOf(comparison, true) : [])];
@@ -69,7 +69,7 @@ function notesOf(file: FileChange): string[] {
 }
 
 function contentNote(entry: ManifestEntry | null): string[] {
-  if (entry?.type === 'file') return [sizeText(entry.size)];
+  if (entry?.type === 'file') return [formatByteSize(entry.size)];
   return entry?.type === 'link' ? [`-> ${entry.target}`] : [];
 }
 

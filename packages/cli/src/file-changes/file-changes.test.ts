@@ -2,11 +2,11 @@ import { createHash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 import { makeManifest, selectedFiles } from '@muster/core/files';
 import type { FileEntry, Manifest, ManifestEntry } from '@muster/core/files';
-import { packFiles } from '@muster/files';
+import { gzipFileStream } from '@muster/files';
 import { changedTreePairs } from '../projects/plan-files.ts';
 import { treeChangeLines } from './change-lines.ts';
 import { readTreeChanges } from './read-changes.ts';
-import type { TreeReaders } from './read-changes.ts';
+import type { PlanTreeSources } from './read-changes.ts';
 
 /** By path. `-> TARGET` is a link, `#!…` is executable, and a path that ends with `/` is a folder. */
 type Contents = Readonly<Record<string, string>>;
@@ -29,7 +29,7 @@ function treeOf(contents: Contents): { manifest: Manifest; read: (file: FileEntr
 async function lines(
   before: Contents | null,
   after: Contents,
-  { isFull = false, ...faults }: Partial<TreeReaders['cluster']> & { isFull?: boolean } = {},
+  { isFull = false, ...faults }: Partial<PlanTreeSources['cluster']> & { isFull?: boolean } = {},
 ): Promise<string[]> {
   const [older, newer] = [treeOf(before ?? {}), treeOf(after)];
   const pair = {
@@ -42,7 +42,7 @@ async function lines(
     cluster: {
       treeManifest: async () => older.manifest,
       readTree: async function* (_, selection) {
-        yield* packFiles(selectedFiles(older.manifest, selection), older.read);
+        yield* gzipFileStream(selectedFiles(older.manifest, selection), older.read);
       },
       ...faults,
     },

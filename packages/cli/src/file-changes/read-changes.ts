@@ -4,7 +4,7 @@ import { structuredPatch } from 'diff';
 import type { ApiClient } from '@muster/client';
 import { selectedFiles, selectFiles } from '@muster/core/files';
 import type { Digest, FileEntry, Manifest } from '@muster/core/files';
-import { inflate, packFiles } from '@muster/files';
+import { inflate, gzipFileStream } from '@muster/files';
 import { notIgnoredByGit } from '../directory/read-commit.ts';
 import { mayHoldSecret } from '../files/content-checks.ts';
 import type { LocalTrees } from '../files/local-tree.ts';
@@ -13,7 +13,7 @@ import { compareTrees, treePairKey } from './compare-trees.ts';
 import type { FileChange, TreeChange, TreeDigestPair } from './compare-trees.ts';
 
 /** Gives access to a plan's trees. A tree that is not local is fetched from the cluster. */
-export interface TreeReaders {
+export interface PlanTreeSources {
   readonly local: LocalTrees;
   readonly cluster: Pick<ApiClient, 'treeManifest' | 'readTree'>;
   /** Once this aborts, no more requests are made and no more diffs are computed. */
@@ -28,7 +28,7 @@ const maxDiffBytes = 64 * 1024;
  */
 export async function readTreeChanges(
   pairs: readonly TreeDigestPair[],
-  access: TreeReaders,
+  access: PlanTreeSources,
 ): Promise<TreeChange[]> {
   const changes: TreeChange[] = [];
   for (const pair of new Map(pairs.map((each) => [treePairKey(each), each])).values()) {
@@ -37,7 +37,7 @@ export async function readTreeChanges(
   return changes;
 }
 
-async function readChange(pair: TreeDigestPair, access: TreeReaders): Promise<TreeChange> {
+async function readChange(pair: TreeDigestPair, access: PlanTreeSources): Promise<TreeChange> {
   const { before, after } = pair;
   if (after === null) return { ...pair, source: null, size: null, comparison: null };
   const [older, newer] = await Promise.all([
@@ -78,7 +78,7 @@ function mayHaveDiff({ before, after }: FileChange): boolean {
   return before.sha256 !== after.sha256 && Math.max(before.size, after.size) <= maxDiffBytes;
 }
 
-async function manifestOf(digest: Digest, access: TreeReaders): Promise<Manifest | null> {
+async function manifestOf(digest: Digest, access: PlanTreeSources): Promise<Manifest | null> {
   const { local, cluster, signal } = access;
   const own = local.get(digest)?.manifest;
   if (own !== undefined || signal.aborted) return own ?? null;
@@ -89,7 +89,7 @@ async function manifestOf(digest: Digest, access: TreeReaders): Promise<Manifest
 async function contentsOf(
   manifest: Manifest,
   paths: ReadonlySet<string>,
-  { local, cluster, signal }: TreeReaders,
+  { local, cluster, signal }: PlanTreeSources,
 ): Promise<Map<string, Buffer>> {
   if (paths.size === 0 || signal.aborted) return new Map();
   const selection = selectFiles(manifest, ({ path }) => paths.has(path));
@@ -97,7 +97,7 @@ async function contentsOf(
   const read = local.get(manifest.digest)?.read;
   try {
     const chunks = read
-      ? packFiles(files, read)
+      ? gzipFileStream(files, read)
       : cluster.readTree(manifest.digest, selection, signal);
     return await unpack(files, chunks, signal);
   } catch {

@@ -3,15 +3,15 @@ import type { ReadEntry } from 'tar/read-entry';
 import { formatBytes } from '@muster/core';
 import { treeLimits } from '@muster/core/files';
 import { emptySourceEntry, ignoreFileName, maxIgnoreFileBytes } from './listing.ts';
-import type { ListedFile, SourceListing } from './listing.ts';
-import { SourceError } from './local-tree.ts';
+import type { FileSourceEntry, FileSourceListing } from './listing.ts';
+import { FileSourceError } from './local-tree.ts';
 import { parseArchive, unsupportedArchiveError } from './parse-archive.ts';
 import type { ByteChunks } from './parse-archive.ts';
 import { exceededTreeLimit } from './read-tree.ts';
 import type { SpoolFile } from './spool.ts';
 import type { TransferProgress } from './transfer-progress.ts';
 
-export interface ArchiveOptions {
+export interface TarListingOptions {
   readonly kind: 'archive' | 'download';
   readonly label: string;
   /** The folder to extract, or '' for the whole archive. */
@@ -21,9 +21,9 @@ export interface ArchiveOptions {
 }
 
 /** An archive entry, with the offset of its content in the spool file. */
-type Member = ListedFile & { readonly offset: number };
+type Member = FileSourceEntry & { readonly offset: number };
 
-const types: Readonly<Partial<Record<ReadEntry['type'], ListedFile['type']>>> = {
+const types: Readonly<Partial<Record<ReadEntry['type'], FileSourceEntry['type']>>> = {
   File: 'file',
   OldFile: 'file',
   ContiguousFile: 'file',
@@ -40,8 +40,8 @@ const types: Readonly<Partial<Record<ReadEntry['type'], ListedFile['type']>>> = 
  */
 export async function listTarArchive(
   pieces: ByteChunks,
-  { kind, label, folder, spool, progress }: ArchiveOptions,
-): Promise<SourceListing> {
+  { kind, label, folder, spool, progress }: TarListingOptions,
+): Promise<FileSourceListing> {
   const all = new Members(label);
   await parseArchive(pieces, {
     label,
@@ -116,7 +116,7 @@ class Members {
         .map(({ path }) => path);
       const remedy =
         tops.length === 0 ? 'write just unpack' : `its top has ${tops.slice(0, 5).join(', ')}`;
-      throw new SourceError(`${this.#label} has no folder ${folder}: ${remedy}`);
+      throw new FileSourceError(`${this.#label} has no folder ${folder}: ${remedy}`);
     }
     const members = new Map<string, Member>();
     for (const member of this.#byPath.values()) {
@@ -151,7 +151,8 @@ class Members {
       this.#nameBytes > treeLimits.manifestBytes
         ? `${formatBytes(treeLimits.manifestBytes)} of names`
         : exceededTreeLimit(this.#entries, this.#bytes);
-    if (limit !== null) throw new SourceError(`${this.#label} has more than ${limit}: divide it`);
+    if (limit !== null)
+      throw new FileSourceError(`${this.#label} has more than ${limit}: divide it`);
   }
 
   #pathOf(name: string): string {

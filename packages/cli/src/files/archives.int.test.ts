@@ -24,8 +24,8 @@ import { fetchCommit, resolveRemoteHead } from '../sync/source.ts';
 import { namesIn, quietTerminal, readSource } from '../testing/read-source.ts';
 import { writeFiles } from '../testing/write-files.ts';
 import { listTarArchive } from './archive-listing.ts';
-import type { SourceLocator } from './listing.ts';
-import { SourceError } from './local-tree.ts';
+import type { FileSourceLocator } from './listing.ts';
+import { FileSourceError } from './local-tree.ts';
 import type { LocalTree } from './local-tree.ts';
 import { SpoolFile } from './spool.ts';
 import { TransferProgress } from './transfer-progress.ts';
@@ -68,7 +68,7 @@ function archiveOf(...members: Member[]): Buffer {
   return Buffer.concat([...blocks, Buffer.alloc(1024)]);
 }
 
-async function commitOf(folder: string): Promise<SourceLocator> {
+async function commitOf(folder: string): Promise<FileSourceLocator> {
   const git = ['-C', folder, '-c', 'user.name=test', '-c', 'user.email=test@example.org'];
   for (const args of [['init'], ['add', '-A'], ['commit', '-m', 'files']])
     run('git', ...git, ...args);
@@ -131,7 +131,7 @@ test('a disk, a commit and the archives of GNU tar and git give the same tree', 
 /** Returns whether the archive was accepted, in which case GNU tar has to see the same files. */
 async function isReadLikeGnuTar(archive: Uint8Array): Promise<boolean> {
   const tree = await unpack(archive).catch((error: unknown) => {
-    if (error instanceof SourceError) return null;
+    if (error instanceof FileSourceError) return null;
     throw error;
   });
   if (tree === null) return false;

@@ -11,8 +11,8 @@ import {
 } from 'node:fs';
 import type { Dirent, Stats } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { fileProblem } from '../args/file-problem.ts';
-import { readLimited } from '../args/read-file.ts';
+import { describeFsError } from '../args/file-problem.ts';
+import { readFileWithLimit } from '../args/read-file.ts';
 import { findRepositoryRoot, isUnderRoot } from '../directory/disk-tree.ts';
 import { looksExecutable } from './content-checks.ts';
 import {
@@ -22,11 +22,11 @@ import {
   maxIgnoreFileBytes,
   readChunkBytes,
 } from './listing.ts';
-import type { ListedFile, SourceListing, SourceLocator } from './listing.ts';
-import { MissingSourceError, SourceError } from './local-tree.ts';
+import type { FileSourceEntry, FileSourceListing, FileSourceLocator } from './listing.ts';
+import { MissingSourceError, FileSourceError } from './local-tree.ts';
 
 /** Finds sources on disk. With `isConfined`, they must be inside the unit file's repository. */
-export function diskSourceLocator(isConfined: boolean): SourceLocator {
+export function diskSourceLocator(isConfined: boolean): FileSourceLocator {
   return {
     folderOf: (file) => dirname(realpathSync.native(file)),
     find: (folder, source) => {
@@ -34,7 +34,7 @@ export function diskSourceLocator(isConfined: boolean): SourceLocator {
       const path = realPathOf(named, source);
       const repository = isConfined ? findRepositoryRoot(folder) : null;
       if (repository !== null && !isUnderRoot(repository, path)) {
-        throw new SourceError(
+        throw new FileSourceError(
           `${source} is outside of the git repository ${repository}: move it inside, or name a URL`,
         );
       }
@@ -47,9 +47,9 @@ function realPathOf(path: string, source: string): string {
   try {
     return realpathSync.native(path);
   } catch (cause) {
-    const { code, text } = fileProblem(cause);
+    const { code, text } = describeFsError(cause);
     if (code !== 'ENOENT' && code !== 'ENOTDIR') {
-      throw new SourceError(`${source} cannot be read (${text}): make it readable`);
+      throw new FileSourceError(`${source} cannot be read (${text}): make it readable`);
     }
     throw new MissingSourceError(
       `${source} does not exist (${path}): create it, or correct the path, which begins at the file with this line`,
@@ -63,7 +63,7 @@ function realPathOf(path: string, source: string): string {
  * @param top - the resolved path of the source
  * @param named - the path as the unit file gives it, which may be a link
  */
-export function listDiskSource(top: string, named = top): SourceListing {
+export function listDiskSource(top: string, named = top): FileSourceListing {
   const isFolder = statSync(top).isDirectory();
   const full = (path: string): string => (path === '' ? top : `${top}/${path}`);
   return {
@@ -75,7 +75,7 @@ export function listDiskSource(top: string, named = top): SourceListing {
       if (stats === undefined) return null;
       // The ignore file must not be a link, just as git does not follow a linked .gitignore.
       if (!stats.isFile()) throw new Error('it is not a regular file');
-      return readLimited(file, maxIgnoreFileBytes);
+      return readFileWithLimit(file, maxIgnoreFileBytes);
     },
     *list(isLeftOut) {
       const waiting = [''];
@@ -92,7 +92,10 @@ export function listDiskSource(top: string, named = top): SourceListing {
   };
 }
 
-function inspect(path: string, full: string): { entry: ListedFile; children: readonly Dirent[] } {
+function inspect(
+  path: string,
+  full: string,
+): { entry: FileSourceEntry; children: readonly Dirent[] } {
   // A name that is not UTF-8 cannot be passed back to the OS. `readTree` rejects it later.
   if (!isUtf8Name(path)) return { entry: emptySourceEntry(path, 'file'), children: [] };
   try {
@@ -100,12 +103,12 @@ function inspect(path: string, full: string): { entry: ListedFile; children: rea
     const children = stats.isDirectory() ? readdirSync(full, { withFileTypes: true }) : [];
     return { entry: describe(path, full, stats), children };
   } catch (cause) {
-    const entry = { ...emptySourceEntry(path, 'unreadable'), problem: fileProblem(cause).text };
+    const entry = { ...emptySourceEntry(path, 'unreadable'), problem: describeFsError(cause).text };
     return { entry, children: [] };
   }
 }
 
-function describe(path: string, full: string, stats: Stats): ListedFile {
+function describe(path: string, full: string, stats: Stats): FileSourceEntry {
   if (stats.isFile()) {
     // As in git, the owner's executable bit counts. Windows has none, so check the content there.
     const isExecutable =

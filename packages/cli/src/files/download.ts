@@ -5,8 +5,8 @@ import { formatBytes } from '@muster/core';
 import { treeLimits } from '@muster/core/files';
 import { looksExecutable } from './content-checks.ts';
 import { emptySourceEntry } from './listing.ts';
-import type { SourceListing } from './listing.ts';
-import { SourceError } from './local-tree.ts';
+import type { FileSourceListing } from './listing.ts';
+import { FileSourceError } from './local-tree.ts';
 import type { SpoolFile } from './spool.ts';
 import type { TransferProgress } from './transfer-progress.ts';
 
@@ -55,7 +55,9 @@ export async function download(
   try {
     for await (const piece of child.stdout as AsyncIterable<Buffer>) {
       if (spool.size - offset + piece.length > treeLimits.bytes) {
-        throw new SourceError(`${label} has more than ${formatBytes(treeLimits.bytes)}: divide it`);
+        throw new FileSourceError(
+          `${label} has more than ${formatBytes(treeLimits.bytes)}: divide it`,
+        );
       }
       hash.update(piece);
       spool.append(piece);
@@ -73,7 +75,7 @@ export async function download(
     await sleep(attempt * 1_000, undefined, { signal });
     return download(url, options, attempt + 1);
   }
-  if (end !== 0) throw new SourceError(`cannot download ${label}: ${reasonOf(end, errors)}`);
+  if (end !== 0) throw new FileSourceError(`cannot download ${label}: ${reasonOf(end, errors)}`);
   const size = spool.size - offset;
   return { sha256: hash.digest('hex'), size, read: (buffer) => spool.read(offset, size, buffer) };
 }
@@ -88,7 +90,7 @@ function reasonOf(end: Error | number | null, errors: string): string {
   return `${reason}; check the URL (curl takes logins from ~/.netrc, and CAs from CURL_CA_BUNDLE)`;
 }
 
-export function listDownloadedFile({ size, read }: Download): SourceListing {
+export function listDownloadedFile({ size, read }: Download): FileSourceListing {
   const isExecutable = looksExecutable(read(Buffer.alloc(4)));
   return {
     kind: 'download',

@@ -5,7 +5,7 @@ import type { UnitFile } from '@muster/core';
 import {
   downloadKey,
   fileSourceName,
-  hostPaths,
+  hostPathsInUnitFile,
   mountPointsToAdd,
   pathBelow,
   readFileSources,
@@ -13,9 +13,9 @@ import {
   treeLineFor,
 } from '@muster/core/files';
 import type { Digest, FileSource, Manifest, ManifestEntry } from '@muster/core/files';
-import type { PlacedOption } from '../directory/merge-options.ts';
+import type { OptionWithLocation } from '../directory/merge-options.ts';
 import type { FileLocation } from '../directory/problems.ts';
-import { displayPath, MissingSourceError, SourceError } from './local-tree.ts';
+import { displayPath, MissingSourceError, FileSourceError } from './local-tree.ts';
 import type { LocalTree } from './local-tree.ts';
 import { manifestOf } from './read-tree.ts';
 import { FileSourceReader } from './source-reader.ts';
@@ -29,13 +29,13 @@ interface SourceCallbacks {
 }
 
 interface PlacedFile {
-  readonly options: readonly PlacedOption[];
+  readonly options: readonly OptionWithLocation[];
 }
 
 interface PlacedSource {
   readonly source: FileSource;
   /** The option in the unit file that names the source. */
-  readonly option: PlacedOption;
+  readonly option: OptionWithLocation;
 }
 
 /** A placeholder digest for a tree that was not read. Such a text is checked but never stored. */
@@ -57,7 +57,7 @@ export class FileSourceResolver {
   }
 
   /** Returns the lines of `[X-Files]`, each with the place of the line that names its source. */
-  async linesFor(unit: string, file: PlacedFile): Promise<PlacedOption[]> {
+  async linesFor(unit: string, file: PlacedFile): Promise<OptionWithLocation[]> {
     const sources = readFileSources(file).sources.flatMap((source) => {
       const option = file.options[source.index];
       return option === undefined ? [] : [{ source, option }];
@@ -71,7 +71,7 @@ export class FileSourceResolver {
       const tree = await this.#refusing(each, () => this.#treeOf(file, each, trees));
       trees.set(each.source.index, tree);
     }
-    const lines: PlacedOption[] = [];
+    const lines: OptionWithLocation[] = [];
     for (const each of sources) {
       const { source, option } = each;
       const tree = await this.#refusing(each, async () => {
@@ -102,7 +102,7 @@ export class FileSourceResolver {
     try {
       return await read();
     } catch (error) {
-      if (!(error instanceof SourceError)) throw error;
+      if (!(error instanceof FileSourceError)) throw error;
       for (const reason of error.reasons) this.#findings.refuse(option, reason);
       return unknownDigest;
     }
@@ -168,7 +168,7 @@ export class FileSourceResolver {
       origin.find(origin.folderOf(option.path), source.source);
       return false;
     } catch (error) {
-      if (error instanceof SourceError) return error instanceof MissingSourceError;
+      if (error instanceof FileSourceError) return error instanceof MissingSourceError;
       throw error;
     }
   }
@@ -176,8 +176,8 @@ export class FileSourceResolver {
   /** Rejects a relative path used from two directories, as the merged text cannot tell which. */
   #refuseAmbiguous(file: PlacedFile): void {
     const { origin } = this.#reader;
-    const firsts = new Map<string, PlacedOption>();
-    for (const { index, path, isRelative } of hostPaths(file)) {
+    const firsts = new Map<string, OptionWithLocation>();
+    for (const { index, path, isRelative } of hostPathsInUnitFile(file)) {
       const option = file.options[index];
       if (!isRelative || option === undefined) continue;
       const first = firsts.get(path) ?? option;
@@ -217,7 +217,7 @@ export class FileSourceResolver {
     const named = `the tree ${digest.slice(0, 8)} that [X-Files] names`;
     const tree = await this.#reader.storedTree(digest, source);
     if (tree === null && this.#options.connect !== null) {
-      throw new SourceError(
+      throw new FileSourceError(
         `${source} does not exist, and the cluster does not have ${named}: put the files there`,
       );
     }
@@ -231,7 +231,7 @@ function unrunnablePrograms(
   { options }: PlacedFile,
   { destination }: FileSource,
   { manifest, label }: LocalTree,
-): [PlacedOption, string][] {
+): [OptionWithLocation, string][] {
   return options.flatMap((option) => {
     if (!option.name.startsWith('Exec')) return [];
     const program = /^[-@:+!]*(\/\S+)/.exec(option.value)?.[1];
@@ -286,7 +286,7 @@ function pointsIn(...args: Parameters<typeof mountPointsToAdd>): ManifestEntry[]
   try {
     return mountPointsToAdd(...args);
   } catch (error) {
-    throw error instanceof InvalidInputError ? new SourceError(error.message) : error;
+    throw error instanceof InvalidInputError ? new FileSourceError(error.message) : error;
   }
 }
 

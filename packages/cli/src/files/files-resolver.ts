@@ -1,8 +1,8 @@
 import { optionsWithLineNumbers, serializeUnitFile, UnitFileSyntaxError } from '@muster/core';
 import { isTreeOption, readFileSources } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
-import { mergeOptions } from '../directory/merge-options.ts';
-import type { PlacedOption } from '../directory/merge-options.ts';
+import { mergeDropInOptions } from '../directory/merge-options.ts';
+import type { OptionWithLocation } from '../directory/merge-options.ts';
 import { DirectoryError, formatProblem } from '../directory/problems.ts';
 import type { DirectoryProblem, FileLocation } from '../directory/problems.ts';
 import type { DirectoryUnit } from '../directory/read-directory.ts';
@@ -11,13 +11,13 @@ import type { LocalTree, LocalTrees } from './local-tree.ts';
 import type { FileSourceOptions } from './source-reader.ts';
 import type * as Uploader from './upload-trees.ts';
 
-type Options = readonly PlacedOption[];
+type Options = readonly OptionWithLocation[];
 
 /**
  * Reads the sources that unit files name, and adds their digests as `[X-Files]`. Calls must not
  * overlap. The code that reads sources is loaded only when a unit has any.
  */
-export class FilesResolver {
+export class XFilesDigestWriter {
   readonly #options: FileSourceOptions;
   readonly #trees = new Map<Digest, LocalTree>();
   /** Keyed by message, to deduplicate what all instances of a template report. */
@@ -74,7 +74,7 @@ export class FilesResolver {
       refuse: (place, message) => note(this.#problems, place, message),
       warn: (place, message) => note(this.#warnings, place, message),
     });
-    return mergeOptions([own, await this.#binder.linesFor(unit, { options })]);
+    return mergeDropInOptions([own, await this.#binder.linesFor(unit, { options })]);
   }
 
   #addTree(tree: LocalTree): void {
@@ -98,7 +98,7 @@ export async function storeAfterTreeUpload<T>(
   store: () => Promise<T>,
 ): Promise<T> {
   if (trees === undefined || trees.size === 0) return store();
-  return (await importTreeUploader()).uploadThenStore(sender, trees, store);
+  return (await importTreeUploader()).uploadTreesThenStore(sender, trees, store);
 }
 
 function note(
@@ -112,7 +112,7 @@ function note(
 
 function placedOptions(path: string, text: string): Options {
   try {
-    return mergeOptions([
+    return mergeDropInOptions([
       Array.from(optionsWithLineNumbers(text), (option) => ({ ...option, path })),
     ]);
   } catch (error) {

@@ -1,5 +1,5 @@
 /** An entry of a source, before its content is read. */
-export interface ListedFile {
+export interface FileSourceEntry {
   /** The path relative to the root of the source. The root itself has the path ''. */
   readonly path: string;
   readonly type: 'file' | 'folder' | 'link' | Unfit;
@@ -22,12 +22,12 @@ type Unfit = 'device' | 'socket' | 'named pipe' | 'submodule' | 'unreadable';
  * @param buffer - is reused for each chunk, which is then valid only until the next one is read
  */
 export type ChunkReader = (
-  file: Pick<ListedFile, 'path' | 'size'>,
+  file: Pick<FileSourceEntry, 'path' | 'size'>,
   buffer?: Buffer,
 ) => Iterable<Uint8Array>;
 
 /** The entries of a source on a disk, in a commit or in an archive. */
-export interface SourceListing {
+export interface FileSourceListing {
   /** Where the source comes from. A `download` is a file or an archive from a URL. */
   readonly kind: 'disk' | 'commit' | 'archive' | 'download';
   /** The file name if the source is a single file, or null if it is a folder. */
@@ -35,13 +35,13 @@ export interface SourceListing {
   /** Reads the `.musterignore` at the top of the folder or beside the file. Null if missing. */
   rules(): Uint8Array | null;
   /** Yields the root entry and all entries below it, in any order. */
-  list(isLeftOut: (path: string, isFolder: boolean) => boolean): Iterable<ListedFile>;
+  list(isLeftOut: (path: string, isFolder: boolean) => boolean): Iterable<FileSourceEntry>;
   /** Prepares these files for reading, and returns a function that reads one of them. */
-  open(files: readonly ListedFile[]): Promise<ChunkReader>;
+  open(files: readonly FileSourceEntry[]): Promise<ChunkReader>;
 }
 
 /** Locates the sources that unit files name, either on disk or in a git commit. */
-export interface SourceLocator {
+export interface FileSourceLocator {
   /** Returns the folder against which relative paths in a unit file or drop-in are resolved. */
   folderOf(file: string): string;
   /**
@@ -49,14 +49,17 @@ export interface SourceLocator {
    * @returns its `path`, which is the same however it is named, and its listing
    * @throws {SourceError}
    */
-  find(folder: string, source: string): { readonly path: string; readonly listing: SourceListing };
+  find(
+    folder: string,
+    source: string,
+  ): { readonly path: string; readonly listing: FileSourceListing };
 }
 
 export const ignoreFileName = '.musterignore';
 export const maxIgnoreFileBytes = 1024 ** 2;
 export const readChunkBytes = 1024 ** 2;
 
-export function emptySourceEntry(path: string, type: ListedFile['type']): ListedFile {
+export function emptySourceEntry(path: string, type: FileSourceEntry['type']): FileSourceEntry {
   return { path, type, size: 0, isExecutable: false, target: '' };
 }
 

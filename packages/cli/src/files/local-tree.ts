@@ -1,11 +1,11 @@
 import type { Digest, Manifest } from '@muster/core/files';
-import type { ReadContent } from '@muster/files';
+import type { FileChunkReader } from '@muster/files';
 
 /** The content of a source, as musterctl has read it. */
 export interface LocalTree {
   readonly manifest: Manifest;
   /** Reads a file again for the upload. It may have changed since the manifest was made. */
-  readonly read: ReadContent;
+  readonly read: FileChunkReader;
   /** The source as the unit file names it. A URL lacks its query string, which may hold a token. */
   readonly label: string;
   /** Where the source is on the disk or in the commit. Absent for a URL. */
@@ -19,7 +19,7 @@ export interface LocalTree {
 export type LocalTrees = ReadonlyMap<Digest, LocalTree>;
 
 /** A source of files cannot be read, or is not allowed in a tree. */
-export class SourceError extends Error {
+export class FileSourceError extends Error {
   override readonly name: string = 'SourceError';
   /** One sentence for each problem, with the path and the remedy. */
   readonly reasons: readonly string[];
@@ -31,7 +31,7 @@ export class SourceError extends Error {
 }
 
 /** The path of a source does not exist. */
-export class MissingSourceError extends SourceError {
+export class MissingSourceError extends FileSourceError {
   override readonly name = 'MissingSourceError';
 }
 

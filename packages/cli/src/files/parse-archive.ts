@@ -4,7 +4,7 @@ import { Parser } from 'tar/parse';
 import type { ReadEntry } from 'tar/read-entry';
 import { formatBytes } from '@muster/core';
 import { treeLimits } from '@muster/core/files';
-import { SourceError } from './local-tree.ts';
+import { FileSourceError } from './local-tree.ts';
 
 export type ByteChunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
@@ -32,8 +32,8 @@ const otherFormats: Readonly<Record<string, string>> = {
 };
 const sparse = 'has a sparse file';
 
-export function unsupportedArchiveError(label: string, problem: string): SourceError {
-  return new SourceError(`${label} ${problem}: unpack it yourself, and name that folder`);
+export function unsupportedArchiveError(label: string, problem: string): FileSourceError {
+  return new FileSourceError(`${label} ${problem}: unpack it yourself, and name that folder`);
 }
 
 /**
@@ -47,8 +47,8 @@ export async function parseArchive(pieces: ByteChunks, handlers: Handlers): Prom
     throw unsupportedArchiveError(label, problem);
   };
   const seen = { entry: false, nullBlock: false, end: false };
-  const damaged = (): SourceError =>
-    new SourceError(
+  const damaged = (): FileSourceError =>
+    new FileSourceError(
       seen.entry
         ? `${label} is damaged or cut off: pack it again, or unpack it yourself if tar can read it`
         : `${label} is not a tar archive: leave out unpack to bring the file as it is`,
@@ -82,7 +82,9 @@ export async function parseArchive(pieces: ByteChunks, handlers: Handlers): Prom
       if (format !== undefined) refuse(`is packed with ${format}, not as tar or tar.gz`);
       bytes += piece.length;
       if (bytes > maxArchiveBytes) {
-        throw new SourceError(`${label} has more than ${formatBytes(treeLimits.bytes)}: divide it`);
+        throw new FileSourceError(
+          `${label} has more than ${formatBytes(treeLimits.bytes)}: divide it`,
+        );
       }
       // Keep reading after the end of the tar data, because the gzip checksum comes last.
       if (!seen.end) parser.write(piece);
@@ -90,7 +92,7 @@ export async function parseArchive(pieces: ByteChunks, handlers: Handlers): Prom
     }
   } catch (error) {
     throw String(Reflect.get(Object(error), 'code')).startsWith('Z_')
-      ? new SourceError(`${label} is damaged or cut off: pack it again`)
+      ? new FileSourceError(`${label} is damaged or cut off: pack it again`)
       : error;
   }
   if (!seen.end) throw damaged();

@@ -18,7 +18,7 @@ import { writeFiles } from '../testing/write-files.ts';
 import type { Files } from '../testing/write-files.ts';
 import { listDiskSource } from './disk-listing.ts';
 import { emptySourceEntry } from './listing.ts';
-import type { ListedFile, SourceListing } from './listing.ts';
+import type { FileSourceEntry, FileSourceListing } from './listing.ts';
 import { readTree } from './read-tree.ts';
 import { TransferProgress } from './transfer-progress.ts';
 
@@ -34,7 +34,7 @@ const read = (files: Files = {}) => {
   writeFiles(at('dist'), files);
   return readSource(at('units'), '../dist');
 };
-const readListing = (listing: SourceListing) =>
+const readListing = (listing: FileSourceListing) =>
   readTree(listing, {
     label: 'dist',
     progress: new TransferProgress(quietTerminal),
@@ -189,7 +189,7 @@ test('the sources of a project stay inside its repository, also through links', 
 });
 
 describe('before anything is read', () => {
-  const listingOf = (entries: Iterable<ListedFile>): SourceListing => ({
+  const listingOf = (entries: Iterable<FileSourceEntry>): FileSourceListing => ({
     kind: 'archive',
     fileName: null,
     rules: () => null,
@@ -207,7 +207,7 @@ describe('before anything is read', () => {
   });
 
   test('a listing without an end is refused', async () => {
-    function* endless(): Generator<ListedFile> {
+    function* endless(): Generator<FileSourceEntry> {
       for (let i = 0; ; i += 1) yield emptySourceEntry(`${i}`, 'file');
     }
     await expect(readListing(listingOf(endless()))).rejects.toThrow('more than 200000 entries');
@@ -238,7 +238,7 @@ test.each<[string, string, () => void]>([
 ])('a file that %s after the listing is noticed', async (_, name, change) => {
   writeFiles(at('dist'), { a: 'old', b: '' });
   const listing = listDiskSource(at('dist'));
-  const open: SourceListing['open'] = (files) => {
+  const open: FileSourceListing['open'] = (files) => {
     change();
     return listing.open(files);
   };

@@ -3,7 +3,7 @@ import { posix } from 'node:path';
 import { formatBytes, InvalidInputError } from '@muster/core';
 import { makeManifest, symlinkLeavesTree, treeLimits } from '@muster/core/files';
 import type { Manifest, ManifestEntry } from '@muster/core/files';
-import { fileProblem } from '../args/file-problem.ts';
+import { describeFsError } from '../args/file-problem.ts';
 import {
   hasEmbeddedPrivateKey,
   hasWindowsShebang,
@@ -15,8 +15,8 @@ import {
 import { escapeIgnorePattern, parseIgnoreRules } from './ignore-rules.ts';
 import type { IgnoreRules } from './ignore-rules.ts';
 import { ignoreFileName, isUtf8Name, readChunkBytes } from './listing.ts';
-import type { ChunkReader, ListedFile, SourceListing } from './listing.ts';
-import { changedWhileReadMessage, displayPath, SourceError } from './local-tree.ts';
+import type { ChunkReader, FileSourceEntry, FileSourceListing } from './listing.ts';
+import { changedWhileReadMessage, displayPath, FileSourceError } from './local-tree.ts';
 import type { LocalTree } from './local-tree.ts';
 import type { TransferProgress } from './transfer-progress.ts';
 
@@ -27,7 +27,7 @@ interface ReadTreeOptions {
 }
 
 interface Reading extends ReadTreeOptions {
-  readonly listing: SourceListing;
+  readonly listing: FileSourceListing;
   readonly rules: IgnoreRules;
   readonly refusals: SourceErrorCollector;
 }
@@ -37,7 +37,7 @@ interface Reading extends ReadTreeOptions {
  * @throws {SourceError}
  */
 export async function readTree(
-  listing: SourceListing,
+  listing: FileSourceListing,
   options: ReadTreeOptions,
 ): Promise<LocalTree> {
   const { label } = options;
@@ -52,7 +52,7 @@ export async function readTree(
   refusals.assertNone();
   if (listed.every(({ type }) => type === 'folder')) {
     const remedy = `put the files there, and see that ${refusals.rulesFile} does not name them all`;
-    throw new SourceError(`${label} has no files: ${remedy}`);
+    throw new FileSourceError(`${label} has no files: ${remedy}`);
   }
   const files = listed.filter(({ type }) => type === 'file');
   const read = await listing.open(files);
@@ -72,7 +72,7 @@ export function manifestOf(entries: readonly ManifestEntry[], label: string): Ma
     return makeManifest(entries);
   } catch (error) {
     if (!(error instanceof InvalidInputError)) throw error;
-    throw new SourceError(`${label} cannot be stored: ${error.message}`);
+    throw new FileSourceError(`${label} cannot be stored: ${error.message}`);
   }
 }
 
@@ -83,19 +83,19 @@ export function exceededTreeLimit(entries: number, bytes: number): string | null
 }
 
 async function readRules(
-  listing: SourceListing,
+  listing: FileSourceListing,
   { rulesFile }: SourceErrorCollector,
 ): Promise<IgnoreRules> {
   try {
     return await parseIgnoreRules(listing.rules());
   } catch (cause) {
-    throw new SourceError(`cannot read ${rulesFile}: ${fileProblem(cause).text}`);
+    throw new FileSourceError(`cannot read ${rulesFile}: ${describeFsError(cause).text}`);
   }
 }
 
-async function listAll(reading: Reading): Promise<ListedFile[]> {
+async function listAll(reading: Reading): Promise<FileSourceEntry[]> {
   const { listing, rules, label, progress, refusals } = reading;
-  const listed: ListedFile[] = [];
+  const listed: FileSourceEntry[] = [];
   let bytes = 0;
   for (const entry of listing.list(rules.isLeftOut)) {
     // Skip the device nodes of a root file system. systemd mounts its own /dev over them.
@@ -106,7 +106,7 @@ async function listAll(reading: Reading): Promise<ListedFile[]> {
     if (limit !== null) {
       const remedy =
         listing.fileName === null ? `, or leave some out in ${refusals.rulesFile}` : '';
-      throw new SourceError(`${label} has more than ${limit}: divide it${remedy}`);
+      throw new FileSourceError(`${label} has more than ${limit}: divide it${remedy}`);
     }
     if (listed.length % 256 === 0 && progress.isDue)
       await progress.pause(`Listing ${label} (${listed.length} entries)`);
@@ -117,7 +117,7 @@ async function listAll(reading: Reading): Promise<ListedFile[]> {
 let buffer: Buffer | undefined;
 
 async function hashFiles(
-  files: readonly ListedFile[],
+  files: readonly FileSourceEntry[],
   read: ChunkReader,
   reading: Reading,
 ): Promise<ManifestEntry[]> {
@@ -145,10 +145,10 @@ async function hashFiles(
         }
         sha256 = sum.digest('hex');
       }
-      if (done !== end) throw new SourceError(changedWhileReadMessage(label, path));
+      if (done !== end) throw new FileSourceError(changedWhileReadMessage(label, path));
       entries.push({ type: 'file', path, size, sha256, isExecutable });
     } catch (cause) {
-      const { code, text } = fileProblem(cause);
+      const { code, text } = describeFsError(cause);
       if (code === '') throw cause;
       refusals.unreadable(path, text);
     }
@@ -158,14 +158,14 @@ async function hashFiles(
 }
 
 /** Reads a small file into the shared buffer, or into a new one if it takes several reads. */
-function whole(file: ListedFile, read: ChunkReader): Buffer {
+function whole(file: FileSourceEntry, read: ChunkReader): Buffer {
   buffer ??= Buffer.allocUnsafe(readChunkBytes);
   let [pieces, length] = [0, 0];
   for (const piece of read(file, buffer)) [pieces, length] = [pieces + 1, piece.length];
   return pieces <= 1 ? buffer.subarray(0, length) : Buffer.concat([...read(file)]);
 }
 
-function checkContent(file: ListedFile, content: Buffer, reading: Reading): void {
+function checkContent(file: FileSourceEntry, content: Buffer, reading: Reading): void {
   const { listing, rules, refusals, label, warn } = reading;
   const { path, isExecutable } = file;
   if (isLfsPointer(content)) refusals.lfsPointer(path);
@@ -178,24 +178,28 @@ function checkContent(file: ListedFile, content: Buffer, reading: Reading): void
     );
 }
 
-function refuseSecret({ path }: ListedFile, { listing, rules, refusals }: Reading): void {
+function refuseSecret({ path }: FileSourceEntry, { listing, rules, refusals }: Reading): void {
   if (!rules.isAllowed(listing.fileName ?? path)) refusals.secret(path);
 }
 
-function assertSame(before: ListedFile[], after: ListedFile[], label: string): void {
-  const isSame = (a: ListedFile, b: ListedFile | undefined): boolean =>
+function assertSame(before: FileSourceEntry[], after: FileSourceEntry[], label: string): void {
+  const isSame = (a: FileSourceEntry, b: FileSourceEntry | undefined): boolean =>
     a.path === b?.path &&
     a.type === b.type &&
     a.size === b.size &&
     a.stamp === b.stamp &&
     a.target === b.target;
   if (before.length === after.length && before.every((each, i) => isSame(each, after[i]))) return;
-  const differing = (some: ListedFile[], others: ListedFile[]): ListedFile | undefined => {
+  const differing = (
+    some: FileSourceEntry[],
+    others: FileSourceEntry[],
+  ): FileSourceEntry | undefined => {
     const byPath = new Map(others.map((each) => [each.path, each]));
     return some.find((each) => !isSame(each, byPath.get(each.path)));
   };
   const changed = differing(before, after) ?? differing(after, before);
-  if (changed !== undefined) throw new SourceError(changedWhileReadMessage(label, changed.path));
+  if (changed !== undefined)
+    throw new FileSourceError(changedWhileReadMessage(label, changed.path));
 }
 
 function readAgain(read: ChunkReader, label: string): LocalTree['read'] {
@@ -203,9 +207,9 @@ function readAgain(read: ChunkReader, label: string): LocalTree['read'] {
     try {
       yield* read(file);
     } catch (cause) {
-      const { code, text } = fileProblem(cause);
+      const { code, text } = describeFsError(cause);
       if (code === '') throw cause;
-      throw new SourceError(
+      throw new FileSourceError(
         `${displayPath(label, file.path)} cannot be read any more (${text}): run this again when nothing writes to it`,
       );
     }
@@ -216,13 +220,13 @@ const mostShown = 10;
 
 /** Collects the errors about the entries of one source, each with a suggested fix. */
 class SourceErrorCollector {
-  readonly #listing: SourceListing;
+  readonly #listing: FileSourceListing;
   readonly #label: string;
   readonly #warn: (text: string) => void;
   readonly #reasons: string[] = [];
   #hasWarned = false;
 
-  constructor(listing: SourceListing, label: string, warn: (text: string) => void) {
+  constructor(listing: FileSourceListing, label: string, warn: (text: string) => void) {
     this.#listing = listing;
     this.#label = label;
     this.#warn = warn;
@@ -238,7 +242,7 @@ class SourceErrorCollector {
   }
 
   /** Records an error if the entry cannot be a part of a tree. */
-  check({ path, type, target, problem = '' }: ListedFile): void {
+  check({ path, type, target, problem = '' }: FileSourceEntry): void {
     if (!isUtf8Name(path)) this.#add(path, 'has a name that is not UTF-8', 'rename it');
     else if (type === 'unreadable') this.unreadable(path, problem);
     else if (type === 'submodule') {
@@ -290,7 +294,7 @@ class SourceErrorCollector {
     if (this.#reasons.length === 0) return;
     const more = this.#reasons.length - mostShown;
     const rest = more > 0 ? [`${this.#label} has ${more} more entries that are refused`] : [];
-    throw new SourceError(...this.#reasons.toSorted().slice(0, mostShown), ...rest);
+    throw new FileSourceError(...this.#reasons.toSorted().slice(0, mostShown), ...rest);
   }
 
   #add(path: string, problem: string, remedy: string): void {

@@ -8,13 +8,13 @@ import { downloadKey, makeManifest, selectFiles } from '@muster/core/files';
 import type { Digest, FileEntry, FileSource } from '@muster/core/files';
 import type { TreesBody } from '@muster/protocol';
 import type { Terminal } from '../output/terminal.ts';
-import type { ArchiveOptions } from './archive-listing.ts';
+import type { TarListingOptions } from './archive-listing.ts';
 import { diskSourceLocator } from './disk-listing.ts';
 import { download, listDownloadedFile } from './download.ts';
 import { isFinderMetadata } from './ignore-rules.ts';
 import { emptySourceEntry } from './listing.ts';
-import type { SourceListing, SourceLocator } from './listing.ts';
-import { changedWhileReadMessage, SourceError } from './local-tree.ts';
+import type { FileSourceListing, FileSourceLocator } from './listing.ts';
+import { changedWhileReadMessage, FileSourceError } from './local-tree.ts';
 import type { LocalTree } from './local-tree.ts';
 import type { ByteChunks } from './parse-archive.ts';
 import { readTree } from './read-tree.ts';
@@ -29,7 +29,7 @@ export interface FileSourceOptions {
   /** If true, the sources belong to a project and must be inside its git repository. */
   readonly isProject: boolean;
   /** Where to look for sources. The default is the local disk. */
-  readonly origin?: SourceLocator;
+  readonly origin?: FileSourceLocator;
   readonly signal?: AbortSignal;
   /**
    * Overrides for all units whether the cluster already stores the same text without `[X-Files]`.
@@ -46,7 +46,7 @@ interface ReadSource {
 
 /** Reads the sources of one command sequentially, and caches each result. */
 export class FileSourceReader {
-  readonly origin: SourceLocator;
+  readonly origin: FileSourceLocator;
   readonly #options: FileSourceOptions;
   readonly #progress: TransferProgress;
   readonly #spool = new SpoolFile();
@@ -93,7 +93,7 @@ export class FileSourceReader {
 
   /** Returns a tree of one empty file, which replaces a missing optional file. */
   emptyFile(label: string): Promise<LocalTree> {
-    const listing: SourceListing = {
+    const listing: FileSourceListing = {
       kind: 'commit',
       fileName: 'empty',
       rules: () => null,
@@ -162,11 +162,17 @@ export class FileSourceReader {
     return result;
   }
 
-  async #readListing(source: FileSource, listing: SourceListing, warn: Warn): Promise<LocalTree> {
+  async #readListing(
+    source: FileSource,
+    listing: FileSourceListing,
+    warn: Warn,
+  ): Promise<LocalTree> {
     const { source: label, sha256, unpack } = source;
     if (listing.fileName === null && (sha256 !== null || unpack !== null)) {
       const option = unpack === null ? 'sha256=' : 'unpack';
-      throw new SourceError(`${label} is a folder, and ${option} is for a file: leave that out`);
+      throw new FileSourceError(
+        `${label} is a folder, and ${option} is for a file: leave that out`,
+      );
     }
     const options = { label, warn, progress: this.#progress };
     const tree = await readTree(listing, options);
@@ -183,7 +189,7 @@ export class FileSourceReader {
     })();
     const unpacked = await this.#unpack(pieces, { kind: 'archive', label, folder: unpack });
     if (hash.digest('hex') !== top.sha256)
-      throw new SourceError(changedWhileReadMessage(label, ''));
+      throw new FileSourceError(changedWhileReadMessage(label, ''));
     return readTree(unpacked, options);
   }
 
@@ -201,8 +207,8 @@ export class FileSourceReader {
 
   async #unpack(
     pieces: ByteChunks,
-    what: Pick<ArchiveOptions, 'kind' | 'label' | 'folder'>,
-  ): Promise<SourceListing> {
+    what: Pick<TarListingOptions, 'kind' | 'label' | 'folder'>,
+  ): Promise<FileSourceListing> {
     const { listTarArchive } = await import('./archive-listing.ts');
     return listTarArchive(pieces, { ...what, spool: this.#spool, progress: this.#progress });
   }
@@ -220,7 +226,7 @@ function labelOf({ source, isUrl }: FileSource): string {
 
 function assertChecksum(source: FileSource, actual: string): void {
   if (source.sha256 === null || source.sha256 === actual) return;
-  throw new SourceError(
+  throw new FileSourceError(
     `${labelOf(source)} has the checksum ${actual}, not the one after sha256=: change that only if you trust the new content`,
   );
 }

@@ -2,9 +2,9 @@ import { randomUUID } from 'node:crypto';
 import { accessSync, constants, openSync, readSync, unlinkSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileProblem } from '../args/file-problem.ts';
+import { describeFsError } from '../args/file-problem.ts';
 import { readChunkBytes } from './listing.ts';
-import { SourceError } from './local-tree.ts';
+import { FileSourceError } from './local-tree.ts';
 
 /**
  * An append-only temporary file for downloads and for the contents of archives and commits. It is
@@ -23,8 +23,8 @@ export class SpoolFile {
         at += writeSync(this.#fd, bytes, at, bytes.length - at, this.size + at);
       this.size += bytes.length;
     } catch (cause) {
-      throw new SourceError(
-        `cannot write a temporary file in ${folder()} (${fileProblem(cause).text}): set TMPDIR to a folder with room`,
+      throw new FileSourceError(
+        `cannot write a temporary file in ${folder()} (${describeFsError(cause).text}): set TMPDIR to a folder with room`,
       );
     }
   }

@@ -3,17 +3,17 @@ import { ApiError, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { FilesMismatchError, selectedFiles, selectFiles } from '@muster/core/files';
 import type { Digest, FileEntry, FileSelection } from '@muster/core/files';
-import { packFiles } from '@muster/files';
+import { gzipFileStream } from '@muster/files';
 import type { TreeStoredBody } from '@muster/protocol';
-import { OperationError } from '../args/errors.ts';
-import { pluralize, escapeControls, sizeText } from '../output/plain-text.ts';
+import { CommandFailedError } from '../args/errors.ts';
+import { pluralize, escapeControls, formatByteSize } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
-import { changedWhileReadMessage, SourceError } from './local-tree.ts';
+import { changedWhileReadMessage, FileSourceError } from './local-tree.ts';
 import type { LocalTree, LocalTrees } from './local-tree.ts';
 import { TransferProgress } from './transfer-progress.ts';
 
 /** For each tree, the files that the cluster lacks. */
-export type MissingFiles = ReadonlyMap<Digest, FileSelection>;
+export type FilesToUploadByTree = ReadonlyMap<Digest, FileSelection>;
 
 export interface UploadContext {
   readonly terminal: Terminal;
@@ -22,7 +22,7 @@ export interface UploadContext {
   readonly isText: boolean;
   readonly signal?: AbortSignal;
   /** The missing files found while planning, reused to avoid uploading the manifests again. */
-  readonly missing?: MissingFiles | undefined;
+  readonly missing?: FilesToUploadByTree | undefined;
 }
 
 /** The number of upload attempts. A retry is needed only after a race with a tree's removal. */
@@ -33,7 +33,7 @@ export async function treesNeedingUpload(
   client: ApiClient,
   trees: LocalTrees,
 ): Promise<LocalTree[]> {
-  const records = await fetchIntactTrees(client);
+  const records = await fetchUploadedTrees(client);
   return [...trees.values()].filter(({ manifest, downloads = [] }) => {
     const known = records.get(manifest.digest);
     return known === undefined || !downloads.every((key) => known.includes(key));
@@ -41,7 +41,9 @@ export async function treesNeedingUpload(
 }
 
 /** Returns the stored trees that need no upload, each with the cache keys of its URLs. */
-export async function fetchIntactTrees(client: ApiClient): Promise<Map<Digest, readonly string[]>> {
+export async function fetchUploadedTrees(
+  client: ApiClient,
+): Promise<Map<Digest, readonly string[]>> {
   const safe = (await client.trees()).trees.filter(({ needsUpload }) => !needsUpload);
   return new Map(safe.map(({ digest, downloads }) => [digest, downloads]));
 }
@@ -56,7 +58,7 @@ export function nullIfForbidden(error: unknown): null {
 export async function findFilesToUpload(
   client: ApiClient,
   trees: LocalTrees,
-): Promise<{ bytes: number; missing: MissingFiles }> {
+): Promise<{ bytes: number; missing: FilesToUploadByTree }> {
   const sizes = new Map<string, number>();
   const missing = new Map<Digest, FileSelection>();
   for (const { manifest } of (await treesNeedingUpload(client, trees).catch(nullIfForbidden)) ??
@@ -74,7 +76,7 @@ function contentOf({ sha256, isExecutable }: FileEntry): string {
 }
 
 /** Uploads the missing trees and calls `store`. Both are retried if a tree is reported missing. */
-export function uploadThenStore<T>(
+export function uploadTreesThenStore<T>(
   sender: UploadContext,
   trees: LocalTrees,
   store: () => Promise<T>,
@@ -151,7 +153,7 @@ async function sendAll(sender: UploadContext, trees: readonly LocalTree[]): Prom
   }
   const bytes = results.reduce((sum, each) => sum + each.bytes, 0);
   const machines = pluralize(Math.min(...results.map((each) => each.machines)), 'machine');
-  const line = `${bytes === 0 ? '' : `Sent ${sizeText(bytes)}. `}The files are on ${machines}.`;
+  const line = `${bytes === 0 ? '' : `Sent ${formatByteSize(bytes)}. `}The files are on ${machines}.`;
   if (isText) terminal.print(line);
   else terminal.printError(line);
   for (const warning of new Set(results.flatMap(({ warnings }) => warnings)))
@@ -172,14 +174,14 @@ async function sendTree(
   const timer = setInterval(() => {
     progress.show(
       done < bytes
-        ? `Sending ${label} (${sizeText(done)} of ${sizeText(bytes)})`
+        ? `Sending ${label} (${formatByteSize(done)} of ${formatByteSize(bytes)})`
         : `Waiting until the keepers have stored ${label}`,
     );
   }, 200);
   try {
     // A generator defers packing to the first read, so a rejected request leaves no work running.
     const chunks = (async function* () {
-      yield* packFiles(files, read, (count) => (done = count));
+      yield* gzipFileStream(files, read, (count) => (done = count));
     })();
     const stored = await client.putTree(manifest, { selection, chunks }, { downloads, signal });
     return { ...stored, bytes, files };
@@ -194,10 +196,10 @@ function explain(error: unknown, { label }: LocalTree): never {
       `${error.message}; no unit was changed, and the same command goes on sending ${escapeControls(label)}`,
     );
   }
-  const failure = (text: string) => new OperationError(escapeControls(text), { cause: error });
+  const failure = (text: string) => new CommandFailedError(escapeControls(text), { cause: error });
   if (error instanceof FilesMismatchError)
     throw failure(changedWhileReadMessage(label, error.path ?? ''));
-  if (error instanceof SourceError) throw failure(error.message);
+  if (error instanceof FileSourceError) throw failure(error.message);
   if (error instanceof ApiError && error.status !== 503)
     throw failure(`cannot send ${label}: ${error.message}`);
   throw error;

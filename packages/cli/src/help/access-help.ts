@@ -44,7 +44,7 @@ export const namesAndSecretsHelp = {
 } as const;
 
 /** The help of the verbs about tokens, logins and certificates. */
-export const accessHelp = {
+export const authVerbsHelp = {
   token: {
     examples: [['token create admin kim', 'prints the command with which kim logs in']],
   },

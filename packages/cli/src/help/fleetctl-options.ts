@@ -2,7 +2,7 @@ import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { NothingToDoError, UsageError } from '../args/errors.ts';
 import { parseBooleanOption } from '../args/normalize-arguments.ts';
-import type { Context } from '../connection/context.ts';
+import type { CommandContext } from '../connection/context.ts';
 
 /**
  * The source that commander records for values of FLEETCTL_… variables. They override MUSTER_…
@@ -56,7 +56,7 @@ export function allowEmptyUnitArguments(program: Command): void {
  */
 export function readFleetctlEnvironment(
   program: Command,
-  { environment, terminal }: Pick<Context, 'environment' | 'terminal'>,
+  { environment, terminal }: Pick<CommandContext, 'environment' | 'terminal'>,
 ): void {
   for (const option of program.options) {
     const name = option.long?.slice(2) ?? '';

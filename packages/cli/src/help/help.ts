@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import type { Context } from '../connection/context.ts';
-import { accessHelp, namesAndSecretsHelp } from './access-help.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { authVerbsHelp, namesAndSecretsHelp } from './access-help.ts';
 import { machineHelp, setupHelp } from './machine-help.ts';
-import { inspectionHelp, projectHelp, unitChangeHelp } from './unit-help.ts';
+import { readOnlyVerbsHelp, projectHelp, unitChangeHelp } from './unit-help.ts';
 
 interface VerbHelp {
   /** The heading of this verb in the list of verbs. */
@@ -50,10 +50,10 @@ const helpByGroup: Readonly<Record<string, Readonly<Record<string, Omit<VerbHelp
   'Changing units:': unitChangeHelp,
   'Setting up this machine:': setupHelp,
   'Directories of unit files:': projectHelp,
-  'Inspecting:': inspectionHelp,
+  'Inspecting:': readOnlyVerbsHelp,
   'Machines:': machineHelp,
   'Names and secrets:': namesAndSecretsHelp,
-  'Access:': accessHelp,
+  'Access:': authVerbsHelp,
   [otherVerbsHeading]: otherHelp,
 };
 
@@ -65,7 +65,10 @@ export const verbHelp: Readonly<Record<string, VerbHelp>> = Object.fromEntries(
 );
 
 /** Adds groups, details and examples to the help of all verbs below `command`. */
-export function addHelp(command: Command, { programName }: Pick<Context, 'programName'>): void {
+export function addHelp(
+  command: Command,
+  { programName }: Pick<CommandContext, 'programName'>,
+): void {
   for (const verb of command.commands) {
     const path = verbPath(verb);
     const help = verbHelp[path];

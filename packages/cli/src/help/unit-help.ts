@@ -147,7 +147,7 @@ export const projectHelp = {
 } as const;
 
 /** The help of the verbs that only show something. */
-export const inspectionHelp = {
+export const readOnlyVerbsHelp = {
   cat: {
     details: 'Comments and blank lines are not kept in the cluster.',
     examples: [['cat web@1', 'prints the unit file of an instance']],

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import type { MachineBody } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
-import { collectValues } from '../args/option-values.ts';
+import { collectRepeatedOption } from '../args/option-values.ts';
 import { findMachines, withMachineOption } from '../connection/find-machine.ts';
 
 export interface FilterOptions {
@@ -12,14 +12,18 @@ export interface FilterOptions {
 }
 
 /** Adds the option --state, which can be repeated. @param words - describes the possible states */
-export function withStateOption(command: Command, words: string): Command {
-  return command.option('--state <states>', `only those in these states: ${words}`, collectValues);
+export function withStateFilterOption(command: Command, words: string): Command {
+  return command.option(
+    '--state <states>',
+    `only those in these states: ${words}`,
+    collectRepeatedOption,
+  );
 }
 
 /** Adds the options --machine and --state to a list of units. */
 export function withUnitFilters(command: Command, words: string): Command {
   withMachineOption(command, 'only units on this machine (repeatable)');
-  return withStateOption(command, words);
+  return withStateFilterOption(command, words);
 }
 
 /**

@@ -1,8 +1,8 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { OperationError, UsageError } from '../args/errors.ts';
+import { CommandFailedError, UsageError } from '../args/errors.ts';
 import type { ProgramName } from '../args/program-name.ts';
-import type { Context } from '../connection/context.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { outputOption, printData } from '../output/print-data.ts';
 import { formatTabTable } from '../output/tab-table.ts';
 import { cellText, formatTable } from '../output/table.ts';
@@ -63,7 +63,7 @@ export function chooseColumns<T>(
   const invalid = chosen.find((name) => !Object.hasOwn(columns.cells, name));
   if (invalid === undefined) return chosen;
   if (programName === 'fleetctl') {
-    throw new OperationError(
+    throw new CommandFailedError(
       options.fields === ''
         ? 'Must define output format'
         : `Invalid key in output format: ${JSON.stringify(invalid)}`,
@@ -75,7 +75,7 @@ export function chooseColumns<T>(
 
 /** Prints a list in the chosen output format. For JSON and YAML, the items are not changed. */
 export async function printList<T>(
-  { terminal, programName }: Pick<Context, 'terminal' | 'programName'>,
+  { terminal, programName }: Pick<CommandContext, 'terminal' | 'programName'>,
   columns: Columns<T>,
   options: ListOptions,
   items: readonly T[],
@@ -92,7 +92,7 @@ export async function printList<T>(
 
 /** Returns the lines of the table. The header has one line, or none. */
 export function tableLines<T>(
-  { terminal, programName }: Pick<Context, 'terminal' | 'programName'>,
+  { terminal, programName }: Pick<CommandContext, 'terminal' | 'programName'>,
   columns: Columns<T>,
   options: ListOptions,
   items: readonly T[],

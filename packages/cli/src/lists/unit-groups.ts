@@ -1,4 +1,4 @@
-import { activityOf, parseUnitName, templateOf } from '@muster/core';
+import { processActivityOf, parseUnitName, templateOf } from '@muster/core';
 import type { StatesBody, UnitBody } from '@muster/protocol';
 import { pluralize } from '../output/plain-text.ts';
 import type { TableCell } from '../output/table.ts';
@@ -10,7 +10,7 @@ import { isServingAndHealthy } from './unit-rows.ts';
  * Each wanted unit counts as either `active`, `failed`, `pending` or `other`. Only a unit that
  * failed on one machine and waits for another counts twice.
  */
-export interface UnitGroup {
+export interface TemplateSummary {
   readonly group: string;
   /** The number of units whose desired state is loaded or launched. */
   readonly wanted: number;
@@ -52,7 +52,7 @@ export function templateOrUnitName(unit: string): string {
 export function groupUnitsByTemplate(
   units: readonly UnitBody[],
   { states, pending }: UnitStates,
-): ReadonlyMap<string, UnitGroup> {
+): ReadonlyMap<string, TemplateSummary> {
   const members = new Map<string, Members>();
   const membersOf = (unit: string): Members => {
     const name = templateOrUnitName(unit);
@@ -70,18 +70,18 @@ export function groupUnitsByTemplate(
 }
 
 /** Returns a group without units. */
-export function emptyUnitGroup(group: string): UnitGroup {
+export function emptyTemplateSummary(group: string): TemplateSummary {
   return summary(group);
 }
 
-function summary(group: string, members?: Members): UnitGroup {
+function summary(group: string, members?: Members): TemplateSummary {
   const { units, states, pending } = members ?? { units: [], states: [], pending: [] };
   const wanted = new Set(
     units.filter(({ desiredState }) => desiredState !== 'inactive').map(({ name }) => name),
   );
   const own = states.filter(({ unit, isCurrent }) => isCurrent && wanted.has(unit));
   const sick = own.filter(({ check }) => check?.status === 'failing');
-  const broken = [...own.filter((state) => activityOf(state) === 'failed'), ...sick];
+  const broken = [...own.filter((state) => processActivityOf(state) === 'failed'), ...sick];
   const failed = namesOf(broken);
   const down = namesOf(own.filter((state) => !isServingAndHealthy(state)));
   const up = own.filter(({ unit }) => !down.has(unit));
@@ -115,7 +115,8 @@ export function templateSummaryLine(
   units: readonly UnitBody[],
   unitStates: UnitStates,
 ): { readonly text: string; readonly areAllActive: boolean } {
-  const group = groupUnitsByTemplate(units, unitStates).get(template) ?? emptyUnitGroup(template);
+  const group =
+    groupUnitsByTemplate(units, unitStates).get(template) ?? emptyTemplateSummary(template);
   const { wanted, active, failed, unhealthy = 0, pending, other, inactive, failure } = group;
   const where = active === 0 ? '' : `, on ${pluralize(group.machines.length, 'machine')}`;
   const parts = [
@@ -130,10 +131,10 @@ export function templateSummaryLine(
 }
 
 /** @param showsFailures - whether the default columns include `failure` */
-export function unitGroupColumns(
+export function templateSummaryColumns(
   machineOf: (id: string) => string,
   showsFailures: boolean,
-): Columns<UnitGroup> {
+): Columns<TemplateSummary> {
   const counts = ['wanted', 'active', 'failed', 'pending', 'machines'];
   return {
     cells: {

@@ -1,6 +1,6 @@
 import type { ApiClient } from '@muster/client';
 import type { StatesBody, UnitBody } from '@muster/protocol';
-import type { Context } from '../connection/context.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { machineLabeler } from '../output/machine-label.ts';
 import { filterByUnit } from '../units/select-units.ts';
 import { fetchMachinesForList, parseStateFilter } from './list-filters.ts';
@@ -8,15 +8,15 @@ import type { FilterOptions, MachinesForList } from './list-filters.ts';
 import { chooseColumns } from './list.ts';
 import type { Columns, ListOptions } from './list.ts';
 import {
-  emptyUnitGroup,
+  emptyTemplateSummary,
   groupUnitsByTemplate,
   templateOrUnitName,
-  unitGroupColumns,
+  templateSummaryColumns,
 } from './unit-groups.ts';
-import type { UnitGroup } from './unit-groups.ts';
+import type { TemplateSummary } from './unit-groups.ts';
 import { emptyUnitRow, failureColumnText, unitColumns, unitRows } from './unit-rows.ts';
 import type { UnitRow } from './unit-rows.ts';
-import type { WatchPlan } from './watch-list.ts';
+import type { ListWatchSpec } from './watch-list.ts';
 
 export interface UnitListOptions extends ListOptions, FilterOptions {
   readonly all?: boolean;
@@ -44,7 +44,7 @@ async function fetchMachinesAndUnits(
 }
 
 /** Defines how `list-units` fetches, filters and identifies its rows for one command line. */
-export interface UnitListSpec<T> extends Pick<WatchPlan<T>, 'keyOf' | 'goneOf'> {
+export interface UnitListSpec<T> extends Pick<ListWatchSpec<T>, 'keyOf' | 'goneOf'> {
   readonly others: (client: ApiClient) => Promise<MachinesAndUnits>;
   readonly select: (
     states: StatesBody,
@@ -60,7 +60,7 @@ export const unitColumnNames = Object.keys(unitColumns(() => '', {}).cells);
  * @throws {UsageError}
  */
 export function unitListSpec(
-  { programName }: Context,
+  { programName }: CommandContext,
   args: readonly string[],
   options: UnitListOptions,
 ): UnitListSpec<UnitRow> {
@@ -90,7 +90,7 @@ export function unitListSpec(
   };
 }
 
-export const unitGroupColumnNames = Object.keys(unitGroupColumns(() => '', false).cells);
+export const templateColumnNames = Object.keys(templateSummaryColumns(() => '', false).cells);
 
 /**
  * Lists each template with its instances in one row, and each other unit in a row of its own.
@@ -98,12 +98,12 @@ export const unitGroupColumnNames = Object.keys(unitGroupColumns(() => '', false
  * units.
  * @throws {UsageError}
  */
-export function unitGroupListSpec(
-  { programName }: Context,
+export function templateListSpec(
+  { programName }: CommandContext,
   args: readonly string[],
   options: UnitListOptions,
-): UnitListSpec<UnitGroup> {
-  const defaultColumns = unitGroupColumns(() => '', false);
+): UnitListSpec<TemplateSummary> {
+  const defaultColumns = templateSummaryColumns(() => '', false);
   const showsMachines = chooseColumns(defaultColumns, options, programName).includes('places');
   const wantedStates = parseStateFilter(options);
   return {
@@ -117,10 +117,10 @@ export function unitGroupListSpec(
       );
       const machineOf = machineLabeler(machines, options.full === true);
       const showsFailures = options.watch === true || items.some(({ failure }) => failure !== null);
-      return { columns: unitGroupColumns(machineOf, showsFailures), items };
+      return { columns: templateSummaryColumns(machineOf, showsFailures), items };
     },
     keyOf: ({ group }) => group,
-    goneOf: ({ group }) => emptyUnitGroup(group),
+    goneOf: ({ group }) => emptyTemplateSummary(group),
   };
 }
 

@@ -1,7 +1,7 @@
-import { activityOf, healthCheckNote, isDown, isServing } from '@muster/core';
+import { processActivityOf, healthCheckNote, isDown, isServing } from '@muster/core';
 import { keptCopyNote } from '@muster/core/recovery';
 import type { StatesBody, UnitBody, UnitStateBody } from '@muster/protocol';
-import { compareNames } from '../directory/file-names.ts';
+import { compareByCodeUnit } from '../directory/file-names.ts';
 import type { TableCell } from '../output/table.ts';
 import { filterByUnit } from '../units/select-units.ts';
 import type { Columns, ListOptions } from './list.ts';
@@ -102,7 +102,8 @@ function withMissing(
     for (const { machine } of places) add(emptyUnitRow(name, machine));
   }
   return [...rows.values()].sort(
-    (a, b) => compareNames(a.unit, b.unit) || compareNames(a.machine ?? '', b.machine ?? ''),
+    (a, b) =>
+      compareByCodeUnit(a.unit, b.unit) || compareByCodeUnit(a.machine ?? '', b.machine ?? ''),
   );
 }
 
@@ -153,7 +154,7 @@ function activeCell(row: UnitRow): TableCell {
     return pending === undefined ? '-' : { text: 'pending', colour: 'yellow' };
   const state = { ...row, activeState, subState: subState ?? '' };
   if (isServingAndHealthy(state)) return { text: activeState, colour: 'green' };
-  if (activityOf(state) === 'stopped') return activeState;
+  if (processActivityOf(state) === 'stopped') return activeState;
   const isWrong = isDown(state) || check?.status === 'failing';
   return { text: activeState, colour: isWrong ? 'red' : 'yellow' };
 }

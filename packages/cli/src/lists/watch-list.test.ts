@@ -1,5 +1,5 @@
 import { UnreachableError } from '@muster/client';
-import type { Context } from '../connection/context.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { watchList } from './watch-list.ts';
 
 /** Returns the contents of the terminal after each answer. */
@@ -14,7 +14,7 @@ async function screens(looks: readonly ('known' | 'silent' | 'lost')[]): Promise
     }),
   };
   let at = 0;
-  await watchList({ terminal, programName: 'musterctl' } as unknown as Context, {
+  await watchList({ terminal, programName: 'musterctl' } as unknown as CommandContext, {
     options: { output: 'table', legend: false },
     keyOf: (item) => item,
     goneOf: (item) => item,

@@ -1,7 +1,7 @@
 import { realTimer } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
 import { isUnavailableError } from '../connection/api-errors.ts';
-import type { Context } from '../connection/context.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
 import { tableLines } from './list.ts';
 import type { Columns, ListOptions } from './list.ts';
@@ -18,7 +18,7 @@ interface ListSnapshot<T> {
   readonly silentSince: number | null;
 }
 
-export interface WatchPlan<T> {
+export interface ListWatchSpec<T> {
   readonly options: ListOptions;
   /** Long-polls the list. Resolves when there may be a newer revision, or after a timeout. */
   readonly read: (newerThan: number, signal: AbortSignal) => Promise<ListSnapshot<T>>;
@@ -38,7 +38,7 @@ const minIntervalMs = 1000;
  * @throws {UsageError} for an output format that cannot show changes
  * @throws the error of the first request, if that fails
  */
-export async function watchList<T>(context: Context, plan: WatchPlan<T>): Promise<void> {
+export async function watchList<T>(context: CommandContext, plan: ListWatchSpec<T>): Promise<void> {
   const view = openView(context, plan);
   try {
     await untilInterrupted((signal) => follow(plan, view, signal));
@@ -47,7 +47,11 @@ export async function watchList<T>(context: Context, plan: WatchPlan<T>): Promis
   }
 }
 
-async function follow<T>(plan: WatchPlan<T>, view: View<T>, signal: AbortSignal): Promise<void> {
+async function follow<T>(
+  plan: ListWatchSpec<T>,
+  view: View<T>,
+  signal: AbortSignal,
+): Promise<void> {
   let revision: number | null = null;
   /** The service that was last reported as unresponsive, or null if both respond. */
   let silentService: 'musterd' | 'etcd' | null = null;
@@ -80,7 +84,7 @@ interface View<T> {
   close(): void;
 }
 
-function openView<T>(context: Context, plan: WatchPlan<T>): View<T> {
+function openView<T>(context: CommandContext, plan: ListWatchSpec<T>): View<T> {
   const { output } = plan.options;
   if (output === 'json') {
     return changesView(context, plan, (items) => ({
@@ -114,8 +118,8 @@ type Format<T> = (items: readonly T[], columns: Columns<T>) => ReturnType<typeof
  * as `goneOf` returns it.
  */
 function changesView<T>(
-  { terminal }: Context,
-  { keyOf, goneOf, options }: WatchPlan<T>,
+  { terminal }: CommandContext,
+  { keyOf, goneOf, options }: ListWatchSpec<T>,
   format: Format<T>,
 ): View<T> {
   let before: ReadonlyMap<string, { readonly item: T; readonly text: string }> | null = null;

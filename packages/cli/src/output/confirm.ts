@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline';
 import { Option } from 'commander';
-import { OperationError, UsageError } from '../args/errors.ts';
+import { CommandFailedError, UsageError } from '../args/errors.ts';
 import type { Terminal } from './terminal.ts';
 
 export interface ConfirmOptions {
@@ -23,7 +23,7 @@ export async function confirm(
   if (yes) return;
   if (!canPrompt) throw new UsageError('there is no terminal to ask on: say --yes if you mean it');
   const answer = await ask(`${question} [y/N] `);
-  if (!/^y(?:es)?$/i.test(answer.trim())) throw new OperationError('nothing was changed');
+  if (!/^y(?:es)?$/i.test(answer.trim())) throw new CommandFailedError('nothing was changed');
 }
 
 /** Resolves with '' if the input ends, for example with Ctrl-D. */

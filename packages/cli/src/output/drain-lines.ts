@@ -1,10 +1,10 @@
-import type { DrainBody } from '@muster/protocol';
+import type { DrainProgressBody } from '@muster/protocol';
 import { labelAndEscape, withMachineLabels } from './machine-label.ts';
 import { formatTable } from './table.ts';
 
 /** Formats a table of what a drain would do with each unit of the machine. */
 export function drainPlanLines(
-  { units }: Pick<DrainBody, 'units'>,
+  { units }: Pick<DrainProgressBody, 'units'>,
   nameOf: (id: string) => string,
   hasColour: boolean,
 ): string[] {
@@ -22,7 +22,7 @@ export function drainPlanLines(
 /** Returns a line with the blocker of a drain or reboot, or no line if it can begin. */
 export function drainBlockerLines(
   what: 'drain' | 'reboot',
-  { obstacle = null }: DrainBody,
+  { obstacle = null }: DrainProgressBody,
   nameOf: (id: string) => string,
 ): string[] {
   if (obstacle === null) return [];

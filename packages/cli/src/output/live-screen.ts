@@ -14,7 +14,7 @@ const noWrap = '\x1b[?7l';
 const wrap = '\x1b[?7h';
 
 /** Opens an area for redrawing. Lines that do not fit are replaced by "... and N more". */
-export function openScreen(out: NodeJS.WriteStream): LiveScreen {
+export function openLiveScreen(out: NodeJS.WriteStream): LiveScreen {
   let shown: readonly string[] = [];
   let height = 0;
   const draw = (lines: readonly string[]): void => {

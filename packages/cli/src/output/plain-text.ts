@@ -14,7 +14,7 @@ export function pluralize(count: number, noun: string): string {
 }
 
 /** Like `formatBytes`, but a small size has a unit too, so that it is not taken for a count. */
-export function sizeText(bytes: number): string {
+export function formatByteSize(bytes: number): string {
   return bytes < 1024 ? `${bytes}B` : formatBytes(bytes);
 }
 

@@ -11,7 +11,7 @@ export function outputOption(formats: readonly string[], description = 'output f
 }
 
 /** The option -o of verbs that print text rather than a table. */
-export function formatOption(): Option {
+export function textFormatOption(): Option {
   return outputOption(['text', 'json', 'yaml']);
 }
 

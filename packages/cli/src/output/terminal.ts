@@ -1,5 +1,5 @@
 import { isatty } from 'node:tty';
-import { openScreen } from './live-screen.ts';
+import { openLiveScreen } from './live-screen.ts';
 import type { LiveScreen } from './live-screen.ts';
 
 /** The standard output and standard error of a command, and what they support. */
@@ -45,7 +45,7 @@ export function openTerminal(
     isLive,
     isForPeople: out.isTTY,
     canPrompt: err.isTTY && isatty(0),
-    openScreen: () => (out.isTTY && !isDumb ? openScreen(out) : null),
+    openScreen: () => (out.isTTY && !isDumb ? openLiveScreen(out) : null),
     hasColour: out.isTTY && !isDumb && (environment['NO_COLOR'] ?? '') === '',
     print: (line) => {
       clear();

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { parseCount } from '../args/option-values.ts';
-import type { Context } from '../connection/context.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { jsonOrYamlItemPrinter, outputOption } from '../output/print-data.ts';
 import type { WaitOptions } from './poll-operation.ts';
 import {
@@ -23,8 +23,8 @@ export function withReportFormatOption(command: Command): Command {
   return command.addOption(outputOption(formats, 'output format; json prints one object per line'));
 }
 
-export async function openReporter(
-  { terminal, programName }: Pick<Context, 'terminal' | 'programName'>,
+export async function createUnitReporter(
+  { terminal, programName }: Pick<CommandContext, 'terminal' | 'programName'>,
   { output, replace = false }: UnitReportOptions,
 ): Promise<UnitReporter> {
   const text =

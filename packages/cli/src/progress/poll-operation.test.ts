@@ -1,8 +1,8 @@
 import { ApiError, UnreachableError } from '@muster/client';
-import { InterruptedError, OperationError } from '../args/errors.ts';
+import { InterruptedError, CommandFailedError } from '../args/errors.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { pollOperationOrThrow } from './poll-operation.ts';
-import type { PolledOperation } from './poll-operation.ts';
+import type { OperationPollSpec } from './poll-operation.ts';
 
 interface Answer {
   readonly revision: number;
@@ -24,7 +24,7 @@ const hangs = (signal: AbortSignal): Promise<Answer> =>
   });
 
 /** Follows an operation that began at revision 10. The last step is repeated. */
-function run(steps: Step[], more: Partial<Omit<PolledOperation<Answer>, 'onOutage'>> = {}) {
+function run(steps: Step[], more: Partial<Omit<OperationPollSpec<Answer>, 'onOutage'>> = {}) {
   const asked: number[] = [];
   const judged: number[] = [];
   const warnings: string[] = [];
@@ -112,19 +112,19 @@ test('a refusal is no outage', async () => {
   expect(asked).toHaveLength(1);
 });
 
-test.each<[string, Step[], Partial<PolledOperation<Answer>>]>([
+test.each<[string, Step[], Partial<OperationPollSpec<Answer>>]>([
   ['a long poll', [hangs], {}],
   ['an outage', [down], {}],
   ['a pause', [done], { pauseMs: () => 3_600_000 }],
 ])('the time limit ends %s', async (_, steps, more) => {
   const { end } = run([{ revision: 11 }, ...steps], { timeout: 0.0505, ...more });
-  await expect(end).rejects.toStrictEqual(new OperationError('not done at 11'));
+  await expect(end).rejects.toStrictEqual(new CommandFailedError('not done at 11'));
 });
 
 test('a failure of the operation counts even if its answer comes after the limit', async () => {
   const late: Step = (signal) => hangs(signal).catch(() => done);
   const isOver = (): never => {
-    throw new OperationError('called off');
+    throw new CommandFailedError('called off');
   };
   await expect(run([late], { timeout: 0.01, isOver }).end).rejects.toThrow('called off');
 });

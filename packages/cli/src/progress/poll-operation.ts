@@ -1,5 +1,5 @@
 import { realTimer } from '@muster/core';
-import { InterruptedError, OperationError } from '../args/errors.ts';
+import { InterruptedError, CommandFailedError } from '../args/errors.ts';
 import { isUnavailableError } from '../connection/api-errors.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { untilInterrupted } from './until-interrupted.ts';
@@ -27,7 +27,7 @@ export interface WaitContext {
 }
 
 /** An operation that the cluster carries out by itself, such as a drain or a rollout. */
-export interface PolledOperation<A extends Answer> extends Omit<WaitContext, 'terminal'> {
+export interface OperationPollSpec<A extends Answer> extends Omit<WaitContext, 'terminal'> {
   /** Polls the status. `known` is the revision to wait past, or 0 for an immediate response. */
   readonly ask: (known: number, signal: AbortSignal) => Promise<A>;
   /** Shows the progress in a response, and returns whether the wait is over. */
@@ -54,7 +54,7 @@ type End<A> =
   | { readonly result: 'timed-out' | 'interrupted'; readonly last: A | null };
 
 /** Without a terminal, a message about waiting appears at most once in this time. */
-export const messageIntervalMs = 10_000;
+export const waitMessageIntervalMs = 10_000;
 const retryMs = 500;
 
 /** Scales the pause between polls with the response time, to limit the load on a busy musterd. */
@@ -66,7 +66,7 @@ export const adaptivePollPauseMs = (tookMs: number, leastMs = 300): number =>
  * @throws the error of the last request, if an outage lasts longer than `outageTimeoutMs`
  */
 export async function pollOperation<A extends Answer>(
-  operation: PolledOperation<A>,
+  operation: OperationPollSpec<A>,
 ): Promise<End<A>> {
   const { timeout } = operation;
   const limit = timeout === undefined ? null : AbortSignal.timeout(Math.ceil(timeout * 1000));
@@ -79,7 +79,7 @@ export async function pollOperation<A extends Answer>(
 }
 
 async function askUntilOver<A extends Answer>(
-  operation: PolledOperation<A>,
+  operation: OperationPollSpec<A>,
   signal: AbortSignal,
   interrupt: AbortSignal,
 ): Promise<End<A>> {
@@ -104,7 +104,7 @@ async function askUntilOver<A extends Answer>(
         if (isOver(answer)) return { result: 'over', last };
       }
     } catch (error) {
-      if (signal.aborted && !(error instanceof OperationError)) break;
+      if (signal.aborted && !(error instanceof CommandFailedError)) break;
       failing ??= { since: performance.now(), error };
       if (!isUnavailableError(error) || performance.now() - failing.since >= outageTimeoutMs)
         throw error;
@@ -136,7 +136,7 @@ interface Messages<A> {
  * @throws {InterruptedError}
  */
 export async function pollOperationOrThrow<A extends Answer>(
-  operation: Omit<PolledOperation<A>, 'onOutage'> & Messages<A>,
+  operation: Omit<OperationPollSpec<A>, 'onOutage'> & Messages<A>,
 ): Promise<A> {
   const { terminal, timedOut, goesOn } = operation;
   const onOutage = ({ message, isNew }: Outage): void => {
@@ -146,6 +146,6 @@ export async function pollOperationOrThrow<A extends Answer>(
     terminal.progress(null),
   );
   if (end.result === 'over') return end.last;
-  if (end.result === 'timed-out') throw new OperationError(timedOut(end.last));
+  if (end.result === 'timed-out') throw new CommandFailedError(timedOut(end.last));
   throw new InterruptedError(`interrupted; ${goesOn}`);
 }

@@ -1,7 +1,7 @@
-import type { RestartsBody } from '@muster/protocol';
-import { RestartProgress } from './restart-progress.ts';
+import type { CredentialRestartsBody } from '@muster/protocol';
+import { CredentialRestartTracker } from './restart-progress.ts';
 
-type Copy = RestartsBody['copies'][number];
+type Copy = CredentialRestartsBody['copies'][number];
 
 const copies = (...states: Copy['state'][]): Copy[] =>
   states.map((state, i) => ({
@@ -13,7 +13,7 @@ const copies = (...states: Copy['state'][]): Copy[] =>
   }));
 
 test('a copy counts once, when it has stayed up without a break', () => {
-  const progress = new RestartProgress();
+  const progress = new CredentialRestartTracker();
   progress.next(copies('up', 'waiting'), 0);
   progress.next(copies('restarting', 'waiting'), 1000);
   expect(progress.next(copies('up', 'waiting'), 2000)).toMatchObject({
@@ -44,12 +44,12 @@ test.each<[Copy['state'][], string | null]>([
   [['failed', 'waiting'], null],
   [['skipped'], null],
 ])('%j ends with the failure %s', (states, failure) => {
-  expect(new RestartProgress().next(copies(...states), 0).failure).toBe(failure);
+  expect(new CredentialRestartTracker().next(copies(...states), 0).failure).toBe(failure);
 });
 
 test('copies of a global unit are told apart', () => {
   const global = copies('up', 'up').map((copy) => ({ ...copy, unit: 'g', minReadyMs: 0 }));
-  expect(new RestartProgress().next(global, 0).lines).toEqual([
+  expect(new CredentialRestartTracker().next(global, 0).lines).toEqual([
     'g on 00000000... restarted (1 of 2)',
     'g on 11111111... restarted (2 of 2)',
   ]);

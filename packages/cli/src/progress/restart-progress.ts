@@ -1,7 +1,7 @@
-import type { RestartsBody } from '@muster/protocol';
+import type { CredentialRestartsBody } from '@muster/protocol';
 import { machineLabel } from '../output/machine-label.ts';
 
-type Copy = RestartsBody['copies'][number];
+type Copy = CredentialRestartsBody['copies'][number];
 
 interface Step {
   /** One output line for each copy that has finished since the previous step. */
@@ -13,7 +13,7 @@ interface Step {
 }
 
 /** Tracks the restarts after a credential change. A copy is done once up for `MinReadySec=`. */
-export class RestartProgress {
+export class CredentialRestartTracker {
   readonly #upSince = new Map<string, number>();
   readonly #done = new Set<string>();
 

@@ -1,4 +1,4 @@
-import type { UnitResultBody, WaitLine, WaitTarget } from '@muster/protocol';
+import type { UnitWriteResultBody, WaitProgressLine, AwaitedUnitState } from '@muster/protocol';
 import { machineLabel } from '../output/machine-label.ts';
 import type { Terminal } from '../output/terminal.ts';
 
@@ -7,15 +7,15 @@ type ChangeVerb = 'load' | 'start' | 'stop' | 'unload' | 'restart' | 'destroy';
 /** Reports the progress of each unit that a verb changes. */
 export interface UnitReporter {
   /** Reports that the unit file was stored. `isOnly` means that nothing else was requested. */
-  stored(unit: UnitResultBody, options: { readonly isOnly: boolean }): void;
+  stored(unit: UnitWriteResultBody, options: { readonly isOnly: boolean }): void;
   /** Reports a change that was requested, but that the program does not wait for. */
   triggered(unit: { readonly name: string; readonly isGlobal: boolean }, verb: ChangeVerb): void;
-  done(line: Extract<WaitLine, { type: 'done' }>, until: WaitTarget): void;
-  failed(line: Extract<WaitLine, { type: 'failed' }>, until: WaitTarget): void;
+  done(line: Extract<WaitProgressLine, { type: 'done' }>, until: AwaitedUnitState): void;
+  failed(line: Extract<WaitProgressLine, { type: 'failed' }>, until: AwaitedUnitState): void;
   /** Reports the units that have not reached the requested state before the timeout. */
   timedOut(
     pending: readonly { readonly unit: string; readonly why: string }[],
-    until: WaitTarget,
+    until: AwaitedUnitState,
   ): void;
   /** Reports that the cluster has no unit of this name. */
   missing(name: string): void;
@@ -73,7 +73,7 @@ export function textReporter(terminal: Terminal, replaces: boolean): UnitReporte
   };
 }
 
-function storedText({ result, desiredState }: UnitResultBody): string {
+function storedText({ result, desiredState }: UnitWriteResultBody): string {
   if (result === 'created') return 'inactive';
   if (result === 'unchanged') return 'unchanged';
   return desiredState === 'launched'
@@ -83,8 +83,8 @@ function storedText({ result, desiredState }: UnitResultBody): string {
 
 /** Formats a line such as `Unit web@1.service launched on 1234abcd.../10.0.0.1`. */
 function doneText(
-  { unit, machines, note }: Extract<WaitLine, { type: 'done' }>,
-  until: WaitTarget,
+  { unit, machines, note }: Extract<WaitProgressLine, { type: 'done' }>,
+  until: AwaitedUnitState,
 ): string {
   if (until === 'absent') return `Destroyed ${unit}`;
   const [first, ...others] = machines;
@@ -137,9 +137,9 @@ export function fleetctlReporter(terminal: Terminal, replaces: boolean): UnitRep
 interface UnitReport {
   readonly unit: string;
   readonly result:
-    | Exclude<UnitResultBody['result'], 'conflict'>
+    | Exclude<UnitWriteResultBody['result'], 'conflict'>
     | 'triggered'
-    | Exclude<WaitTarget, 'absent'>
+    | Exclude<AwaitedUnitState, 'absent'>
     | 'destroyed'
     | 'failed'
     | 'pending'

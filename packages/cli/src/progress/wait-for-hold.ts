@@ -1,9 +1,9 @@
 import type { ApiClient } from '@muster/client';
-import type { RestoreBody } from '@muster/protocol';
+import type { RestoreStatusBody } from '@muster/protocol';
 import { pollOperationOrThrow } from './poll-operation.ts';
 import type { WaitContext } from './poll-operation.ts';
 
-export function isRestoreOnHold({ restore }: RestoreBody): boolean {
+export function isRestoreOnHold({ restore }: RestoreStatusBody): boolean {
   return restore !== null && restore.hold !== 'over';
 }
 
@@ -15,7 +15,7 @@ export function isRestoreOnHold({ restore }: RestoreBody): boolean {
 export function waitForEndOfRestoreHold(
   client: ApiClient,
   waiting: WaitContext,
-): Promise<RestoreBody> {
+): Promise<RestoreStatusBody> {
   return pollOperationOrThrow({
     ...waiting,
     ask: (known, signal) => client.restoreAfter(known, signal),

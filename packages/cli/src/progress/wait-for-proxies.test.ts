@@ -1,14 +1,14 @@
-import type { RestartsBody } from '@muster/protocol';
+import type { CredentialRestartsBody } from '@muster/protocol';
 import type { Terminal } from '../output/terminal.ts';
 import { waitForProxies } from './wait-for-proxies.ts';
 
-type State = NonNullable<RestartsBody['proxy']>['machines'][number]['state'];
+type State = NonNullable<CredentialRestartsBody['proxy']>['machines'][number]['state'];
 
 /** Each answer has the state of each proxy. The last one is repeated. */
 async function linesAfter(answers: State[][], { timeout = 60, valueRevision = 7 } = {}) {
   const lines: string[] = [];
   const print = (line: string): void => void lines.push(line);
-  const ask = async (): Promise<RestartsBody> => {
+  const ask = async (): Promise<CredentialRestartsBody> => {
     const states = (answers.length > 1 ? answers.shift() : answers[0]) ?? [];
     const machines = states.map((state, i) => ({
       machine: `m${i}`,

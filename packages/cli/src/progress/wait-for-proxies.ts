@@ -1,11 +1,11 @@
 import { shortList } from '@muster/core';
-import type { RestartsBody } from '@muster/protocol';
-import { OperationError } from '../args/errors.ts';
+import type { CredentialRestartsBody } from '@muster/protocol';
+import { CommandFailedError } from '../args/errors.ts';
 import { escapeControls } from '../output/plain-text.ts';
-import { messageIntervalMs, pollOperationOrThrow } from './poll-operation.ts';
+import { waitMessageIntervalMs, pollOperationOrThrow } from './poll-operation.ts';
 import type { RestartWaitContext } from './wait-for-restarts.ts';
 
-type Loading = NonNullable<RestartsBody['proxy']>;
+type Loading = NonNullable<CredentialRestartsBody['proxy']>;
 type Entry = Loading['machines'][number];
 
 /** How long to wait for proxies, which batch changes for 5 s and may defer a reload for 60 s. */
@@ -26,11 +26,11 @@ export async function waitForProxies(name: string, waiting: RestartWaitContext):
     isOver: ({ proxy }) => {
       if (proxy === undefined) return false;
       if (proxy.valueRevision !== revision)
-        throw new OperationError(`somebody has set another value of ${name} meanwhile`);
+        throw new CommandFailedError(`somebody has set another value of ${name} meanwhile`);
       const refused = proxy.machines.find(({ state }) => state === 'refused');
       if (refused !== undefined) {
         const refusal = `HAProxy on ${nameOf(refused)} refuses ${name}, and goes on as before until you correct or remove it: ${refused.reason}`;
-        throw new OperationError(escapeControls(refusal));
+        throw new CommandFailedError(escapeControls(refusal));
       }
       const behind = proxy.machines.filter(({ state }) => state === 'waiting');
       if (behind.length === 0) {
@@ -39,7 +39,7 @@ export async function waitForProxies(name: string, waiting: RestartWaitContext):
       }
       status = escapeControls(`waiting for the proxy on ${shortList(behind.map(withReason))}`);
       terminal.progress(status);
-      if (terminal.isLive || performance.now() - saidAt < messageIntervalMs) return false;
+      if (terminal.isLive || performance.now() - saidAt < waitMessageIntervalMs) return false;
       terminal.printError(status);
       saidAt = performance.now();
       return false;

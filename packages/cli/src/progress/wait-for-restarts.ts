@@ -1,12 +1,12 @@
-import type { RestartsBody } from '@muster/protocol';
-import { OperationError } from '../args/errors.ts';
+import type { CredentialRestartsBody } from '@muster/protocol';
+import { CommandFailedError } from '../args/errors.ts';
 import { escapeControls } from '../output/plain-text.ts';
-import { messageIntervalMs, pollOperationOrThrow } from './poll-operation.ts';
+import { waitMessageIntervalMs, pollOperationOrThrow } from './poll-operation.ts';
 import type { WaitContext } from './poll-operation.ts';
-import { RestartProgress } from './restart-progress.ts';
+import { CredentialRestartTracker } from './restart-progress.ts';
 
 export interface RestartWaitContext extends WaitContext {
-  readonly ask: () => Promise<RestartsBody>;
+  readonly ask: () => Promise<CredentialRestartsBody>;
   readonly print: (line: string) => void;
 }
 
@@ -15,15 +15,15 @@ export interface RestartWaitContext extends WaitContext {
  * @throws {OperationError} if a unit fails, or on a timeout
  * @throws {InterruptedError}
  */
-export async function waitForRestarts(waiting: RestartWaitContext): Promise<void> {
+export async function awaitCredentialRestarts(waiting: RestartWaitContext): Promise<void> {
   const { print, terminal, timeout } = waiting;
-  const progress = new RestartProgress();
+  const progress = new CredentialRestartTracker();
   let status = 'waiting for musterd';
   let saidAt = performance.now();
   const say = (waitsFor: string): void => {
     status = escapeControls(`waiting for ${waitsFor}`);
     terminal.progress(status);
-    if (terminal.isLive || performance.now() - saidAt < messageIntervalMs) return;
+    if (terminal.isLive || performance.now() - saidAt < waitMessageIntervalMs) return;
     terminal.printError(status);
     saidAt = performance.now();
   };
@@ -32,12 +32,12 @@ export async function waitForRestarts(waiting: RestartWaitContext): Promise<void
     isOver: ({ copies, rollback }) => {
       if (rollback !== undefined) {
         const text = `${rollback}, so the previous value is back. "musterctl credential undo --force" tries the new one again. Of values that belong together, set all but the last with --no-restart`;
-        throw new OperationError(escapeControls(text));
+        throw new CommandFailedError(escapeControls(text));
       }
       const { lines, waitsFor, failure } = progress.next(copies, performance.now());
       for (const line of lines) print(escapeControls(line));
       if (lines.length > 0) saidAt = performance.now();
-      if (failure !== null) throw new OperationError(escapeControls(failure));
+      if (failure !== null) throw new CommandFailedError(escapeControls(failure));
       if (waitsFor !== null) say(waitsFor);
       return waitsFor === null;
     },

@@ -1,9 +1,9 @@
 import { UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { ProjectAppliedBody, RolloutBody } from '@muster/protocol';
-import { InterruptedError, OperationError } from '../args/errors.ts';
+import { InterruptedError, CommandFailedError } from '../args/errors.ts';
 import { isUnavailableError } from '../connection/api-errors.ts';
-import type { Context } from '../connection/context.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { storeAfterTreeUpload } from '../files/files-resolver.ts';
 import { confirm } from '../output/confirm.ts';
 import { shortNameList } from '../output/fold-names.ts';
@@ -11,19 +11,19 @@ import { labelAndEscape } from '../output/machine-label.ts';
 import { pluralize, escapeControls } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';
 import { restoreHoldNotice } from '../units/change-units.ts';
-import { FailureLogCache, stuckMessage } from './failure-logs.ts';
-import type { LocatedPlan } from './located-plan.ts';
+import { FailureLogCache, stuckRolloutMessage } from './failure-logs.ts';
+import type { PlanWithLocations } from './located-plan.ts';
 import { fetchPlan, printPlan, printPlanRefusals, throwUnitErrors } from './plan-project.ts';
-import type { FetchedPlan, ProjectChange } from './plan-project.ts';
+import type { FetchedPlan, DesiredProject } from './plan-project.ts';
 import type { ApplyOptions } from './project-options.ts';
-import { revisionSourceText } from './rollout-lines.ts';
-import { RolloutProgress } from './rollout-progress.ts';
+import { revisionOriginText } from './rollout-lines.ts';
+import { RolloutProgressPrinter } from './rollout-progress.ts';
 import { waitForRollout } from './wait-for-rollout.ts';
-import type { RolloutEnd } from './wait-for-rollout.ts';
+import type { RolloutWaitResult } from './wait-for-rollout.ts';
 import { waitForRoutes } from './wait-for-routes.ts';
 
 /** Everything that the steps of one apply share. */
-interface Apply extends Context, ProjectChange, FetchedPlan {
+interface Apply extends CommandContext, DesiredProject, FetchedPlan {
   readonly client: ApiClient;
   readonly options: ApplyOptions;
 }
@@ -31,14 +31,14 @@ interface Apply extends Context, ProjectChange, FetchedPlan {
 /** The input for waiting for a rollout. `rollout retry` passes a plan without changes. */
 type Following = Pick<Apply, 'terminal' | 'programName' | 'client' | 'project' | 'machineOf'> & {
   readonly request: Pick<Apply['request'], 'destroy'>;
-  readonly plan: Pick<LocatedPlan, 'changes'>;
+  readonly plan: Pick<PlanWithLocations, 'changes'>;
   readonly options: Pick<ApplyOptions, 'output' | 'timeout'>;
 };
 
 /** Runs an apply, undo or destroy: shows the plan, confirms, stores the revision, and waits. */
 export async function applyProject(
-  context: Context,
-  change: ProjectChange,
+  context: CommandContext,
+  change: DesiredProject,
   options: ApplyOptions,
 ): Promise<void> {
   const client = context.connect();
@@ -75,7 +75,7 @@ async function assertAccepted(apply: Apply): Promise<void> {
   await printResult(apply, 'refused');
   printPlanRefusals(terminal, apply);
   const why = isOther ? `the plan is now ${plan.id}, not "${options.plan}": ` : '';
-  throw new OperationError(escapeControls(`${why}nothing was changed`));
+  throw new CommandFailedError(escapeControls(`${why}nothing was changed`));
 }
 
 async function ask(apply: Apply): Promise<void> {
@@ -92,7 +92,7 @@ async function ask(apply: Apply): Promise<void> {
   await confirm(terminal, options, question);
 }
 
-function destroyedBy({ changes }: LocatedPlan): number {
+function destroyedBy({ changes }: PlanWithLocations): number {
   return changes.filter(({ action }) => action === 'destroy').length;
 }
 
@@ -143,7 +143,7 @@ export async function followRollout(
   const isText = options.output === 'text';
   const isDestroying = apply.request.destroy === true;
   const runs = new FailureLogCache(client);
-  const progress = isText ? new RolloutProgress(terminal, plan, machineOf, runs) : null;
+  const progress = isText ? new RolloutProgressPrinter(terminal, plan, machineOf, runs) : null;
   const wait = { project, number, revision, isDestroying, timeout: options.timeout, progress };
   const end = await waitForRollout(client, wait).finally(() => progress?.close());
   if (end.result === 'done' && end.rollout !== null && !isDestroying) {
@@ -157,7 +157,7 @@ export async function followRollout(
   if (end.result === 'interrupted') throw new InterruptedError('interrupted; the rollout goes on');
   if (end.result !== 'done') {
     const text = failureText(apply, number, end);
-    throw new OperationError(labelAndEscape(text, machineOf));
+    throw new CommandFailedError(labelAndEscape(text, machineOf));
   }
   progress?.showDestroyed();
   if (!isText) return;
@@ -177,7 +177,11 @@ async function untilServed(apply: Following, rollout: RolloutBody): Promise<bool
   });
 }
 
-function failureText(apply: Following, number: number, { result, rollout }: RolloutEnd): string {
+function failureText(
+  apply: Following,
+  number: number,
+  { result, rollout }: RolloutWaitResult,
+): string {
   const { project, programName, options } = apply;
   const why = rollout?.why == null ? '' : `: ${rollout.why}`;
   if (result === 'timed-out') {
@@ -185,17 +189,17 @@ function failureText(apply: Following, number: number, { result, rollout }: Roll
   }
   if (rollout === null) return `${project} was destroyed before revision ${number} was done`;
   if (result === 'superseded') {
-    return `revision ${number} of ${project} was superseded by revision ${rollout.number}${revisionSourceText(rollout)}, which ${rollout.origin.by} applied`;
+    return `revision ${number} of ${project} was superseded by revision ${rollout.number}${revisionOriginText(rollout)}, which ${rollout.origin.by} applied`;
   }
   // Suggest --prune, because newly added units survive an undo and could block the restored ones.
   const needsPrune = apply.plan.changes.some(({ isFirst }) => isFirst);
-  return stuckMessage(rollout, programName, needsPrune);
+  return stuckRolloutMessage(rollout, programName, needsPrune);
 }
 
 /** Prints the final result for -o json or yaml. It prints nothing for text output. */
 async function printResult(
   { terminal, options: { output }, plan }: Following,
-  result: RolloutEnd['result'] | 'refused' | 'unchanged' | 'begun' | 'unserved',
+  result: RolloutWaitResult['result'] | 'refused' | 'unchanged' | 'begun' | 'unserved',
   rollout: RolloutBody | null = null,
 ): Promise<void> {
   if (output !== 'text') await printData(terminal, output, { result, plan, rollout });

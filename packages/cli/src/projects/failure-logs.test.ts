@@ -1,6 +1,6 @@
 import type { ApiClient } from '@muster/client';
 import type { RolloutBody } from '@muster/protocol';
-import { FailureLogCache, stuckMessage } from './failure-logs.ts';
+import { FailureLogCache, stuckRolloutMessage } from './failure-logs.ts';
 
 const invocationId = 'a'.repeat(32);
 const reason = 'GET http://10.32.0.13:8080/up: 500, for 30s (CheckStartSec=)';
@@ -86,10 +86,10 @@ test('a machine that does not answer costs only the lines', async () => {
 });
 
 test('the last line says what runs, and how to go on', () => {
-  expect(stuckMessage(stuck('done'), 'musterctl', false)).toBe(
+  expect(stuckRolloutMessage(stuck('done'), 'musterctl', false)).toBe(
     'shop is stuck at revision 3: web@1.service failed its check; web@{1..3}.service run their last good file. Correct it, or: musterctl rollout undo shop. If the file is not to blame: musterctl rollout retry shop',
   );
-  expect(stuckMessage(stuck('failed'), 'musterctl', true)).toContain(
+  expect(stuckRolloutMessage(stuck('failed'), 'musterctl', true)).toContain(
     'web@1.service fails with its last good file as well; web@{2,3}.service run their last good file. Correct it, or: musterctl rollout undo --prune shop',
   );
 });

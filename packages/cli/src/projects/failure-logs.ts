@@ -80,7 +80,7 @@ export function rollbackLine({ unit, failure }: Row): string | null {
  * Says where a rollout is stuck, what runs meanwhile, and how to continue.
  * @param needsPrune - whether new units would block those that an undo brings back
  */
-export function stuckMessage(
+export function stuckRolloutMessage(
   rollout: RolloutBody,
   programName: string,
   needsPrune: boolean,

@@ -1,4 +1,4 @@
-import type { ProjectPlanBody, UnitChangeBody } from '@muster/protocol';
+import type { ProjectPlanBody, PlannedUnitChangeBody } from '@muster/protocol';
 import type { TreeChange, TreeDigestPair } from '../file-changes/compare-trees.ts';
 
 /** A position in the user's files. */
@@ -9,10 +9,10 @@ interface PlanFileLocation {
   readonly line: number | null;
 }
 
-type OptionChange = UnitChangeBody['options'][number];
+type OptionChange = PlannedUnitChangeBody['options'][number];
 
 /** Maps positions in the merged texts that musterd sees back to the user's files and lines. */
-export interface FileLocator {
+export interface SourceLineMapper {
   /** @param line - a line of the text that was sent, or null for the unit file as a whole */
   ofLine(unit: string, line: number | null): PlanFileLocation;
   /** Finds the option that a message names, or else the unit file. */
@@ -20,18 +20,18 @@ export interface FileLocator {
   ofOption(unit: string, option: OptionChange): PlanFileLocation;
 }
 
-export type LocatedOption = OptionChange & PlanFileLocation;
+export type OptionChangeWithLine = OptionChange & PlanFileLocation;
 
-export interface LocatedChange extends Omit<UnitChangeBody, 'options'> {
+export interface UnitChangeWithPath extends Omit<PlannedUnitChangeBody, 'options'> {
   readonly path: string | null;
-  readonly options: readonly LocatedOption[];
+  readonly options: readonly OptionChangeWithLine[];
   /** The destinations whose files change, if any. The plan's `trees` has the details. */
   readonly trees?: readonly TreeDigestPair[];
 }
 
 /** A plan as `-o json` prints it. */
-export interface LocatedPlan extends Omit<ProjectPlanBody, 'changes'> {
-  readonly changes: readonly LocatedChange[];
+export interface PlanWithLocations extends Omit<ProjectPlanBody, 'changes'> {
+  readonly changes: readonly UnitChangeWithPath[];
   /** The file changes. Absent if no files change. */
   readonly trees?: readonly TreeChange[];
   /** The size of the files to upload. Absent if there are none, or if it is unknown. */
@@ -41,13 +41,16 @@ export interface LocatedPlan extends Omit<ProjectPlanBody, 'changes'> {
 export const unknownLocation: PlanFileLocation = { path: null, line: null };
 
 /** A locator that finds nothing, for changes that do not come from a directory. */
-export const nullLocator: FileLocator = {
+export const nullLineMapper: SourceLineMapper = {
   ofLine: () => unknownLocation,
   ofMessage: () => unknownLocation,
   ofOption: () => unknownLocation,
 };
 
-export function addFileLocations(plan: ProjectPlanBody, locator: FileLocator): LocatedPlan {
+export function addFileLocations(
+  plan: ProjectPlanBody,
+  locator: SourceLineMapper,
+): PlanWithLocations {
   const changes = plan.changes.map((change) => ({
     ...change,
     path: locator.ofLine(change.unit, null).path,

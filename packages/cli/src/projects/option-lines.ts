@@ -5,7 +5,7 @@ import {
   shorten,
 } from '../output/plain-text.ts';
 import { formatLocation } from './located-plan.ts';
-import type { LocatedOption } from './located-plan.ts';
+import type { OptionChangeWithLine } from './located-plan.ts';
 
 /** A change up to this many characters is shown on one line, as `old -> new`. */
 const shortChange = 50;
@@ -17,7 +17,7 @@ const mostValues = 5;
  * for each removed (`-`) or added (`+`) value.
  */
 export function optionChangeLines(
-  option: LocatedOption,
+  option: OptionChangeWithLine,
   { isFull, isRestarted }: { readonly isFull: boolean; readonly isRestarted: boolean },
 ): string[] {
   const name = shorten(`[${option.section}] ${option.name}=`, isFull ? Infinity : valueWidth);

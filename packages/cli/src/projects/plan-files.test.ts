@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { makeManifest } from '@muster/core/files';
-import type { LocatedChange, LocatedPlan } from './located-plan.ts';
+import type { UnitChangeWithPath, PlanWithLocations } from './located-plan.ts';
 import { withFileChanges } from './plan-files.ts';
 import { planLines } from './plan-lines.ts';
 
@@ -15,7 +15,7 @@ function fileTree(text: string) {
 const [older, newer] = [fileTree('workers: 2\n'), fileTree('workers: 4\n')];
 const treeOption = { section: 'X-Files', name: 'Tree', before: [older.line], after: [newer.line] };
 
-const change = (unit: string, more: Partial<LocatedChange> = {}): LocatedChange => ({
+const change = (unit: string, more: Partial<UnitChangeWithPath> = {}): UnitChangeWithPath => ({
   unit,
   action: 'update',
   from: 'launched',
@@ -34,7 +34,7 @@ const change = (unit: string, more: Partial<LocatedChange> = {}): LocatedChange 
 });
 
 test('a plan shows the files of new and of changed units, and each diff once', async () => {
-  const plan: LocatedPlan = {
+  const plan: PlanWithLocations = {
     revision: 1,
     project: 'shop',
     id: '8d1f03a',

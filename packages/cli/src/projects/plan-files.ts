@@ -1,23 +1,23 @@
 import { tryParseUnitFile, templateOf } from '@muster/core';
 import { filesSection, mayHaveTrees, readTreeLine } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
-import type { ProjectRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol';
 import type { TreeDigestPair } from '../file-changes/compare-trees.ts';
-import type { TreeReaders } from '../file-changes/read-changes.ts';
-import type { LocatedChange, LocatedPlan } from './located-plan.ts';
+import type { PlanTreeSources } from '../file-changes/read-changes.ts';
+import type { UnitChangeWithPath, PlanWithLocations } from './located-plan.ts';
 
 /** The timeout for fetching file diffs. It is short, because an undo may be an emergency. */
 const detailsMs = 10_000;
 
 /** Adds the changed files and their diffs to a plan. */
 export async function withFileChanges(
-  plan: LocatedPlan,
-  { units = [] }: ProjectRequest,
-  access: Omit<TreeReaders, 'signal'>,
-): Promise<LocatedPlan> {
+  plan: PlanWithLocations,
+  { units = [] }: ProjectApplyRequest,
+  access: Omit<PlanTreeSources, 'signal'>,
+): Promise<PlanWithLocations> {
   const texts = new Map(units.map(({ name, file }) => [name, file]));
   const ofText = new Map<string, TreeDigestPair[]>();
-  const pairsOf = ({ unit, action, options }: LocatedChange): TreeDigestPair[] => {
+  const pairsOf = ({ unit, action, options }: UnitChangeWithPath): TreeDigestPair[] => {
     if (action !== 'create') return changedTreePairs(options);
     const text = texts.get(unit) ?? texts.get(templateOf(unit) ?? '') ?? '';
     if (!mayHaveTrees(text)) return [];
@@ -25,7 +25,7 @@ export async function withFileChanges(
     ofText.set(text, pairs);
     return pairs;
   };
-  const changes = plan.changes.map((change): LocatedChange => {
+  const changes = plan.changes.map((change): UnitChangeWithPath => {
     const trees = pairsOf(change);
     return trees.length === 0 ? change : { ...change, trees };
   });
@@ -37,7 +37,7 @@ export async function withFileChanges(
 }
 
 /** Redacts option values and file diffs from a plan for --no-diff, and keeps their names. */
-export function redactPlanContents(plan: LocatedPlan): LocatedPlan {
+export function redactPlanContents(plan: PlanWithLocations): PlanWithLocations {
   const changes = plan.changes.map((change) => ({
     ...change,
     options: change.options.map((option) => ({

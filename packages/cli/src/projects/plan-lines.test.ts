@@ -1,9 +1,9 @@
 import { expandBraces } from '../args/expand-braces.ts';
-import type { LocatedChange, LocatedOption } from './located-plan.ts';
+import type { UnitChangeWithPath, OptionChangeWithLine } from './located-plan.ts';
 import { optionChangeLines } from './option-lines.ts';
 import { planLines, planWarningLines } from './plan-lines.ts';
 
-function changes(names: string, more: Partial<LocatedChange>): LocatedChange[] {
+function changes(names: string, more: Partial<UnitChangeWithPath>): UnitChangeWithPath[] {
   return expandBraces(`${names}.service`).map((unit) => ({
     unit,
     action: 'update',
@@ -23,11 +23,11 @@ function changes(names: string, more: Partial<LocatedChange>): LocatedChange[] {
   }));
 }
 
-function option(before: string[], after: string[]): LocatedOption {
+function option(before: string[], after: string[]): OptionChangeWithLine {
   return { section: 'Service', name: 'X', before, after, needsRestart: true, path: 'a', line: 2 };
 }
 
-function text(all: LocatedChange[][], isFull = false): string {
+function text(all: UnitChangeWithPath[][], isFull = false): string {
   const plan = {
     revision: 1,
     project: 'shop',

@@ -5,10 +5,14 @@ import { treePairKey } from '../file-changes/compare-trees.ts';
 import type { TreeChange } from '../file-changes/compare-trees.ts';
 import { foldInstanceNames, groupInOrder, shortNameList } from '../output/fold-names.ts';
 import { labelAndEscape, withMachineLabels } from '../output/machine-label.ts';
-import { pluralize, escapeControls, sizeText } from '../output/plain-text.ts';
+import { pluralize, escapeControls, formatByteSize } from '../output/plain-text.ts';
 import { paintCell } from '../output/table.ts';
 import { formatLocation, unknownLocation } from './located-plan.ts';
-import type { LocatedChange, LocatedOption, LocatedPlan } from './located-plan.ts';
+import type {
+  UnitChangeWithPath,
+  OptionChangeWithLine,
+  PlanWithLocations,
+} from './located-plan.ts';
 import { optionChangeLines } from './option-lines.ts';
 import { revisionHeading } from './rollout-lines.ts';
 
@@ -27,7 +31,7 @@ interface Style extends PlanStyle {
 }
 
 /** Units with the same change, which are shown as one. */
-type Entry = readonly [LocatedChange, ...LocatedChange[]];
+type Entry = readonly [UnitChangeWithPath, ...UnitChangeWithPath[]];
 
 const mostEntries = 15;
 const mostOptions = 10;
@@ -35,7 +39,7 @@ const mostMachines = 3;
 const lineWidth = 78;
 
 /** Formats a plan for people. */
-export function planLines(plan: LocatedPlan, style: PlanStyle): string[] {
+export function planLines(plan: PlanWithLocations, style: PlanStyle): string[] {
   const sections = planSections(plan.changes);
   const partsOf = (isWhole: boolean): string[][] => {
     const unshownTrees = new Map(plan.trees?.map((tree) => [treePairKey(tree), tree]));
@@ -57,7 +61,7 @@ export function planLines(plan: LocatedPlan, style: PlanStyle): string[] {
 }
 
 /** Returns each distinct warning with its units, and a note on units without a health check. */
-export function planWarningLines({ changes }: Pick<LocatedPlan, 'changes'>): string[] {
+export function planWarningLines({ changes }: Pick<PlanWithLocations, 'changes'>): string[] {
   const all = changes.flatMap(({ unit, warnings }) => warnings.map((text) => ({ unit, text })));
   const warnings = groupInOrder(all, ({ text }) => text).map((group) =>
     escapeControls(`warning: ${shortNameList(group.map(({ unit }) => unit))}: ${group[0].text}`),
@@ -69,9 +73,9 @@ export function planWarningLines({ changes }: Pick<LocatedPlan, 'changes'>): str
   return [...warnings, escapeControls(`note: ${shortNameList(unchecked)}: ${advice}`)];
 }
 
-function summaryLine(plan: LocatedPlan, sections: readonly PlanSection[]): string {
+function summaryLine(plan: PlanWithLocations, sections: readonly PlanSection[]): string {
   const { bytesToSend } = plan;
-  const toSend = bytesToSend === undefined ? '' : `; ${sizeText(bytesToSend)} to send`;
+  const toSend = bytesToSend === undefined ? '' : `; ${formatByteSize(bytesToSend)} to send`;
   if (!plan.hasChanges) return toSend === '' ? 'Nothing to do.' : `No unit changes${toSend}`;
   const counts = sections
     .filter(({ kind }) => kind !== 'kept' && kind !== 'left')
@@ -96,7 +100,7 @@ function sectionLines({ kind, heading, colour, changes }: PlanSection, style: St
 }
 
 /** Groups instances with the same change. A long section also groups unrelated units. */
-function entriesOf(changes: readonly LocatedChange[], { isFull }: PlanStyle): Entry[] {
+function entriesOf(changes: readonly UnitChangeWithPath[], { isFull }: PlanStyle): Entry[] {
   if (isFull) return changes.map((change) => [change]);
   const byTemplate = groupInOrder(
     changes,
@@ -108,7 +112,7 @@ function entriesOf(changes: readonly LocatedChange[], { isFull }: PlanStyle): En
 }
 
 /** Returns a grouping key that ignores a change's unit name, file paths and machines. */
-function signatureOf(change: LocatedChange): string {
+function signatureOf(change: UnitChangeWithPath): string {
   return JSON.stringify([
     phrasesOf(change),
     change.byHand,
@@ -119,7 +123,7 @@ function signatureOf(change: LocatedChange): string {
   ]);
 }
 
-function isUnplaced({ placement }: LocatedChange): boolean {
+function isUnplaced({ placement }: UnitChangeWithPath): boolean {
   return placement?.machines.length === 0;
 }
 
@@ -152,8 +156,8 @@ function entryLines(entry: Entry, style: Style, namesAll: boolean): string[] {
 }
 
 /** Returns the changed options, restart causes first. Locations stay only if all units agree. */
-function sharedOptions(entry: Entry): LocatedOption[] {
-  const isShared = (option: LocatedOption, i: number): boolean =>
+function sharedOptions(entry: Entry): OptionChangeWithLine[] {
+  const isShared = (option: OptionChangeWithLine, i: number): boolean =>
     entry.every(
       ({ options }) => formatLocation(options[i] ?? unknownLocation) === formatLocation(option),
     );
@@ -163,7 +167,7 @@ function sharedOptions(entry: Entry): LocatedOption[] {
     .sort((a, b) => Number(b.needsRestart) - Number(a.needsRestart));
 }
 
-function treeLines({ trees = [] }: LocatedChange, { unshownTrees, isWhole }: Style): string[] {
+function treeLines({ trees = [] }: UnitChangeWithPath, { unshownTrees, isWhole }: Style): string[] {
   return trees.flatMap((pair) => {
     const change = unshownTrees.get(treePairKey(pair));
     unshownTrees.delete(treePairKey(pair));
@@ -171,11 +175,11 @@ function treeLines({ trees = [] }: LocatedChange, { unshownTrees, isWhole }: Sty
   });
 }
 
-function isUntouched({ action }: LocatedChange): boolean {
+function isUntouched({ action }: UnitChangeWithPath): boolean {
   return action === 'keep' || action === 'leave';
 }
 
-function phrasesOf(change: LocatedChange): string[] {
+function phrasesOf(change: UnitChangeWithPath): string[] {
   const { action, from, to, byHand } = change;
   if (change.hasHeir === true) {
     return [
@@ -198,7 +202,7 @@ function phrasesOf(change: LocatedChange): string[] {
   return isSame && !change.isRestarted ? ['the file in use stays the same'] : phrases;
 }
 
-function paceText({ unit, atOnce, isGlobal, way }: LocatedChange): string | null {
+function paceText({ unit, atOnce, isGlobal, way }: UnitChangeWithPath): string | null {
   if (atOnce === null) return null;
   const overlap = 'the old copy runs until the new one is up elsewhere';
   if (way !== undefined)
@@ -232,7 +236,7 @@ function placementLines(entry: Entry, { machineOf, isFull }: PlanStyle): string[
   return [`${go} to ${where}${entry.length === 1 && ids.length === 1 ? `: ${reason}` : ''}`];
 }
 
-function otherLines(others: LocatedPlan['others'], { machineOf, isWhole }: Style): string[] {
+function otherLines(others: PlanWithLocations['others'], { machineOf, isWhole }: Style): string[] {
   const shown = isWhole ? others : others.slice(0, mostEntries);
   const lines = shown.map(({ unit, leaves, takes, reason }) => {
     const moves = [
@@ -274,15 +278,15 @@ interface PlanSection {
   readonly kind: (typeof kinds)[number]['kind'];
   readonly heading: string;
   readonly colour?: 'green' | 'yellow' | 'red';
-  readonly changes: readonly LocatedChange[];
+  readonly changes: readonly UnitChangeWithPath[];
 }
 
 /** Sorts changes into sections. A template is left out if its instances show the same change. */
-function planSections(changes: readonly LocatedChange[]): PlanSection[] {
-  const keyOf = (template: string | null, change: LocatedChange): string =>
+function planSections(changes: readonly UnitChangeWithPath[]): PlanSection[] {
+  const keyOf = (template: string | null, change: UnitChangeWithPath): string =>
     JSON.stringify([template, change.action, change.options, change.isAdopted]);
   const ofInstances = new Set(changes.map((change) => keyOf(templateOf(change.unit), change)));
-  const isImplied = (change: LocatedChange): boolean =>
+  const isImplied = (change: UnitChangeWithPath): boolean =>
     (change.action === 'create' || change.action === 'update') &&
     parseUnitName(change.unit).isTemplate &&
     change.byHand === null &&
@@ -298,7 +302,7 @@ function planSections(changes: readonly LocatedChange[]): PlanSection[] {
 
 const kindByAction = { create: 'new', destroy: 'destroyed', leave: 'left', keep: 'kept' } as const;
 
-export function sectionKindOf(change: LocatedChange): PlanSection['kind'] {
+export function sectionKindOf(change: UnitChangeWithPath): PlanSection['kind'] {
   const { action, from, to, isRestarted } = change;
   if (action !== 'update') return kindByAction[action];
   if (from !== to && to === 'launched') return 'started';

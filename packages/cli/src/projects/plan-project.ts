@@ -1,32 +1,32 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { ProjectRequest } from '@muster/protocol';
-import { OperationError } from '../args/errors.ts';
+import type { ProjectApplyRequest } from '@muster/protocol';
+import { CommandFailedError } from '../args/errors.ts';
 import { throwUpgradeHint } from '../connection/api-errors.ts';
 import { importTreeUploader } from '../files/files-resolver.ts';
 import type { LocalTrees } from '../files/local-tree.ts';
-import type { MissingFiles } from '../files/upload-trees.ts';
+import type { FilesToUploadByTree } from '../files/upload-trees.ts';
 import { labelAndEscape, machineLabeler } from '../output/machine-label.ts';
 import { escapeControls } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { addFileLocations, formatLocation } from './located-plan.ts';
-import type { FileLocator, LocatedPlan } from './located-plan.ts';
+import type { SourceLineMapper, PlanWithLocations } from './located-plan.ts';
 import { redactPlanContents, withFileChanges } from './plan-files.ts';
 import { planLines, planWarningLines } from './plan-lines.ts';
 import type { PlanOptions } from './project-options.ts';
 
 /** The state that a user requests for a project. */
-export interface ProjectChange {
+export interface DesiredProject {
   readonly project: string;
-  readonly request: ProjectRequest;
-  readonly locator: FileLocator;
+  readonly request: ProjectApplyRequest;
+  readonly locator: SourceLineMapper;
   /** The trees that the request's unit files refer to. Absent if there are none. */
   readonly trees?: LocalTrees;
 }
 
 export interface FetchedPlan {
-  readonly plan: LocatedPlan;
-  readonly missing: MissingFiles;
+  readonly plan: PlanWithLocations;
+  readonly missing: FilesToUploadByTree;
   readonly machineOf: (id: string) => string;
 }
 
@@ -34,7 +34,7 @@ export interface FetchedPlan {
 export async function fetchPlan(
   terminal: Terminal,
   client: ApiClient,
-  { project, request, locator, trees }: ProjectChange,
+  { project, request, locator, trees }: DesiredProject,
   { diff = true }: Pick<PlanOptions, 'diff'>,
 ): Promise<FetchedPlan> {
   terminal.progress(`Planning the changes of ${project}`);
@@ -75,7 +75,11 @@ export function printPlanRefusals(terminal: Terminal, { plan, machineOf }: Fetch
 }
 
 /** Prints an API error about units with the user's file names and lines, and then throws. */
-export function throwUnitErrors(terminal: Terminal, locator: FileLocator, error: unknown): never {
+export function throwUnitErrors(
+  terminal: Terminal,
+  locator: SourceLineMapper,
+  error: unknown,
+): never {
   if (!(error instanceof ApiError) || error.units.length === 0) return throwUpgradeHint(error);
   const lines = error.units.map(({ name, code, line, reason, message }) => {
     const place = formatLocation(
@@ -86,5 +90,5 @@ export function throwUnitErrors(terminal: Terminal, locator: FileLocator, error:
   });
   // Deduplicate, because all instances of a template report the errors in its file.
   for (const line of new Set(lines)) terminal.printError(escapeControls(line));
-  throw new OperationError('nothing was changed', { cause: error });
+  throw new CommandFailedError('nothing was changed', { cause: error });
 }

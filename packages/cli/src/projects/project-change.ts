@@ -1,32 +1,32 @@
 import { maxProjectUnits, templateOf } from '@muster/core';
-import type { ProjectRequest } from '@muster/protocol';
-import { OperationError, UsageError } from '../args/errors.ts';
-import type { Context } from '../connection/context.ts';
+import type { ProjectApplyRequest } from '@muster/protocol';
+import { CommandFailedError, UsageError } from '../args/errors.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { locationOfMergedLine } from '../directory/merge-options.ts';
 import { markDirtyIfSourcesChanged, readCheckedOutCommit } from '../directory/read-commit.ts';
 import { readUnitDirectories } from '../directory/read-directory.ts';
-import type { DirectoryUnit, UnitDirectory } from '../directory/read-directory.ts';
-import { FilesResolver } from '../files/files-resolver.ts';
+import type { DirectoryUnit, ParsedUnitDirectory } from '../directory/read-directory.ts';
+import { XFilesDigestWriter } from '../files/files-resolver.ts';
 import type { FileSourceOptions } from '../files/source-reader.ts';
 import { findLineOfMessage } from '../units/verify-unit.ts';
 import { unknownLocation } from './located-plan.ts';
-import type { FileLocator } from './located-plan.ts';
+import type { SourceLineMapper } from './located-plan.ts';
 import { diffOptionValues } from './option-lines.ts';
-import type { ProjectChange } from './plan-project.ts';
+import type { DesiredProject } from './plan-project.ts';
 import { projectRequestFlags } from './project-options.ts';
 import type { PlanOptions } from './project-options.ts';
 
 /** Reads unit directories and their git commit, and builds the project request for them. */
-export async function readProjectChange(
-  { terminal, connect }: Context,
+export async function readDesiredProject(
+  { terminal, connect }: CommandContext,
   paths: readonly string[],
   options: PlanOptions,
-): Promise<ProjectChange> {
+): Promise<DesiredProject> {
   const [commit, directory] = await Promise.all([
     readCheckedOutCommit(paths),
     readUnitDirectories(paths),
   ]);
-  const change = await buildProjectChange(directory, commit, options, { terminal, connect });
+  const change = await buildDesiredProject(directory, commit, options, { terminal, connect });
   if (commit === null || change.trees === undefined) return change;
   const sources = [...change.trees.values()].flatMap(({ path }) => path ?? []);
   const marked = await markDirtyIfSourcesChanged(commit, paths[0] ?? '.', sources);
@@ -34,12 +34,12 @@ export async function readProjectChange(
 }
 
 /** Builds the project request for parsed directories, and reads the sources that units name. */
-export async function buildProjectChange(
-  directory: UnitDirectory,
-  commit: NonNullable<ProjectRequest['commit']> | null,
+export async function buildDesiredProject(
+  directory: ParsedUnitDirectory,
+  commit: NonNullable<ProjectApplyRequest['commit']> | null,
   options: PlanOptions,
   reading: Omit<FileSourceOptions, 'isProject'>,
-): Promise<ProjectChange> {
+): Promise<DesiredProject> {
   const flags = projectRequestFlags(options);
   const project = options.project ?? directory.project;
   if (project === null) {
@@ -48,11 +48,11 @@ export async function buildProjectChange(
     );
   }
   if (directory.units.length > maxProjectUnits) {
-    throw new OperationError(
+    throw new CommandFailedError(
       `${project} has ${directory.units.length} units, and a project can have ${maxProjectUnits}: divide it`,
     );
   }
-  const binder = new FilesResolver({ ...reading, isProject: true });
+  const binder = new XFilesDigestWriter({ ...reading, isProject: true });
   const bound: DirectoryUnit[] = [];
   for (const unit of directory.units) bound.push(await binder.unit(unit));
   const trees = binder.finish();
@@ -67,7 +67,7 @@ export async function buildProjectChange(
 
 export function requestedUnits(
   units: readonly DirectoryUnit[],
-): NonNullable<ProjectRequest['units']> {
+): NonNullable<ProjectApplyRequest['units']> {
   return units.map(({ name, text, desiredState, isCounted }) => ({
     name,
     desiredState,
@@ -76,7 +76,7 @@ export function requestedUnits(
   }));
 }
 
-function directoryLocator(units: readonly DirectoryUnit[]): FileLocator {
+function directoryLocator(units: readonly DirectoryUnit[]): SourceLineMapper {
   const byName = new Map(units.map((unit) => [unit.name, unit]));
   // An instance that is not in the directory, such as one added by hand, maps to its template.
   const find = (name: string): DirectoryUnit | undefined =>

@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
-import type { ProjectRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
 import { parseCount, parseProjectName } from '../args/option-values.ts';
 import { yesOption } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
-import { formatOption } from '../output/print-data.ts';
+import { textFormatOption } from '../output/print-data.ts';
 import type { OutputOptions } from '../output/print-data.ts';
 import type { WaitOptions } from '../progress/poll-operation.ts';
 
@@ -40,7 +40,7 @@ export function withPlanOptions(command: Command): Command {
     .option('--force', 'accept options of [X-Fleet] that look misspelt')
     .option('-l, --full', 'show each unit of the plan, and whole values')
     .option('--no-diff', 'show no values of options and no lines of files, as for a public log')
-    .addOption(formatOption());
+    .addOption(textFormatOption());
 }
 
 export function withApplyOptions(command: Command): Command {
@@ -51,7 +51,7 @@ export function withApplyOptions(command: Command): Command {
 }
 
 /** Returns the part of a request that the options stand for. @throws {UsageError} */
-export function projectRequestFlags(options: PlanOptions): ProjectRequest {
+export function projectRequestFlags(options: PlanOptions): ProjectApplyRequest {
   const { prune = false, adopt = false, reset = false, force, most } = options;
   if (most !== undefined && !prune) throw new UsageError('--most has an effect with --prune only');
   return { prune, adopt, reset, ...(force && { force }), ...(most === undefined ? {} : { most }) };

@@ -9,7 +9,7 @@ import { ageText } from '../output/time-text.ts';
 type Summary = ProjectsBody['projects'][number];
 type Source = Pick<Summary, 'origin' | 'subject' | 'restores'>;
 
-export interface RolloutStyle {
+export interface RolloutFormatOptions {
   readonly hasColour: boolean;
   /** The current time in ms since the epoch. */
   readonly now: number;
@@ -22,11 +22,11 @@ const mostRows = 30;
 
 /** Formats a line such as `Project shop, revision 13, from 3f9a2c1 "web: more memory"`. */
 export function revisionHeading(body: Source & Pick<Summary, 'project' | 'number'>): string {
-  return `Project ${body.project}, revision ${body.number}${revisionSourceText(body)}`;
+  return `Project ${body.project}, revision ${body.number}${revisionOriginText(body)}`;
 }
 
 /** Formats the undo target and commit of a revision. The text is empty or begins with a comma. */
-export function revisionSourceText(source: Source): string {
+export function revisionOriginText(source: Source): string {
   const { origin, subject, restores } = source;
   const undo = restores === null ? '' : `, back to revision ${restores}`;
   if (origin.commit === undefined) return undo;
@@ -34,7 +34,10 @@ export function revisionSourceText(source: Source): string {
   return `${undo}, from ${commitText(source)}${quoted}`;
 }
 
-export function projectTableLines(projects: readonly Summary[], style: RolloutStyle): string[] {
+export function projectTableLines(
+  projects: readonly Summary[],
+  style: RolloutFormatOptions,
+): string[] {
   const rows = projects.map((each) => [
     each.project,
     String(each.number),
@@ -45,7 +48,10 @@ export function projectTableLines(projects: readonly Summary[], style: RolloutSt
   return formatTable(['PROJECT', 'REVISION', 'COMMIT', 'STATE', 'SINCE'], rows, style.hasColour);
 }
 
-export function revisionHistoryLines({ revisions }: RevisionsBody, style: RolloutStyle): string[] {
+export function revisionHistoryLines(
+  { revisions }: RevisionsBody,
+  style: RolloutFormatOptions,
+): string[] {
   const rows = revisions.map((each) => [
     String(each.number),
     commitText(each),
@@ -64,7 +70,10 @@ export function revisionHistoryLines({ revisions }: RevisionsBody, style: Rollou
 /** Shows one rollout with its units. */
 export function rolloutLines(
   rollout: RolloutBody,
-  style: RolloutStyle & { readonly machineOf: (id: string) => string; readonly isFull: boolean },
+  style: RolloutFormatOptions & {
+    readonly machineOf: (id: string) => string;
+    readonly isFull: boolean;
+  },
 ): string[] {
   const { machineOf } = style;
   const { units, origin } = rollout;

@@ -4,23 +4,23 @@ import { labelAndEscape, withMachineLabels } from '../output/machine-label.ts';
 import { escapeControls } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { indentLogLines } from '../progress/invocation-log.ts';
-import { messageIntervalMs } from '../progress/poll-operation.ts';
+import { waitMessageIntervalMs } from '../progress/poll-operation.ts';
 import { rollbackLine } from './failure-logs.ts';
 import type { FailureLogCache } from './failure-logs.ts';
-import type { LocatedChange, LocatedPlan } from './located-plan.ts';
+import type { UnitChangeWithPath, PlanWithLocations } from './located-plan.ts';
 import { sectionKindOf } from './plan-lines.ts';
 import { machineNameOrCount } from './rollout-lines.ts';
 
 type UnitProgress = RolloutBody['units'][number];
 
 /** Prints a line for each unit that is done or has failed, and says what a rollout waits for. */
-export class RolloutProgress {
+export class RolloutProgressPrinter {
   readonly #terminal: Terminal;
   readonly #machineOf: (id: string) => string;
-  readonly #changes: ReadonlyMap<string, LocatedChange>;
+  readonly #changes: ReadonlyMap<string, UnitChangeWithPath>;
   /** The state that was last printed for each unit. */
   readonly #printed = new Map<string, UnitProgress['state']>();
-  readonly #reminder = setInterval(() => this.#remind(), messageIntervalMs).unref();
+  readonly #reminder = setInterval(() => this.#remind(), waitMessageIntervalMs).unref();
   readonly #runs: FailureLogCache;
   /** The units with a failure that was seen in one poll, but that the leader has not stored yet. */
   readonly #suspects = new Set<string>();
@@ -30,7 +30,7 @@ export class RolloutProgress {
 
   constructor(
     terminal: Terminal,
-    plan: Pick<LocatedPlan, 'changes'>,
+    plan: Pick<PlanWithLocations, 'changes'>,
     machineOf: (id: string) => string,
     runs: FailureLogCache,
   ) {

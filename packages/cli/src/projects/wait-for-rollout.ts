@@ -4,7 +4,7 @@ import type { RolloutBody } from '@muster/protocol';
 import { isUnavailableError } from '../connection/api-errors.ts';
 import { pollOperation } from '../progress/poll-operation.ts';
 import type { WaitContext } from '../progress/poll-operation.ts';
-import type { RolloutProgress } from './rollout-progress.ts';
+import type { RolloutProgressPrinter } from './rollout-progress.ts';
 
 export interface RolloutWaitOptions extends Omit<WaitContext, 'terminal'> {
   readonly project: string;
@@ -14,10 +14,10 @@ export interface RolloutWaitOptions extends Omit<WaitContext, 'terminal'> {
   readonly isDestroying: boolean;
   /** How long musterd or etcd may be unavailable. The default is a minute. */
   readonly outageTimeoutMs?: number;
-  readonly progress: Pick<RolloutProgress, 'prepare' | 'show' | 'setStatus'> | null;
+  readonly progress: Pick<RolloutProgressPrinter, 'prepare' | 'show' | 'setStatus'> | null;
 }
 
-export interface RolloutEnd {
+export interface RolloutWaitResult {
   readonly result: 'done' | 'stuck' | 'superseded' | 'timed-out' | 'interrupted';
   /** The last response. Null if there was none, or if the project is gone. */
   readonly rollout: RolloutBody | null;
@@ -35,7 +35,7 @@ type Client = Pick<ApiClient, 'rollout' | 'rolloutAfter'>;
 export async function waitForRollout(
   client: Client,
   wait: RolloutWaitOptions,
-): Promise<RolloutEnd> {
+): Promise<RolloutWaitResult> {
   const { project, revision, progress } = wait;
   let units = 0;
   let stuckSince: number | null = null;
@@ -79,7 +79,7 @@ export async function waitForRollout(
 function resultOf(
   rollout: RolloutBody | null,
   { number, isDestroying }: RolloutWaitOptions,
-): RolloutEnd['result'] | null {
+): RolloutWaitResult['result'] | null {
   // A lower revision number means that the project was destroyed and created again.
   if (rollout === null || rollout.number < number) return isDestroying ? 'done' : 'superseded';
   if (rollout.number > number) return rollout.completed.includes(number) ? 'done' : 'superseded';

@@ -2,7 +2,7 @@ import { nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { shortList } from '@muster/core';
 import type { RoutesBody } from '@muster/protocol';
-import { OperationError } from '../args/errors.ts';
+import { CommandFailedError } from '../args/errors.ts';
 import { labelAndEscape } from '../output/machine-label.ts';
 import { escapeControls } from '../output/plain-text.ts';
 import { pollOperationOrThrow } from '../progress/poll-operation.ts';
@@ -46,7 +46,7 @@ export async function waitForRoutes(wait: RoutesWait): Promise<boolean> {
     },
     isOver: (answer) => {
       const { waitsFor, failure } = judge(answer);
-      if (failure !== null) throw new OperationError(shown(`${done}, but: ${failure}`));
+      if (failure !== null) throw new CommandFailedError(shown(`${done}, but: ${failure}`));
       if (waitsFor !== null) terminal.progress(shown(`waiting: ${waitsFor}`));
       return waitsFor === null;
     },

@@ -4,11 +4,11 @@ import { messageOf, escapeControls } from '@muster/core';
 import type { ExecRequest } from '@muster/core';
 import type { RunTargetBody } from '@muster/protocol';
 import { exitStatus } from '../args/errors.ts';
-import { fileProblem } from '../args/file-problem.ts';
-import type { Context } from '../connection/context.ts';
+import { describeFsError } from '../args/file-problem.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { attachRawTerminal, forwardStdinToRun, printRunOutput } from './local-streams.ts';
 import { exitOfRunResult, unknownExitStatus } from './run-exit.ts';
-import type { RunExit } from './run-exit.ts';
+import type { RunExitStatus } from './run-exit.ts';
 
 const attachMs = 60_000;
 const pauseMs = 500;
@@ -19,16 +19,16 @@ const brokenPipeStatus = 141;
  * @throws {ApiError | UnreachableError} only if nothing was started
  */
 export async function startAndAttachRun(
-  context: Context,
+  context: CommandContext,
   place: RunTargetBody,
   request: ExecRequest,
-): Promise<RunExit> {
+): Promise<RunExitStatus> {
   const channel = await context.connect().connectRun(place);
   return new Attendant(context, place, request).attend(channel);
 }
 
 class Attendant {
-  readonly #context: Context;
+  readonly #context: CommandContext;
   readonly #place: RunTargetBody;
   readonly #request: ExecRequest;
   /** Whether the run continues after the connection is lost, as jobs and --nohup do. */
@@ -38,14 +38,14 @@ class Attendant {
   /** Whether somebody else started the job, in which case Ctrl-C does not stop it. */
   #isGuest = false;
 
-  constructor(context: Context, place: RunTargetBody, request: ExecRequest) {
+  constructor(context: CommandContext, place: RunTargetBody, request: ExecRequest) {
     this.#context = context;
     this.#place = place;
     this.#request = request;
     this.#outlives = request.nohup === true || request.work.type === 'job';
   }
 
-  async attend(channel: RunChannel): Promise<RunExit> {
+  async attend(channel: RunChannel): Promise<RunExitStatus> {
     const signals = this.#outlives ? ['SIGINT'] : ['SIGINT', 'SIGTERM'];
     for (const signal of signals) process.on(signal, this.#onSignal);
     process.stdout.prependListener('error', this.#onOutputError);
@@ -131,7 +131,7 @@ class Attendant {
   /** Exits with 141 on a broken pipe. The usual status 0 would claim that the run succeeded. */
   #onOutputError = (error: NodeJS.ErrnoException): void => {
     if (error.code === 'EPIPE' || error.code === 'ECONNRESET') process.exit(brokenPipeStatus);
-    this.#say(`error: cannot write the output: ${fileProblem(error).text}`);
+    this.#say(`error: cannot write the output: ${describeFsError(error).text}`);
     process.exit(unknownExitStatus);
   };
 

@@ -1,6 +1,6 @@
 import type { ExecResult } from '@muster/core';
 
-export interface RunExit {
+export interface RunExitStatus {
   readonly status: number;
   readonly message: string | null;
 }
@@ -14,7 +14,7 @@ const whyStopped = {
   hangup: 'the run was stopped, because it had lost its connection',
 };
 
-export function exitOfRunResult(result: ExecResult): RunExit {
+export function exitOfRunResult(result: ExecResult): RunExitStatus {
   switch (result.type) {
     case 'exited': {
       const { exit, stopped } = result;

@@ -1,11 +1,11 @@
 import { startsAfterAcceptance } from '@muster/core/recovery';
-import type { RestoreBody } from '@muster/protocol';
+import type { RestoreStatusBody } from '@muster/protocol';
 import { groupInOrder, shortNameList } from '../output/fold-names.ts';
 import { escapeControls } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
 import { isRestoreOnHold } from '../progress/wait-for-hold.ts';
 
-export type RestoredCopy = RestoreBody['copies'][number];
+export type RestorePreviewRow = RestoreStatusBody['copies'][number];
 
 /** A table with more rows than this groups its units. */
 const maxRows = 40;
@@ -29,22 +29,28 @@ const otherEffects: Readonly<Record<string, string>> = {
 };
 
 /** Checks whether a copy keeps its pre-restore file after the hold, until --replace releases it. */
-export function staysKeptAfterHold({ outcome }: RestoredCopy): boolean {
+export function staysKeptAfterHold({ outcome }: RestorePreviewRow): boolean {
   return outcome.startsWith('kept-');
 }
 
 /** Formats a table of what ending the hold, or a release, will do to each copy. */
-export function acceptEffectTable(body: RestoreBody, copies: readonly RestoredCopy[]): string[] {
+export function restorePreviewTable(
+  body: RestoreStatusBody,
+  copies: readonly RestorePreviewRow[],
+): string[] {
   // Units of missing machines are omitted, because a separate sentence covers them.
   const shown = copies.filter((each) => each.outcome !== 'starts-elsewhere' || each.mayRunAgain);
   return tableOf(body, 'WILL', shown, effectOf);
 }
 
-export function keptCopiesTable(body: RestoreBody, copies: readonly RestoredCopy[]): string[] {
+export function keptCopiesTable(
+  body: RestoreStatusBody,
+  copies: readonly RestorePreviewRow[],
+): string[] {
   return tableOf(body, 'KEPT BECAUSE', copies, (copy) => `${reasonOf(copy)}${downNote(copy)}`);
 }
 
-function effectOf(copy: RestoredCopy): string {
+function effectOf(copy: RestorePreviewRow): string {
   const { outcome, isReleased, mayRunAgain, mayHaveOldData } = copy;
   if (isReleased === true)
     return `${outcome === 'kept-other-text' ? 'be replaced' : 'be stopped'}: ${reasonOf(copy)}`;
@@ -54,17 +60,18 @@ function effectOf(copy: RestoredCopy): string {
   return `${otherEffects[outcome] ?? outcome}${twice}${old}`;
 }
 
-const reasonOf = ({ outcome }: RestoredCopy): string => keptReasons[outcome] ?? outcome;
-const downNote = ({ isDown }: RestoredCopy): string => (isDown === true ? '; it does not run' : '');
+const reasonOf = ({ outcome }: RestorePreviewRow): string => keptReasons[outcome] ?? outcome;
+const downNote = ({ isDown }: RestorePreviewRow): string =>
+  isDown === true ? '; it does not run' : '';
 
 function tableOf(
-  body: RestoreBody,
+  body: RestoreStatusBody,
   heading: string,
-  copies: readonly RestoredCopy[],
-  textOf: (copy: RestoredCopy) => string,
+  copies: readonly RestorePreviewRow[],
+  textOf: (copy: RestorePreviewRow) => string,
 ): string[] {
   if (copies.length === 0) return [];
-  const byMachine = (): RestoredCopy[][] =>
+  const byMachine = (): RestorePreviewRow[][] =>
     groupInOrder(copies, (each) => `${textOf(each)} ${each.machine}`);
   let groups = copies.length > maxRows ? byMachine() : copies.map((copy) => [copy]);
   if (groups.length > maxRows) groups = groupInOrder(copies, textOf);
@@ -81,7 +88,7 @@ function tableOf(
 }
 
 /** Returns notes on the cordons, rollouts and rolling changes that resume after the hold. */
-export function restoreHoldNotes(body: RestoreBody): string[] {
+export function resumingWorkNotes(body: RestoreStatusBody): string[] {
   const { cordoned, rollouts, rolling = [], undone = [] } = body;
   return [
     ...(isRestoreOnHold(body) && body.copies.some(startsAfterAcceptance)
@@ -107,22 +114,25 @@ export function restoreHoldNotes(body: RestoreBody): string[] {
 }
 
 /** Warnings that `accept` always prints, because the records do not show whether they apply. */
-export const restoreHoldWarnings = [
+export const acceptRestoreCaveats = [
   'Credentials go back to the backup. Set newer ones first: musterctl credential set --no-restart NAME',
   'A job with Once=yes that ran since the backup and is not kept runs again at the next apply or sync.',
 ];
 
 /** Says that the units of missing machines will start elsewhere. Null if none is missing. */
-export function missingMachinesMessage(body: RestoreBody): string | null {
+export function missingMachinesMessage(body: RestoreStatusBody): string | null {
   if (body.missing.length === 0) return null;
   return `The units of ${machineList(body, body.missing)} will start elsewhere.`;
 }
 
-export function machineDisplayName({ hostnames }: RestoreBody, machine: string | null): string {
+export function machineDisplayName(
+  { hostnames }: RestoreStatusBody,
+  machine: string | null,
+): string {
   return machine === null ? '-' : escapeControls(hostnames[machine] ?? machine.slice(0, 8));
 }
 
-function machineList(body: RestoreBody, ids: readonly string[]): string {
+function machineList(body: RestoreStatusBody, ids: readonly string[]): string {
   return listOf(ids.map((id) => machineDisplayName(body, id)).sort());
 }
 

@@ -1,10 +1,10 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { startsAfterAcceptance } from '@muster/core/recovery';
-import type { RestoreBody } from '@muster/protocol';
-import { OperationError } from '../args/errors.ts';
-import { assertNotStale } from '../connection/api-errors.ts';
-import type { Context } from '../connection/context.ts';
+import type { RestoreStatusBody } from '@muster/protocol';
+import { CommandFailedError } from '../args/errors.ts';
+import { assertFreshResponse } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { confirm } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
 import { printData } from '../output/print-data.ts';
@@ -13,14 +13,14 @@ import { pollOperationOrThrow } from '../progress/poll-operation.ts';
 import { isRestoreOnHold, waitForEndOfRestoreHold } from '../progress/wait-for-hold.ts';
 import { selectUnits } from '../units/select-units.ts';
 import {
-  acceptEffectTable,
+  restorePreviewTable,
   keptCopiesTable,
   missingMachinesMessage,
-  restoreHoldNotes,
-  restoreHoldWarnings,
+  resumingWorkNotes,
+  acceptRestoreCaveats,
   staysKeptAfterHold,
 } from './accept-lines.ts';
-import type { RestoredCopy } from './accept-lines.ts';
+import type { RestorePreviewRow } from './accept-lines.ts';
 import { saveKeptFiles } from './save-kept.ts';
 import type { SavedUnitFile } from './save-kept.ts';
 
@@ -34,7 +34,7 @@ export interface AcceptRestoreOptions extends ConfirmOptions, OutputOptions {
   readonly timeout?: number;
 }
 
-interface Run extends Context {
+interface Run extends CommandContext {
   readonly client: ApiClient;
   readonly options: AcceptRestoreOptions;
   /** Prints messages, on standard error if the output format is JSON or YAML. */
@@ -46,8 +46,8 @@ const maxQuestions = 5;
 
 /** Ends the hold after a restore, and lists, saves or replaces the kept units. */
 export async function acceptRestore(
-  context: Context,
-  first: RestoreBody,
+  context: CommandContext,
+  first: RestoreStatusBody,
   options: AcceptRestoreOptions,
 ): Promise<void> {
   const { terminal } = context;
@@ -56,7 +56,7 @@ export async function acceptRestore(
     for (const line of lines) terminal[output === 'text' ? 'print' : 'printError'](line);
   };
   const run = { ...context, client: context.connect(), options, say };
-  assertNotStale(context);
+  assertFreshResponse(context);
   // Save first. This throws if any file cannot be saved, so that nothing is replaced then.
   const saved = save === undefined ? {} : { saved: await saveFiles(run, first, save) };
   let body = first;
@@ -66,7 +66,7 @@ export async function acceptRestore(
   if (output !== 'text') await printData(terminal, output, { ...body, ...saved });
 }
 
-async function carryOut(run: Run, first: RestoreBody): Promise<RestoreBody> {
+async function carryOut(run: Run, first: RestoreStatusBody): Promise<RestoreStatusBody> {
   const { terminal, client, options, say } = run;
   let body = first;
   const accepted = body.restore?.hold === 'held' ? await askAndAccept(run, body) : null;
@@ -97,12 +97,12 @@ const keptAdvice = [
 
 async function askAndAccept(
   run: Run,
-  first: RestoreBody,
-): Promise<{ readonly revision: number; readonly released: readonly RestoredCopy[] }> {
+  first: RestoreStatusBody,
+): Promise<{ readonly revision: number; readonly released: readonly RestorePreviewRow[] }> {
   const { terminal, client, options } = run;
   for (let body = first, asked = 1; ; body = await client.restore(), asked += 1) {
     const { restore, missing, copies, refusal } = body;
-    if (refusal !== null) throw new OperationError(refusal);
+    if (refusal !== null) throw new CommandFailedError(refusal);
     const released = chosenCopies(run, body);
     showEffects(run, body, released);
     const machines = missing.length === 1 ? 'Is this machine' : 'Are these machines';
@@ -119,48 +119,57 @@ async function askAndAccept(
   }
 }
 
-async function askAndRelease(run: Run, body: RestoreBody): Promise<readonly RestoredCopy[]> {
+async function askAndRelease(
+  run: Run,
+  body: RestoreStatusBody,
+): Promise<readonly RestorePreviewRow[]> {
   const chosen = chosenCopies(run, body);
   if (chosen.length === 0) return [];
-  run.say(...acceptEffectTable(body, chosen.map(asReleased)));
+  run.say(...restorePreviewTable(body, chosen.map(asReleased)));
   await confirm(run.terminal, run.options, 'Let the backup win?');
   return chosen;
 }
 
-function showEffects({ say }: Run, body: RestoreBody, released: readonly RestoredCopy[]): void {
+function showEffects(
+  { say }: Run,
+  body: RestoreStatusBody,
+  released: readonly RestorePreviewRow[],
+): void {
   const chosen = new Set(released);
   const all = isRestoreOnHold(body) ? body.copies : released;
   const marked = all.map((copy) => (chosen.has(copy) ? asReleased(copy) : copy));
-  const table = acceptEffectTable(body, marked);
+  const table = restorePreviewTable(body, marked);
   const missing = missingMachinesMessage(body);
-  say(...table, ...restoreHoldNotes(body), ...(isRestoreOnHold(body) ? restoreHoldWarnings : []));
+  say(...table, ...resumingWorkNotes(body), ...(isRestoreOnHold(body) ? acceptRestoreCaveats : []));
   const isUnderWay =
     body.rollouts.length > 0 || body.rolling !== undefined || body.undone !== undefined;
   if (missing !== null) say(missing);
   else if (table.length === 0 && !isUnderWay) say('No unit will be started or stopped.');
 }
 
-const asReleased = (copy: RestoredCopy): RestoredCopy => ({ ...copy, isReleased: true });
+const asReleased = (copy: RestorePreviewRow): RestorePreviewRow => ({ ...copy, isReleased: true });
 
 /** Returns the kept copies that --replace names. @throws {OperationError} for a name without one */
-function chosenCopies({ options }: Run, body: RestoreBody): readonly RestoredCopy[] {
+function chosenCopies({ options }: Run, body: RestoreStatusBody): readonly RestorePreviewRow[] {
   if (options.replace === undefined) return [];
   const kept = isRestoreOnHold(body) ? body.copies.filter(staysKeptAfterHold) : body.copies;
   if (options.units.length === 0) return kept;
   const candidates = kept.map(({ unit: name }) => ({ name }));
   const { units, missing } = selectUnits(options.units, candidates);
   if (missing.length > 0)
-    throw new OperationError(`${missing.join(', ')}: no such unit is kept, so nothing was changed`);
+    throw new CommandFailedError(
+      `${missing.join(', ')}: no such unit is kept, so nothing was changed`,
+    );
   const names = new Set(units.map(({ name }) => name));
   return kept.filter(({ unit }) => names.has(unit));
 }
 
 function waitForRelease(
   { client, terminal, options: { timeout } }: Run,
-  { revision }: RestoreBody,
-  released: readonly RestoredCopy[],
-): Promise<RestoreBody> {
-  const keyOf = ({ unit, machine }: RestoredCopy): string => `${unit} ${machine}`;
+  { revision }: RestoreStatusBody,
+  released: readonly RestorePreviewRow[],
+): Promise<RestoreStatusBody> {
+  const keyOf = ({ unit, machine }: RestorePreviewRow): string => `${unit} ${machine}`;
   const keys = new Set(released.map(keyOf));
   return pollOperationOrThrow({
     revision,
@@ -175,7 +184,7 @@ function waitForRelease(
 
 async function saveFiles(
   { client, terminal, say }: Run,
-  body: RestoreBody,
+  body: RestoreStatusBody,
   directory: string,
 ): Promise<readonly SavedUnitFile[]> {
   const { saved, problems } = await saveKeptFiles(client, body, directory);
@@ -186,7 +195,7 @@ async function saveFiles(
     for (const { verb, path } of saved) say(`  musterctl ${verb} ${forShell(path)}`);
   }
   for (const problem of problems) terminal.printError(problem);
-  if (problems.length > 0) throw new OperationError('not all files were saved');
+  if (problems.length > 0) throw new CommandFailedError('not all files were saved');
   return saved;
 }
 

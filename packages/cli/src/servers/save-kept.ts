@@ -3,9 +3,9 @@ import path from 'node:path';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { checkUnitName, groupBy, hashUnitFile, tryParseUnitFile } from '@muster/core';
-import type { RestoreBody } from '@muster/protocol';
-import { OperationError } from '../args/errors.ts';
-import { fileProblem } from '../args/file-problem.ts';
+import type { RestoreStatusBody } from '@muster/protocol';
+import { CommandFailedError } from '../args/errors.ts';
+import { describeFsError } from '../args/file-problem.ts';
 import { escapeControls } from '../output/plain-text.ts';
 import { machineDisplayName } from './accept-lines.ts';
 
@@ -30,7 +30,7 @@ interface SaveKeptFilesResult {
  */
 export async function saveKeptFiles(
   client: ApiClient,
-  body: RestoreBody,
+  body: RestoreStatusBody,
   directory: string,
 ): Promise<SaveKeptFilesResult> {
   const copies = body.copies.flatMap(({ unit, machine, kept }) =>
@@ -71,7 +71,9 @@ function makeDirectory(directory: string): void {
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
   } catch (cause) {
-    throw new OperationError(`cannot create ${directory}: ${fileProblem(cause).text}`, { cause });
+    throw new CommandFailedError(`cannot create ${directory}: ${describeFsError(cause).text}`, {
+      cause,
+    });
   }
 }
 
@@ -99,7 +101,7 @@ function writeOnce(file: string, text: string): string | null {
     writeFileSync(file, text, { flag: 'wx', mode: 0o600 });
     return null;
   } catch (error) {
-    const { code, text: why } = fileProblem(error);
+    const { code, text: why } = describeFsError(error);
     if (code !== 'EEXIST') return `cannot write ${file}: ${why}`;
     return hasText(file, text) ? null : `${file} exists with other content: move it away`;
   }

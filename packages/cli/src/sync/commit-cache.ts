@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import type { ProjectRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol';
 
 /** The result of reading a commit. */
-export interface CommitContent {
+export interface UnitsFromCommit {
   readonly commit: string;
   readonly project: string;
-  readonly units: NonNullable<ProjectRequest['units']>;
+  readonly units: NonNullable<ProjectApplyRequest['units']>;
   /** The hash of `units`. */
   readonly hash: string;
 }
@@ -25,17 +25,17 @@ export class CommitCache {
     this.#file = directory === '' ? null : path.join(directory, `sync-${hashJson(settings)}.json`);
   }
 
-  load(): CommitContent | null {
+  load(): UnitsFromCommit | null {
     try {
       if (this.#file === null) return null;
-      const content = JSON.parse(readFileSync(this.#file, 'utf8')) as CommitContent;
+      const content = JSON.parse(readFileSync(this.#file, 'utf8')) as UnitsFromCommit;
       return content.hash === hashJson(content.units) ? content : null;
     } catch {
       return null;
     }
   }
 
-  save(content: CommitContent): void {
+  save(content: UnitsFromCommit): void {
     try {
       // Only the owner may read the cache, because unit files may contain secrets.
       if (this.#file !== null) writeFileSync(this.#file, JSON.stringify(content), { mode: 0o600 });

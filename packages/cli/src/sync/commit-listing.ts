@@ -1,15 +1,15 @@
 import { posix } from 'node:path';
-import { fileProblem } from '../args/file-problem.ts';
+import { describeFsError } from '../args/file-problem.ts';
 import { emptySourceEntry, ignoreFileName, maxIgnoreFileBytes } from '../files/listing.ts';
-import type { ListedFile, SourceListing, SourceLocator } from '../files/listing.ts';
-import { MissingSourceError, SourceError } from '../files/local-tree.ts';
+import type { FileSourceEntry, FileSourceListing, FileSourceLocator } from '../files/listing.ts';
+import { MissingSourceError, FileSourceError } from '../files/local-tree.ts';
 import { SpoolFile } from '../files/spool.ts';
 import { maxSymlinkTargetBytes } from './commit-tree.ts';
-import type { CommitTree, GitTreeEntry } from './commit-tree.ts';
+import type { GitCommitFiles, GitTreeEntry } from './commit-tree.ts';
 import type { Git } from './git.ts';
 
 /** Finds sources in a commit. No file of this machine is read. */
-export function commitSourceLocator(tree: CommitTree, git: Git): SourceLocator {
+export function commitSourceLocator(tree: GitCommitFiles, git: Git): FileSourceLocator {
   const spool = new SpoolFile();
   return {
     folderOf: (file) => posix.dirname(find(tree, file, file).path),
@@ -21,28 +21,30 @@ export function commitSourceLocator(tree: CommitTree, git: Git): SourceLocator {
   };
 }
 
-function find(tree: CommitTree, path: string, source: string): GitTreeEntry {
-  let found: ReturnType<CommitTree['resolve']>;
+function find(tree: GitCommitFiles, path: string, source: string): GitTreeEntry {
+  let found: ReturnType<GitCommitFiles['resolve']>;
   try {
     found = tree.resolve(path);
   } catch (cause) {
-    const reason = fileProblem(cause).text;
-    throw new SourceError(`${source} cannot be read (${reason}): commit its files, or name a URL`);
+    const reason = describeFsError(cause).text;
+    throw new FileSourceError(
+      `${source} cannot be read (${reason}): commit its files, or name a URL`,
+    );
   }
   if (typeof found === 'object') return found;
   if (found === 'missing') {
     throw new MissingSourceError(`${source} is not in the commit: commit it, or name a URL`);
   }
-  throw new SourceError(
+  throw new FileSourceError(
     `${source} is outside of the git repository: move it inside, or name a URL`,
   );
 }
 
 function commitListing(
-  { tree, git, spool }: { tree: CommitTree; git: Git; spool: SpoolFile },
+  { tree, git, spool }: { tree: GitCommitFiles; git: Git; spool: SpoolFile },
   top: GitTreeEntry,
   named: string,
-): SourceListing {
+): FileSourceListing {
   const isFolder = top.type === 'directory';
   const entries = new Map([['', top]]);
   return {
@@ -85,7 +87,7 @@ function describe(
   path: string,
   entry: GitTreeEntry,
   targets: ReadonlyMap<string, Buffer>,
-): ListedFile {
+): FileSourceEntry {
   const { type, id, size, isExecutable } = entry;
   if (type === 'file') return { ...emptySourceEntry(path, type), size, isExecutable };
   if (type !== 'link') return emptySourceEntry(path, type === 'directory' ? 'folder' : type);
@@ -116,6 +118,7 @@ async function copyBlobs(
     input: [...sizes.keys()].map((id) => `${id}\n`).join(''),
     write: (piece) => spool.append(piece),
   });
-  if (spool.size !== end) throw new SourceError('git lacks files of the commit: run this again');
+  if (spool.size !== end)
+    throw new FileSourceError('git lacks files of the commit: run this again');
   return offsets;
 }

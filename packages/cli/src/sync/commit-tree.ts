@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { formatBytes } from '@muster/core';
-import type { DirectoryEntry, FileTree, LinkTarget } from '../directory/file-tree.ts';
+import type { DirectoryEntry, FileSystemReader, LinkTarget } from '../directory/file-tree.ts';
 import type { Git } from './git.ts';
 
 export interface GitTreeEntry {
@@ -28,7 +28,7 @@ const nearby = { bytes: 8192, files: 20_000 };
 const lfsPointer = 'version https://git-lfs.github.com/spec/';
 
 /** The files of a commit. Links are followed within it, so that no file of this machine is read. */
-export class CommitTree implements FileTree {
+export class GitCommitFiles implements FileSystemReader {
   readonly #top: GitTreeEntry = {
     path: '.',
     type: 'directory',

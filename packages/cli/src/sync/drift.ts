@@ -1,4 +1,4 @@
-import type { ProjectPlanBody, UnitChangeBody } from '@muster/protocol';
+import type { ProjectPlanBody, PlannedUnitChangeBody } from '@muster/protocol';
 import { groupInOrder, shortNameList } from '../output/fold-names.ts';
 import { escapeControls } from '../output/plain-text.ts';
 
@@ -33,7 +33,7 @@ export function detectDrift(plan: ProjectPlanBody, isUndo: boolean): Drift | nul
   return { cause: changes.some(({ action }) => action === 'keep') ? 'by-hand' : 'left', units };
 }
 
-function differenceOf({ action }: UnitChangeBody, revision: number): string {
+function differenceOf({ action }: PlannedUnitChangeBody, revision: number): string {
   const isInCommit = action === 'create' || action === 'update';
   return isInCommit ? `different in revision ${revision}` : 'not in the commit';
 }

@@ -1,6 +1,6 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { formatBytes } from '@muster/core';
-import { OperationError } from '../args/errors.ts';
+import { CommandFailedError } from '../args/errors.ts';
 import { escapeControls } from '../output/plain-text.ts';
 
 const maxOutputBytes = 256 * 1024 ** 2;
@@ -52,7 +52,7 @@ export class Git {
     const { env, input, write } = options;
     const errorOf = (reason: string): Error => {
       const text = reason === '' ? failure : `${failure}: ${reason}`;
-      return new OperationError(escapeControls(redactUrlCredentials(text)));
+      return new CommandFailedError(escapeControls(redactUrlCredentials(text)));
     };
     if (this.#signal.aborted) return Promise.reject(errorOf(tooLate));
     return new Promise((resolve, reject) => {
@@ -93,7 +93,9 @@ export class Git {
       child.on('error', (cause) => {
         const remedy =
           'install it, or keep this unit to machines that have it with MachineMetadata=';
-        reject(new OperationError(`git cannot be run (${cause.message}): ${remedy}`, { cause }));
+        reject(
+          new CommandFailedError(`git cannot be run (${cause.message}): ${remedy}`, { cause }),
+        );
       });
       child.on('close', (status) => {
         this.#signal.removeEventListener('abort', end);

@@ -1,6 +1,6 @@
-import { OperationError } from '../args/errors.ts';
+import { CommandFailedError } from '../args/errors.ts';
 import { escapeControls } from '../output/plain-text.ts';
-import { CommitTree } from './commit-tree.ts';
+import { GitCommitFiles } from './commit-tree.ts';
 import { redactUrlCredentials } from './git.ts';
 import type { Git } from './git.ts';
 
@@ -20,7 +20,7 @@ export interface GitSource {
 interface FetchedCommit {
   readonly id: string;
   readonly subject: string;
-  readonly tree: CommitTree;
+  readonly tree: GitCommitFiles;
 }
 
 /** Resolves the branch or tag to its current commit id, without fetching the commit. */
@@ -46,7 +46,9 @@ export async function resolveRemoteHead(git: Git, source: GitSource): Promise<st
   if (tag !== undefined) missing = `tag ${tag} (${ref})`;
   if (branch !== undefined) missing = `branch ${branch} (${ref})`;
   const hint = ids.has(`refs/tags/${branch}`) ? ', but such a tag: --tag follows it' : '';
-  throw new OperationError(escapeControls(redactUrlCredentials(`${url} has no ${missing}${hint}`)));
+  throw new CommandFailedError(
+    escapeControls(redactUrlCredentials(`${url} has no ${missing}${hint}`)),
+  );
 }
 
 /**
@@ -83,7 +85,7 @@ export async function fetchCommit(
       `commit ${id.slice(0, 7)} has no signature that git accepts here`,
     );
   const listing = await git.run(['ls-tree', '--full-tree', '-r', '-t', '-l', '-z', id], failure);
-  return { id, subject, tree: new CommitTree(listing, git) };
+  return { id, subject, tree: new GitCommitFiles(listing, git) };
 }
 
 function refOf({ branch, tag, commit }: GitSource): string {

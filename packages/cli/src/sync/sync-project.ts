@@ -5,9 +5,9 @@ import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { treesNamedIn } from '@muster/core/files';
 import type { ProjectsBody, RolloutBody } from '@muster/protocol';
-import { InterruptedError, OperationError } from '../args/errors.ts';
-import { assertNotStale, throwUpgradeHint } from '../connection/api-errors.ts';
-import type { Context } from '../connection/context.ts';
+import { InterruptedError, CommandFailedError } from '../args/errors.ts';
+import { assertFreshResponse, throwUpgradeHint } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { readUnitDirectories } from '../directory/read-directory.ts';
 import { importTreeUploader, storeAfterTreeUpload } from '../files/files-resolver.ts';
 import type { UploadContext } from '../files/upload-trees.ts';
@@ -16,20 +16,20 @@ import { escapeControls } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
 import { waitForEndOfRestoreHold } from '../progress/wait-for-hold.ts';
-import { FailureLogCache, stuckMessage } from '../projects/failure-logs.ts';
-import { nullLocator } from '../projects/located-plan.ts';
-import type { LocatedPlan } from '../projects/located-plan.ts';
+import { FailureLogCache, stuckRolloutMessage } from '../projects/failure-logs.ts';
+import { nullLineMapper } from '../projects/located-plan.ts';
+import type { PlanWithLocations } from '../projects/located-plan.ts';
 import {
   fetchPlan,
   printPlan,
   printPlanRefusals,
   throwUnitErrors,
 } from '../projects/plan-project.ts';
-import type { ProjectChange } from '../projects/plan-project.ts';
-import { buildProjectChange, requestedUnits } from '../projects/project-change.ts';
+import type { DesiredProject } from '../projects/plan-project.ts';
+import { buildDesiredProject, requestedUnits } from '../projects/project-change.ts';
 import type { PlanOptions } from '../projects/project-options.ts';
 import { CommitCache, hashJson } from './commit-cache.ts';
-import type { CommitContent } from './commit-cache.ts';
+import type { UnitsFromCommit } from './commit-cache.ts';
 import { commitSourceLocator } from './commit-listing.ts';
 import { driftLines, detectDrift } from './drift.ts';
 import type { Drift } from './drift.ts';
@@ -43,7 +43,7 @@ export interface SyncOptions extends PlanOptions, GitSource {
   readonly timeout?: number;
 }
 
-interface Sync extends Context {
+interface Sync extends CommandContext {
   readonly client: ApiClient;
   readonly options: SyncOptions;
   readonly signal: AbortSignal;
@@ -63,7 +63,10 @@ const cacheVersion = 2;
  * Applies a commit. If its units are those of the last sync, it only reports the drift, unless
  * `reset` is set. During the hold after a restore, it first waits for the hold to end.
  */
-export async function syncProject(context: Context, options: SyncOptions): Promise<void> {
+export async function syncProjectFromGit(
+  context: CommandContext,
+  options: SyncOptions,
+): Promise<void> {
   const client = context.connect();
   try {
     await syncOnce(context, client, options);
@@ -81,9 +84,13 @@ function isHeldError(error: unknown): error is ApiError {
   return error instanceof ApiError && error.code === 'restore-held';
 }
 
-async function syncOnce(context: Context, client: ApiClient, options: SyncOptions): Promise<void> {
+async function syncOnce(
+  context: CommandContext,
+  client: ApiClient,
+  options: SyncOptions,
+): Promise<void> {
   const { projects } = await client.projects().catch(throwUpgradeHint);
-  assertNotStale(context);
+  assertFreshResponse(context);
   const directory = mkdtempSync(path.join(tmpdir(), 'muster-sync-'));
   const limit = AbortSignal.timeout(Math.ceil((options.timeout ?? defaultTimeoutSeconds) * 1000));
   try {
@@ -101,7 +108,7 @@ async function syncOnce(context: Context, client: ApiClient, options: SyncOption
 async function syncHead(sync: Sync, git: Git): Promise<void> {
   const { options, projects, terminal, connect, client, signal } = sync;
   const { url, branch, tag, signed, path: paths = ['.'] } = options;
-  const isKnown = ({ project, hash }: Pick<CommitContent, 'project' | 'hash'>): boolean =>
+  const isKnown = ({ project, hash }: Pick<UnitsFromCommit, 'project' | 'hash'>): boolean =>
     projects.some((each) => each.project === project && each.synced === hash);
   const cacheKey = [cacheVersion, url, branch, tag, signed, paths, options.project];
   const lastRead = new CommitCache(cacheKey);
@@ -123,7 +130,7 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
       project: options.project ?? directory.project ?? '',
       hash: hashJson(requestedUnits(directory.units)),
     });
-    const change = await buildProjectChange(directory, { id: id.slice(0, 7), subject }, options, {
+    const change = await buildDesiredProject(directory, { id: id.slice(0, 7), subject }, options, {
       terminal,
       connect,
       signal,
@@ -147,10 +154,10 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
   }
 }
 
-async function lacksTrees(client: ApiClient, { units }: CommitContent): Promise<boolean> {
+async function lacksTrees(client: ApiClient, { units }: UnitsFromCommit): Promise<boolean> {
   const named = units.flatMap(({ file = '' }) => treesNamedIn(file));
   if (named.length === 0) return false;
-  const safe = await (await importTreeUploader()).fetchIntactTrees(client);
+  const safe = await (await importTreeUploader()).fetchUploadedTrees(client);
   return named.some((digest) => !safe.has(digest));
 }
 
@@ -160,11 +167,11 @@ function senderOf({ terminal, client, options, signal }: Sync): UploadContext {
 
 async function readDrift(
   { terminal, client, projects }: Sync,
-  { project, units }: CommitContent,
+  { project, units }: UnitsFromCommit,
 ): Promise<Drift | null> {
   const plan = await client
     .planProject(project, { units })
-    .catch((error: unknown) => throwUnitErrors(terminal, nullLocator, error));
+    .catch((error: unknown) => throwUnitErrors(terminal, nullLineMapper, error));
   const isUndo = projects.some((each) => each.project === project && each.restores !== null);
   return detectDrift(plan, isUndo);
 }
@@ -176,9 +183,9 @@ function shouldReset(drift: Drift | null, { reset = false, prune = false }: Sync
 
 async function apply(
   sync: Sync,
-  change: ProjectChange,
-  { hash }: CommitContent,
-): Promise<LocatedPlan> {
+  change: DesiredProject,
+  { hash }: UnitsFromCommit,
+): Promise<PlanWithLocations> {
   const { terminal, client, options, projects } = sync;
   const { number: base = 0, synced: before = null } =
     projects.find(({ project }) => project === change.project) ?? {};
@@ -187,7 +194,7 @@ async function apply(
   if (options.output === 'text') printPlan(terminal, planned, options);
   if (planned.plan.refusals.length > 0) {
     printPlanRefusals(terminal, planned);
-    throw new OperationError('nothing was changed');
+    throw new CommandFailedError('nothing was changed');
   }
   // Apply even without changes, so that the cluster records the hash in case of a later undo.
   const store = () => client.applyProject(change.project, request);
@@ -200,14 +207,14 @@ async function apply(
 
 interface Outcome {
   /** The applied plan, or null if nothing was applied. */
-  readonly plan: LocatedPlan | null;
+  readonly plan: PlanWithLocations | null;
   /** The drift before this sync. Null if there was none, or if the commit has new units. */
   readonly drift: Drift | null;
 }
 
 async function report(
   sync: Sync,
-  { commit, project }: CommitContent,
+  { commit, project }: UnitsFromCommit,
   { plan, drift }: Outcome,
 ): Promise<void> {
   const result = plan?.hasChanges === true ? 'begun' : 'unchanged';
@@ -242,7 +249,7 @@ async function printStuck(
 ): Promise<void> {
   const machineOf = machineLabeler(await client.machines(), false);
   const needsPrune = rollout.units.some(({ to, state }) => to === null && state === 'done');
-  const last = withMachineLabels(stuckMessage(rollout, programName, needsPrune), machineOf);
+  const last = withMachineLabels(stuckRolloutMessage(rollout, programName, needsPrune), machineOf);
   for (const line of await new FailureLogCache(client).report(rollout, machineOf))
     terminal.printError(line);
   terminal.printError(escapeControls(`warning: ${last}`));

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { createApiServer } from '@muster/api';
-import type { ApiServer, BackupSource } from '@muster/api';
+import type { ApiServer, BackupStreamFactory } from '@muster/api';
 import { createApiClient } from '@muster/client';
 import type { UnitInspector } from '@muster/core';
 import { TestKeepers } from '../../../api/src/testing/keepers.ts';
@@ -62,7 +62,7 @@ export class CliCluster {
   /** The text after `Active:` in the status of a unit; the default is `active (running)`. */
   readonly actives = new Map<string, string>();
   /** It counts after `restartServer`. */
-  backups: BackupSource | null = null;
+  backups: BackupStreamFactory | null = null;
 
   private constructor() {
     this.dir = mkdtempSync(path.join(tmpdir(), 'muster-cli-'));

@@ -1,5 +1,5 @@
 import type { FileSource, Manifest } from '@muster/core/files';
-import type { SourceLocator } from '../files/listing.ts';
+import type { FileSourceLocator } from '../files/listing.ts';
 import type { LocalTree } from '../files/local-tree.ts';
 import { FileSourceReader } from '../files/source-reader.ts';
 import type { Terminal } from '../output/terminal.ts';
@@ -16,7 +16,7 @@ export const quietTerminal: Terminal = {
 };
 
 type Options = Partial<Pick<FileSource, 'sha256' | 'unpack'>> & {
-  readonly origin?: SourceLocator;
+  readonly origin?: FileSourceLocator;
   readonly isProject?: boolean;
 };
 

@@ -1,19 +1,19 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { parseUnitName } from '@muster/core';
-import type { UnitRequest, UnitResultBody, WaitTarget } from '@muster/protocol';
-import { alreadyReportedError, NothingToDoError, OperationError } from '../args/errors.ts';
-import { behaviourByProgram } from '../args/program-name.ts';
+import type { UnitWriteRequest, UnitWriteResultBody, AwaitedUnitState } from '@muster/protocol';
+import { alreadyReportedError, NothingToDoError, CommandFailedError } from '../args/errors.ts';
+import { behaviourByCliName } from '../args/program-name.ts';
 import type { ProgramName } from '../args/program-name.ts';
-import type { Context } from '../connection/context.ts';
-import { openReporter, waitTimeoutMs } from '../progress/change-options.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { createUnitReporter, waitTimeoutMs } from '../progress/change-options.ts';
 import type { UnitWaitOptions } from '../progress/change-options.ts';
 import type { UnitReporter } from '../progress/unit-reporter.ts';
 import {
   printFailedChangeNotice,
   printManualChangeNotice,
   printUnitWarnings,
-  rollingWait,
+  rollingWaitField,
 } from './notices.ts';
 import { unitsOfThisProcess } from './own-units.ts';
 import { fetchUnitsIncludingKept, selectUnits } from './select-units.ts';
@@ -25,10 +25,10 @@ export const restoreHoldNotice =
   'The cluster was restored, so this takes effect with "musterctl accept".';
 
 /** The request for one unit, without its name. */
-type UnitChange = Omit<UnitRequest, 'name'>;
+type UnitChange = Omit<UnitWriteRequest, 'name'>;
 
 /** The request that a verb makes for a unit, or the reason why it makes none. */
-export type UnitDecision =
+export type UnitRequestOrSkip =
   | {
       readonly type: 'request';
       readonly change: UnitChange;
@@ -45,20 +45,23 @@ interface UnitChangePlan {
   readonly args: readonly string[];
   readonly options: UnitWaitOptions;
   /** @param isMatched - true if only a pattern selected the unit; a refusal is then not reported */
-  readonly choose: (unit: SelectableUnit, isMatched: boolean) => UnitDecision;
+  readonly choose: (unit: SelectableUnit, isMatched: boolean) => UnitRequestOrSkip;
   /** Runs before anything is written, and may refuse by throwing. */
-  readonly approve?: (requests: readonly UnitRequest[]) => Promise<void>;
-  readonly until: WaitTarget;
+  readonly approve?: (requests: readonly UnitWriteRequest[]) => Promise<void>;
+  readonly until: AwaitedUnitState;
   /** Machine ids; null for all machines that have the units. */
   readonly machines?: readonly string[] | null;
 }
 
 /** Runs stop, unload or restart on existing units. A rejected unit does not block the others. */
-export async function changeUnits(context: Context, plan: UnitChangePlan): Promise<void> {
+export async function stopUnloadOrRestart(
+  context: CommandContext,
+  plan: UnitChangePlan,
+): Promise<void> {
   const { terminal, programName } = context;
   const { verb, options, until, machines = null } = plan;
   const client = context.connect();
-  const reporter = await openReporter(context, options);
+  const reporter = await createUnitReporter(context, options);
   const chosen = await choose(context, reporter, plan);
   await plan.approve?.(chosen.requests);
   const written = await writeAccepted(client, reporter, chosen.requests);
@@ -70,7 +73,7 @@ export async function changeUnits(context: Context, plan: UnitChangePlan): Promi
   if (verb === 'restart') printUnitWarnings(context, results);
   else printManualChangeNotice(context, results);
   printFailedChangeNotice(context, results);
-  const mayWait = ({ name }: UnitResultBody): boolean =>
+  const mayWait = ({ name }: UnitWriteResultBody): boolean =>
     options.block && !isHeld && !chosen.unplaced.has(name);
   const { waited, triggered } = splitWaitedAndTriggered(results, programName, mayWait);
   for (const unit of triggered) reporter.triggered(unit, verb);
@@ -79,7 +82,7 @@ export async function changeUnits(context: Context, plan: UnitChangePlan): Promi
     units: waited,
     until,
     machines,
-    ...rollingWait(results),
+    ...rollingWaitField(results),
     afterRevision: revision,
     limitMs: waitTimeoutMs(options),
   });
@@ -97,7 +100,7 @@ export function throwOnConflicts(
 ): void {
   const busy = results.filter(({ result }) => result === 'conflict').map(({ name }) => name);
   if (busy.length > 0) {
-    throw new OperationError(`others are changing ${busy.join(', ')}; try again`);
+    throw new CommandFailedError(`others are changing ${busy.join(', ')}; try again`);
   }
 }
 
@@ -113,7 +116,7 @@ export function splitWaitedAndTriggered<
   programName: ProgramName,
   mayWait: (unit: T) => boolean,
 ): { waited: string[]; triggered: T[] } {
-  const { skipsUnchanged, waitsForGlobals } = behaviourByProgram[programName];
+  const { skipsUnchanged, waitsForGlobals } = behaviourByCliName[programName];
   const changed = results.filter(
     ({ result }) => result !== 'conflict' && !(skipsUnchanged && result === 'unchanged'),
   );
@@ -128,13 +131,13 @@ export function splitWaitedAndTriggered<
 
 /** Finds the units that the arguments name. Reports missing ones; `problems` is their number. */
 export async function resolveUnitArguments(
-  context: Context,
+  context: CommandContext,
   reporter: UnitReporter,
   args: readonly string[],
 ): Promise<ReturnType<typeof selectUnits<SelectableUnit>> & { readonly problems: number }> {
   const selection = selectUnits(args, await fetchUnitsIncludingKept(context.connect(), args));
   for (const name of selection.missing) reporter.missing(name);
-  if (!behaviourByProgram[context.programName].forgivesMissing) {
+  if (!behaviourByCliName[context.programName].forgivesMissing) {
     return { ...selection, problems: selection.missing.length };
   }
   if (selection.units.length === 0) throw new NothingToDoError('Units not found in registry');
@@ -142,11 +145,11 @@ export async function resolveUnitArguments(
 }
 
 async function choose(
-  context: Context,
+  context: CommandContext,
   reporter: UnitReporter,
   plan: UnitChangePlan,
 ): Promise<{
-  requests: readonly UnitRequest[];
+  requests: readonly UnitWriteRequest[];
   unplaced: ReadonlySet<string>;
   inRequestedState: ReadonlySet<string>;
   problems: number;
@@ -154,7 +157,7 @@ async function choose(
   const { programName } = context;
   const selection = await resolveUnitArguments(context, reporter, plan.args);
   let { problems } = selection;
-  const requests: UnitRequest[] = [];
+  const requests: UnitWriteRequest[] = [];
   const unplaced = new Set<string>();
   const inRequestedState = new Set<string>();
   for (const unit of selection.units) {
@@ -162,7 +165,9 @@ async function choose(
     const { isTemplate } = parseUnitName(unit.name);
     // A template never runs, even if it is loaded.
     const neverRuns = plan.verb !== 'unload' && isTemplate;
-    const choice: UnitDecision = neverRuns ? { type: 'inactive' } : plan.choose(unit, isMatched);
+    const choice: UnitRequestOrSkip = neverRuns
+      ? { type: 'inactive' }
+      : plan.choose(unit, isMatched);
     if (choice.type === 'request') {
       requests.push({ name: unit.name, ...choice.change });
       if (choice.isUnplaced === true) unplaced.add(unit.name);
@@ -183,9 +188,9 @@ async function choose(
 async function writeAccepted(
   client: ApiClient,
   reporter: UnitReporter,
-  requests: readonly UnitRequest[],
+  requests: readonly UnitWriteRequest[],
 ): Promise<{
-  results: readonly UnitResultBody[];
+  results: readonly UnitWriteResultBody[];
   revision: number;
   problems: number;
   isHeld?: true;

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 import type { Command } from 'commander';
 import { quadletUnitName } from '@muster/core';
-import type { Context } from '../connection/context.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { selectUnits } from './select-units.ts';
 
 const unitOperands = new Set(['unit', 'target', 'template']);
@@ -11,7 +11,10 @@ const unitOperands = new Set(['unit', 'target', 'template']);
  * Resolves ambiguous operands. `build.image` names a Quadlet file, but is also short for
  * `build.image.service`. If that service or its file exists, it wins, as in the first release.
  */
-export async function resolveDottedNames({ connect }: Context, command: Command): Promise<void> {
+export async function resolveDottedNames(
+  { connect }: CommandContext,
+  command: Command,
+): Promise<void> {
   let units: Promise<readonly { readonly name: string }[]> | undefined;
   const resolve = async (word: unknown): Promise<unknown> => {
     if (typeof word !== 'string' || quadletUnitName(path.basename(word)) === null) return word;

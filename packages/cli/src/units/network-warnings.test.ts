@@ -1,4 +1,4 @@
-import { splitNetworkWarnings } from './network-warnings.ts';
+import { podmanNetworkWarnings } from './network-warnings.ts';
 
 const on = (network: string, fleet = ''): string =>
   `[Container]\nImage=a:1\nNetwork=${network}\n[X-Fleet]\n${fleet}\n`;
@@ -22,5 +22,5 @@ test.each<[Record<string, string>, string[]]>([
   [{ db: macvlan, web: macvlan }, []],
 ])('of %j these get a warning: %j', (files, warned) => {
   const texts = new Map(Object.entries(files).map(([stem, text]) => [`${stem}.service`, text]));
-  expect([...splitNetworkWarnings(texts).keys()]).toEqual(warned.map((stem) => `${stem}.service`));
+  expect([...podmanNetworkWarnings(texts).keys()]).toEqual(warned.map((stem) => `${stem}.service`));
 });

@@ -19,7 +19,7 @@ import type { UnitFile } from '@muster/core';
  * @param texts - the text of each unit that is checked, by name
  * @returns the warnings, by unit name
  */
-export function splitNetworkWarnings(texts: ReadonlyMap<string, string>): Map<string, string[]> {
+export function podmanNetworkWarnings(texts: ReadonlyMap<string, string>): Map<string, string[]> {
   const warnings = new Map<string, string[]>();
   if (![...texts.values()].some(mayBeQuadlet)) return warnings;
   const together = new Groups();

@@ -1,6 +1,6 @@
 import { templateOf } from '@muster/core';
-import type { FailedChangeBody, HomesBody, UnitResultBody } from '@muster/protocol';
-import type { Context } from '../connection/context.ts';
+import type { FailedChangeBody, HomesBody, UnitWriteResultBody } from '@muster/protocol';
+import type { CommandContext } from '../connection/context.ts';
 import { foldInstanceNames, groupInOrder, shortNameList } from '../output/fold-names.ts';
 import { escapeControls } from '../output/plain-text.ts';
 
@@ -12,7 +12,7 @@ interface ChangedUnit {
 
 /** Prints a line for each project whose units a command has changed by hand. */
 export function printManualChangeNotice(
-  { terminal }: Pick<Context, 'terminal'>,
+  { terminal }: Pick<CommandContext, 'terminal'>,
   units: readonly ChangedUnit[],
 ): void {
   const changed = units.filter(
@@ -30,8 +30,8 @@ export function printManualChangeNotice(
 
 /** Prints how a failed rolling change affects the units that were just written. */
 export function printFailedChangeNotice(
-  { terminal }: Pick<Context, 'terminal'>,
-  results: readonly UnitResultBody[],
+  { terminal }: Pick<CommandContext, 'terminal'>,
+  results: readonly UnitWriteResultBody[],
 ): void {
   const held = results.filter(
     ({ failedChange, result }) => failedChange !== undefined && result !== 'conflict',
@@ -43,7 +43,8 @@ export function printFailedChangeNotice(
   const launched = held.filter(
     ({ desiredState, isRolling }) => desiredState === 'launched' && isRolling !== true,
   );
-  const keyOf = (each: UnitResultBody): string => `${each.failedChange?.name} ${each.getsGoodFile}`;
+  const keyOf = (each: UnitWriteResultBody): string =>
+    `${each.failedChange?.name} ${each.getsGoodFile}`;
   for (const group of groupInOrder(launched, keyOf)) {
     const [{ failedChange, getsGoodFile }] = group;
     const names = shortNameList(group.map(({ name }) => name));
@@ -58,7 +59,7 @@ export function printFailedChangeNotice(
 
 /** Notes which units fall back to their last good file because of a move or drain. */
 export function printGoodFileFallbackNotice(
-  terminal: Context['terminal'],
+  terminal: CommandContext['terminal'],
   { getGoodFile = [] }: { readonly getGoodFile?: readonly string[] },
 ): void {
   for (const unit of getGoodFile) {
@@ -78,15 +79,17 @@ export function stopResumesChangeWarning({ name, unit, next, project }: FailedCh
 }
 
 /** Returns the `rolling` field for a wait request, or nothing if musterd may not support it. */
-export function rollingWait(results: readonly UnitResultBody[]): { readonly rolling?: boolean } {
+export function rollingWaitField(results: readonly UnitWriteResultBody[]): {
+  readonly rolling?: boolean;
+} {
   if (results.some(({ isRolling }) => isRolling === true)) return { rolling: true };
   return results.some(({ failedChange }) => failedChange !== undefined) ? { rolling: false } : {};
 }
 
 /** Prints the warnings that musterd returned for each unit. */
 export function printUnitWarnings(
-  { terminal }: Context,
-  units: readonly Pick<UnitResultBody, 'name' | 'warnings'>[],
+  { terminal }: CommandContext,
+  units: readonly Pick<UnitWriteResultBody, 'name' | 'warnings'>[],
 ): void {
   for (const { name, warnings } of units)
     for (const warning of warnings) terminal.printError(`warning: ${name}: ${warning}`);
@@ -97,7 +100,7 @@ export function printUnitWarnings(
  * @param homes - the machines of sticky units, or null if they could not be read
  */
 export function printLeftoverDataNotice(
-  { terminal }: Pick<Context, 'terminal'>,
+  { terminal }: Pick<CommandContext, 'terminal'>,
   homes: HomesBody['homes'] | null,
   units: readonly string[],
 ): void {

@@ -1,14 +1,14 @@
 import { summarizeRefusals } from '@muster/core';
-import type { UnitsPlannedBody } from '@muster/protocol';
-import { OperationError } from '../args/errors.ts';
-import type { Context } from '../connection/context.ts';
+import type { UnitsDryRunBody } from '@muster/protocol';
+import { CommandFailedError } from '../args/errors.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { machineLabeler, withMachineLabels } from '../output/machine-label.ts';
 import { jsonOrYamlItemPrinter } from '../output/print-data.ts';
 import { sendUnits } from './submit-units.ts';
 import type { LaunchPlan } from './submit-units.ts';
 
-type Planned = UnitsPlannedBody['units'][number];
-type Other = UnitsPlannedBody['others'][number];
+type Planned = UnitsDryRunBody['units'][number];
+type Other = UnitsDryRunBody['others'][number];
 
 /**
  * The object that `-o json` prints for each unit, on one line. `leaves` is set only for units that
@@ -33,7 +33,7 @@ interface PlanRequest extends LaunchPlan {
  * @throws {OperationError} if a unit would have no machine, because a real start would fail, too
  */
 export async function printPlacementDryRun(
-  context: Context,
+  context: CommandContext,
   { args, desiredState, destroy = [], options }: PlanRequest,
 ): Promise<void> {
   const client = context.connect();
@@ -69,7 +69,7 @@ export async function printPlacementDryRun(
   }
   const unplaced = named.filter(isPending).length;
   if (unplaced > 0) {
-    throw new OperationError(`${unplaced} of ${named.length} units would be on no machine`);
+    throw new CommandFailedError(`${unplaced} of ${named.length} units would be on no machine`);
   }
 }
 

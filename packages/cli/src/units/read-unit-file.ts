@@ -12,8 +12,8 @@ import {
 } from '@muster/core';
 import type { UnitFile } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
-import { fileProblem } from '../args/file-problem.ts';
-import { readLimited } from '../args/read-file.ts';
+import { describeFsError } from '../args/file-problem.ts';
+import { readFileWithLimit } from '../args/read-file.ts';
 import { quadletPlaceholderOptions } from '../directory/quadlet-files.ts';
 
 /**
@@ -57,12 +57,12 @@ function parse(text: string): UnitFile | UnitFileSyntaxError {
 
 function readText(file: string): string {
   try {
-    return decodeText(readLimited(file));
+    return decodeText(readFileWithLimit(file));
   } catch (cause) {
     const message =
       cause instanceof TextEncodingError
         ? `${file}:${cause.line}: ${cause.reason}`
-        : `cannot read ${file}: ${fileProblem(cause).text}`;
+        : `cannot read ${file}: ${describeFsError(cause).text}`;
     throw new UsageError(message, { cause });
   }
 }

@@ -3,7 +3,7 @@ import type { ApiClient } from '@muster/client';
 import { compileGlob, groupBy, quadletUnitName } from '@muster/core';
 import type { UnitBody } from '@muster/protocol';
 import { expandBraces } from '../args/expand-braces.ts';
-import { isPattern, unitNameOf } from '../directory/file-names.ts';
+import { isUnitGlob, unitNameOf } from '../directory/file-names.ts';
 
 interface UnitSelection<T> {
   /** Each unit once, in the order of the arguments. The matches of a pattern are sorted by name. */
@@ -24,7 +24,7 @@ export function selectUnits<T extends { readonly name: string }>(
   const matched = new Set<string>();
   const missing: string[] = [];
   for (const argument of args.flatMap(expandBraces)) {
-    if (isPattern(argument)) {
+    if (isUnitGlob(argument)) {
       const found = matchUnits(argument, units);
       for (const unit of found) {
         if (!selected.has(unit.name)) matched.add(unit.name);
@@ -80,7 +80,7 @@ export async function fetchUnitsForArguments(
   args: readonly string[],
 ): Promise<readonly UnitBody[]> {
   const names = args.flatMap(expandBraces);
-  if (names.length > maxPointReads || names.some(isPattern)) return client.units();
+  if (names.length > maxPointReads || names.some(isUnitGlob)) return client.units();
   const units = await Promise.all(names.map((name) => client.unit(unitNameOf(name))));
   return units.filter((unit) => unit !== null);
 }
@@ -98,7 +98,7 @@ export async function fetchUnitsIncludingKept(
 ): Promise<readonly SelectableUnit[]> {
   const units = await fetchUnitsForArguments(client, args);
   const known = new Set(units.map(({ name }) => name));
-  const isKnown = (word: string): boolean => !isPattern(word) && known.has(unitNameOf(word));
+  const isKnown = (word: string): boolean => !isUnitGlob(word) && known.has(unitNameOf(word));
   if (args.flatMap(expandBraces).every(isKnown)) return units;
   const restore = await client.restore().catch(nullOnErrorCode('no-such-path'));
   const copies = restore?.copies.filter(({ outcome }) => outcome === 'kept-unknown') ?? [];

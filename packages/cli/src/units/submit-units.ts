@@ -8,22 +8,22 @@ import {
   tryParseUnitFile,
 } from '@muster/core';
 import { treesNamedIn } from '@muster/core/files';
-import type { UnitRequest, UnitResultBody } from '@muster/protocol';
-import { alreadyReportedError, OperationError, UsageError } from '../args/errors.ts';
-import { behaviourByProgram } from '../args/program-name.ts';
+import type { UnitWriteRequest, UnitWriteResultBody } from '@muster/protocol';
+import { alreadyReportedError, CommandFailedError, UsageError } from '../args/errors.ts';
+import { behaviourByCliName } from '../args/program-name.ts';
 import type { ProgramName } from '../args/program-name.ts';
-import { readLimited } from '../args/read-file.ts';
-import type { Context } from '../connection/context.ts';
-import { isPattern } from '../directory/file-names.ts';
+import { readFileWithLimit } from '../args/read-file.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { isUnitGlob } from '../directory/file-names.ts';
 import { locationOfMergedLine } from '../directory/merge-options.ts';
 import { formatProblem } from '../directory/problems.ts';
 import {
-  FilesResolver,
+  XFilesDigestWriter,
   importTreeUploader,
   storeAfterTreeUpload,
 } from '../files/files-resolver.ts';
 import type { LocalTrees } from '../files/local-tree.ts';
-import { openReporter, waitTimeoutMs } from '../progress/change-options.ts';
+import { createUnitReporter, waitTimeoutMs } from '../progress/change-options.ts';
 import type { UnitWaitOptions } from '../progress/change-options.ts';
 import { splitWaitedAndTriggered, throwOnConflicts } from './change-units.ts';
 import { checkQuadlets } from './check-quadlets.ts';
@@ -31,17 +31,17 @@ import {
   printFailedChangeNotice,
   printManualChangeNotice,
   printUnitWarnings,
-  rollingWait,
+  rollingWaitField,
 } from './notices.ts';
 import { readUnitFile } from './read-unit-file.ts';
 import { fetchUnitsForArguments, matchUnits } from './select-units.ts';
 import { instanceNeededHint } from './template-hint.ts';
 import { addTemplatesOfInstances, findUnitSources, ignoredDropInWarnings } from './unit-sources.ts';
-import type { UnitSource } from './unit-sources.ts';
+import type { UnitArgumentSource } from './unit-sources.ts';
 import { findLineOfMessage } from './verify-unit.ts';
 import { waitForUnits } from './wait-for-units.ts';
 
-export interface LaunchOptions extends UnitWaitOptions {
+export interface LoadOrStartOptions extends UnitWaitOptions {
   readonly rolling?: boolean;
 }
 
@@ -64,14 +64,14 @@ interface UnitSubmission {
  * @throws {UsageError} if --replace is given for a unit without a file
  */
 export async function submitUnits(
-  context: Context,
+  context: CommandContext,
   submission: UnitSubmission,
 ): Promise<{
   revision: number;
-  results: (UnitResultBody & { isStoredOnly: boolean })[];
+  results: (UnitWriteResultBody & { isStoredOnly: boolean })[];
   loadedOnly: ReadonlySet<string>;
 }> {
-  const send = (requests: readonly UnitRequest[], trees: LocalTrees) =>
+  const send = (requests: readonly UnitWriteRequest[], trees: LocalTrees) =>
     writeUnits(context, submission, requests, trees);
   const { answer, storedOnly, loadedOnly } = await sendUnits(context, submission, send);
   const { revision, units } = answer;
@@ -87,9 +87,9 @@ export async function submitUnits(
 
 /** Uploads the trees that the requests refer to, and then writes the units. */
 async function writeUnits(
-  { terminal, connect }: Context,
+  { terminal, connect }: CommandContext,
   { output = 'text' }: UnitSubmission,
-  requests: readonly UnitRequest[],
+  requests: readonly UnitWriteRequest[],
   read: LocalTrees,
 ): ReturnType<ApiClient['writeUnits']> {
   const client = connect();
@@ -118,18 +118,18 @@ interface SendUnitsResult<T> {
  * @throws the errors of submitUnits
  */
 export async function sendUnits<
-  T extends { readonly units: readonly Pick<UnitResultBody, 'name' | 'warnings'>[] },
+  T extends { readonly units: readonly Pick<UnitWriteResultBody, 'name' | 'warnings'>[] },
 >(
-  context: Context,
+  context: CommandContext,
   { args, replace = false, rolling = false, desiredState }: UnitSubmission,
-  send: (requests: readonly UnitRequest[], trees: LocalTrees) => Promise<T>,
+  send: (requests: readonly UnitWriteRequest[], trees: LocalTrees) => Promise<T>,
 ): Promise<SendUnitsResult<T>> {
   const client = context.connect();
   const found = readSources(context, await replacePatterns(client, args));
   if (rolling && !replace) throw new UsageError('--rolling has an effect with --replace only');
   if (replace) refuseWithoutContent(found);
   if (replace && desiredState === 'loaded') await refuseLaunched(context, client, found);
-  const { submitsTemplates } = behaviourByProgram[context.programName];
+  const { submitsTemplates } = behaviourByCliName[context.programName];
   const sources = submitsTemplates
     ? addTemplatesOfInstances(found)
     : await copyTemplates(client, found, replace);
@@ -160,9 +160,9 @@ export async function sendUnits<
  * ignored file causes only a warning, and links may point anywhere.
  */
 function readSources(
-  { terminal, programName }: Context,
+  { terminal, programName }: CommandContext,
   args: readonly string[],
-): readonly UnitSource[] {
+): readonly UnitArgumentSource[] {
   const { sources, problems } = findUnitSources(args);
   for (const problem of problems) {
     const text = formatProblem(problem);
@@ -182,7 +182,7 @@ function readSources(
 /** Returns the units that `start` should only load. Launched ones are excluded, to keep running. */
 async function findLoadedOnly(
   client: ApiClient,
-  sources: readonly UnitSource[],
+  sources: readonly UnitArgumentSource[],
 ): Promise<Set<string>> {
   const names = new Set(
     sources.filter(({ merged }) => merged?.desiredState === 'loaded').map(({ name }) => name),
@@ -196,15 +196,15 @@ async function findLoadedOnly(
 export interface LaunchPlan {
   readonly args: readonly string[];
   readonly desiredState: 'loaded' | 'launched';
-  readonly options: LaunchOptions;
+  readonly options: LoadOrStartOptions;
 }
 
 /** Implements load and start: stores the units, then waits until each has the desired state. */
-export async function launchUnits(context: Context, plan: LaunchPlan): Promise<void> {
+export async function loadOrStartUnits(context: CommandContext, plan: LaunchPlan): Promise<void> {
   const { programName } = context;
   const { args, desiredState, options } = plan;
   const verb = desiredState === 'loaded' ? 'load' : 'start';
-  const reporter = await openReporter(context, options);
+  const reporter = await createUnitReporter(context, options);
   const submission = { ...options, args, desiredState };
   const { revision, results, loadedOnly } = await submitUnits(context, submission);
   const named = results.filter(({ isStoredOnly }) => !isStoredOnly);
@@ -218,7 +218,7 @@ export async function launchUnits(context: Context, plan: LaunchPlan): Promise<v
       units,
       until,
       unchanged: new Set(unchanged.map(({ name }) => name)),
-      ...rollingWait(results),
+      ...rollingWaitField(results),
       afterRevision: revision,
       limitMs: limitMs === null ? null : Math.max(Math.min(1, limitMs), limitMs - spentMs),
     });
@@ -232,17 +232,17 @@ export async function launchUnits(context: Context, plan: LaunchPlan): Promise<v
 
 /** Reads the unit files, and the sources that they name. */
 async function readTexts(
-  { terminal, connect }: Context,
-  sources: readonly UnitSource[],
+  { terminal, connect }: CommandContext,
+  sources: readonly UnitArgumentSource[],
   replace: boolean,
-): Promise<{ texts: Map<UnitSource, string>; trees: LocalTrees }> {
-  const binder = new FilesResolver({
+): Promise<{ texts: Map<UnitArgumentSource, string>; trees: LocalTrees }> {
+  const binder = new XFilesDigestWriter({
     terminal,
     connect,
     isProject: false,
     ...(replace && { isUnchanged: false }),
   });
-  const texts = new Map<UnitSource, string>();
+  const texts = new Map<UnitArgumentSource, string>();
   for (const source of sources) {
     const { name, path, merged } = source;
     if (path === null) continue;
@@ -253,10 +253,10 @@ async function readTexts(
 }
 
 function requestFor(
-  { name, isStoredOnly }: UnitSource,
+  { name, isStoredOnly }: UnitArgumentSource,
   file: string | undefined,
   { replace, rolling, desiredState }: Pick<UnitSubmission, 'replace' | 'rolling' | 'desiredState'>,
-): UnitRequest {
+): UnitWriteRequest {
   return {
     name,
     ...(file === undefined ? {} : { file }),
@@ -267,7 +267,7 @@ function requestFor(
   };
 }
 
-function refuseWithoutContent(sources: readonly UnitSource[]): void {
+function refuseWithoutContent(sources: readonly UnitArgumentSource[]): void {
   const withoutFile = sources.find(({ path, template }) => path === null && template === null);
   if (withoutFile === undefined) return;
   throw new UsageError(`--replace: there is no file ${withoutFile.name} to replace the unit with`);
@@ -275,9 +275,9 @@ function refuseWithoutContent(sources: readonly UnitSource[]): void {
 
 /** Refuses `load --replace` for a launched unit, because it would also stop the unit. */
 async function refuseLaunched(
-  { terminal }: Context,
+  { terminal }: CommandContext,
   client: ApiClient,
-  sources: readonly UnitSource[],
+  sources: readonly UnitArgumentSource[],
 ): Promise<void> {
   const names = sources.filter(({ isStoredOnly }) => !isStoredOnly).map(({ name }) => name);
   const requested = new Set(names);
@@ -290,19 +290,19 @@ async function refuseLaunched(
       `Unit ${name} is launched, and load would stop it: use start --replace, or stop it first`,
     );
   }
-  throw new OperationError('nothing was stored');
+  throw new CommandFailedError('nothing was stored');
 }
 
 /** Replaces each pattern by the matching units of the cluster, except templates. */
 async function replacePatterns(client: ApiClient, args: readonly string[]): Promise<string[]> {
-  if (!args.some(isPattern)) return [...args];
+  if (!args.some(isUnitGlob)) return [...args];
   const units = await client.units();
   return args.flatMap((argument) => {
-    if (!isPattern(argument)) return [argument];
+    if (!isUnitGlob(argument)) return [argument];
     const names = matchUnits(argument, units)
       .map(({ name }) => name)
       .filter((name) => !parseUnitName(name).isTemplate);
-    if (names.length === 0) throw new OperationError(`no unit matches "${argument}"`);
+    if (names.length === 0) throw new CommandFailedError(`no unit matches "${argument}"`);
     return names;
   });
 }
@@ -314,9 +314,9 @@ async function replacePatterns(client: ApiClient, args: readonly string[]): Prom
  */
 async function copyTemplates(
   client: ApiClient,
-  sources: readonly UnitSource[],
+  sources: readonly UnitArgumentSource[],
   replace: boolean,
-): Promise<UnitSource[]> {
+): Promise<UnitArgumentSource[]> {
   const instances = sources.filter(({ template }) => template !== null);
   const names = instances.flatMap(({ name, template }) => [name, template?.name ?? name]);
   const known = new Set((await fetchUnitsForArguments(client, names)).map(({ name }) => name));
@@ -329,9 +329,9 @@ async function copyTemplates(
 }
 
 async function sendOrExplain<T>(
-  context: Context,
-  send: (requests: readonly UnitRequest[]) => Promise<T>,
-  batch: { requests: readonly UnitRequest[]; sources: readonly UnitSource[] },
+  context: CommandContext,
+  send: (requests: readonly UnitWriteRequest[]) => Promise<T>,
+  batch: { requests: readonly UnitWriteRequest[]; sources: readonly UnitArgumentSource[] },
 ): Promise<T> {
   const { terminal, programName } = context;
   try {
@@ -365,12 +365,12 @@ interface SubmitRefusal {
 /** @param sources - the units of the refused request */
 function describeRefusal(
   problems: readonly Problem[],
-  sources: readonly UnitSource[],
+  sources: readonly UnitArgumentSource[],
   { programName, verb }: { readonly programName: ProgramName; readonly verb: 'load' | 'start' },
 ): SubmitRefusal {
   const byName = new Map(sources.map((source) => [source.name, source]));
   const others = problems.filter(({ code }) => code !== 'other-content');
-  if (behaviourByProgram[programName].keepsOtherContent && others.length === 0) {
+  if (behaviourByCliName[programName].keepsOtherContent && others.length === 0) {
     return {
       lines: problems.map((problem) => differenceText(problem, byName.get(problem.name))),
       kept: new Set(problems.map(({ name }) => name)),
@@ -392,14 +392,14 @@ function describeRefusal(
   return { lines: [...new Set(lines)], kept: null };
 }
 
-function problemText(problem: Problem, source: UnitSource | undefined): string {
+function problemText(problem: Problem, source: UnitArgumentSource | undefined): string {
   const { code, message, reason } = problem;
   const hint = code === 'other-content' ? '; add --replace to overwrite it' : '';
   return isAboutFile(problem) ? `${placeOf(problem, source)}: ${reason}` : `${message}${hint}`;
 }
 
 /** Formats a position such as `units/web.service:12`. */
-function placeOf({ name, line, reason }: Problem, source: UnitSource | undefined): string {
+function placeOf({ name, line, reason }: Problem, source: UnitArgumentSource | undefined): string {
   const { merged, path = null } = source ?? {};
   const text = merged === undefined ? path && textIfValid(path) : serializeUnitFile(merged);
   const at = line ?? findLineOfMessage(reason, [...optionsWithLineNumbers(text ?? '')]);
@@ -411,7 +411,7 @@ function placeOf({ name, line, reason }: Problem, source: UnitSource | undefined
 /** Rereads a file to find an error's line. Returns null if it has become unreadable or invalid. */
 function textIfValid(path: string): string | null {
   try {
-    const text = decodeText(readLimited(path));
+    const text = decodeText(readFileWithLimit(path));
     return tryParseUnitFile(text) && text;
   } catch {
     return null;
@@ -422,12 +422,12 @@ function isAboutFile({ code }: Problem): boolean {
   return code === 'unit-file' || code === 'unit-file-syntax';
 }
 
-function differenceText({ name }: Problem, source: UnitSource | undefined): string {
+function differenceText({ name }: Problem, source: UnitArgumentSource | undefined): string {
   const what = source?.template === null ? 'unit file' : 'template unit file';
   return `WARNING: Unit ${name} in registry differs from local ${what} ${source?.path ?? name}. Add --replace to override.`;
 }
 
-function fleetText(problem: Problem, source: UnitSource | undefined): string {
+function fleetText(problem: Problem, source: UnitArgumentSource | undefined): string {
   const { name, code, message, reason } = problem;
   const prefix = 'Error creating units: ';
   if (isAboutFile(problem)) {

@@ -10,8 +10,8 @@ import {
 } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
 import { expandBraces } from '../args/expand-braces.ts';
-import { fileProblem } from '../args/file-problem.ts';
-import { diskTree } from '../directory/disk-tree.ts';
+import { describeFsError } from '../args/file-problem.ts';
+import { diskFileReader } from '../directory/disk-tree.ts';
 import { hasUnitType, unitFileNameOf, unitNameOf } from '../directory/file-names.ts';
 import type { DirectoryProblem } from '../directory/problems.ts';
 import { isVolumeOrNetwork } from '../directory/quadlet-files.ts';
@@ -20,7 +20,7 @@ import type { DirectoryUnit } from '../directory/read-directory.ts';
 import { subdirectoryHint } from '../directory/subdirectory-hint.ts';
 
 /** A unit that the command line names, and where its content comes from. */
-export interface UnitSource {
+export interface UnitArgumentSource {
   readonly name: string;
   /** The unit file; null if the unit has to exist in the cluster already. */
   readonly path: string | null;
@@ -40,7 +40,7 @@ export interface UnitSource {
 
 interface FoundUnitSources {
   /** The units, without duplicates. */
-  readonly sources: readonly UnitSource[];
+  readonly sources: readonly UnitArgumentSource[];
   /** The problems in the directories. Units that could not be read are not in `sources`. */
   readonly problems: readonly DirectoryProblem[];
   /** The project that the directories name. */
@@ -64,7 +64,7 @@ export function findUnitSources(args: readonly string[]): FoundUnitSources {
     if (kind === 'empty') {
       const empty = directories.includes(directory) ? [directory] : directories;
       throw new UsageError(
-        `there is no unit file in ${directory}${subdirectoryHint(empty, diskTree(empty))}`,
+        `there is no unit file in ${directory}${subdirectoryHint(empty, diskFileReader(empty))}`,
       );
     }
     if (directories.includes(directory))
@@ -78,7 +78,7 @@ export function findUnitSources(args: readonly string[]): FoundUnitSources {
 }
 
 /** Returns a warning for each directory of drop-ins beside a file that is read on its own. */
-export function ignoredDropInWarnings(sources: readonly UnitSource[]): string[] {
+export function ignoredDropInWarnings(sources: readonly UnitArgumentSource[]): string[] {
   const merged = new Set(sources.map((source) => source.merged?.path));
   const files = sources.flatMap(({ name, path: file, template }) => {
     if (file !== null) return merged.has(file) ? [] : [file];
@@ -98,7 +98,9 @@ export function ignoredDropInWarnings(sources: readonly UnitSource[]): string[] 
 }
 
 /** Adds the template files of instances. Each template comes before its instances. */
-export function addTemplatesOfInstances(sources: readonly UnitSource[]): UnitSource[] {
+export function addTemplatesOfInstances(
+  sources: readonly UnitArgumentSource[],
+): UnitArgumentSource[] {
   return eachOnce(
     sources.flatMap((source) => {
       const { template } = source;
@@ -111,8 +113,8 @@ export function addTemplatesOfInstances(sources: readonly UnitSource[]): UnitSou
   );
 }
 
-function eachOnce(sources: readonly UnitSource[]): UnitSource[] {
-  const found = new Map<string, UnitSource>();
+function eachOnce(sources: readonly UnitArgumentSource[]): UnitArgumentSource[] {
+  const found = new Map<string, UnitArgumentSource>();
   for (const source of sources) {
     const known = found.get(source.name);
     found.set(source.name, known === undefined ? source : combine(known, source));
@@ -121,7 +123,7 @@ function eachOnce(sources: readonly UnitSource[]): UnitSource[] {
 }
 
 /** Merges two sources that name the same unit. */
-function combine(first: UnitSource, second: UnitSource): UnitSource {
+function combine(first: UnitArgumentSource, second: UnitArgumentSource): UnitArgumentSource {
   refuseTwoFiles(first, second);
   const [one, other] = second.merged === undefined ? [first, second] : [second, first];
   // A unit that the command line names has precedence over the same unit as a mere dependency.
@@ -131,7 +133,7 @@ function combine(first: UnitSource, second: UnitSource): UnitSource {
   return { ...one, isStoredOnly: false, merged: { ...one.merged, desiredState: 'launched' } };
 }
 
-function refuseTwoFiles(known: UnitSource, { name, path: file }: UnitSource): void {
+function refuseTwoFiles(known: UnitArgumentSource, { name, path: file }: UnitArgumentSource): void {
   const before = known.path;
   if (before === null || file === null || path.resolve(before) === path.resolve(file)) return;
   throw new UsageError(`${before} and ${file} are both the unit ${name}`);
@@ -162,7 +164,7 @@ function findFile(directory: string, name: string): string | null {
 }
 
 /** Resolves an argument to a unit source, or returns it unchanged if it is a directory. */
-function sourceOrDirectory(argument: string): UnitSource | string {
+function sourceOrDirectory(argument: string): UnitArgumentSource | string {
   const directory = path.dirname(argument);
   const name = unitNameOf(argument);
   const fileName = unitFileNameOf(path.basename(argument));
@@ -201,7 +203,7 @@ function refuseMisnamed(argument: string): void {
 }
 
 /** Converts the units of a directory to sources, with templates first. */
-function sourcesOfDirectory(units: readonly DirectoryUnit[]): UnitSource[] {
+function sourcesOfDirectory(units: readonly DirectoryUnit[]): UnitArgumentSource[] {
   const isTemplate = ({ name }: DirectoryUnit): boolean => parseUnitName(name).isTemplate;
   return [...units.filter(isTemplate), ...units.filter((unit) => !isTemplate(unit))].map(
     (unit) => ({
@@ -227,7 +229,7 @@ function readStats(file: string): Stats | null {
   try {
     return statSync(file);
   } catch (cause) {
-    const { code, text } = fileProblem(cause);
+    const { code, text } = describeFsError(cause);
     if (code === 'ENOENT' || code === 'ENOTDIR' || code === 'ENAMETOOLONG') return null;
     // The current directory is not readable, but the argument may still name a unit of the cluster.
     if (code === 'EACCES' && path.dirname(file) === '.') return null;

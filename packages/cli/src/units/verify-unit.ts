@@ -10,7 +10,7 @@ import {
   UnitFileSyntaxError,
   unknownFleetOptions,
 } from '@muster/core';
-import type { KnownUnit, SystemdFinding, UnitOption } from '@muster/core';
+import type { CompanionUnit, SystemdFinding, UnitOption } from '@muster/core';
 
 /** An error or a warning about a unit file. */
 export interface LintFinding {
@@ -31,7 +31,7 @@ interface KnownOthers {
   readonly podmanRefusal?: string | undefined;
   /** Warnings that containers on a shared network may be placed on different machines. */
   readonly networkWarnings?: readonly string[] | undefined;
-  readonly findUnit?: (name: string) => KnownUnit | null;
+  readonly findUnit?: (name: string) => CompanionUnit | null;
 }
 
 type Located = UnitOption & { readonly line: number };

@@ -1,16 +1,16 @@
-import type { WaitLine, WaitTarget } from '@muster/protocol';
-import { InterruptedError, OperationError } from '../args/errors.ts';
-import type { Context } from '../connection/context.ts';
+import type { WaitProgressLine, AwaitedUnitState } from '@muster/protocol';
+import { InterruptedError, CommandFailedError } from '../args/errors.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { pluralize } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { fetchInvocationLog, indentLogLines } from '../progress/invocation-log.ts';
-import { messageIntervalMs } from '../progress/poll-operation.ts';
+import { waitMessageIntervalMs } from '../progress/poll-operation.ts';
 import type { UnitReporter } from '../progress/unit-reporter.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
 
 interface UnitWaitPlan {
   readonly units: readonly string[];
-  readonly until: WaitTarget;
+  readonly until: AwaitedUnitState;
   /** Machine ids; null or absent for all machines that have the units. */
   readonly machines?: readonly string[] | null;
   /**
@@ -33,7 +33,7 @@ const repeatIntervalMs = 60_000;
  * @throws {InterruptedError}
  */
 export async function waitForUnits(
-  { connect, terminal }: Context,
+  { connect, terminal }: CommandContext,
   reporter: UnitReporter,
   plan: UnitWaitPlan,
 ): Promise<void> {
@@ -47,7 +47,7 @@ export async function waitForUnits(
     const request = { units, until, machines, afterRevision, timeoutMs: limitMs, ...known };
     let hasShownRun = false;
     for await (const line of client.wait(request, signal)) {
-      if (line.type === 'error') throw new OperationError(line.message);
+      if (line.type === 'error') throw new CommandFailedError(line.message);
       if (line.type === 'waiting') reportWaiting(line);
       else if (line.type === 'end') {
         counts.pending = line.pending.length;
@@ -73,24 +73,32 @@ export async function waitForUnits(
   const left = counts.failed + counts.pending;
   if (left === 0) return;
   const what = `${left} of ${pluralize(units.length, 'unit')}`;
-  throw new OperationError(`${what} did not become ${until === 'absent' ? 'destroyed' : until}`);
+  throw new CommandFailedError(
+    `${what} did not become ${until === 'absent' ? 'destroyed' : until}`,
+  );
 }
 
 /** Adds a note if the unit was not started because it has already run to its end. */
-function withNote<T extends Extract<WaitLine, { type: 'done' }>>(line: T, plan: UnitWaitPlan): T {
+function withNote<T extends Extract<WaitProgressLine, { type: 'done' }>>(
+  line: T,
+  plan: UnitWaitPlan,
+): T {
   if (!line.hasEnded || plan.unchanged?.has(line.unit) !== true) return line;
   const note = 'it has run already; restart runs it again';
   return { ...line, note: line.note === null ? note : `${line.note}; ${note}` };
 }
 
-function waitingReporter(terminal: Terminal): (line: WaitLine & { type: 'waiting' }) => void {
+function waitingReporter(
+  terminal: Terminal,
+): (line: WaitProgressLine & { type: 'waiting' }) => void {
   let last = { text: '', at: Date.now() };
   return ({ pending, examples: [first] }) => {
     if (first === undefined) return;
     const others = pending === 1 ? '' : ` and ${pending - 1} more`;
     const text = `waiting for ${first.unit}${others}: ${first.why}`;
     if (terminal.isLive) return terminal.progress(text);
-    if (Date.now() - last.at < (text === last.text ? repeatIntervalMs : messageIntervalMs)) return;
+    if (Date.now() - last.at < (text === last.text ? repeatIntervalMs : waitMessageIntervalMs))
+      return;
     last = { text, at: Date.now() };
     terminal.printError(text);
   };

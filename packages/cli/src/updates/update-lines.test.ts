@@ -1,4 +1,4 @@
-import { updateReasonText } from './update-lines.ts';
+import { osUpdateReasonText } from './update-lines.ts';
 
 const unwell = {
   machine: 'm1',
@@ -20,5 +20,5 @@ test.each([
   ['a is down', 'not well: a is down'],
   ['b is down', 'not well: a is down; b is down'],
 ])('a machine that waits because %s does not repeat its problem', (why, text) => {
-  expect(updateReasonText({ ...unwell, why }, (id) => id)).toBe(text);
+  expect(osUpdateReasonText({ ...unwell, why }, (id) => id)).toBe(text);
 });

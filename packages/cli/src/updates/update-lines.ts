@@ -1,16 +1,20 @@
 import { formatTimeSpan } from '@muster/core';
-import type { UpdatesBody } from '@muster/protocol';
+import type { OsUpdatesBody } from '@muster/protocol';
 import { labelAndEscape, machineLabel } from '../output/machine-label.ts';
 import { escapeControls } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
 import type { TableCell } from '../output/table.ts';
 import { ageText } from '../output/time-text.ts';
 
-export type MachineUpdate = UpdatesBody['machines'][number];
-type Group = UpdatesBody['groups'][number];
+export type MachineOsUpdateRow = OsUpdatesBody['machines'][number];
+type Group = OsUpdatesBody['groups'][number];
 
 /** The output of `musterctl updates`: a table of groups, and one of machines. */
-export function updateStatusLines(body: UpdatesBody, now: number, hasColour: boolean): string[] {
+export function osUpdateStatusLines(
+  body: OsUpdatesBody,
+  now: number,
+  hasColour: boolean,
+): string[] {
   const { groups, machines, absent = [] } = body;
   const nameOf = hostnameLookup(body);
   const inUse = [...machines, ...absent].flatMap(({ group }) => group ?? []);
@@ -35,7 +39,7 @@ export function updateStatusLines(body: UpdatesBody, now: number, hasColour: boo
       `${each.version ?? '-'}${each.nextVersion === null ? '' : ` -> ${each.nextVersion}`}`,
     ),
     escapeControls(each.kernel ?? '-'),
-    updateReasonText(each, nameOf),
+    osUpdateReasonText(each, nameOf),
   ]);
   const absentRows = absent.map(({ machine, group }) => [
     nameOf(machine),
@@ -55,17 +59,17 @@ export function updateStatusLines(body: UpdatesBody, now: number, hasColour: boo
 }
 
 /** The lines of `musterctl status` for machines that are being rebooted. */
-export function rebootStatusLines(body: UpdatesBody): string[] {
+export function rebootStatusLines(body: OsUpdatesBody): string[] {
   const nameOf = hostnameLookup(body);
   return body.machines
     .filter(({ task, state }) => task === 'reboot' && state !== 'waiting')
     .map(
       (each) =>
-        `  Reboot of ${nameOf(each.machine)}: ${each.state}, ${updateReasonText(each, nameOf)}`,
+        `  Reboot of ${nameOf(each.machine)}: ${each.state}, ${osUpdateReasonText(each, nameOf)}`,
     );
 }
 
-export function updateSettingsLines(name: string, group: Group | null): string[] {
+export function updateGroupLines(name: string, group: Group | null): string[] {
   if (group === null)
     return [`Updates of the group ${name} are off: no machine of it is rebooted unasked.`];
   const { slots, zone, window, settleMs, paused, windowState } = group;
@@ -81,15 +85,15 @@ export function updateSettingsLines(name: string, group: Group | null): string[]
   ];
 }
 
-export function hostnameLookup({ machines, absent = [] }: UpdatesBody): (id: string) => string {
+export function hostnameLookup({ machines, absent = [] }: OsUpdatesBody): (id: string) => string {
   const names = new Map(
     [...machines, ...absent].map(({ machine, hostname }) => [machine, hostname]),
   );
   return (id) => escapeControls(names.get(id) ?? machineLabel(id, null, false));
 }
 
-export function updateReasonText(
-  { why, problem, ailment, moved, of }: MachineUpdate,
+export function osUpdateReasonText(
+  { why, problem, ailment, moved, of }: MachineOsUpdateRow,
   nameOf: (id: string) => string,
 ): string {
   const progress =
@@ -100,7 +104,7 @@ export function updateReasonText(
 
 function groupState(
   group: Group | undefined,
-  machines: readonly MachineUpdate[],
+  machines: readonly MachineOsUpdateRow[],
   absent: number,
   nameOf: (id: string) => string,
 ): TableCell {
@@ -115,7 +119,7 @@ function groupState(
     : { text: `${count}, paused by ${group.paused.by}`, colour: 'yellow' };
 }
 
-function stateCell({ state, problem, task }: MachineUpdate): TableCell {
+function stateCell({ state, problem, task }: MachineOsUpdateRow): TableCell {
   // Say "current", because `updated` only means that no reboot is needed.
   if (state === 'updated') return 'current';
   if (problem !== null) return { text: state, colour: 'red' };

@@ -1,4 +1,4 @@
-import type { UnitRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol';
 import { httpError } from './guards.ts';
 
 /*
@@ -28,15 +28,21 @@ const reads: readonly AllowedRead[] = [
   { path: new RegExp(`^/v1/units/${unit}/journal$`), isStream: true, isSensitive: true },
 ];
 
-export function findAllowedRead(path: string): AllowedRead | null {
+export function findAllowedWebRead(path: string): AllowedRead | null {
   return reads.find((read) => read.path.test(path)) ?? null;
 }
 
 /** Validates a write from the page. @throws {ApiError} unless it only starts, stops or restarts */
-export function parseAllowedWrite(body: unknown): UnitRequest {
-  const { units, ...otherParts } = toRecord(body);
+export function parseAllowedWebWrite(body: unknown): UnitWriteRequest {
+  const { units, ...otherParts } = asPlainObject(body);
   const only: unknown = Array.isArray(units) && units.length === 1 ? units[0] : null;
-  const { name, desiredState, restart = false, startFailed = false, ...others } = toRecord(only);
+  const {
+    name,
+    desiredState,
+    restart = false,
+    startFailed = false,
+    ...others
+  } = asPlainObject(only);
   if (
     Object.keys({ ...otherParts, ...others }).length > 0 ||
     typeof name !== 'string' ||
@@ -54,6 +60,6 @@ export function parseAllowedWrite(body: unknown): UnitRequest {
   };
 }
 
-export function toRecord(value: unknown): Record<string, unknown> {
+export function asPlainObject(value: unknown): Record<string, unknown> {
   return typeof value === 'object' ? { ...value } : {};
 }

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { ApiError } from '@muster/client';
-import { readPeerUid } from './peer-user.ts';
+import { readTcpClientUid } from './peer-user.ts';
 
 /** An access check that runs before each request is handled. @throws {ApiError} to reject it */
 export type RequestGuard = (req: IncomingMessage, path: string) => Promise<void>;
@@ -30,7 +30,7 @@ export function loopbackGuard(users: ReadonlySet<number>): RequestGuard {
     }
     refuseOtherSites(req);
     if (process.platform !== 'linux' || admitted.has(socket)) return;
-    const user = await readPeerUid(socket);
+    const user = await readTcpClientUid(socket);
     if (user === null || !users.has(user)) {
       throw httpError(403, 'this page is only for the user who started musterctl web');
     }

@@ -4,15 +4,15 @@ import { pipeline } from 'node:stream/promises';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { messageOf } from '@muster/core';
-import { findAllowedRead, parseAllowedWrite, toRecord } from './allowed-calls.ts';
+import { findAllowedWebRead, parseAllowedWebWrite, asPlainObject } from './allowed-calls.ts';
 import { httpError, securityHeaders } from './guards.ts';
 import type { RequestGuard } from './guards.ts';
 import type { LoginLinks } from './links.ts';
-import type { PageFile } from './page-files.ts';
+import type { WebAsset } from './page-files.ts';
 
 interface Site {
   readonly client: ApiClient;
-  readonly files: ReadonlyMap<string, PageFile>;
+  readonly files: ReadonlyMap<string, WebAsset>;
   readonly guard: RequestGuard;
   /** Null behind a reverse proxy, which does the authentication, so that no token is needed. */
   readonly links: LoginLinks | null;
@@ -61,7 +61,7 @@ async function route(site: Site, req: IncomingMessage, res: ServerResponse): Pro
   if (call === 'GET /session') return sendJson(res, rights);
   if (call === 'POST /v1/units' && rights.canWrite)
     return sendJson(res, await write(client, await readJson(req)));
-  const read = req.method === 'GET' ? findAllowedRead(path) : null;
+  const read = req.method === 'GET' ? findAllowedWebRead(path) : null;
   if (read === null || (read.isSensitive && !rights.canInspect)) {
     throw httpError(403, 'the page may not make this call; use musterctl');
   }
@@ -80,14 +80,14 @@ async function route(site: Site, req: IncomingMessage, res: ServerResponse): Pro
 }
 
 function exchange(links: LoginLinks, body: unknown): { token: string } {
-  const { link } = toRecord(body);
+  const { link } = asPlainObject(body);
   const token = typeof link === 'string' ? links.exchange(link) : null;
   if (token === null) throw httpError(401, 'this link has been used, or is older than 5 minutes');
   return { token };
 }
 
 async function write(client: ApiClient, body: unknown): Promise<object> {
-  const request = parseAllowedWrite(body);
+  const request = parseAllowedWebWrite(body);
   // The unit must exist, or musterd would create an instance, whose name can end up in a command.
   if ((await client.unit(request.name))?.name !== request.name) {
     throw httpError(403, 'this unit does not exist, and the page cannot create units');
@@ -123,7 +123,7 @@ async function readJson(req: IncomingMessage): Promise<unknown> {
   }
 }
 
-function sendFile({ headers }: IncomingMessage, res: ServerResponse, file: PageFile): void {
+function sendFile({ headers }: IncomingMessage, res: ServerResponse, file: WebAsset): void {
   const takesGzip = /\bgzip\s*(?:,|$)/.test(headers['accept-encoding'] ?? '');
   res.setHeader('Content-Type', `${file.type}; charset=utf-8`);
   if (takesGzip) res.setHeader('Content-Encoding', 'gzip');

@@ -3,15 +3,15 @@ import { existsSync, lstatSync, unlinkSync } from 'node:fs';
 import { connect } from 'node:net';
 import type { Server } from 'node:net';
 import { dirname } from 'node:path';
-import { OperationError } from '../args/errors.ts';
-import { fileProblem } from '../args/file-problem.ts';
+import { CommandFailedError } from '../args/errors.ts';
+import { describeFsError } from '../args/file-problem.ts';
 
 /** Listens on 127.0.0.1, and returns the bound port. Port 0 picks any free one. */
 export async function listenOnPort(server: Server, port: number): Promise<number> {
   try {
     await once(server.listen(port, '127.0.0.1'), 'listening');
   } catch (cause) {
-    throw new OperationError(
+    throw new CommandFailedError(
       `cannot listen on 127.0.0.1:${port}: ${reasonOf(cause)}; choose another --port`,
       { cause },
     );
@@ -28,7 +28,7 @@ export async function listenOnSocket(server: Server, path: string): Promise<void
     await once(server.listen(path), 'listening');
   } catch (cause) {
     const why = existsSync(dirname(path)) ? reasonOf(cause) : 'its directory does not exist';
-    throw new OperationError(`cannot listen on unix:${path}: ${why}`, { cause });
+    throw new CommandFailedError(`cannot listen on unix:${path}: ${why}`, { cause });
   } finally {
     process.umask(mask);
   }
@@ -49,7 +49,7 @@ async function isAbandoned(path: string): Promise<boolean> {
 }
 
 function reasonOf(error: unknown): string {
-  return hasCode(error, 'EADDRINUSE') ? 'it is in use' : fileProblem(error).text;
+  return hasCode(error, 'EADDRINUSE') ? 'it is in use' : describeFsError(error).text;
 }
 
 function hasCode(error: unknown, code: string): boolean {

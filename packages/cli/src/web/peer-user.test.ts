@@ -1,4 +1,4 @@
-import { findPeerUid } from './peer-user.ts';
+import { findUidInProcNetTcp } from './peer-user.ts';
 
 const connection = { remoteAddress: '127.0.0.1', remotePort: 0xc001, localPort: 0x1f90 };
 const mapped = '0000000000000000FFFF00000100007F';
@@ -15,5 +15,5 @@ test.each([
   ['the same port of another address', '0200007F:C001 0100007F:1F90 01 0:0 00:0 0 1000 0 78', null],
   ['a connection to another port', '0100007F:C001 0100007F:0016 01 0:0 00:0 0 1000 0 78', null],
 ])('the user of %s', (_, row, user) => {
-  expect(findPeerUid(`${ourEnd}\n  1: ${row}\n`, connection)).toBe(user);
+  expect(findUidInProcNetTcp(`${ourEnd}\n  1: ${row}\n`, connection)).toBe(user);
 });

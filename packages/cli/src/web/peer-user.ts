@@ -1,30 +1,32 @@
 import { readFile } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { endianness } from 'node:os';
-import type { Context } from '../connection/context.ts';
+import type { CommandContext } from '../connection/context.ts';
 
 type Connection = Pick<Socket, 'remoteAddress' | 'remotePort' | 'localPort'>;
 
 const established = '01';
 
 /** Returns the ids of this user, of root, and of the user who called sudo. */
-export function trustedUids({ SUDO_UID: sudo = '' }: Context['environment']): ReadonlySet<number> {
+export function trustedUids({
+  SUDO_UID: sudo = '',
+}: CommandContext['environment']): ReadonlySet<number> {
   return new Set([0, process.getuid?.() ?? 0, ...(/^\d+$/.test(sudo) ? [Number(sudo)] : [])]);
 }
 
 /** Returns the uid of the client of a loopback connection, or null if it is not found. */
-export async function readPeerUid(connection: Connection): Promise<number | null> {
+export async function readTcpClientUid(connection: Connection): Promise<number | null> {
   // Read each table twice, because Linux can skip a row while other sockets close.
   for (const name of ['tcp', 'tcp6', 'tcp', 'tcp6']) {
     const table = await readFile(`/proc/net/${name}`, 'utf8').catch(() => '');
-    const user = findPeerUid(table, connection);
+    const user = findUidInProcNetTcp(table, connection);
     if (user !== null) return user;
   }
   return null;
 }
 
 /** @param table - the text of /proc/net/tcp or tcp6, see proc_net(5) */
-export function findPeerUid(
+export function findUidInProcNetTcp(
   table: string,
   { remoteAddress = '', remotePort = 0, localPort = 0 }: Connection,
 ): number | null {

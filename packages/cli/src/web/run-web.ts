@@ -1,13 +1,13 @@
 import { createServer } from 'node:http';
 import type { ApiClient } from '@muster/client';
 import { untilAborted } from '@muster/core';
-import type { Context } from '../connection/context.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
 import { loopbackGuard, reverseProxyGuard } from './guards.ts';
 import { handleWebRequest } from './handle-request.ts';
 import { LoginLinks } from './links.ts';
 import { listenOnPort, listenOnSocket } from './listen.ts';
-import { pageFiles } from './page-files.ts';
+import { webAssets } from './page-files.ts';
 import { trustedUids } from './peer-user.ts';
 
 export interface WebOptions {
@@ -19,11 +19,11 @@ export interface WebOptions {
 
 /** Serves the web page until Ctrl-C. It starts listening only after the API has responded once. */
 export async function runWebServer(
-  { terminal, environment }: Context,
+  { terminal, environment }: CommandContext,
   client: ApiClient,
   { readOnly = false, port = 0, listen }: WebOptions,
 ): Promise<void> {
-  const files = pageFiles();
+  const files = webAssets();
   // An older musterd has no roles, and lets every caller do everything.
   const { role = 'admin', project } = await client.version();
   const canInspect = role === 'admin' || project !== undefined;

@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { ProjectRevision } from '../model/project.ts';
 import type { Revision } from '../model/unit.ts';
-import { dueUnitWrites, wantedRevision } from '../projects/pending-writes.ts';
+import { dueUnitWrites, currentProjectRevision } from '../projects/pending-writes.ts';
 import type { DueUnitWrite } from '../projects/pending-writes.ts';
 import { rolloutScope } from '../projects/rollout-scope.ts';
 import { isRestorePending, wasWrittenDuringHold } from '../recovery/restore.ts';
@@ -22,7 +22,7 @@ export function undosPendingInHold(snapshot: ClusterSnapshot): PendingUndos {
   const changed = new Map<string, DueUnitWrite>();
   const pruned = new Set<string>();
   for (const project of isRestorePending(snapshot.restore) ? snapshot.projects.values() : []) {
-    const revision = wantedRevision(snapshot, project);
+    const revision = currentProjectRevision(snapshot, project);
     if (revision === null || !wasWrittenDuringHold(snapshot.restore, revision.createRevision))
       continue;
     projects.push(project.name);

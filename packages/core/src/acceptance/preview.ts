@@ -1,11 +1,11 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
 import type { Assignment } from '../model/assignment.ts';
-import { isJobDone } from '../model/job-run.ts';
+import { isOnceJobDone } from '../model/job-run.ts';
 import { isCordonedOrDraining } from '../model/maintenance.ts';
 import type { Project } from '../model/project.ts';
 import type { UnitState } from '../model/unit-state.ts';
-import { dueUnitWrites, isRolledOut, wantedRevision } from '../projects/pending-writes.ts';
+import { dueUnitWrites, isRolledOut, currentProjectRevision } from '../projects/pending-writes.ts';
 import type { DueUnitWrite } from '../projects/pending-writes.ts';
 import type { KeptCopy } from '../recovery/kept.ts';
 import { wasWrittenDuringHold } from '../recovery/restore.ts';
@@ -13,7 +13,7 @@ import { isDown } from '../status/activity.ts';
 import { failureBlockingNewFile } from '../status/failed-change.ts';
 import { isKeptCopyReleased, keptCopiesOf, keptCopyDifference } from '../status/kept-copies.ts';
 import { jobRunContentHash } from '../unit-facts/run-content.ts';
-import { factsOf, unitFactsIn } from '../unit-facts/unit-facts.ts';
+import { unitFactsOf, unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { undosPendingInHold } from './pending-undos.ts';
 import type { PendingUndos } from './pending-undos.ts';
 
@@ -184,7 +184,7 @@ function stops(snapshot: ClusterSnapshot, state: UnitState, undos: PendingUndos)
 
 /** Returns the units that a rollout has yet to create or launch. */
 function dueLaunches(snapshot: ClusterSnapshot, project: Project): string[] {
-  const revision = wantedRevision(snapshot, project);
+  const revision = currentProjectRevision(snapshot, project);
   return (revision === null ? [] : dueUnitWrites(snapshot, project, revision).due)
     .filter((due) => due.desiredState === 'launched' && due.current?.desiredState !== 'launched')
     .map(({ name }) => name)
@@ -263,7 +263,7 @@ function relocationTo(
     .map((each) => each.machine)
     .sort();
   const home = snapshot.homes.get(unit)?.machine;
-  const setsHome = home === undefined ? factsOf(unit, kept.excerpt).isSticky : home !== machine;
+  const setsHome = home === undefined ? unitFactsOf(unit, kept.excerpt).isSticky : home !== machine;
   return from.length === 0 && !setsHome ? [] : [{ unit, machine, from, setsHome }];
 }
 
@@ -310,7 +310,7 @@ function isFinished(snapshot: ClusterSnapshot, unit: string, hash: string): bool
   // An open run can begin only in the boot for which it was permitted.
   const isOpen =
     run.outcome === 'open' && snapshot.machines.get(run.machine)?.bootId === run.bootId;
-  return !isOpen || isJobDone(snapshot.states.get(unit)?.get(run.machine)?.mark?.stage);
+  return !isOpen || isOnceJobDone(snapshot.states.get(unit)?.get(run.machine)?.mark?.stage);
 }
 
 function starting(

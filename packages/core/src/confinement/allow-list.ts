@@ -7,7 +7,7 @@ import { fleetSection, lastFleetLine } from '../options/option-values.ts';
 import { parsePorts } from '../options/ports.ts';
 import { readResources } from '../options/resources.ts';
 import { groupBy } from '../runtime/group-by.ts';
-import { closestWithin } from '../text/suggestions.ts';
+import { closestWordWithin } from '../text/suggestions.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { expandSpecifiers, parseUnitName } from '../unit-file/unit-name.ts';
 import { isPositiveIntegerUpTo, parseStrictBytes, parseStrictMilliCpus } from './amounts.ts';
@@ -18,24 +18,29 @@ import {
   projectPrefix,
 } from './ownership.ts';
 import type { RuleViolation } from './refusal.ts';
-import { formatPortSpan, unitOwnedDirectories, spansCoverPorts, splitAtBlanks } from './sandbox.ts';
+import {
+  formatPortSpan,
+  unitOwnedDirectories,
+  spansCoverPorts,
+  splitAtSpacesAndTabs,
+} from './sandbox.ts';
 import type { SandboxLimits } from './sandbox.ts';
 
 /** The part of `ProjectLimits` that concerns a single text. */
-export interface UnitTextLimits extends SandboxLimits {
+export interface PerUnitLimits extends SandboxLimits {
   /** The hosts that `Route=` may name. If null, they are unknown, and any host passes. */
   readonly hosts: readonly string[] | null;
 }
 
 /** The unit names in the revision. If null, any name with the project's prefix passes. */
-export type RevisionUnits = Pick<ReadonlySet<string>, 'has'> | null;
+export type RevisionUnitNames = Pick<ReadonlySet<string>, 'has'> | null;
 
 /** Returns the information about the unit and its project that the rules need for each line. */
 export function ruleContextOf(
   name: string,
   file: UnitFile,
-  limits: UnitTextLimits,
-  units: RevisionUnits,
+  limits: PerUnitLimits,
+  units: RevisionUnitNames,
 ) {
   const { isTemplate } = parseUnitName(name);
   // A template never runs, so it is checked as instance 1. Real instances are checked separately.
@@ -72,7 +77,7 @@ function oneOf(...values: readonly string[]): Rule {
 
 const command: Rule = (value, { expand }) => {
   // systemd removes quotes and escapes before it looks for "+" and "!", which give root.
-  const [program = ''] = splitAtBlanks(value);
+  const [program = ''] = splitAtSpacesAndTabs(value);
   if (!/^-?[\w./][\w./-]*$/.test(expand(program))) {
     return [
       'confined-command',
@@ -93,7 +98,8 @@ function dependency(...others: readonly string[]): Rule {
     const isKnown = (word: string): boolean =>
       isProjectUnitName(project, expand(word)) &&
       (isOpen(word) || (revision?.has(expand(word)) ?? true));
-    if (splitAtBlanks(value).every((word) => others.includes(word) || isKnown(word))) return null;
+    if (splitAtSpacesAndTabs(value).every((word) => others.includes(word) || isKnown(word)))
+      return null;
     const allowed = ['units that are applied with this one', ...others].join(', ');
     return [
       'confined-dependency',
@@ -111,7 +117,7 @@ function started(...others: readonly string[]): Rule {
 }
 
 const patterns: Rule = (value, { project, prefix, expand }) =>
-  splitAtBlanks(expand(value)).every(
+  splitAtSpacesAndTabs(expand(value)).every(
     (w) => hasProjectPrefix(project, w) && /^[a-z0-9.@*?[\]^-]+$/.test(w),
   )
     ? null
@@ -121,7 +127,7 @@ const patterns: Rule = (value, { project, prefix, expand }) =>
       ];
 
 const directories: Rule = (value, { project, prefix, expand }) =>
-  splitAtBlanks(value).every((word) => isProjectOwnedName(project, expand(word)))
+  splitAtSpacesAndTabs(value).every((word) => isProjectOwnedName(project, expand(word)))
     ? null
     : [
         'confined-directory',
@@ -208,7 +214,7 @@ const ports: Rule = (value, context) => {
     ];
   const isOwn = (word: string): boolean =>
     word === 'auto' ? context.ports.length > 0 : isOwnPort(word, context);
-  return splitAtBlanks(value.replaceAll(',', ' ')).every(isOwn) ? null : portFault(context);
+  return splitAtSpacesAndTabs(value.replaceAll(',', ' ')).every(isOwn) ? null : portFault(context);
 };
 
 const listen: Rule = (value, context) =>
@@ -391,6 +397,6 @@ export function remedyForOption(
   if (home !== undefined) return `write it in [${home}]`;
   const known = remedies.find(([names]) => names.test(name));
   if (known !== undefined) return known[1];
-  const near = closestWithin(name, confinementAllowList.get(section)?.keys() ?? [], 1);
+  const near = closestWordWithin(name, confinementAllowList.get(section)?.keys() ?? [], 1);
   return near === null || near === name ? 'remove it' : `remove it, or write ${near}=`;
 }

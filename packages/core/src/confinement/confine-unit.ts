@@ -16,7 +16,7 @@ import {
   remedyForOption,
   ruleContextOf,
 } from './allow-list.ts';
-import type { RevisionUnits, RuleContext, UnitTextLimits } from './allow-list.ts';
+import type { RevisionUnitNames, RuleContext, PerUnitLimits } from './allow-list.ts';
 import { confinementMarkOption, confinementVersion, readConfinedMark } from './mark.ts';
 import {
   isConfinableProjectName,
@@ -49,8 +49,8 @@ const maxRefusals = 50;
 export function confineUnit(
   name: string,
   text: string,
-  limits: UnitTextLimits,
-  units: RevisionUnits,
+  limits: PerUnitLimits,
+  units: RevisionUnitNames,
 ): ConfinedUnit {
   try {
     return confineLines(name, [...optionsWithLineNumbers(text)], limits, units);
@@ -67,8 +67,8 @@ function refused(...refusals: readonly RuleRefusal[]): ConfinedUnit {
 function confineLines(
   name: string,
   lines: readonly (UnitOption & { readonly line: number })[],
-  limits: UnitTextLimits,
-  units: RevisionUnits,
+  limits: PerUnitLimits,
+  units: RevisionUnitNames,
 ): ConfinedUnit {
   const { type } = parseUnitName(name);
   const file = { options: lines.map(onOneLine) };

@@ -101,7 +101,7 @@ export function sandboxOptions(type: string, file: UnitFile, limits: SandboxLimi
   ];
   // A socket unit needs the filters too, as its own apply when a service sends through it.
   if (type === 'socket') return inSection('Socket', ofControlGroup);
-  const states = optionValues(file, 'Service', 'StateDirectory').flatMap(splitAtBlanks);
+  const states = optionValues(file, 'Service', 'StateDirectory').flatMap(splitAtSpacesAndTabs);
   return inSection('Service', [
     `User=${projectUserName(limits.project)}`,
     ...sameForAll,
@@ -166,7 +166,7 @@ const tops = {
 };
 
 /** Splits a value at spaces and tabs only, as systemd does. */
-export function splitAtBlanks(value: string): string[] {
+export function splitAtSpacesAndTabs(value: string): string[] {
   return value.split(/[ \t]+/).filter((word) => word !== '');
 }
 
@@ -174,7 +174,7 @@ export function splitAtBlanks(value: string): string[] {
 export function unitOwnedDirectories(name: string, file: UnitFile): string[] {
   return Object.entries(tops).flatMap(([option, top]) =>
     optionValues(file, 'Service', option)
-      .flatMap(splitAtBlanks)
+      .flatMap(splitAtSpacesAndTabs)
       .map((word) => `${top}/${expandSpecifiers(word, name)}`),
   );
 }

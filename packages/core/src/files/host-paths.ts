@@ -43,7 +43,7 @@ const rules: ReadonlyMap<string, Rule> = new Map([
 ]);
 
 /** Returns the host paths in a unit file, in order, without those of overridden lines. */
-export function hostPaths(file: UnitFile): HostPath[] {
+export function hostPathsInUnitFile(file: UnitFile): HostPath[] {
   let found: { readonly key: string; readonly path: HostPath }[] = [];
   for (const [index, { section, name, value }] of file.options.entries()) {
     const key = `${section} ${name}`;

@@ -2,7 +2,7 @@ import { splitArguments } from '../quadlet/images.ts';
 import { quadletTypeIn, unquote } from '../quadlet/stored-text.ts';
 import { lastOption, optionValues, parseSystemdBoolean } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
-import { hostPaths } from './host-paths.ts';
+import { hostPathsInUnitFile } from './host-paths.ts';
 import type { HostPath } from './host-paths.ts';
 import { pathBelow } from './paths.ts';
 import type { ExpandPath } from './paths.ts';
@@ -67,7 +67,7 @@ export function mountLayoutOf(file: UnitFile, expand: ExpandPath): MountLayout {
     const found = nearest(destinations, path);
     return found && { ...found.what, inside: pathBelow(found.target, path) ?? '' };
   };
-  const paths = hostPaths(file).flatMap((each) => {
+  const paths = hostPathsInUnitFile(file).flatMap((each) => {
     const own = sources.has(each.path) ? { place: each.path, inside: '' } : null;
     const found = each.isRelative ? own : locate(each.path);
     return found === null ? [] : { ...each, ...found };

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { UnitFile } from '../unit-file/parser.ts';
-import { hostPaths } from './host-paths.ts';
+import { hostPathsInUnitFile } from './host-paths.ts';
 import { isDigest } from './manifest.ts';
 
 /** A file, folder or URL that is shipped with a unit: a `Files=` line, or a relative host path. */
@@ -58,7 +58,7 @@ export function readFileSources(file: UnitFile): ParsedFileSources {
     if (typeof read === 'string') problems.push(`Files=${value} ${read}`);
     else byPlace.set(`${read.architecture} ${read.destination}`, read);
   }
-  for (const { index, option, path, isRelative } of hostPaths(file)) {
+  for (const { index, option, path, isRelative } of hostPathsInUnitFile(file)) {
     if (!isRelative || byPlace.has(path)) continue;
     if (path.includes('%')) {
       problems.push(

@@ -1,6 +1,6 @@
 import type { LeaseTerm } from '../model/lease-term.ts';
 import type { Assignment } from '../model/assignment.ts';
-import type { MachineSettings } from '../model/machine.ts';
+import type { OperatorMetadata } from '../model/machine.ts';
 import type { Revision } from '../model/unit.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
@@ -10,7 +10,7 @@ export interface AgentSnapshot {
   readonly revision: Revision;
   /** Sorted by unit. */
   readonly assignments: readonly Assignment[];
-  readonly settings: MachineSettings | null;
+  readonly settings: OperatorMetadata | null;
   /** Units whose assignment cannot be parsed. The agent must leave them exactly as they are. */
   readonly unreadable: readonly string[];
   /** The revision at which this machine accepted a restored etcd. Absent means 0. */

@@ -6,7 +6,7 @@ import type { Credential } from '../model/credential.ts';
 import type { StickyHome } from '../model/home.ts';
 import type { JobRuns } from '../model/job-run.ts';
 import type { StoredLimits } from '../model/limits.ts';
-import type { MachineLoss, Machine, MachineSettings } from '../model/machine.ts';
+import type { MachineLoss, Machine, OperatorMetadata } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { Rebalance, RequestedMoves } from '../model/move.ts';
 import type { AlertState, NotifySettings } from '../model/notify.ts';
@@ -43,7 +43,7 @@ export interface ClusterSnapshot {
   readonly hostnames?: ReadonlyMap<string, string>;
   /** The absent machines that this view has seen leave, lose a unit or be forgotten, by id. */
   readonly gone?: ReadonlyMap<string, 'missed' | 'forgotten'>;
-  readonly settings: ReadonlyMap<string, MachineSettings>;
+  readonly settings: ReadonlyMap<string, OperatorMetadata>;
   readonly placements: ReadonlyMap<string, Placement>;
   readonly assignments: ByUnitAndMachine<Assignment>;
   readonly states: ByUnitAndMachine<UnitState>;
@@ -140,7 +140,7 @@ export interface ChangedRecords {
   readonly isAll: boolean;
   /** Names of units whose `Unit`, `Placement`, `StickyHome` or `JobRuns` may have changed. */
   readonly units: ReadonlySet<string>;
-  /** Ids of machines whose `Machine`, `MachineSettings` or `Maintenance` may have changed. */
+  /** Ids of machines whose `Machine`, `OperatorMetadata` or `Maintenance` may have changed. */
   readonly machines: ReadonlySet<string>;
   /** Names of units of which an `Address` may have changed. */
   readonly addresses: ReadonlySet<string>;

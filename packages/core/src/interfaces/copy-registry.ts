@@ -1,7 +1,7 @@
 import type { Digest, Tree, TreeReplicationStatus } from '../model/tree.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
 
-export interface TreeRecords {
+export interface ClusterTreeRecords {
   /** The ids of the keepers. */
   readonly keepers: readonly string[];
   readonly trees: ReadonlyMap<Digest, Tree>;
@@ -24,7 +24,7 @@ export interface TreeSourceMachine {
  */
 export interface TreeCopyRegistry {
   /** Returns the cached records, even during an outage of etcd. */
-  snapshot(): TreeRecords;
+  snapshot(): ClusterTreeRecords;
   /** Calls back when the snapshot, the trust in etcd or this machine's lease has changed. */
   onChange(listener: () => void): Unsubscribe;
   isRegistered(): boolean;

@@ -2,7 +2,7 @@ import type { Credential } from '../model/credential.ts';
 import type { Origin, Revision } from '../model/unit.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
 
-export interface WatchedSnapshot<T> {
+export interface RecordCacheSnapshot<T> {
   /** Credentials are keyed by name, and addresses by `<unit>/<machine>`. The map is immutable. */
   readonly records: ReadonlyMap<string, T>;
   /** The keys of corrupt records. `records` keeps their last readable version. */
@@ -16,7 +16,7 @@ export interface WatchedRecords<T> {
    * @throws {StoreUnavailableError} when the records have never been read completely
    * @throws {StoreUntrustedError}
    */
-  snapshot(): WatchedSnapshot<T>;
+  snapshot(): RecordCacheSnapshot<T>;
   /** Calls back after the first read, and when a record or the trust in the store has changed. */
   onChange(listener: () => void): Unsubscribe;
   /**

@@ -1,5 +1,5 @@
 import type { ClusterSnapshot } from './cluster-view.ts';
-import type { StickyHomeContent } from '../model/home.ts';
+import type { StickyHomeFields } from '../model/home.ts';
 import type { Unit } from '../model/unit.ts';
 import type { EtcdMember } from '../model/update.ts';
 import type { MoveOrder, RebalancePlan, RequestedMove } from '../model/move.ts';
@@ -54,7 +54,7 @@ export interface MachineVerdict extends PlacementRefusal {
 type PlaceStatus = 'placed' | 'pending' | 'inactive' | 'template' | 'unreadable';
 
 /** Says why a unit is on its machines, or why it is on none. */
-export interface Explanation {
+export interface UnitExplanation {
   readonly unit: string;
   readonly status: PlaceStatus;
   /** A one-sentence explanation, which refers to the unit as "it". */
@@ -124,7 +124,7 @@ export interface RestartStrategy {
  */
 export interface PlacementPreview {
   /** The requested units, in the order of the request. */
-  readonly units: readonly Explanation[];
+  readonly units: readonly UnitExplanation[];
   /** The other units that would move as a result, sorted by name. */
   readonly others: readonly PlacementSideEffect[];
   /** The restart strategy of each unit that needs one. Absent if none does. */
@@ -174,9 +174,9 @@ interface WaitingUnit {
  * Explains the leader's decisions. It works on any machine, from the given snapshot alone. Only the
  * leader knows how long a machine has been absent, so such reasons are worded conditionally.
  */
-export interface Explainer {
+export interface PlacementExplainer {
   /** Returns null if nothing is stored about the unit. */
-  explain(snapshot: ClusterSnapshot, unit: string): Explanation | null;
+  explain(snapshot: ClusterSnapshot, unit: string): UnitExplanation | null;
   /** Returns all pending units, sorted by name. The call is cheap if there are none. */
   pending(snapshot: ClusterSnapshot): readonly PendingUnit[];
   /**
@@ -193,7 +193,7 @@ export interface Explainer {
       /** Units that would be destroyed only after `units` have been placed. */
       readonly destroyedLater?: readonly string[];
       /** The homes that the change would also write. A null value removes a home. */
-      readonly homes?: ReadonlyMap<string, StickyHomeContent | null>;
+      readonly homes?: ReadonlyMap<string, StickyHomeFields | null>;
       /** The names in `units` whose new file would come as a rolling change. */
       readonly rolling?: readonly string[];
     },

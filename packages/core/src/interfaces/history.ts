@@ -5,7 +5,7 @@ import type { Brake, Leader, Policy } from '../model/cluster.ts';
 import type { RollingChange } from '../model/change.ts';
 import type { Credential } from '../model/credential.ts';
 import type { StickyHome } from '../model/home.ts';
-import type { MachineLoss, Machine, MachineSettings } from '../model/machine.ts';
+import type { MachineLoss, Machine, OperatorMetadata } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Origin, Revision, Unit } from '../model/unit.ts';
@@ -19,7 +19,7 @@ import type { Restore } from '../recovery/restore.ts';
  * stored under `audit` in the same transaction, and overwritten by the next entry, so earlier
  * entries are in etcd's history. A `musterctl run` has no record, and is logged here too.
  */
-export type AuditEntry =
+export type RemovalAuditEntry =
   | {
       readonly type: 'run';
       readonly id: string;
@@ -60,7 +60,7 @@ export type RecordChange = { readonly index: number } & (
   | BeforeAndAfter<'assignment', Assignment, 'unit' | 'machine'>
   | BeforeAndAfter<'state', UnitState, 'unit' | 'machine'>
   | BeforeAndAfter<'machine', Machine, 'machine'>
-  | BeforeAndAfter<'settings', MachineSettings, 'machine'>
+  | BeforeAndAfter<'settings', OperatorMetadata, 'machine'>
   | BeforeAndAfter<'credential', Credential, 'name'>
   | BeforeAndAfter<'home', StickyHome, 'unit'>
   | BeforeAndAfter<'change', RollingChange, 'name'>
@@ -75,7 +75,7 @@ export type RecordChange = { readonly index: number } & (
   | BeforeAndAfter<'project', Project, 'project'>
   | BeforeAndAfter<'revision', ProjectRevision>
   | BeforeAndAfter<'updates', UpdateGroup, 'group'>
-  | { readonly type: 'audit'; readonly entries: readonly AuditEntry[] }
+  | { readonly type: 'audit'; readonly entries: readonly RemovalAuditEntry[] }
   /** The transaction wrote a record that cannot be parsed. */
   | { readonly type: 'corrupt'; readonly key: string; readonly problem: string }
 );

@@ -2,7 +2,7 @@ import type { Address } from '../model/address.ts';
 import type { Assignment, Placement } from '../model/assignment.ts';
 import type { ChangeWrite } from '../model/change.ts';
 import type { Brake } from '../model/cluster.ts';
-import type { StickyHomeContent } from '../model/home.ts';
+import type { StickyHomeFields } from '../model/home.ts';
 import type { JobRuns } from '../model/job-run.ts';
 import type { MachineLoss } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
@@ -53,7 +53,7 @@ export interface PlacementChange {
   /** The expected mod revision of `home/<unit>`, or 0 if the record must not exist. */
   readonly homeRevision?: Revision;
   /** The new home, or null to remove it. The write compares `homeRevision`, which defaults to 0. */
-  readonly home?: StickyHomeContent | null;
+  readonly home?: StickyHomeFields | null;
   /** The new `runs/<unit>`. Its `modRevision` is the expected one, or 0 for a new record. */
   readonly runs?: JobRuns;
   /** The complete new record, or null to remove it because the unit is on no machine. */
@@ -156,7 +156,7 @@ export interface Leadership {
   writeRollout(step: RolloutStep): Promise<CommitResult>;
   /**
    * Removes these records unless they have changed. For a forgotten machine that is still absent,
-   * its `MachineSettings` are removed as well.
+   * its `OperatorMetadata` are removed as well.
    */
   endLosses(losses: readonly MachineLoss[]): Promise<void>;
   /**

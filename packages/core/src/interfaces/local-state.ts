@@ -6,16 +6,16 @@ import type { CheckState, Crash } from '../model/check-state.ts';
  * Keeps on disk which etcd this machine belongs to. With it musterd recognises an etcd that was
  * wiped, restored or exchanged, also after a reboot.
  */
-export interface StoreIdentityStore {
+export interface EtcdIdentityStore {
   /**
    * Returns null if this machine never joined a cluster, or if an operator accepts another etcd.
    */
-  load(): Promise<StoreIdentityRecord | null>;
+  load(): Promise<EtcdIdentityRecord | null>;
   /** Writes the record atomically. */
-  save(identity: StoreIdentityRecord): Promise<void>;
+  save(identity: EtcdIdentityRecord): Promise<void>;
 }
 
-export interface StoreIdentityRecord {
+export interface EtcdIdentityRecord {
   readonly clusterId: string;
   /** The highest revision that this machine has seen. It can be some seconds old. */
   readonly revision: Revision;
@@ -70,7 +70,7 @@ export interface LeaseRecord {
  * Keeps this machine's assignments on disk. The agent starts the units from there if the machine
  * boots while etcd cannot be reached.
  */
-export interface AssignmentStore {
+export interface AssignmentDiskStore {
   /**
    * Reads the file. Returns null if there is none, if it is damaged, or if it belongs to another
    * cluster or machine. The log says which.
@@ -157,7 +157,7 @@ export interface UnitCheckpoint {
   /** How the last job ended, see `JobEnd`. Null if there was none, or it has not ended yet. */
   readonly jobResult: string | null;
   /**
-   * The `StoreIdentityRecord.acceptedAt` of the etcd that issued the assignment. Another value
+   * The `EtcdIdentityRecord.acceptedAt` of the etcd that issued the assignment. Another value
    * means that the unit predates a restore. Absent if the machine keeps no units. Plans need not
    * copy it.
    */

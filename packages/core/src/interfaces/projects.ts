@@ -1,6 +1,6 @@
 import type { LimitsByProject, StoredLimits } from '../model/limits.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
-import type { HostClaim } from '../model/route.ts';
+import type { RouteClaimWrite } from '../model/route.ts';
 import type { Revision } from '../model/unit.ts';
 
 /** A write that points a project to a new revision. */
@@ -40,7 +40,7 @@ export interface ProjectRegistry {
    * changed, or the claim has a conflict.
    * @throws {InvalidInputError} when the list of units does not fit into a transaction
    */
-  switchTo(change: ProjectRevisionSwitch, claim?: HostClaim): Promise<Revision | null>;
+  switchTo(change: ProjectRevisionSwitch, claim?: RouteClaimWrite): Promise<Revision | null>;
   /** Returns all projects' limits, from the cached cluster view if there is one, else from etcd. */
   limits(): Promise<LimitsByProject>;
   /** Returns the revision of the transaction. Null if an expected record has changed. */

@@ -4,7 +4,7 @@ import type { LeaseDeadlines } from '../model/lease-term.ts';
 import type { TimerState } from '../model/timer.ts';
 import type { Revision } from '../model/unit.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
-import type { AssignedPorts } from './unit-ports.ts';
+import type { AutoPortFiles } from './unit-ports.ts';
 
 /** A unit that systemd has in memory, as ListUnits returns it. */
 export interface LoadedUnit {
@@ -62,7 +62,7 @@ export interface JobEnd {
 export const conditionNotMet = 'condition';
 
 /** The result of writing a unit file. It is `refused` if the host has its own unit of that name. */
-export type UnitFileWrite =
+export type UnitFileWriteResult =
   { readonly type: 'written' } | { readonly type: 'refused'; readonly reason: string };
 
 /**
@@ -73,7 +73,7 @@ export type UnitFileWrite =
  * answer, and {SystemdRefusedError} if it refuses the call.
  */
 export interface Systemd {
-  readonly ports: AssignedPorts;
+  readonly ports: AutoPortFiles;
   readonly timers: SystemdTimers;
   /**
    * Returns all loaded units, including the host's. The same cached array is returned while nothing
@@ -138,7 +138,7 @@ export interface Systemd {
   writeFile(
     name: string,
     file: { readonly hash: string; readonly text: string; readonly epoch?: Revision },
-  ): Promise<UnitFileWrite>;
+  ): Promise<UnitFileWriteResult>;
   /** Removes an own unit file with its links. Does nothing if there is none. */
   removeFile(name: string): Promise<void>;
   /**
@@ -195,7 +195,7 @@ export interface Systemd {
 }
 
 /** A timer as systemd reports it. Stopping it erases its triggers and a successful last run. */
-export interface TimerReading extends TimerState {
+export interface SystemdTimerStatus extends TimerState {
   /** The unit that the timer starts. */
   readonly job: string;
 }
@@ -203,7 +203,7 @@ export interface TimerReading extends TimerState {
 /** The timers of this machine's systemd. Times are as in `TimerState`. */
 export interface SystemdTimers {
   /** Returns null if systemd cannot describe the timer. */
-  read(name: string): Promise<TimerReading | null>;
+  read(name: string): Promise<SystemdTimerStatus | null>;
   /** Whether the job was started over D-Bus since `read`. Listing units would miss a short run. */
   wasJobRequested(name: string, job: string): boolean;
   /** Returns the time of the `Persistent=` stamp file, if any, without calling systemd. */

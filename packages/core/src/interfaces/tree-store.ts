@@ -4,7 +4,7 @@ import type { Digest } from '../model/tree.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
 
 /** The contents of the selected files, concatenated in manifest order as one gzip stream. */
-export interface FileStream {
+export interface TreeContentStream {
   readonly selection: FileSelection;
   readonly chunks: AsyncIterable<Uint8Array>;
 }
@@ -34,11 +34,11 @@ export interface TreeStore {
    */
   add(
     manifest: Manifest,
-    open: (missing: FileSelection) => Promise<FileStream>,
+    open: (missing: FileSelection) => Promise<TreeContentStream>,
     options: AddTreeOptions,
   ): Promise<void>;
   /**
-   * Returns the chunks of a `FileStream`, and hashes what it reads. After a mismatch, all trees
+   * Returns the chunks of a `TreeContentStream`, and hashes what it reads. After a mismatch, all trees
    * with that file count as damaged.
    * @throws {NotFoundError}
    * @throws {FilesMismatchError}

@@ -1,5 +1,5 @@
 /** The ports given to this machine's `Ports=auto` services. They last until the next boot. */
-export interface AssignedPorts {
+export interface AutoPortFiles {
   /** Returns the port of each unit, including those that an earlier musterd has set. */
   given(): Promise<ReadonlyMap<string, number>>;
   /** Sets $PORT for a service's next start, or removes it if null. It cannot start without one. */

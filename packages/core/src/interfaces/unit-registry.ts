@@ -1,16 +1,16 @@
 import type { CredentialRegistry } from './discovery.ts';
-import type { AuditEntry, History } from './history.ts';
+import type { RemovalAuditEntry, History } from './history.ts';
 import type { NotifyRegistry } from './notify-registry.ts';
 import type { ProjectRegistry } from './projects.ts';
 import type { TreeRegistry } from './tree-registry.ts';
 import type { Rebalance, RequestedMove } from '../model/move.ts';
 import type { Assignment, PlacementFailures } from '../model/assignment.ts';
 import type { RollingChange, ChangeWrite } from '../model/change.ts';
-import type { StickyHomeContent } from '../model/home.ts';
-import type { MachineLoss, Machine, MachineSettings } from '../model/machine.ts';
+import type { StickyHomeFields } from '../model/home.ts';
+import type { MachineLoss, Machine, OperatorMetadata } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { DesiredState, Origin, Revision, Unit } from '../model/unit.ts';
-import type { HostClaim } from '../model/route.ts';
+import type { RouteClaimWrite } from '../model/route.ts';
 import type { Policy } from '../model/cluster.ts';
 import type { UpdateGroup } from '../model/update.ts';
 import type { UnitState } from '../model/unit-state.ts';
@@ -19,7 +19,7 @@ import type { KeptCopy, KeptReleaseWrite } from '../recovery/kept.ts';
 import type { ClusterView } from './cluster-view.ts';
 
 /** One unit with everything that is stored about it, read at one revision. */
-export interface UnitDetail {
+export interface StoredUnitDetail {
   readonly revision: Revision;
   readonly unit: Unit;
   /** Normalised text of the unit file. Null if `file/<hash>` is missing in etcd. */
@@ -73,7 +73,7 @@ export interface MachineLossWrite {
 export interface StickyHomeWrite {
   readonly unit: string;
   /** Null removes the record. */
-  readonly home: StickyHomeContent | null;
+  readonly home: StickyHomeFields | null;
   readonly expect: Revision;
   /** The mod revision that `placement/<unit>` must still have, or 0 if it must not exist. */
   readonly placementRevision?: Revision;
@@ -93,15 +93,15 @@ export interface UnitRegistry {
   /** Whether the cached cluster view, which may be stale, lacks the unit. False without a view. */
   seemsAbsent(name: string): boolean;
   /** Reads one unit by single keys, which is cheap in any cluster. Null if it does not exist. */
-  detail(name: string): Promise<UnitDetail | null>;
+  detail(name: string): Promise<StoredUnitDetail | null>;
   /** Writes units in as few transactions as possible. Returns one result for each, in order. */
-  write(writes: readonly UnitWrite[], claim?: HostClaim): Promise<readonly UnitWriteResult[]>;
+  write(writes: readonly UnitWrite[], claim?: RouteClaimWrite): Promise<readonly UnitWriteResult[]>;
   /** Reads the mod revision of `last-claim` from etcd itself. 0 if there has been no claim. */
   lastClaim(): Promise<Revision>;
   machine(id: string): Promise<Machine | null>;
   /** Replaces a machine's settings. Here and below, `expect` is the expected mod revision, or 0. */
   writeSettings(
-    settings: Omit<MachineSettings, 'modRevision'>,
+    settings: Omit<OperatorMetadata, 'modRevision'>,
     expect: Revision,
   ): Promise<UnitWriteResult>;
   /** Writes the maintenance record of a machine, or removes it if `maintenance` is null. */
@@ -128,7 +128,7 @@ export interface UnitRegistry {
   ): Promise<UnitWriteResult>;
   writeMoves(moves: readonly RequestedMove[], expect: Revision): Promise<UnitWriteResult>;
   /** Writes the audit entry for a `musterctl run` that is about to begin. */
-  noteRun(entry: Extract<AuditEntry, { readonly type: 'run' }>): Promise<void>;
+  noteRun(entry: Extract<RemovalAuditEntry, { readonly type: 'run' }>): Promise<void>;
   writeChange(write: ChangeWrite): Promise<UnitWriteResult>;
   /**
    * Releases kept copies, so that the restored records apply to them. During a hold, this takes

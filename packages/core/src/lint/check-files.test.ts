@@ -1,5 +1,5 @@
 import { parseRequirements } from '../options/requirements.ts';
-import { factsOf } from '../unit-facts/unit-facts.ts';
+import { unitFactsOf } from '../unit-facts/unit-facts.ts';
 import { parseUnitFile } from '../unit-file/parser.ts';
 import { checkUnitFile } from './check-unit-file.ts';
 
@@ -71,5 +71,5 @@ test.each([
 
 test('a relative LoadCredential= names no credential of the cluster', () => {
   const text = service('LoadCredential=a:./key\nLoadCredential=b:../run/credstore/b');
-  expect(factsOf('web.service', text).credentials).toEqual([]);
+  expect(unitFactsOf('web.service', text).credentials).toEqual([]);
 });

@@ -1,4 +1,4 @@
-import { hostPaths } from '../files/host-paths.ts';
+import { hostPathsInUnitFile } from '../files/host-paths.ts';
 import { mountLayoutOf } from '../files/mounts.ts';
 import { pathExpander } from '../files/paths.ts';
 import type { Requirements } from '../options/requirements.ts';
@@ -93,7 +93,7 @@ function fileProblems(file: UnitFile, fileName: string): string[] {
     .map(([name]) => name);
   // Most relative paths become `Files=` sources. The rest would be meaningless on a machine.
   const sources = new Set(
-    hostPaths(file).flatMap(({ path, isRelative }) => (isRelative ? path : [])),
+    hostPathsInUnitFile(file).flatMap(({ path, isRelative }) => (isRelative ? path : [])),
   );
   const relative = [
     ...mountSources(file)

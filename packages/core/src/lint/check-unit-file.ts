@@ -1,4 +1,4 @@
-import { networkNameWarnings } from '../options/network-name.ts';
+import { missingDnsNameWarnings } from '../options/network-name.ts';
 import { fleetSection, isMisspeltFleetSection } from '../options/option-values.ts';
 import { parseRequirements } from '../options/requirements.ts';
 import {
@@ -13,9 +13,14 @@ import { declaredQuadletTypes } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
 import { readInstallSection } from '../unit-file/install-section.ts';
-import { manualJobWarnings } from '../unit-file/manual-jobs.ts';
+import { overriddenOptionWarnings } from '../unit-file/manual-jobs.ts';
 import { credentialWarnings } from '../unit-file/named-credentials.ts';
-import { lastOption, optionProblem, optionValues, serializeUnitFile } from '../unit-file/parser.ts';
+import {
+  lastOption,
+  jsonOptionProblem,
+  optionValues,
+  serializeUnitFile,
+} from '../unit-file/parser.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { maxUnitFileBytes } from '../unit-file/size-limits.ts';
 import { parseUnitName, sectionOfType } from '../unit-file/unit-name.ts';
@@ -37,7 +42,7 @@ export function checkUnitFile(file: UnitFile, name: string): UnitFileCheck {
   return {
     // Problems that fleet also reported come first, in fleet's wording.
     problems: [
-      ...file.options.map(optionProblem).filter((problem) => problem !== null),
+      ...file.options.map(jsonOptionProblem).filter((problem) => problem !== null),
       ...problems,
       ...contentProblems(file, name),
       ...install.problems,
@@ -48,9 +53,9 @@ export function checkUnitFile(file: UnitFile, name: string): UnitFileCheck {
       ...warnings,
       ...install.warnings,
       ...misreadText(file),
-      ...manualJobWarnings(file),
+      ...overriddenOptionWarnings(file),
       // The clients of a route need no name in .muster.
-      ...(requirements.routes ? [] : networkNameWarnings(name, requirements.resources)),
+      ...(requirements.routes ? [] : missingDnsNameWarnings(name, requirements.resources)),
       ...localDataWarnings(file, name, requirements),
       ...credentialWarnings(file, name),
       ...files.warnings,

@@ -14,7 +14,7 @@ export interface RollingChange {
   /** The hash of each unit's last good file. Missing if no instance was up with its old file. */
   readonly good: ReadonlyMap<string, string>;
   /** The requests whose units are not all updated and available yet. */
-  readonly requests: readonly RollingRequest[];
+  readonly requests: readonly RollingRequestGroup[];
   /** At most one for each request. */
   readonly failures: readonly ChangeFailure[];
   /** For a global unit, the machines that had their turn but whose copy is not yet available. */
@@ -26,7 +26,7 @@ export interface RollingChange {
 }
 
 /** One request that changed several units together as a rolling change. */
-export interface RollingRequest {
+export interface RollingRequestGroup {
   /** The `Unit.rolling.id` that the units of this request share. */
   readonly id: string;
   /** The request only restarts the units, and does not change their file. */
@@ -49,7 +49,7 @@ export const changeFailureCodes = [
 ] as const;
 
 /** The first copy that failed in a rolling change. While it is stored, the change is halted. */
-export interface ChangeFailure extends RollingRequest {
+export interface ChangeFailure extends RollingRequestGroup {
   /** The hash of the unit file with which the copy failed. */
   readonly hash: string;
   readonly unit: string;
@@ -67,12 +67,12 @@ export interface ChangeFailure extends RollingRequest {
 export interface ChangeWrite {
   readonly name: string;
   /** Null removes the record. */
-  readonly record: ChangeContent | null;
+  readonly record: RollingChangeFields | null;
   /** The mod revision that the record must have, or 0 if it must not exist. */
   readonly expect: Revision;
 }
 
-export type ChangeContent = Omit<RollingChange, 'name' | 'createRevision' | 'modRevision'>;
+export type RollingChangeFields = Omit<RollingChange, 'name' | 'createRevision' | 'modRevision'>;
 
 /** Whether the copy still waits for its turn in a rolling change, and so is not updated yet. */
 export function waitsForTurn(unit: Unit, { hash, restarts }: Assignment): boolean {

@@ -1,6 +1,6 @@
 import type { JsonFields } from '../text/json-fields.ts';
 import { escapeControls } from '../text/printable.ts';
-import { readExit } from './exit-status.ts';
+import { parseProcessExit } from './exit-status.ts';
 import type { ProcessExit } from './exit-status.ts';
 
 /**
@@ -54,7 +54,7 @@ export interface Crash {
 }
 
 /** Parses a check state. Its texts come from the unit, so they are escaped for terminals. */
-export function readCheckState(f: JsonFields): CheckState {
+export function parseCheckState(f: JsonFields): CheckState {
   return {
     status: f.oneOf('status', checkStatuses),
     hasPassed: f.flag('hasPassed'),
@@ -67,11 +67,11 @@ export function readCheckState(f: JsonFields): CheckState {
   };
 }
 
-export function readCrash(f: JsonFields): Crash {
+export function parseCrashRecord(f: JsonFields): Crash {
   return {
     invocationId: f.textOrNull('invocationId'),
     result: f.text('result'),
-    ...f.optionalPart('exit', readExit),
+    ...f.optionalPart('exit', parseProcessExit),
     ranMs: f.count('ranMs'),
     upMs: f.count('upMs'),
   };

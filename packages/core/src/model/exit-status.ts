@@ -2,7 +2,7 @@ import type { JsonFields } from '../text/json-fields.ts';
 
 /** How a process of a service has ended, as in systemd's ExecMainCode and ExecMainStatus. */
 export interface ProcessExit {
-  readonly code: (typeof exitCodes)[number];
+  readonly code: (typeof processExitKinds)[number];
   /** The exit status if `code` is `exited`, else the number of the signal. */
   readonly status: number;
   /** The unit option that ran the process, such as `ExecStartPost`. Absent for the main process. */
@@ -10,11 +10,11 @@ export interface ProcessExit {
 }
 
 /** `killed`: a signal ended the process. `dumped`: the same, with a core dump. */
-export const exitCodes = ['exited', 'killed', 'dumped'] as const;
+export const processExitKinds = ['exited', 'killed', 'dumped'] as const;
 
-export function readExit(f: JsonFields): ProcessExit {
+export function parseProcessExit(f: JsonFields): ProcessExit {
   return {
-    code: f.oneOf('code', exitCodes),
+    code: f.oneOf('code', processExitKinds),
     status: f.count('status'),
     ...f.optionalTexts('option'),
   };

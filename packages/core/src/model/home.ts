@@ -19,4 +19,4 @@ export interface StickyHome {
   readonly modRevision: Revision;
 }
 
-export type StickyHomeContent = Omit<StickyHome, 'unit' | 'modRevision'>;
+export type StickyHomeFields = Omit<StickyHome, 'unit' | 'modRevision'>;

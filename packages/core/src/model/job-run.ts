@@ -13,14 +13,14 @@ export const jobRunOutcomes = ['open', 'succeeded', 'skipped', 'failed', 'lost']
 export interface JobRun {
   /** The etcd revision of the snapshot from which the leader decided to start the run. */
   readonly id: Revision;
-  /** A hash of the options that define what the job does. See `UnitFacts.jobContent`. */
+  /** A hash of the options that define what the job does. See `UnitEventFields.jobContent`. */
   readonly content: string;
   /** The `Unit.rerun` request that caused this run, or 0 if there was none. */
   readonly rerun: Revision;
   readonly machine: string;
   readonly bootId: string;
   readonly outcome: (typeof jobRunOutcomes)[number];
-  /** Only for a confined job: its `UnitFacts.ownContent`. Older versions did not store it. */
+  /** Only for a confined job: its `UnitEventFields.ownContent`. Older versions did not store it. */
   readonly ownContent?: string;
 }
 
@@ -60,7 +60,7 @@ export interface JobRunMark {
 }
 
 /** Whether a run with this outcome, or in this stage, has finished the job. */
-export function isJobDone(word: JobRun['outcome'] | JobRunStage | undefined): boolean {
+export function isOnceJobDone(word: JobRun['outcome'] | JobRunStage | undefined): boolean {
   return word === 'succeeded' || word === 'skipped';
 }
 

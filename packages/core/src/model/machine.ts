@@ -61,7 +61,7 @@ export interface Machine {
   readonly address: string | null;
   /** URL under which other daemons reach its API. Null if the API has no TCP listener. */
   readonly apiUrl: string | null;
-  /** From the machine's configuration. `MachineSettings` can override single keys. */
+  /** From the machine's configuration. `OperatorMetadata` can override single keys. */
   readonly metadata: Metadata;
   readonly capacity: Capacity;
   readonly version: string;
@@ -125,7 +125,7 @@ export interface ClockSkew {
  * Metadata that an operator set for a machine, stored under `machine-settings/<id>`. It stays when
  * the machine is absent.
  */
-export interface MachineSettings {
+export interface OperatorMetadata {
   readonly machine: string;
   /** Null removes a key that the machine's configuration sets. */
   readonly metadata: Readonly<Record<string, string | null>>;

@@ -1,5 +1,5 @@
 import type { Origin, Revision } from './unit.ts';
-import type { Period } from './update.ts';
+import type { TimeInterval } from './update.ts';
 
 /**
  * The cordon and the drain or reboot of a machine, stored under `maintenance/<machine>`. The API
@@ -88,7 +88,7 @@ export interface RebootTask extends Omit<DrainTask, 'type' | 'state'> {
   /** The host and cluster units that had failed before the reboot. Absent until reported. */
   readonly failedBefore?: readonly string[];
   /** The machine may reboot only while its own clock is within this period. */
-  readonly window?: Period;
+  readonly window?: TimeInterval;
   /** Why the reboot has failed. No other machine of the group reboots until this one is done. */
   readonly problem?: string;
   /** The health problem at the time of the failure, if the machine did not become healthy. */

@@ -38,7 +38,7 @@ export interface RouteHost {
 }
 
 /** The claim of host names that accompanies each write of units with `Route=` or `Proxy=`. */
-export interface HostClaim {
+export interface RouteClaimWrite {
   /** The expected mod revision of `last-claim`. Any later claim causes a conflict. */
   readonly lastClaim: Revision;
   /** The new `RouteHost.project` of each host whose record has to be written. */

@@ -30,7 +30,7 @@ export interface MachineOsStatus {
 export const unknownNextOsVersion = '0.0.0';
 
 /** The machine metadata key that names the machine's update group. */
-export const updateGroupKey = 'update-group';
+export const updateGroupMetadataKey = 'update-group';
 export const defaultUpdateGroup = 'default';
 
 /**
@@ -56,7 +56,7 @@ export interface UpdateGroup {
 export const defaultUpdateSettings = { slots: 1, settleMs: 60_000 } as const;
 
 /** A time interval that includes `start` and excludes `end`, in ms since the epoch. */
-export interface Period {
+export interface TimeInterval {
   readonly start: number;
   readonly end: number;
 }

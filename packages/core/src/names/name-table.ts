@@ -1,5 +1,5 @@
 import type { Address } from '../model/address.ts';
-import { networkNames } from '../options/network-name.ts';
+import { unitDnsNames } from '../options/network-name.ts';
 import { isIpAddress } from '../options/ports.ts';
 
 /** One copy of a unit under one of its names. */
@@ -25,7 +25,7 @@ export function buildHostNameTable(addresses: Iterable<Address>): NameEntry[] {
     else entries.push(entry);
   };
   for (const address of addresses) {
-    const names = networkNames(address.unit);
+    const names = unitDnsNames(address.unit);
     if (names === null || !isIpAddress(address.ip)) continue;
     const { own, group } = names;
     add(group === null ? own : `${group} ${own}`, { name: own, isGroup: false, address });

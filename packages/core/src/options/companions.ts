@@ -9,11 +9,11 @@ import {
   templateOf,
 } from '../unit-file/unit-name.ts';
 import { namesUnit } from './machine-of.ts';
-import { readUnitNames, unique } from './option-values.ts';
+import { readUnitListOption, unique } from './option-values.ts';
 import { parseRequirements } from './requirements.ts';
 
 /** Another unit that is in the cluster, or that is checked in the same command. */
-export interface KnownUnit {
+export interface CompanionUnit {
   readonly file: UnitFile;
   /** The unit is loaded or launched, so its file is on a machine. */
   readonly isWanted: boolean;
@@ -48,7 +48,7 @@ export function companionUnitNames(file: UnitFile, name: string): string[] {
 export function companionWarnings(
   file: UnitFile,
   name: string,
-  find: (unit: string) => KnownUnit | null,
+  find: (unit: string) => CompanionUnit | null,
 ): string[] {
   const companions = companionsOf(file, name);
   if (companions.length === 0) return [];
@@ -99,7 +99,7 @@ export function onceJobMisuses(
       : []),
     ...['BindsTo', 'Requisite'].flatMap((option) =>
       firstFewSentences(
-        readUnitNames(file, name, 'Unit', [option]).filter(isJob),
+        readUnitListOption(file, name, 'Unit', [option]).filter(isJob),
         (job) =>
           `${option}=${job} of ${name} needs an active unit, and a job with Once=yes is inactive after a reboot: use Requires=`,
       ),
@@ -109,7 +109,7 @@ export function onceJobMisuses(
 
 function companionsOf(file: UnitFile, name: string): Companion[] {
   const handlers = ['OnFailure', 'OnSuccess'].flatMap((option) =>
-    readUnitNames(file, name, 'Unit', [option])
+    readUnitListOption(file, name, 'Unit', [option])
       .filter((unit) => !isOfHost(unit) && unit !== name)
       .map((unit): Companion => {
         return { unit, template: templateOf(unit), kind: 'handler', option: `${option}=${unit}` };
@@ -126,7 +126,7 @@ const triggers: ReadonlyMap<string, readonly [section: string, option: string]> 
 ]);
 
 /** Whether the unit is a timer, a path unit or a socket, which exist to start another unit. */
-export function isTrigger(name: string): boolean {
+export function isTriggerUnit(name: string): boolean {
   return triggers.has(name.slice(name.lastIndexOf('.') + 1));
 }
 

@@ -121,7 +121,7 @@ export function portsDependOnInstance({ options }: UnitFile, name: string): bool
 }
 
 /** Returns the ports that a container's pod publishes, or null if the unit is not in a pod. */
-export function portsOfPod(file: UnitFile, name: string): readonly PortClaim[] | null {
+export function enclosingPodPorts(file: UnitFile, name: string): readonly PortClaim[] | null {
   const pod = splitEmbedded(file).embedded.get(lastOptionUnquoted(file, 'Container', 'Pod'));
   return pod === undefined ? null : (readResources(pod, name).resources?.ports ?? []);
 }
@@ -244,7 +244,7 @@ function readListener(
   { file, name, ports }: Source,
   example: (port: number) => string,
 ): ProbeTarget | string {
-  const ofPod = portsOfPod(file, name);
+  const ofPod = enclosingPodPorts(file, name);
   const claims = [...ports, ...(ofPod ?? [])].filter(({ protocol }) => protocol === 'tcp');
   const [first] = claims;
   const isAuto = hasAutoPort(file);

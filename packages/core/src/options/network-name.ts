@@ -12,7 +12,7 @@ interface NetworkNames {
 }
 
 /** Returns the `.muster` host names for a unit with ports. Null if its name is no DNS label. */
-export function networkNames(unit: string): NetworkNames | null {
+export function unitDnsNames(unit: string): NetworkNames | null {
   const { prefix, instance } = parseUnitName(unit);
   if (!isDnsLabel(prefix) || prefix === 'machine') return null;
   const name = `${prefix}.muster`;
@@ -28,7 +28,7 @@ export function isDnsLabel(text: string): boolean {
 /** Returns the ports that other machines reach under a unit's host name, sorted. */
 export function reachablePorts(unit: string, resources: UnitResources | null): ReachablePort[] {
   if (resources === null || (resources.ports.length === 0 && !resources.hasAutoPort)) return [];
-  if (networkNames(unit) === null) return [];
+  if (unitDnsNames(unit) === null) return [];
   const ports = new Map<string, ReachablePort>();
   if (resources.hasAutoPort) ports.set('auto', { port: autoPort, protocol: 'tcp' });
   for (const { port, protocol } of resources.ports.filter(isNonLoopbackPort)) {
@@ -41,13 +41,13 @@ export function isNonLoopbackPort({ address }: PortClaim): boolean {
   return !/^127\.|^::1(?:%|$)/.test(address ?? '');
 }
 
-export function networkNameWarnings(unit: string, resources: UnitResources | null): string[] {
+export function missingDnsNameWarnings(unit: string, resources: UnitResources | null): string[] {
   const option = resources?.hasAutoPort
     ? 'Ports=auto'
     : resources?.ports.find(isNonLoopbackPort)?.option;
   if (option === undefined) return [];
   const { prefix, isTemplate } = parseUnitName(unit);
-  if (networkNames(isTemplate ? `${prefix}.service` : unit) !== null) return [];
+  if (unitDnsNames(isTemplate ? `${prefix}.service` : unit) !== null) return [];
   const why =
     prefix === 'machine'
       ? 'machine.muster is reserved for the machines'

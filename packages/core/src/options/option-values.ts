@@ -1,5 +1,5 @@
 import { firstFewSentences } from '../text/first-few.ts';
-import { closestWithin } from '../text/suggestions.ts';
+import { closestWordWithin } from '../text/suggestions.ts';
 import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
@@ -12,7 +12,7 @@ export const fleetSection = 'X-Fleet';
  * Returns the values of an option like fleet: a line that begins and ends with a double quote
  * contains several values, any other line is one value. Specifiers are expanded.
  */
-export function fleetValues(file: UnitFile, name: string, option: string): string[] {
+export function fleetOptionValues(file: UnitFile, name: string, option: string): string[] {
   return optionValues(file, fleetSection, option)
     .flatMap((line) => (isQuoted(line) ? splitWords(line) : [line]))
     .map((value) => expandSpecifiers(value, name))
@@ -20,7 +20,7 @@ export function fleetValues(file: UnitFile, name: string, option: string): strin
 }
 
 export function lastFleetValue(file: UnitFile, name: string, option: string): string | null {
-  return fleetValues(file, name, option).at(-1) ?? null;
+  return fleetOptionValues(file, name, option).at(-1) ?? null;
 }
 
 /** Returns the last value of an `[X-Fleet]` option, unquoted but with specifiers unexpanded. */
@@ -41,7 +41,7 @@ export function singleFleetValue(file: UnitFile, name: string, option: string): 
  * Returns the unit names or globs in these options. They contain no spaces, so that a line can list
  * several with or without quotes. The name of a Quadlet file stands for its unit.
  */
-export function readUnitNames(
+export function readUnitListOption(
   file: UnitFile,
   name: string,
   inSection: string,
@@ -87,7 +87,7 @@ export function misspeltFleetSections(file: UnitFile): string[] {
 export function isMisspeltFleetSection(section: string): boolean {
   // The comparison is slow, and nearly every file has a `[Service]`.
   if (section === fleetSection || section === 'Service') return false;
-  return /^x-?muster$/i.test(section) || closestWithin(section, [fleetSection], 2) !== null;
+  return /^x-?muster$/i.test(section) || closestWordWithin(section, [fleetSection], 2) !== null;
 }
 
 /** Warns of `[X-Fleet]` options in other sections, where an appended line easily ends up. */

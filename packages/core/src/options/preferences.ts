@@ -8,9 +8,9 @@ import { isValidMetadataKey } from './metadata-expression.ts';
 import type { MetadataConditions, MetadataTest } from './metadata-expression.ts';
 import {
   fleetSection,
-  fleetValues,
+  fleetOptionValues,
   lastFleetValue,
-  readUnitNames,
+  readUnitListOption,
   unique,
 } from './option-values.ts';
 
@@ -55,10 +55,13 @@ export function readPreferences(file: UnitFile, name: string, isFixed: boolean):
   );
   const implied = impliedAvoidance(file, name);
   if (given.length + implied.length === 0) return { preferences: null, problems: [], warnings: [] };
-  const prefer = readMetadataOption('PreferMetadata', fleetValues(file, name, 'PreferMetadata'));
-  const avoid = readMetadataOption('AvoidMetadata', fleetValues(file, name, 'AvoidMetadata'));
-  const avoidUnits = readUnitNames(file, name, fleetSection, ['AvoidUnits']);
-  const spreadUnits = readUnitNames(file, name, fleetSection, ['SpreadUnits']);
+  const prefer = readMetadataOption(
+    'PreferMetadata',
+    fleetOptionValues(file, name, 'PreferMetadata'),
+  );
+  const avoid = readMetadataOption('AvoidMetadata', fleetOptionValues(file, name, 'AvoidMetadata'));
+  const avoidUnits = readUnitListOption(file, name, fleetSection, ['AvoidUnits']);
+  const spreadUnits = readUnitListOption(file, name, fleetSection, ['SpreadUnits']);
   const key = lastFleetValue(file, name, 'Spread');
   const isKey = key !== null && isValidMetadataKey(key);
   const preferences: Preferences = {

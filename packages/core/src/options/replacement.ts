@@ -4,7 +4,7 @@ import { parseSystemdBoolean } from '../unit-file/parser.ts';
 import { timeSpanOptionReader } from './health-check.ts';
 
 /** How the copies of a unit are drained, and whether one that fails a change is rolled back. */
-export interface ReplacementPolicy {
+export interface DrainAndRollbackPolicy {
   /** `DrainSec=`: the longest wait for clients before a stop. Null if a stop does not wait. */
   readonly drainMs: number | null;
   /** `CanarySec=`: how long a change's first instance must be up. At least `MinReadySec=`. */
@@ -19,11 +19,11 @@ export interface ReplacementPolicy {
   readonly goesBack: 'at-once' | 'elsewhere' | 'never';
   /** The file has `Rollback=no`, so the unit's failure does not roll back a credential either. */
   readonly refusesRollback?: true;
-  /** The first of `Check` and `replacementOptions` in the file. Older versions ignore them all. */
+  /** The first of `Check` and `drainAndRollbackOptions` in the file. Older versions ignore them all. */
   readonly newerOption?: string;
 }
 
-export const replacementOptions = ['DrainSec', 'Rollback', 'CanarySec'] as const;
+export const drainAndRollbackOptions = ['DrainSec', 'Rollback', 'CanarySec'] as const;
 
 interface Traits {
   readonly hasCheck: boolean;
@@ -41,10 +41,10 @@ interface Traits {
 }
 
 /** Parses `DrainSec=`, `Rollback=` and `CanarySec=`. `valueOf` returns an option's last value. */
-export function readReplacement(
+export function readDrainAndRollback(
   valueOf: (option: string) => string | null,
   traits: Traits,
-): UnitFileFindings & { replacement: ReplacementPolicy } {
+): UnitFileFindings & { replacement: DrainAndRollbackPolicy } {
   const problems: string[] = [];
   const span = timeSpanOptionReader(valueOf, problems);
   const rollback = valueOf('Rollback');
@@ -57,7 +57,7 @@ export function readReplacement(
   const newerOption =
     traits.hasCheck && valueOf('Check') !== null
       ? 'Check'
-      : replacementOptions.find((option) => valueOf(option) !== null);
+      : drainAndRollbackOptions.find((option) => valueOf(option) !== null);
   const replacement = {
     drainMs: drainMs ?? (traits.hasCheck || traits.isRouted ? 30_000 : null),
     canaryMs: Math.max(canaryMs ?? 0, traits.minReadyMs),
@@ -76,7 +76,7 @@ export function readReplacement(
   return { replacement, problems, warnings };
 }
 
-function wayBack(rollback: boolean | null, traits: Traits): ReplacementPolicy['goesBack'] {
+function wayBack(rollback: boolean | null, traits: Traits): DrainAndRollbackPolicy['goesBack'] {
   if (traits.isOneshot || rollback === false) return 'never';
   if (rollback === true && traits.isService) return 'at-once';
   if (traits.ownsData) return 'never';

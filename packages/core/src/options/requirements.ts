@@ -6,7 +6,7 @@ import type { PodmanRequirements } from '../quadlet/podman-version.ts';
 import { joinedPodAndNetworkUnits, quadletTypeIn } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
 import { compileGlob, escapeGlob } from '../text/glob.ts';
-import { closestWithin, closestWord } from '../text/suggestions.ts';
+import { closestWordWithin, closestWord } from '../text/suggestions.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { reservedNameProblem } from '../unit-file/reserved-names.ts';
@@ -22,26 +22,26 @@ import { reachablePorts } from './network-name.ts';
 import { readOnPartition } from './on-partition.ts';
 import {
   fleetSection,
-  fleetValues,
+  fleetOptionValues,
   isMisspeltFleetSection,
   lastFleetValue,
   misplacedOptions,
   misspeltFleetSections,
-  readUnitNames,
+  readUnitListOption,
   singleFleetValue,
   unique,
 } from './option-values.ts';
 import { malformedPatternWarnings, preferenceOptions, readPreferences } from './preferences.ts';
 import type { Preferences } from './preferences.ts';
-import { readReplacement, replacementOptions } from './replacement.ts';
-import type { ReplacementPolicy } from './replacement.ts';
+import { readDrainAndRollback, drainAndRollbackOptions } from './replacement.ts';
+import type { DrainAndRollbackPolicy } from './replacement.ts';
 import { readReschedule, rescheduleOptions } from './reschedule.ts';
-import type { Reschedule } from './reschedule.ts';
+import type { ReschedulePolicy } from './reschedule.ts';
 import { readResources, resourceOptions } from './resources.ts';
 import type { UnitResources } from './resources.ts';
 import { checkImpliedByRoute, readRouting, routingOptions } from './routing.ts';
 import type { UnitRouting } from './routing.ts';
-import { endsWhenDone, isOneshot, readOnceOption } from './service-type.ts';
+import { isInactiveWhenDone, isOneshot, readOnceOption } from './service-type.ts';
 import { readStickyOption } from './sticky.ts';
 
 /** What a unit file says about the machines that can run the unit. Specifiers are expanded. */
@@ -67,12 +67,12 @@ export interface Requirements
   /** `Once=`: the unit is a job that runs once in the cluster for each content. */
   readonly isOnce: boolean;
   /** Null if a failed unit stays on its machine, as it always does if no other is allowed. */
-  readonly reschedule: Reschedule | null;
+  readonly reschedule: ReschedulePolicy | null;
   readonly onPartition: OnPartition;
   readonly availability: AvailabilityPolicy;
   /** The health check. Without one, muster knows only whether the unit is active. */
   readonly check: HealthCheck | null;
-  readonly replacement: ReplacementPolicy;
+  readonly replacement: DrainAndRollbackPolicy;
   readonly preferences: Preferences | null;
   /** Null if the unit reserves nothing. */
   readonly resources: UnitResources | null;
@@ -93,7 +93,9 @@ interface ParsedRequirements extends UnitFileFindings {
 export function parseRequirements(file: UnitFile, name: string): ParsedRequirements {
   const metadata = readMetadataOption(
     'MachineMetadata',
-    ['X-ConditionMachineMetadata', 'MachineMetadata'].flatMap((o) => fleetValues(file, name, o)),
+    ['X-ConditionMachineMetadata', 'MachineMetadata'].flatMap((o) =>
+      fleetOptionValues(file, name, o),
+    ),
   );
   const machineIds = readMachineIds(file, name);
   // Most units do not have these options. This lookup is faster than searching the file for each.
@@ -108,14 +110,14 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   const isRouted = (routing.routes ?? routing.proxy) !== undefined;
   const availability = readAvailability(valueOf, hasNetworkName || isRouted);
   const machineId = machineIds[0] ?? null;
-  const fleetConflicts = readUnitNames(file, name, fleetSection, ['X-Conflicts', 'Conflicts']);
-  const unitConflicts = readUnitNames(file, name, 'Unit', ['Conflicts']);
+  const fleetConflicts = readUnitListOption(file, name, fleetSection, ['X-Conflicts', 'Conflicts']);
+  const unitConflicts = readUnitListOption(file, name, 'Unit', ['Conflicts']);
   const partition = readOnPartition(lastFleetValue(file, name, 'OnPartition'), name);
   const isFixed = isGlobal || machineId !== null;
   const needsQuadlet = name.endsWith('.service') && quadletTypeIn(file) !== null;
   const laterType = needsQuadlet ? newestQuadletTypeUsed(file) : undefined;
   const machineOf = unique([
-    ...readUnitNames(file, name, fleetSection, ['X-ConditionMachineOf', 'MachineOf']),
+    ...readUnitListOption(file, name, fleetSection, ['X-ConditionMachineOf', 'MachineOf']),
     ...(needsQuadlet && !isFixed ? joinedPodAndNetworkUnits(file) : []),
   ]);
   const peers = machineOf.slice(0, maxNames).map(parseMachineOf);
@@ -130,13 +132,13 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   const isJob = name.endsWith('.service') && isOneshot(file);
   const ownsData = isSticky || partition.onPartition === 'stop';
   const hasToStopFirst = isFixed || ownsData || parseUnitName(name).type !== 'service';
-  const { replacement, ...replacing } = readReplacement(valueOf, {
+  const { replacement, ...replacing } = readDrainAndRollback(valueOf, {
     hasCheck: check !== null,
     isRouted,
     ownsData,
     isService: name.endsWith('.service') && !isJob,
     isOneshot: isJob,
-    endsWhenDone: isJob && endsWhenDone(file),
+    endsWhenDone: isJob && isInactiveWhenDone(file),
     mayHaveName: hasNetworkName || portsDependOnInstance(file, name),
     minReadyMs: availability.availability.minReadyMs,
   });
@@ -152,7 +154,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
       ...fleetConflicts,
       ...unitConflicts.filter((unit) => !isOfPeers(unit)).map(escapeGlob),
     ]),
-    replaces: readUnitNames(file, name, fleetSection, ['Replaces']),
+    replaces: readUnitListOption(file, name, fleetSection, ['Replaces']),
     isGlobal,
     isSticky,
     isOnce,
@@ -219,7 +221,7 @@ const fleetOptions = [
   'OnPartition',
   ...availabilityOptions,
   ...healthCheckOptions,
-  ...replacementOptions,
+  ...drainAndRollbackOptions,
   ...preferenceOptions,
   ...resourceOptions,
   ...routingOptions,
@@ -236,7 +238,7 @@ const legacyOptions: readonly string[] = [
 /** Returns the values of `MachineID=`, or else of its legacy names. Only the first one counts. */
 function readMachineIds(file: UnitFile, name: string): string[] {
   for (const option of ['MachineID', 'X-ConditionMachineID', 'X-ConditionMachineBootID']) {
-    const values = fleetValues(file, name, option);
+    const values = fleetOptionValues(file, name, option);
     if (values.length > 0) return unique(values);
   }
   return [];
@@ -318,7 +320,7 @@ export function misspeltOptions(file: UnitFile): string[] {
   const isTypo = ({ section, name }: UnitOption): boolean =>
     section === fleetSection
       ? !name.startsWith('X-') &&
-        closestWithin(name, fleetOptions, name.length > 4 ? 2 : 1) !== null
+        closestWordWithin(name, fleetOptions, name.length > 4 ? 2 : 1) !== null
       : isMisspeltFleetSection(section);
   return unknownFleetOptions({ options: file.options.filter(isTypo) });
 }
@@ -387,7 +389,7 @@ function dependencyWarnings(
   isOfPeers: (unit: string) => boolean,
 ): string[] {
   return ['Requires', 'BindsTo'].flatMap((option) => {
-    const loose = readUnitNames(file, name, 'Unit', [option])
+    const loose = readUnitListOption(file, name, 'Unit', [option])
       .filter((unit) => !isOfPeers(unit) && unit !== name)
       .filter((unit) => !hostUnits.test(unit) && reservedNameProblem(unit) === null);
     return firstFewSentences(

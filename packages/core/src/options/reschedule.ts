@@ -2,7 +2,7 @@ import { formatTimeSpan, parseTimeSpan } from '../text/time-span.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
 
 /** The retry policy for moving a failed unit to another machine once systemd has given up. */
-export interface Reschedule {
+export interface ReschedulePolicy {
   /** The delay after the first failure. It doubles with each further one, up to `maxDelayMs`. */
   readonly delayMs: number;
   readonly maxDelayMs: number;
@@ -12,7 +12,7 @@ export interface Reschedule {
   readonly resetMs: number;
 }
 
-const defaults: Reschedule = {
+const defaults: ReschedulePolicy = {
   delayMs: 30_000,
   maxDelayMs: 15 * 60_000,
   limit: 5,
@@ -37,7 +37,7 @@ export const rescheduleOptions = [
 /** Parses the `Reschedule…=` options. `valueOf` returns an option's last value, or null. */
 export function readReschedule(valueOf: (option: string) => string | null): UnitFileFindings & {
   /** Null if a failed unit stays on its machine. */
-  readonly reschedule: Reschedule | null;
+  readonly reschedule: ReschedulePolicy | null;
 } {
   const problems: string[] = [];
   const mode = valueOf('Reschedule');
@@ -71,6 +71,9 @@ export function readReschedule(valueOf: (option: string) => string | null): Unit
 }
 
 /** Returns the delay before the next attempt, given the number of earlier attempts. */
-export function rescheduleDelayMs({ delayMs, maxDelayMs }: Reschedule, attempts: number): number {
+export function rescheduleDelayMs(
+  { delayMs, maxDelayMs }: ReschedulePolicy,
+  attempts: number,
+): number {
   return Math.min(maxDelayMs, delayMs * 2 ** Math.min(30, attempts));
 }

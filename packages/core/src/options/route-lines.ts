@@ -4,11 +4,11 @@ import { quadletTypeIn, unquote } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers, parseUnitName } from '../unit-file/unit-name.ts';
-import { portsDependOnInstance, portsOfPod } from './health-check.ts';
+import { portsDependOnInstance, enclosingPodPorts } from './health-check.ts';
 import { isNonLoopbackPort } from './network-name.ts';
 import type { UnitResources } from './resources.ts';
 
-export interface RoutedUnit {
+export interface RouteParseContext {
   readonly file: UnitFile;
   readonly name: string;
   readonly resources: UnitResources | null;
@@ -26,7 +26,7 @@ const anyInstance = 'i0.i0';
  */
 export function readRouteLines(
   lines: readonly string[],
-  source: RoutedUnit,
+  source: RouteParseContext,
 ): { routes: Route[] | null; problems: string[] } {
   const { isTemplate } = parseUnitName(source.name);
   const seen = new Map<string, Route>();
@@ -57,7 +57,7 @@ function repetition(earlier: Route, route: Route): string {
 }
 
 /** Parses one route. On error, returns the problem as a phrase. */
-function readRoute(words: readonly string[], source: RoutedUnit): Route | string {
+function readRoute(words: readonly string[], source: RouteParseContext): Route | string {
   const { name } = source;
   const { isTemplate } = parseUnitName(name);
   const [written = '', portWord, ...rest] = words;
@@ -104,7 +104,7 @@ function pathProblem(path: string): string | null {
 }
 
 /** Finds the backend port of a route. If `word` is undefined, that is the unit's first port. */
-function readPort(word: string | undefined, source: RoutedUnit): number | string {
+function readPort(word: string | undefined, source: RouteParseContext): number | string {
   const { file, name, resources } = source;
   const isAuto = resources?.hasAutoPort === true;
   if (word === undefined && isAuto) return autoPort;
@@ -116,8 +116,11 @@ function readPort(word: string | undefined, source: RoutedUnit): number | string
 }
 
 /** The unit must declare the port, since another unit could otherwise get its requests. */
-function namedPort(wanted: number | null, { file, name, resources }: RoutedUnit): number | string {
-  const ofPod = portsOfPod(file, name);
+function namedPort(
+  wanted: number | null,
+  { file, name, resources }: RouteParseContext,
+): number | string {
+  const ofPod = enclosingPodPorts(file, name);
   const claims = [...(resources?.ports ?? []), ...(ofPod ?? [])].filter(
     ({ protocol }) => protocol === 'tcp',
   );

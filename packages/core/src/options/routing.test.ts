@@ -3,7 +3,7 @@ import { checkUnitFile } from '../lint/check-unit-file.ts';
 import { autoPort } from '../model/route.ts';
 import { quadletGeneratorInput } from '../quadlet/generator.ts';
 import { keptUnitFileExcerpt } from '../recovery/kept.ts';
-import { factsOf } from '../unit-facts/unit-facts.ts';
+import { unitFactsOf } from '../unit-facts/unit-facts.ts';
 import { changedOptions, needsRestart, runtimeOptionsHash } from '../unit-file/compare.ts';
 import { hashUnitFile, parseUnitFile } from '../unit-file/parser.ts';
 import { lacksHealthCheck } from './health-check.ts';
@@ -53,7 +53,9 @@ test.each([
 ])('%s in %s is accepted, and outlives a restore', (fleet, name, body, routes) => {
   const { requirements, problems, warnings } = read(fleet, name, body);
   expect([requirements.routes, problems, warnings]).toEqual([routes, [], []]);
-  expect(factsOf(name, keptUnitFileExcerpt(textOf(fleet, body))).routing.routes).toEqual(routes);
+  expect(unitFactsOf(name, keptUnitFileExcerpt(textOf(fleet, body))).routing.routes).toEqual(
+    routes,
+  );
 });
 
 test.each([
@@ -127,7 +129,7 @@ test.each([
 ])('the proxy has Certificates=%s, also when it is kept', (value, certificates) => {
   const text = textOf(`${proxy};Certificates=${value}`);
   for (const each of [text, keptUnitFileExcerpt(text)])
-    expect(factsOf('proxy.service', each).routing.proxy).toEqual({ certificates });
+    expect(unitFactsOf('proxy.service', each).routing.proxy).toEqual({ certificates });
 });
 
 test('a kept unit has all its routes, however long they are', () => {
@@ -135,7 +137,7 @@ test('a kept unit has all its routes, however long they are', () => {
   const excerpt = keptUnitFileExcerpt(
     textOf(`${manyRoutes(100).replaceAll('example.com', long)};Ports=80`),
   );
-  expect(factsOf('a.service', excerpt).routing.routes).toHaveLength(100);
+  expect(unitFactsOf('a.service', excerpt).routing.routes).toHaveLength(100);
 });
 
 test('a route implies a check of its port', () => {

@@ -6,7 +6,7 @@ import type { UnitFileFindings } from '../unit-file/findings.ts';
 import { isSystemdTrue, lastOption, optionValues } from '../unit-file/parser.ts';
 import { fleetSection, lastFleetLine } from './option-values.ts';
 import { readRouteLines } from './route-lines.ts';
-import type { RoutedUnit } from './route-lines.ts';
+import type { RouteParseContext } from './route-lines.ts';
 
 export const routingOptions = ['Route', 'Proxy', 'Certificates'] as const;
 
@@ -23,7 +23,7 @@ const letsEncrypt = 'https://acme-v02.api.letsencrypt.org/directory';
 
 /** Reads the routing options. Invalid ones are ignored, as older versions accepted them. */
 export function readRouting(
-  source: RoutedUnit,
+  source: RouteParseContext,
   isGlobal: boolean,
 ): UnitFileFindings & { routing: UnitRouting } {
   const isAuto = source.resources?.hasAutoPort === true;
@@ -46,7 +46,7 @@ export function checkImpliedByRoute({ routes }: UnitRouting): string | undefined
   return port === autoPort ? 'tcp' : `tcp:${port}`;
 }
 
-function readRoutes(source: RoutedUnit): ReturnType<typeof readRouteLines> {
+function readRoutes(source: RouteParseContext): ReturnType<typeof readRouteLines> {
   const lines = optionValues(source.file, fleetSection, 'Route');
   const [first] = lines;
   if (first === undefined) return { routes: null, problems: [] };
@@ -55,7 +55,7 @@ function readRoutes(source: RoutedUnit): ReturnType<typeof readRouteLines> {
   return { routes: null, problems: [`Route=${first} ${unfit}`] };
 }
 
-function routedTypeProblem(source: RoutedUnit): string | null {
+function routedTypeProblem(source: RouteParseContext): string | null {
   const { file, name } = source;
   if (lastFleetLine(file, 'Proxy') !== null)
     return 'cannot be in the unit with Proxy=: move it to the unit that answers the requests';
@@ -66,7 +66,7 @@ function routedTypeProblem(source: RoutedUnit): string | null {
   return typeProblem(source);
 }
 
-function typeProblem({ file, name }: RoutedUnit): string | null {
+function typeProblem({ file, name }: RouteParseContext): string | null {
   if (!name.endsWith('.service') || (quadletTypeIn(file) ?? 'container') !== 'container')
     return 'is only for a service or a container: remove it';
   // `isOneshot` would also be true for the excerpt of a kept unit, which has no command.
@@ -75,7 +75,7 @@ function typeProblem({ file, name }: RoutedUnit): string | null {
     : null;
 }
 
-function autoPortProblem(source: RoutedUnit): string | null {
+function autoPortProblem(source: RouteParseContext): string | null {
   const { file } = source;
   const type = quadletTypeIn(file);
   if (type === 'pod' || lastOption(file, 'Container', 'Pod') !== null)
@@ -89,7 +89,7 @@ function autoPortProblem(source: RoutedUnit): string | null {
   return 'gives a port that the container does not publish to other machines: write PublishPort=${PORT}:80, with the braces';
 }
 
-function autoPortWarnings({ file }: RoutedUnit): string[] {
+function autoPortWarnings({ file }: RouteParseContext): string[] {
   return optionValues(file, 'Service', 'Environment')
     .filter((value) => /(?:^|\s)["']?PORT=/.test(value))
     .slice(0, 1)
@@ -97,7 +97,7 @@ function autoPortWarnings({ file }: RoutedUnit): string[] {
 }
 
 /** Parses `Proxy=` and `Certificates=`. On error, returns the problem as a sentence. */
-function readProxy(source: RoutedUnit, isGlobal: boolean): UnitRouting['proxy'] | string {
+function readProxy(source: RouteParseContext, isGlobal: boolean): UnitRouting['proxy'] | string {
   const { file, name } = source;
   const kind = lastFleetLine(file, 'Proxy');
   const authority = lastFleetLine(file, 'Certificates');

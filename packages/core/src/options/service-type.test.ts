@@ -1,4 +1,4 @@
-import { factsOf } from '../unit-facts/unit-facts.ts';
+import { unitFactsOf } from '../unit-facts/unit-facts.ts';
 import { parseUnitFile } from '../unit-file/parser.ts';
 import { checkUnitFile } from '../lint/check-unit-file.ts';
 import { onceJobMisuses } from './companions.ts';
@@ -37,5 +37,7 @@ test.each([
 test('the content of a job stays the same in all versions, or an upgrade would repeat every job', () => {
   const text =
     '[Unit]\nDescription=a\nAfter=db.service\n[Service]\nType=oneshot\nExecStart=/bin/job\n[Install]\nWantedBy=a.target\n[X-Fleet]\nOnce=yes\n';
-  expect(factsOf('job.service', text).jobContent).toBe('030f42bc3a16d10f64cde1ab8822979344396f09');
+  expect(unitFactsOf('job.service', text).jobContent).toBe(
+    '030f42bc3a16d10f64cde1ab8822979344396f09',
+  );
 });

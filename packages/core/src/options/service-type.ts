@@ -30,15 +30,15 @@ export function remainsAfterExit(file: UnitFile): boolean {
  * inactive unit is down and can be started again. With `Once=yes`, even `RemainAfterExit=yes` keeps
  * a job active only in the boot in which it ran.
  */
-export function endsWhenDone(file: UnitFile): boolean {
+export function isInactiveWhenDone(file: UnitFile): boolean {
   const isService = file.options.some(({ section }) => section === 'Service');
   if (!isService || !isOneshot(file)) return false;
   return !remainsAfterExit(file) || isSystemdTrue(lastOption(file, fleetSection, 'Once'));
 }
 
-/** Like `endsWhenDone`, but also true for a timer that goes inactive after its last trigger. */
+/** Like `isInactiveWhenDone`, but also true for a timer that goes inactive after its last trigger. */
 export function mayEndNormally(file: UnitFile): boolean {
-  if (endsWhenDone(file)) return true;
+  if (isInactiveWhenDone(file)) return true;
   return parseSystemdBoolean(lastOption(file, 'Timer', 'RemainAfterElapse')) === false;
 }
 

@@ -9,7 +9,7 @@ import type { NamedCredential } from '../unit-file/named-credentials.ts';
 import { templateOrName, templateOf } from '../unit-file/unit-name.ts';
 import {
   describeBudgetExcess,
-  instanceCounter,
+  makeInstanceCounter,
   handoversOf,
   handoverStepBudget,
 } from './handovers.ts';
@@ -233,7 +233,7 @@ class Decision implements EarlyDestroyPlan {
 
   #budgetOf(step: HandoverStep): HandoverStepBudget {
     const wanted = { units: this.#revision.units, files: this.#snapshot.files };
-    this.#sizeOf ??= instanceCounter(this.#snapshot, wanted);
+    this.#sizeOf ??= makeInstanceCounter(this.#snapshot, wanted);
     return handoverStepBudget(this.#snapshot, wanted, step, this.#sizeOf);
   }
 

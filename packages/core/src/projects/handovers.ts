@@ -72,7 +72,7 @@ export function handoverStepBudget(
 }
 
 /** Returns a function that counts the instances of a template, or the copies of a global unit. */
-export function instanceCounter(
+export function makeInstanceCounter(
   { machines }: Pick<ClusterSnapshot, 'machines'>,
   wanted: Pick<ProjectRevision, 'units'> & Pick<ClusterSnapshot, 'files'>,
 ): (unit: string) => number {

@@ -90,13 +90,13 @@ export function describeUnitOwner({ project, origin }: Unit): string {
 }
 
 /** Whether the revision dropped this unit, rather than an earlier unit of the same name. */
-export function isDropped(revision: ProjectRevision, unit: Unit): boolean {
+export function isDroppedByRevision(revision: ProjectRevision, unit: Unit): boolean {
   if (unit.project?.name !== revision.project) return false;
   return revision.dropped.has(unit.name) && unit.createRevision < revision.createRevision;
 }
 
 /** Returns the revision that a project points to. Null if its record cannot be read. */
-export function wantedRevision(
+export function currentProjectRevision(
   { projectRevisions }: Pick<ClusterSnapshot, 'projectRevisions'>,
   { name, revision }: Project,
 ): ProjectRevision | null {

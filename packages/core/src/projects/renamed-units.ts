@@ -1,6 +1,6 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
-import type { StickyHomeContent } from '../model/home.ts';
+import type { StickyHomeFields } from '../model/home.ts';
 import type { RevisionContent } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
@@ -31,8 +31,8 @@ interface Predecessor {
 export function homesOfRenamedUnits(
   snapshot: ClusterSnapshot,
   change: Work,
-): ReadonlyMap<string, StickyHomeContent | null> {
-  const homes = new Map<string, StickyHomeContent | null>();
+): ReadonlyMap<string, StickyHomeFields | null> {
+  const homes = new Map<string, StickyHomeFields | null>();
   if (change.dropped.length === 0 && snapshot.homes.size === 0) return homes;
   const newcomers = newStickyUnits(snapshot, change);
   if (newcomers.size === 0) return homes;
@@ -51,7 +51,7 @@ export function homesOfRenamedUnits(
     if (chosen !== undefined) {
       taken.add(keyOf(name, chosen));
       homes.set(name, homeFrom(snapshot, name, chosen, candidates));
-    } else if (dataPredecessorsOf(snapshot, name).some((each) => change.units.has(each))) {
+    } else if (previousDataOwners(snapshot, name).some((each) => change.units.has(each))) {
       homes.set(name, null);
     }
   }
@@ -59,7 +59,7 @@ export function homesOfRenamedUnits(
 }
 
 /** Returns the old units that have to stop before this unit may take over their data. */
-export function dataPredecessorsOf(
+export function previousDataOwners(
   { homes }: Pick<ClusterSnapshot, 'homes'>,
   name: string,
 ): readonly string[] {
@@ -77,7 +77,7 @@ export function renamedUnitsOf({ homes }: Pick<ClusterSnapshot, 'homes'>, name: 
 function newStickyUnits(snapshot: ClusterSnapshot, change: Work): Map<string, readonly string[]> {
   const created = change.due.filter(({ current }) => current === null).map(({ name }) => name);
   const waiting = [...snapshot.homes.keys()].filter(
-    (name) => dataPredecessorsOf(snapshot, name).length > 0,
+    (name) => previousDataOwners(snapshot, name).length > 0,
   );
   const found = new Map<string, readonly string[]>();
   for (const name of [...created, ...waiting].sort()) {
@@ -116,10 +116,10 @@ function homeFrom(
   renamed: string,
   { unit, machine }: Predecessor,
   candidates: readonly Predecessor[],
-): StickyHomeContent {
+): StickyHomeFields {
   const there = candidates.filter((each) => each.machine === machine).map(({ unit }) => unit.name);
   const ending = [renamed, ...there]
-    .flatMap((name) => dataPredecessorsOf(snapshot, name))
+    .flatMap((name) => previousDataOwners(snapshot, name))
     .filter((name) => name !== renamed && !snapshot.units.has(name));
   const { hostname } = snapshot.machines.get(machine) ?? snapshot.homes.get(unit.name) ?? {};
   const inheritedFrom = [...new Set([...there, ...ending])].sort();

@@ -8,7 +8,7 @@ import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import type { UnitFacts } from '../unit-facts/unit-facts.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
 import type { DueUnitWrite, DueUnitWrites } from './pending-writes.ts';
-import { dataPredecessorsOf } from './renamed-units.ts';
+import { previousDataOwners } from './renamed-units.ts';
 import { lastCompletedRevision } from './rollout-scope.ts';
 
 interface Rollout extends DueUnitWrites {
@@ -76,7 +76,7 @@ function holdRenamedInstances(
   held: Map<string, string>,
 ): void {
   const renamed = [...snapshot.homes.keys()].filter(
-    (name) => revision.units.has(name) && dataPredecessorsOf(snapshot, name).length > 0,
+    (name) => revision.units.has(name) && previousDataOwners(snapshot, name).length > 0,
   );
   const dropped = [...revision.dropped.keys()].filter((name) => snapshot.assignments.has(name));
   const replacers = (dropped.length === 0 ? [] : due).filter(({ name, hash }) =>

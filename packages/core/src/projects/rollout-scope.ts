@@ -2,7 +2,7 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
-import { isDropped } from './pending-writes.ts';
+import { isDroppedByRevision } from './pending-writes.ts';
 
 /** The units that decide whether a rollout is complete. */
 export interface RolloutScope {
@@ -24,7 +24,9 @@ export function rolloutScope(
   const toDestroy: Unit[] = [];
   for (const unit of units.values()) {
     if (unit.project?.name !== project.name) continue;
-    const removal = isDropped(revision, unit) ? revision.dropped.get(unit.name) : undefined;
+    const removal = isDroppedByRevision(revision, unit)
+      ? revision.dropped.get(unit.name)
+      : undefined;
     const isWanted =
       revision.units.has(unit.name) || revision.units.has(templateOf(unit.name) ?? '');
     if (revision.units.size === 0 || (removal ?? 'never') !== 'never') toDestroy.push(unit);

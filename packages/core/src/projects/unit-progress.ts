@@ -2,7 +2,7 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
 import type { Assignment } from '../model/assignment.ts';
 import { waitsForTurn } from '../model/change.ts';
-import { describeFailedJobRun, isJobDone } from '../model/job-run.ts';
+import { describeFailedJobRun, isOnceJobDone } from '../model/job-run.ts';
 import { hasCurrentCounters } from '../model/restart-counters.ts';
 import type { Unit } from '../model/unit.ts';
 import { describeDownload, drainingSubState } from '../model/unit-state.ts';
@@ -11,7 +11,7 @@ import { outcomeOf } from '../status/condition.ts';
 import { blockingFailure } from '../status/failed-change.ts';
 import { describeFailedOutcome } from '../status/failure-phrases.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
-import { dataPredecessorsOf } from './renamed-units.ts';
+import { previousDataOwners } from './renamed-units.ts';
 
 /** How far the machines are in bringing a unit to its desired state. */
 interface UnitProgress {
@@ -44,7 +44,7 @@ export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgres
 /** Like `unitProgress`, but ignores stored failures and uses only the machines' current reports. */
 export function reportedUnitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgress {
   if (unit.desiredState === 'inactive') return removalProgress(snapshot, unit.name);
-  if (dataPredecessorsOf(snapshot, unit.name).length > 0)
+  if (previousDataOwners(snapshot, unit.name).length > 0)
     return renamedUnitPreparation(snapshot, unit) ?? progress('unplaced', []);
   const stored = [...(snapshot.assignments.get(unit.name)?.values() ?? [])];
   const copies = stored.filter(({ machine }) => hasAgent(snapshot, machine));
@@ -124,7 +124,7 @@ function progressOfRun(unit: Unit, stored: readonly Assignment[]): UnitProgress 
   const run = unit.desiredState === 'launched' ? copy?.run : null;
   if (run == null || run.rerun < (unit.rerun ?? 0)) return null;
   const here = [run.machine];
-  if (isJobDone(run.outcome)) return progress('done', here);
+  if (isOnceJobDone(run.outcome)) return progress('done', here);
   if (run.outcome !== 'open') return progress('failed', here, describeFailedJobRun(unit.name, run));
   return progress('changing', here, 'its machine has not reported the end of its run');
 }

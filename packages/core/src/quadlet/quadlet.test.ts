@@ -1,7 +1,7 @@
 import { checkUnitFile } from '../lint/check-unit-file.ts';
 import { describePort } from '../options/ports.ts';
 import { parseRequirements } from '../options/requirements.ts';
-import { endsWhenDone } from '../options/service-type.ts';
+import { isInactiveWhenDone } from '../options/service-type.ts';
 import { parseUnitFile } from '../unit-file/parser.ts';
 import { quadletGeneratorInput, replaceQuadletNames } from './generator.ts';
 import { neededImages } from './images.ts';
@@ -82,8 +82,8 @@ test('a stored service with a command of its own stays an ordinary one', () => {
 });
 
 test('only a container with Type=oneshot is a job', () => {
-  expect(endsWhenDone(web('[Service]\nRestart=always'))).toBe(false);
-  expect(endsWhenDone(web('[Service]\nType=oneshot'))).toBe(true);
+  expect(isInactiveWhenDone(web('[Service]\nRestart=always'))).toBe(false);
+  expect(isInactiveWhenDone(web('[Service]\nType=oneshot'))).toBe(true);
 });
 
 test('the generator gets the named files, and none whose name is a path', () => {

@@ -1,5 +1,5 @@
 import { evaluateRestoreNotice } from './notice.ts';
-import type { RestoreNoticeRecipient, RestoreNotice, RestoreNoticeOutcome } from './notice.ts';
+import type { NoticeReceiverState, RestoreNotice, RestoreNoticeOutcome } from './notice.ts';
 
 const first = { id: 'first', firstRevision: 1000, server: 'a', isForced: false };
 const second = { id: 'second', firstRevision: 2000, server: 'b', isForced: false };
@@ -13,7 +13,7 @@ function noticeOf(
   return { ...common, restore, revision, at: revision, ...changes };
 }
 
-const worker: RestoreNoticeRecipient = {
+const worker: NoticeReceiverState = {
   role: 'worker',
   store: 'lost',
   cluster: 'c',
@@ -23,11 +23,11 @@ const worker: RestoreNoticeRecipient = {
   left: null,
 };
 const forced = noticeOf({ ...first, isForced: true });
-const inHold: Partial<RestoreNoticeRecipient> = { restore: second, notice: noticeOf(second) };
-const steppedDown: Partial<RestoreNoticeRecipient> = { role: 'server', notice: noticeOf(second) };
+const inHold: Partial<NoticeReceiverState> = { restore: second, notice: noticeOf(second) };
+const steppedDown: Partial<NoticeReceiverState> = { role: 'server', notice: noticeOf(second) };
 const firstAgain = noticeOf(first, { at: 3000 });
 
-test.each<[string, Partial<RestoreNoticeRecipient>, RestoreNotice, RestoreNoticeOutcome]>([
+test.each<[string, Partial<NoticeReceiverState>, RestoreNotice, RestoreNoticeOutcome]>([
   ['a worker without a store', {}, noticeOf(first), 'follow'],
   ['a server without a store', { role: 'server' }, noticeOf(first), 'step-down'],
   ['a worker whose store works', { store: 'works' }, noticeOf(first), 'two-clusters'],

@@ -30,10 +30,10 @@ export interface SignedRestoreNotice {
  * The health of a machine's etcd. `works` means that a majority has just responded. `lost` means a
  * longer outage, or an untrusted etcd. `unsure` means that it is too early to tell.
  */
-export type StoreState = 'works' | 'unsure' | 'lost';
+export type EtcdAvailability = 'works' | 'unsure' | 'lost';
 
 /** The response of `GET /v1/local/store`. */
-export interface StoreReport {
+export interface LocalEtcdReport {
   /** The cluster id, or null if the machine has never read from etcd. */
   readonly cluster: string | null;
   /** The restore that created the etcd which the machine trusts, or null if there was none. */
@@ -83,12 +83,12 @@ export const restoreNoticeOutcomes = [
 export type RestoreNoticeOutcome = (typeof restoreNoticeOutcomes)[number];
 
 /** What a machine knows about itself when it receives a restore notice. */
-export interface RestoreNoticeRecipient extends Pick<
-  StoreReport,
+export interface NoticeReceiverState extends Pick<
+  LocalEtcdReport,
   'cluster' | 'restore' | 'revision'
 > {
   readonly role: 'server' | 'worker';
-  readonly store: StoreState;
+  readonly store: EtcdAvailability;
   /** The newest notice that the machine has followed. */
   readonly notice: RestoreNotice | null;
   /** A restore that the machine had followed before an operator moved it to another etcd. */
@@ -102,7 +102,7 @@ export function isSameRestore(a: RestoreIdentity | null, b: RestoreIdentity | nu
 /** Decides what a machine does with a restore notice whose signature has been verified. */
 export function evaluateRestoreNotice(
   notice: RestoreNotice,
-  machine: RestoreNoticeRecipient,
+  machine: NoticeReceiverState,
 ): RestoreNoticeOutcome {
   const { restore } = notice;
   const { store, notice: followed } = machine;

@@ -4,7 +4,7 @@ import type { Revision } from '../model/unit.ts';
  * A server's health report, stored under `roster/health/<machine>` on a lease. Sizes are rewritten
  * only when they have changed by a tenth. Times are in ms since the epoch.
  */
-export interface ServerHealth extends ServerHealthExtras {
+export interface ServerHealth extends ExtraServerHealth {
   readonly machine: string;
   readonly hostname: string;
   readonly address: string;
@@ -29,7 +29,7 @@ export interface EtcdMemberHealth {
 }
 
 /** The parts of a server's health report that other components of musterd contribute. */
-export interface ServerHealthExtras {
+export interface ExtraServerHealth {
   /** The machine no longer has `address`, so that its etcd cannot start. */
   readonly lacksAddress?: true | undefined;
   /** Absent if hourly backups are off. */

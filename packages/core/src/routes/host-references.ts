@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Route } from '../model/route.ts';
 import { groupBy } from '../runtime/group-by.ts';
-import { factsOf, unitFactsIn } from '../unit-facts/unit-facts.ts';
+import { unitFactsOf, unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { templateOrName, parseUnitName } from '../unit-file/unit-name.ts';
 
 /** One `Route=` line in one of a unit's files. It reserves the host against other owners. */
@@ -42,7 +42,7 @@ export function routeHostRefsOf(snapshot: ClusterSnapshot, name: string): RouteH
     if (hash === undefined || seen.includes(hash)) return;
     seen.push(hash);
     const isStored = snapshot.files.has(hash);
-    const facts = isStored ? unitFactsIn(snapshot, name, hash) : factsOf(name, excerpt);
+    const facts = isStored ? unitFactsIn(snapshot, name, hash) : unitFactsOf(name, excerpt);
     for (const route of facts.routing.routes ?? []) {
       const source = parseUnitName(name).isTemplate ? 'template' : from;
       uses.push({ ...route, unit: name, project, source });

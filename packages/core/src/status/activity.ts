@@ -18,7 +18,7 @@ type Activity =
 export type SystemdState = Pick<UnitState, 'activeState' | 'subState'>;
 
 /** Maps systemd's `ActiveState` (see org.freedesktop.systemd1(5)) to an `Activity`. */
-export function activityOf({ activeState, subState }: SystemdState): Activity {
+export function processActivityOf({ activeState, subState }: SystemdState): Activity {
   switch (activeState) {
     case 'active':
       return subState === 'exited' ? 'exited' : 'running';
@@ -38,12 +38,12 @@ export function activityOf({ activeState, subState }: SystemdState): Activity {
 
 /** Whether `systemctl is-active` would succeed for the unit. False if there is no state. */
 export function isActive(state: SystemdState | null | undefined): boolean {
-  const activity = state && activityOf(state);
+  const activity = state && processActivityOf(state);
   return activity === 'running' || activity === 'exited';
 }
 
 /** Whether the unit has no processes and will not restart by itself. False without a state. */
 export function isDown(state: SystemdState | null | undefined): boolean {
-  const activity = state && activityOf(state);
+  const activity = state && processActivityOf(state);
   return activity === 'stopped' || activity === 'failed';
 }

@@ -7,7 +7,7 @@ import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
 import {
   findAbsentMachines,
   findSkewedClocks,
-  findStoppedUpdates,
+  findHaltedOsUpdates,
   findUnwritableDisks,
 } from './machine-causes.ts';
 import {
@@ -38,7 +38,7 @@ import {
 import {
   finderForCondition,
   findFailedTimerJobs,
-  findNewlySkipped,
+  findNewlySkippedUnits,
   findUnplacedUnits,
 } from './unit-causes.ts';
 
@@ -98,7 +98,7 @@ const finders = {
     return { title: 'Notifications are not delivered', ...notified.failure, remedy };
   },
   'maintenance-waits': findStuckEtcdMaintenance,
-  'update-stopped': findStoppedUpdates,
+  'update-stopped': findHaltedOsUpdates,
   'machine-stray': findStrayMachines,
   'machine-absent': findAbsentMachines,
   'disk-unwritable': findUnwritableDisks,
@@ -121,7 +121,7 @@ const finders = {
   'unit-restarting': finderForCondition('restarting'),
   'unit-ended': finderForCondition('ended'),
   'unit-unknown': finderForCondition('unknown'),
-  'unit-skipped': findNewlySkipped,
+  'unit-skipped': findNewlySkippedUnits,
   'job-failed': findFailedTimerJobs,
   'unit-pending': findUnplacedUnits,
   'credential-rolled-back': ({ snapshot: { credentials } }) =>

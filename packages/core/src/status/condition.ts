@@ -2,7 +2,7 @@ import type { Assignment } from '../model/assignment.ts';
 import type { CheckState } from '../model/check-state.ts';
 import { execFailedExitStatus } from '../model/exit-status.ts';
 import type { UnitState } from '../model/unit-state.ts';
-import { activityOf, isActive } from './activity.ts';
+import { processActivityOf, isActive } from './activity.ts';
 import type { SystemdState } from './activity.ts';
 
 /**
@@ -65,7 +65,7 @@ export function conditionOf(
   desiredState: Assignment['desiredState'] | null,
   facts?: Ending,
 ): Condition {
-  const activity = activityOf(state);
+  const activity = processActivityOf(state);
   if (activity === 'failed' || unitRefusalReason(state) !== null) return 'failed';
   if (state.flapping != null) return 'flapping';
   switch (activity) {
@@ -149,7 +149,7 @@ export function outcomeOf(
   if (desiredState === 'loaded') {
     // A timer or socket may run a loaded unit, but those runs do not affect the outcome.
     if (unitRefusalReason(state) !== null) return 'failed';
-    return activityOf(state) === 'stopping' ? 'open' : 'done';
+    return processActivityOf(state) === 'stopping' ? 'open' : 'done';
   }
   const { check } = state;
   const checkCounts = check != null && check.isAdvisory !== true && check.isOutdated !== true;

@@ -97,11 +97,11 @@ export function failureBlockingNewFile(
 function fileForStart(snapshot: ClusterSnapshot, unit: DesiredUnit, had: string | null): string {
   const { replacement } = unitFactsIn(snapshot, unit.name, had ?? unit.hash).requirements;
   if (had !== null && replacement.goesBack === 'never') return had;
-  return storedLastGoodFile(snapshot, unit) ?? had ?? unit.hash;
+  return availableLastGoodFile(snapshot, unit) ?? had ?? unit.hash;
 }
 
 /** Like `lastGoodFile`, but also null if the text is gone, as when an older leader deleted it. */
-export function storedLastGoodFile(snapshot: ClusterSnapshot, unit: DesiredUnit): string | null {
+export function availableLastGoodFile(snapshot: ClusterSnapshot, unit: DesiredUnit): string | null {
   const good = lastGoodFile(snapshot, unit);
   return good !== null && snapshot.files.has(good) ? good : null;
 }
@@ -133,7 +133,7 @@ export function fileDuringHaltedChange(
     return isLaunchedAnew || isRestarted ? fileForStart(snapshot, unit, stored.hash) : stored.hash;
   const isThis = (other: { unit: string; machine: string }): boolean =>
     other.unit === unit.name && (!isGlobal || other.machine === stored.machine);
-  if (failure.rolledBack.some(isThis)) return storedLastGoodFile(snapshot, unit) ?? stored.hash;
+  if (failure.rolledBack.some(isThis)) return availableLastGoodFile(snapshot, unit) ?? stored.hash;
   // A unit that was stopped before the failure has got the new file, but has never run it.
   const isUntried = isLaunchedAnew && !isThis(failure);
   return isUntried ? fileForStart(snapshot, unit, stored.hash) : stored.hash;

@@ -3,7 +3,7 @@ import { formatProcessExit, formatUnitFailure } from '../model/exit-status.ts';
 import type { ProcessExit } from '../model/exit-status.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import { formatTimeSpan } from '../text/time-span.ts';
-import { activityOf, isActive } from './activity.ts';
+import { processActivityOf, isActive } from './activity.ts';
 import { conditionOf, isFailureCondition, unitRefusalReason } from './condition.ts';
 import type { Condition, ReportedUnitState } from './condition.ts';
 
@@ -99,7 +99,7 @@ export function describeFailedOutcome(state: UnitState, startMs?: number): strin
     const how = exit === null ? '' : `${formatUnitFailure(unit, 'exit-code', exit)}, `;
     return `${how}restarted ${flapping} times in 10 min`;
   }
-  const lastResult = activityOf(state) === 'restarting' ? 'exit-code' : (result ?? subState);
+  const lastResult = processActivityOf(state) === 'restarting' ? 'exit-code' : (result ?? subState);
   return unitRefusalReason(state) ?? formatUnitFailure(unit, lastResult, exit);
 }
 

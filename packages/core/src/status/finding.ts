@@ -4,7 +4,7 @@ import type { UnitState } from '../model/unit-state.ts';
 import type { ServerSurvey } from '../recovery/servers.ts';
 import type { StateWithCondition } from './failure-phrases.ts';
 
-export type CopyState = StateWithCondition &
+export type CopyStateWithCondition = StateWithCondition &
   Pick<UnitState, 'unit' | 'machine' | 'since' | 'check'>;
 
 /** Everything that is known about the cluster, as the input of the cause finders. */
@@ -15,7 +15,7 @@ export interface CauseEvidence {
   /** When etcd last responded, if it is unresponsive now. See `ClusterView.silentSince`. */
   readonly silentSince: number | null;
   /** The states of copies, sorted by unit. Copies that are up may be omitted. */
-  readonly copies: readonly CopyState[];
+  readonly copies: readonly CopyStateWithCondition[];
   readonly pending: readonly PendingUnit[];
   readonly absent: readonly { readonly id: string; readonly isHeldBack: boolean }[];
   readonly stuckRollouts: readonly (StuckChange & { project: string; number: number })[];
@@ -48,7 +48,7 @@ export interface CauseFinding {
   /** When the problem began, in ms since the epoch. */
   readonly since?: number | null;
   /** One affected copy, whose journal may have details. */
-  readonly example?: Pick<CopyState, 'unit' | 'machine' | 'since'>;
+  readonly example?: Pick<CopyStateWithCondition, 'unit' | 'machine' | 'since'>;
   /** If an earlier finding lists this unit, this finding is merged into it as a consequence. */
   readonly causedBy?: string | null;
 }

@@ -5,7 +5,7 @@ import { groupBy } from '../runtime/group-by.ts';
 import { shortList } from '../text/first-few.ts';
 import { formatTimeSpan } from '../text/time-span.ts';
 import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
-import { awaitedAbsentMachine } from './unit-causes.ts';
+import { absentMachineBlocking } from './unit-causes.ts';
 
 /** Finds absent machines, except planned reboots and those in a brake or update finding. */
 export const findAbsentMachines: CauseFinder = (evidence) => {
@@ -22,7 +22,7 @@ export const findAbsentMachines: CauseFinder = (evidence) => {
   });
 };
 
-export const findStoppedUpdates: CauseFinder = (evidence) => {
+export const findHaltedOsUpdates: CauseFinder = (evidence) => {
   const waiting = waitingUnits(evidence);
   return [...rebootsIn(evidence)].flatMap(([id, { problem, since, isLooping }]) => {
     if (problem === undefined) return [];
@@ -85,7 +85,7 @@ function rebootsIn({ snapshot }: CauseEvidence): ReadonlyMap<string, RebootTask>
 }
 
 function waitingUnits({ snapshot, pending }: CauseEvidence): Map<string, PendingUnit[]> {
-  const byMachine = groupBy(pending, (unit) => awaitedAbsentMachine(snapshot, unit) ?? '');
+  const byMachine = groupBy(pending, (unit) => absentMachineBlocking(snapshot, unit) ?? '');
   byMachine.delete('');
   return byMachine;
 }

@@ -8,7 +8,7 @@ import { shortList } from '../text/first-few.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { templateOrName, templateOf } from '../unit-file/unit-name.ts';
 import { explainFailure, describeFailedOutcome, needsAttention } from './failure-phrases.ts';
-import type { CauseFinder, CopyState } from './finding.ts';
+import type { CauseFinder, CopyStateWithCondition } from './finding.ts';
 import { timerHistory } from './timer-history.ts';
 
 /** The verb in the title of each condition's finding. */
@@ -29,7 +29,7 @@ export function finderForCondition(
   condition: keyof typeof verbs,
   { isRefused = false } = {},
 ): CauseFinder {
-  const isMeant = (copy: CopyState): boolean =>
+  const isMeant = (copy: CopyStateWithCondition): boolean =>
     copy.condition === condition && needsAttention(copy) && (copy.problem !== null) === isRefused;
   return ({ copies }) =>
     alike(copies.filter(isMeant), failureKind).map(([subject, group]) => {
@@ -57,14 +57,14 @@ export function finderForCondition(
     });
 }
 
-function failureKind(copy: CopyState): string {
+function failureKind(copy: CopyStateWithCondition): string {
   const { unit, condition, problem, loadState, result, exit, check } = copy;
   if (condition === 'unhealthy') return check?.fault?.code ?? '';
   if (condition === 'flapping') return '';
   return problem?.replaceAll(unit, '').slice(0, 500) ?? `${loadState} ${result} ${exit?.status}`;
 }
 
-export const findNewlySkipped: CauseFinder = ({ snapshot: { assignments, states }, copies }) =>
+export const findNewlySkippedUnits: CauseFinder = ({ snapshot: { assignments, states }, copies }) =>
   copies.flatMap(({ unit, machine, condition, since }) => {
     const state = condition === 'skipped' && states.get(unit)?.get(machine);
     if (!state || assignments.get(unit)?.get(machine)?.wasUp !== true) return [];
@@ -76,7 +76,7 @@ export const findNewlySkipped: CauseFinder = ({ snapshot: { assignments, states 
 export const findUnplacedUnits: CauseFinder = ({ snapshot, pending }) => {
   if (snapshot.leader === null) return [];
   const refused = pending.filter(
-    (each) => each.code !== 'placing' && awaitedAbsentMachine(snapshot, each) === null,
+    (each) => each.code !== 'placing' && absentMachineBlocking(snapshot, each) === null,
   );
   return alike(refused, ({ code }) => code).map(([subject, group]) => ({
     subject,
@@ -87,7 +87,7 @@ export const findUnplacedUnits: CauseFinder = ({ snapshot, pending }) => {
 };
 
 /** Returns the absent machine that has a pending unit or its data, or null if there is none. */
-export function awaitedAbsentMachine(
+export function absentMachineBlocking(
   { homes }: ClusterSnapshot,
   pending: PendingUnit,
 ): string | null {

@@ -23,7 +23,10 @@ export function groupByReason<T extends { readonly reason: string }>(
 }
 
 /** Returns one reason for the whole group. */
-export function reasonGroupText({ reason, isMixed }: Omit<ReasonGroup<unknown>, 'items'>): string {
+export function representativeReason({
+  reason,
+  isMixed,
+}: Omit<ReasonGroup<unknown>, 'items'>): string {
   return isMixed ? `${reason}, or the like` : reason;
 }
 
@@ -38,5 +41,5 @@ export function summarizeRefusals(refusals: readonly { readonly reason: string }
   const others = refusals.length - length;
   const machines = length === 1 ? '1 machine' : `${length} machines`;
   const rest = others === 0 ? '' : `; ${others} more for other reasons`;
-  return `${machines}: ${reasonGroupText(first)}${rest}`;
+  return `${machines}: ${representativeReason(first)}${rest}`;
 }

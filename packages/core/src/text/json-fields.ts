@@ -1,7 +1,7 @@
 /** A validation error in a JSON record. Only `parseRecord` catches it. */
 class Malformed extends Error {}
 
-export type Parsed<T> =
+export type ParseResult<T> =
   | { readonly type: 'parsed'; readonly record: T }
   | { readonly type: 'malformed'; readonly problem: string };
 
@@ -9,7 +9,7 @@ export type Parsed<T> =
 type Some<Name extends string, T> = { [Key in Name]?: T } | undefined;
 
 /** Parses a record. Anything that `read` refuses becomes a result of type `malformed`. */
-export function parseRecord<T>(json: string, read: (fields: JsonFields) => T): Parsed<T> {
+export function parseRecord<T>(json: string, read: (fields: JsonFields) => T): ParseResult<T> {
   try {
     return { type: 'parsed', record: read(new JsonFields(parseJson(json), '')) };
   } catch (error) {

@@ -1,4 +1,4 @@
-import { closestWithin, closestWord } from './suggestions.ts';
+import { closestWordWithin, closestWord } from './suggestions.ts';
 
 test.each([
   ['one letter missing', 'MachinID', 'MachineID'],
@@ -17,5 +17,7 @@ test.each<[string, string, number, string | null]>([
   ['of two the nearer', 'app.service', 2, 'api.service'],
   ['much longer', 'web-of-lies.service', 3, null],
 ])('within a distance: %s', (_, word, most, expected) => {
-  expect(closestWithin(word, ['web.service', 'api.service', 'ap.service'], most)).toBe(expected);
+  expect(closestWordWithin(word, ['web.service', 'api.service', 'ap.service'], most)).toBe(
+    expected,
+  );
 });

@@ -1,13 +1,13 @@
 /** Returns the known word with the smallest edit distance to `word`, for "did you mean". */
 export function closestWord(word: string, known: readonly [string, ...string[]]): string {
-  return closestWithin(word, known, Infinity) ?? known[0];
+  return closestWordWithin(word, known, Infinity) ?? known[0];
 }
 
 /**
  * Like `closestWord`, but returns null if the edit distance to every known word is greater than
  * `maxDistance`.
  */
-export function closestWithin(
+export function closestWordWithin(
   word: string,
   known: Iterable<string>,
   maxDistance: number,

@@ -2,7 +2,7 @@ import { confineUnit } from '../confinement/confine-unit.ts';
 import type { JobRun } from '../model/job-run.ts';
 import type { ProjectRevision } from '../model/project.ts';
 import { jobRunContentHash } from './run-content.ts';
-import { factsOf } from './unit-facts.ts';
+import { unitFactsOf } from './unit-facts.ts';
 
 const unit = 'shop-migrate.service';
 
@@ -18,7 +18,7 @@ function job(version: string, last: number): string {
 }
 
 const first = job('v1', 8009);
-const { jobContent, ownContent } = factsOf(unit, first);
+const { jobContent, ownContent } = unitFactsOf(unit, first);
 const revision = { units: new Map([[unit, { hash: 'first' }]]) } as unknown as ProjectRevision;
 
 test.each<[string, Partial<JobRun>, [number, ProjectRevision][]]>([
@@ -38,7 +38,7 @@ test.each<[string, Partial<JobRun>, [number, ProjectRevision][]]>([
       files: new Map([['first', first]]),
       projectRevisions: new Map([['shop', new Map(revisions)]]),
     };
-    const [wider, next] = [factsOf(unit, job('v1', 8019)), factsOf(unit, job('v2', 8009))];
+    const [wider, next] = [unitFactsOf(unit, job('v1', 8019)), unitFactsOf(unit, job('v2', 8009))];
     expect(wider.jobContent).not.toBe(jobContent);
     expect(jobRunContentHash(records, unit, wider)).toBe(jobContent);
     expect(jobRunContentHash(records, unit, next)).toBe(next.jobContent);

@@ -1,9 +1,9 @@
-import { factsOf, clearUnitFactsCache, unitFactsIn } from './unit-facts.ts';
+import { unitFactsOf, clearUnitFactsCache, unitFactsIn } from './unit-facts.ts';
 
 test.each(['[Service]\nMemoryMax=1G\n', '[X-Fleet]\nMemoryReservation=%iG\n'])(
   'an instance reserves the same whichever was read before it: %j',
   (text) => {
-    const alone = factsOf('a@2.service', text).needs;
+    const alone = unitFactsOf('a@2.service', text).needs;
     expect(alone).toHaveLength(1);
     const view = { files: new Map([['hash', text]]) };
     expect(unitFactsIn(view, 'a@1.service', 'hash').needs).toHaveLength(1);
@@ -29,13 +29,13 @@ test.each<[name: string, text: string, endsWhenDone: boolean]>([
   ['a.timer', '[Timer]\nOnActiveSec=1\n', false],
   ['a.timer', '[Timer]\nOnActiveSec=1\nRemainAfterElapse=no\n', true],
 ])('whether %s may end: %j', (name, text, expected) => {
-  expect(factsOf(name, text).endsWhenDone).toBe(expected);
+  expect(unitFactsOf(name, text).endsWhenDone).toBe(expected);
 });
 
 test.each([undefined, null, '[X-Fleet\nGlobal=true\nSticky=yes\nMemoryReservation=1G\n'])(
   'a file that is missing or does not parse counts as empty: %j',
   (text) => {
-    const { isGlobal, isSticky, needs, endsWhenDone } = factsOf('a.service', text);
+    const { isGlobal, isSticky, needs, endsWhenDone } = unitFactsOf('a.service', text);
     expect([isGlobal, isSticky, needs, endsWhenDone]).toEqual([false, false, [], false]);
   },
 );

@@ -4,7 +4,7 @@ import { sourcesWithDigests, filesSection, mayHaveTrees } from '../files/tree-li
 import type { SourceWithDigest } from '../files/tree-lines.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { triggeredCompanion } from '../options/companions.ts';
-import { readUnitNames } from '../options/option-values.ts';
+import { readUnitListOption } from '../options/option-values.ts';
 import { parseRequirements } from '../options/requirements.ts';
 import type { Requirements } from '../options/requirements.ts';
 import type { ResourceNeed } from '../options/resources.ts';
@@ -37,18 +37,18 @@ const caches = new WeakMap<ClusterSnapshot['files'], Cache>();
  * counts as empty: the scheduler does not place such a unit, and says why.
  * @param text - normalised, as it is stored
  */
-export function factsOf(name: string, text: string | null | undefined): UnitFacts {
+export function unitFactsOf(name: string, text: string | null | undefined): UnitFacts {
   return new UnitFacts(name, { text: text ?? '', hash: '', cache: new Map() });
 }
 
-/** Like `factsOf`, for a file in the snapshot. The parsed result is cached for each unit. */
+/** Like `unitFactsOf`, for a file in the snapshot. The parsed result is cached for each unit. */
 export function unitFactsIn(
   { files }: Pick<ClusterSnapshot, 'files'>,
   name: string,
   hash: string,
 ): UnitFacts {
   const text = files.get(hash);
-  if (text === undefined) return factsOf(name, null);
+  if (text === undefined) return unitFactsOf(name, null);
   const cache = caches.get(files) ?? new Map<string, Reading>();
   caches.set(files, cache);
   return new UnitFacts(name, { text, hash, cache });
@@ -231,9 +231,9 @@ function read(name: string, text: string) {
     after: unitsIn('After'),
     before: unitsIn('Before'),
     triggered: triggeredCompanion(file, name)?.unit ?? null,
-    stoppedBy: readUnitNames(file, name, 'Unit', bindings),
-    stops: readUnitNames(file, name, 'Unit', ['PropagatesStopTo']),
-    boundTo: readUnitNames(file, name, 'Unit', ['BindsTo']),
+    stoppedBy: readUnitListOption(file, name, 'Unit', bindings),
+    stops: readUnitListOption(file, name, 'Unit', ['PropagatesStopTo']),
+    boundTo: readUnitListOption(file, name, 'Unit', ['BindsTo']),
     isDelay: timerDelays.some(isInTimer) && !timerRepetitions.some(isInTimer),
   };
 }

@@ -4,13 +4,13 @@ import type { UnitFile } from './parser.ts';
 const refusals = ['RefuseManualStart', 'RefuseManualStop'] as const;
 
 /** Returns the `RefuseManual…=` options that are set. They also block muster's starts and stops. */
-export function refuseManualOptions(file: UnitFile): readonly string[] {
+export function findRefuseManual(file: UnitFile): readonly string[] {
   return refusals.filter((option) => isSystemdTrue(lastOption(file, 'Unit', option)));
 }
 
 /** Warns of options that muster overrides, or that work against it. */
-export function manualJobWarnings(file: UnitFile): string[] {
-  const overruled = refuseManualOptions(file).map(
+export function overriddenOptionWarnings(file: UnitFile): string[] {
+  const overruled = findRefuseManual(file).map(
     (option) => `${option}= has no effect: muster has to start and stop the unit itself`,
   );
   if (!isSystemdTrue(lastOption(file, 'Unit', 'StopWhenUnneeded'))) return overruled;

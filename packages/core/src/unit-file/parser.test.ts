@@ -2,7 +2,7 @@ import { UnitFileSyntaxError } from '../runtime/errors.ts';
 import {
   hashUnitFile,
   lastOption,
-  optionProblem,
+  jsonOptionProblem,
   optionValues,
   parseUnitFile,
   serializeUnitFile,
@@ -205,5 +205,5 @@ test.each([
     'option "B" in section "A]": garbage after section [A]: "]"',
   ],
 ])('option that was not parsed: %s', (_, section, name, value, expected) => {
-  expect(optionProblem({ section, name, value })).toBe(expected);
+  expect(jsonOptionProblem({ section, name, value })).toBe(expected);
 });

@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Machine } from '../model/machine.ts';
 import type { RebootTask } from '../model/maintenance.ts';
-import { defaultUpdateGroup, updateGroupKey } from '../model/update.ts';
+import { defaultUpdateGroup, updateGroupMetadataKey } from '../model/update.ts';
 
 type Records = Pick<ClusterSnapshot, 'settings' | 'updateGroups'>;
 
@@ -19,7 +19,7 @@ type RebootFacts = Pick<
   | 'nextVersion'
 >;
 
-export function rebootMachineInfo(records: Records, machine: Machine): RebootFacts {
+export function rebootFactsOf(records: Records, machine: Machine): RebootFacts {
   const { etcdMembers, version, kernel, rebootNeed, nextVersion } = machine.system ?? {};
   const group = updateGroupOf(records, machine);
   const key = records.updateGroups.get(group)?.zone;
@@ -38,7 +38,7 @@ export function rebootMachineInfo(records: Records, machine: Machine): RebootFac
 }
 
 export function updateGroupOf(records: Records, machine: Machine): string {
-  return valueOf(records, machine, updateGroupKey) ?? defaultUpdateGroup;
+  return valueOf(records, machine, updateGroupMetadataKey) ?? defaultUpdateGroup;
 }
 
 function valueOf({ settings }: Records, machine: Machine, key: string): string | undefined {

@@ -1,4 +1,4 @@
-import { parseUpdateWindow, windowPeriodAt, windowState } from './window.ts';
+import { parseUpdateWindow, currentOrNextWindow, windowState } from './window.ts';
 
 test.each([
   ['Sat 02:00/4h Europe/Berlin', '2026-12-24T12:00', '2026-12-26T01:00', '2026-12-26T05:00'],
@@ -26,7 +26,7 @@ test.each([
 ])('%s, asked at %s UTC, is from %s until %s', (text, at, ...expected) => {
   const window = parseUpdateWindow(text);
   if (typeof window === 'string') throw new Error(window);
-  const { start, end } = windowPeriodAt(window, Date.parse(`${at}Z`));
+  const { start, end } = currentOrNextWindow(window, Date.parse(`${at}Z`));
   expect([start, end].map((ms) => new Date(ms).toISOString().slice(0, 16))).toEqual(expected);
 });
 

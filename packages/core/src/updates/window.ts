@@ -1,4 +1,4 @@
-import type { Period, UpdateGroup } from '../model/update.ts';
+import type { TimeInterval, UpdateGroup } from '../model/update.ts';
 import { parseTimeSpan } from '../text/time-span.ts';
 
 /** A time of the week or of the day in which updates may reboot machines. */
@@ -39,7 +39,7 @@ export function parseUpdateWindow(text: string): UpdateWindow | string {
 }
 
 /** Returns the period that is open at this time, or else the next one. */
-export function windowPeriodAt(window: UpdateWindow, at: number): Period {
+export function currentOrNextWindow(window: UpdateWindow, at: number): TimeInterval {
   const { days, opensMs, lengthMs, offsetAt } = window;
   const today = Math.floor((at + offsetAt(at)) / dayMs) * dayMs;
   for (let day = today - 8 * dayMs; ; day += dayMs) {
@@ -96,13 +96,13 @@ function offsetsOf(timeZone: string): UpdateWindow['offsetAt'] | null {
 interface WindowState {
   readonly isOpen: boolean;
   /** The current period, or else the next one. Null if the group has no valid window. */
-  readonly period: Period | null;
+  readonly period: TimeInterval | null;
   /** A description such as `open until Sat 06:00 (Europe/Berlin)`. */
   readonly text: string;
 }
 
 /** A cache, because time zones are slow to compute and the leader asks in each pass. */
-const known = new WeakMap<UpdateGroup, Period & { readonly state: WindowState }>();
+const known = new WeakMap<UpdateGroup, TimeInterval & { readonly state: WindowState }>();
 
 /** Evaluates a group's reboot window. One that cannot be parsed, as with old tzdata, is closed. */
 export function windowState(group: UpdateGroup, at: number): WindowState {
@@ -111,7 +111,7 @@ export function windowState(group: UpdateGroup, at: number): WindowState {
   if (last !== undefined && last.start <= at && at < last.end) return last.state;
   const window = parseUpdateWindow(group.window);
   if (typeof window === 'string') return { isOpen: false, period: null, text: `closed: ${window}` };
-  const period = windowPeriodAt(window, at);
+  const period = currentOrNextWindow(window, at);
   const isOpen = period.start <= at;
   const end = isOpen ? period.end : period.start;
   const text = `${isOpen ? 'open' : 'closed'} until ${localTime(window, end)}`;

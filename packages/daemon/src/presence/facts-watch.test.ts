@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/core';
-import type { MachineFacts } from '@muster/registry';
+import type { MachineSelfReport } from '@muster/registry';
 import { createLog } from '../../../telemetry/src/log.ts';
 import { watchFacts } from './facts-watch.ts';
 import { advertisedApiUrl } from '../../../host/src/machine/advertised-url.ts';
@@ -37,7 +37,7 @@ async function watch([first, ...checks]: readonly [Check, ...Check[]]): Promise<
   };
   const urlAt = (address: string | null) => advertisedApiUrl(['tcp:0.0.0.0:49153'], address, false);
   const address = first.address instanceof Error ? null : first.address;
-  const machine: MachineFacts = {
+  const machine: MachineSelfReport = {
     id: 'a'.repeat(32),
     bootId: 'boot',
     hostname: first.hostname ?? 'box',
@@ -54,7 +54,7 @@ async function watch([first, ...checks]: readonly [Check, ...Check[]]): Promise<
       clock,
       log: createLog('error'),
       urlAt,
-      publish: async ({ address: changed, hostname, apiUrl }: MachineFacts) => {
+      publish: async ({ address: changed, hostname, apiUrl }: MachineSelfReport) => {
         published.push([changed, hostname, apiUrl]);
       },
       sources: {

@@ -2,20 +2,20 @@ import { hostname, networkInterfaces } from 'node:os';
 import type { Clock, Log } from '@muster/core';
 import type { Config } from '@muster/host';
 import { readMachineAddress } from '@muster/host';
-import type { MachineFacts } from '@muster/registry';
+import type { MachineSelfReport } from '@muster/registry';
 
 interface FactsWatchOptions {
   /** The current configuration and machine record. `watchFacts` replaces `machine`. */
   readonly running: {
     readonly config: { readonly machine: Pick<Config['machine'], 'address'> };
-    machine: MachineFacts;
+    machine: MachineSelfReport;
   };
   readonly clock: Clock;
   readonly log: Log;
   /** Returns the URL at which other machines would reach the API at `address`, or null if none. */
   readonly urlAt: (address: string | null) => string | null;
   /** Publishes the machine's record to the cluster and to its units. Never rejects. */
-  readonly publish: (machine: MachineFacts) => Promise<void>;
+  readonly publish: (machine: MachineSelfReport) => Promise<void>;
   /** Returns the installed version of podman, if any. */
   readonly podman?: () => Promise<string | undefined>;
   /** Returns the installed version of HAProxy, if any. */
@@ -63,7 +63,7 @@ export async function watchFacts(options: FactsWatchOptions, signal: AbortSignal
 /** Returns the configured address, unless the machine has lost it. */
 export function addressUnlessLost(
   configured: string | null,
-  { lostAddress }: Pick<MachineFacts, 'lostAddress'>,
+  { lostAddress }: Pick<MachineSelfReport, 'lostAddress'>,
 ): string | null {
   return configured === lostAddress ? null : configured;
 }

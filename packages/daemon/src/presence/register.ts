@@ -1,12 +1,12 @@
 import { DuplicateMachineError } from '@muster/core';
 import type { Clock, Log } from '@muster/core';
-import type { MachineFacts, RegisterOptions, Registry } from '@muster/registry';
+import type { MachineSelfReport, RegisterOptions, Registry } from '@muster/registry';
 import type { MachineAdmission } from '@muster/servers';
 
 interface RegistrationOptions {
   readonly presence: Pick<Registry['presence'], 'register'>;
   /** Returns the current record of this machine. */
-  readonly machine: () => MachineFacts;
+  readonly machine: () => MachineSelfReport;
   readonly lease: Pick<RegisterOptions, 'ttlSeconds' | 'leaseStore'>;
   readonly admission: MachineAdmission;
   readonly clock: Clock;

@@ -1,6 +1,6 @@
 import type { AgentRegistry, AgentSnapshot, Assignment, Clock, Leader } from '@muster/core';
 import { createLog } from '../../../telemetry/src/log.ts';
-import { MachineRetirement } from './retirement.ts';
+import { DisabledAgentEvictor } from './retirement.ts';
 
 /** The state of the cluster at one time. */
 interface Moment {
@@ -49,7 +49,7 @@ async function stoppedHereAfter(at: (seconds: number) => Moment): Promise<number
   const over = new AbortController();
   let ms = 0;
   let stoppedAt: number | null = null;
-  const retirement = new MachineRetirement({
+  const retirement = new DisabledAgentEvictor({
     registry: registryOf(() => {
       const { assignments } = at(ms / 1000);
       if (assignments === null) throw new Error('the store cannot be read');

@@ -38,7 +38,7 @@ const leaderTimeoutMs = 30_000;
  * Nothing is stopped while etcd does not answer or no machine leads. After a crash, the next
  * musterd begins again.
  */
-export class MachineRetirement {
+export class DisabledAgentEvictor {
   readonly #options: RetirementOptions;
   readonly #requested = new AbortController();
   #isWithdrawn = false;

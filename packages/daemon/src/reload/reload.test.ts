@@ -1,5 +1,5 @@
 import type { RunningConfig } from '@muster/host';
-import type { MachineFacts } from '@muster/registry';
+import type { MachineSelfReport } from '@muster/registry';
 import { ConfigError } from '../../../host/src/config/config.ts';
 import type { Config } from '../../../host/src/config/config-model.ts';
 import { createLog } from '../../../telemetry/src/log.ts';
@@ -7,7 +7,7 @@ import { reloadConfig } from './reload.ts';
 import type { ReloadOptions } from './reload.ts';
 import { resolveConfig } from '../../../host/src/config/resolve-config.ts';
 
-const machine: MachineFacts = {
+const machine: MachineSelfReport = {
   id: '3d12',
   bootId: 'boot',
   hostname: 'web-1',

@@ -1,7 +1,7 @@
 import type { Capacity, Log } from '@muster/core';
 import { ConfigError } from '@muster/host';
 import type { Config, RunningConfig } from '@muster/host';
-import type { MachineFacts } from '@muster/registry';
+import type { MachineSelfReport } from '@muster/registry';
 import { addressUnlessLost } from '../presence/facts-watch.ts';
 import { planReload } from './reload-plan.ts';
 
@@ -26,7 +26,7 @@ export interface ReloadTargets {
   /** Applies all other values. It must not fail, and must ignore unchanged values. */
   readonly apply: (config: Config) => void;
   /** Publishes the machine's record to the cluster and to its units. Never rejects. */
-  readonly publish: (machine: MachineFacts) => Promise<void>;
+  readonly publish: (machine: MachineSelfReport) => Promise<void>;
 }
 
 export interface ReloadOptions {

@@ -1,4 +1,4 @@
-import { resumeEvents } from '@muster/client';
+import { streamEventsWithRetry } from '@muster/client';
 import { Cluster, sleeper } from '@muster/lab/cluster';
 import { waitFor } from '@muster/lab/lab';
 import type { EventBody } from '@muster/protocol';
@@ -19,7 +19,7 @@ class EventFollower {
       signal: follower.#over.signal,
       onInterruption: () => void (follower.interruptions += 1),
     };
-    const lines = resumeEvents((query, signal) => api.events(query, signal), {}, options);
+    const lines = streamEventsWithRetry((query, signal) => api.events(query, signal), {}, options);
     await lines.next();
     follower.#reading = (async () => {
       for await (const line of lines) if (line.type === 'event') follower.events.push(line.event);

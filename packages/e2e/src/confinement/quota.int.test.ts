@@ -1,6 +1,6 @@
 // needs: etcd
 import { applyProject } from '@muster/api';
-import { MusterError, wantedRevision } from '@muster/core';
+import { MusterError, currentProjectRevision } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { EtcdStore, MemoryIdentityStore, openRegistry } from '@muster/registry';
 import type { Registry } from '@muster/registry';
@@ -8,18 +8,18 @@ import { createExplainer, Scheduler } from '@muster/scheduler';
 import { Random } from '@muster/sim/random';
 import { setLimits } from '../../../api/src/limits/write-limits.ts';
 import { silentLog } from '../../../registry/src/fake-registry.ts';
-import { keysOf } from '../../../registry/src/records/keys.ts';
+import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { get } from '../../../registry/src/store/store.ts';
 import { startEtcd } from '../../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../../registry/src/testing/etcd.ts';
 import { until } from '../../../registry/src/testing/fixture.ts';
-import { ClusterModel } from '../../../registry/src/view/cluster-model.ts';
+import { ClusterRecordCache } from '../../../registry/src/view/cluster-model.ts';
 
 jest.setTimeout(180_000);
 
 const gib = 1024 ** 3;
-const [clock, log, keys] = [realClock(), silentLog(), keysOf('/muster')];
+const [clock, log, keys] = [realClock(), silentLog(), createKeyBuilder('/muster')];
 let etcd: TestEtcd;
 let store: EtcdStore;
 let servers: Registry[];
@@ -66,7 +66,7 @@ async function snapshotAt(at?: number): Promise<ClusterSnapshot> {
   const { gets, revision } = await store.txn({
     success: [get(keys.all, at === undefined ? {} : { revision: at })],
   });
-  const model = new ClusterModel(keys);
+  const model = new ClusterRecordCache(keys);
   model.apply(gets.flatMap((page) => page.keys).map((stored) => ({ key: stored.key, stored })));
   return model.snapshot(at ?? revision, '');
 }
@@ -74,7 +74,7 @@ async function snapshotAt(at?: number): Promise<ClusterSnapshot> {
 /** Adds up the stored and the wanted units without the code under test. */
 function sumIn(snapshot: ClusterSnapshot, sum: (typeof sums)[number]): number {
   const project = snapshot.projects.get('shop');
-  const wanted = project && wantedRevision(snapshot, project);
+  const wanted = project && currentProjectRevision(snapshot, project);
   const most = new Map<string, number>();
   for (const [name, { hash }] of [...snapshot.units, ...(wanted?.units ?? [])]) {
     const gibs = Number(/MemoryMax=(\d)G/.exec(snapshot.files.get(hash) ?? '')?.[1]);

@@ -1,4 +1,4 @@
-import { writeDrain } from '@muster/api';
+import { requestDrain } from '@muster/api';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import { FakeContainers } from '@muster/systemd';
 
@@ -178,7 +178,7 @@ describe('with OnPartition=stop', () => {
     await cluster.start();
     await cluster.write('web.service', bound('1'));
     const { clock } = cluster;
-    await writeDrain(
+    await requestDrain(
       {
         units: cluster.machine(1).registry.units,
         clock,

@@ -1,4 +1,4 @@
-import { writeDrain } from '@muster/api';
+import { requestDrain } from '@muster/api';
 import { describeDownload, FilesNoSpaceError, makeManifest } from '@muster/core/files';
 import type { Manifest, TreeMountHost } from '@muster/core/files';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
@@ -219,7 +219,7 @@ test('files get a new time when they replace others, here or on another machine'
   await cluster.clock.advance(40_000);
   expect(supply.touched).toContainEqual([large.digest, v1.digest]);
   await cluster.write('other.service', web(v1));
-  await writeDrain(
+  await requestDrain(
     {
       units: cluster.machine(1).registry.units,
       clock: cluster.clock,
@@ -302,7 +302,7 @@ test('in a drain, the old copy runs until the next machine has the files', async
     origin: { by: 'test' },
     signal,
   };
-  await writeDrain(context, cluster.machine(from).id, {});
+  await requestDrain(context, cluster.machine(from).id, {});
   await cluster.clock.advance(25_000);
   expect(await cluster.where('web.service')).toEqual([from]);
   await cluster.clock.advance(20_000);

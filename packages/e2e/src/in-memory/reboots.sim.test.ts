@@ -1,7 +1,7 @@
-import { renderUpdates, writeCordon, writeDrain, writeUpdateGroup } from '@muster/api';
+import { renderOsUpdates, writeCordon, requestDrain, writeUpdateGroup } from '@muster/api';
 import { recordVersion } from '@muster/core';
 import type { MachineOsStatus, RebootTask } from '@muster/core';
-import type { UpdateGroupPatch, UpdatesBody } from '@muster/protocol';
+import type { UpdateGroupPatch, OsUpdatesBody } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 
@@ -92,9 +92,9 @@ class UpdatedCluster extends MemoryCluster {
     }
   }
 
-  async rows(): Promise<UpdatesBody['machines']> {
+  async rows(): Promise<OsUpdatesBody['machines']> {
     const snapshot = (await this.machine(1).registry.units.cluster()).snapshot();
-    const { machines } = renderUpdates(snapshot, createExplainer(), {
+    const { machines } = renderOsUpdates(snapshot, createExplainer(), {
       at: this.clock.now(),
       members: null,
     });
@@ -235,7 +235,7 @@ describe('a need that returns after each reboot', () => {
     for (let i = 0; i < 4; i += 1) {
       await askAgain();
       if (i >= 2) continue;
-      await (i === 0 ? writeCordon : writeDrain)(cluster.writer, 'p0', {});
+      await (i === 0 ? writeCordon : requestDrain)(cluster.writer, 'p0', {});
       // A conflict with the leader's write would wait for a clock that stands still.
       await cluster.run(1_000);
       await writeCordon(cluster.writer, 'p0', null);

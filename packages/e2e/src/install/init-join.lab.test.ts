@@ -6,7 +6,7 @@ import { askExampleWeb, putExampleWeb } from '@muster/lab/fixtures/example-web';
 import { FreshMachines } from '@muster/lab/fixtures/fresh-machines';
 import { Lab, untilText } from '@muster/lab/lab';
 import { sequenceIn } from '@muster/lab/testing/sequence';
-import { issueFirstServer } from '@muster/trust';
+import { issueFirstServerCerts } from '@muster/trust';
 
 jest.setTimeout(400_000);
 
@@ -58,7 +58,7 @@ async function ageCertificates(server: number, days: number): Promise<void> {
     '/muster.ca/authorities',
   );
   const { id, name: hostname, address } = machines.at(server);
-  const { cert, etcd } = await issueFirstServer(JSON.parse(stored), {
+  const { cert, etcd } = await issueFirstServerCerts(JSON.parse(stored), {
     key: await lab.sh(server, `cat ${tls}/key.pem`),
     machine: { id, hostname, address },
     now: Date.now() - days * 86_400_000,

@@ -3,7 +3,7 @@
 import { Cluster } from '@muster/lab/cluster';
 import { UnitRepository } from '@muster/lab/fixtures/unit-repository';
 import { longLease, waitFor } from '@muster/lab/lab';
-import type { ProjectRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol';
 import { holdApply } from './held-apply.ts';
 
 jest.setTimeout(300_000);
@@ -81,7 +81,7 @@ async function raceOfCommands(race: number): Promise<number> {
 async function raceOfRequests(race: number): Promise<number> {
   const answers = await Promise.allSettled(
     [0, 1].map(async (side) => {
-      const units: ProjectRequest['units'] = unitsOf(race, side).map(({ name, file }) => ({
+      const units: ProjectApplyRequest['units'] = unitsOf(race, side).map(({ name, file }) => ({
         name,
         file,
         desiredState: 'inactive',

@@ -1,4 +1,4 @@
-import type { ProjectRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol';
 import { detectDrift } from '../../../cli/src/sync/drift.ts';
 import type { Drift } from '../../../cli/src/sync/drift.ts';
 import { ProjectCluster, service, template } from './project-cluster.ts';
@@ -10,7 +10,7 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.stop());
 
-const drift = async (request: ProjectRequest): Promise<Drift | null> =>
+const drift = async (request: ProjectApplyRequest): Promise<Drift | null> =>
   detectDrift(await cluster.plan(request), false);
 
 test('units that were stopped or added by hand are a drift, which a reset ends', async () => {

@@ -1,5 +1,11 @@
-import { moveUnit, retryChange, waitForUnits, writeDrain, writeUnits } from '@muster/api';
-import type { UnitRequest, UnitResultBody } from '@muster/protocol';
+import {
+  requestUnitMove,
+  retryFailedChange,
+  waitForUnits,
+  requestDrain,
+  writeUnits,
+} from '@muster/api';
+import type { UnitWriteRequest, UnitWriteResultBody } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { fileOf, ProjectCluster, service, template } from './project-cluster.ts';
 
@@ -19,12 +25,12 @@ const stop = { desiredState: 'loaded', stop: true } as const;
 const { signal } = new AbortController();
 const explainer = createExplainer();
 
-function writer(): Parameters<typeof moveUnit>[0] {
+function writer(): Parameters<typeof requestUnitMove>[0] {
   const { units } = cluster.machine(1).registry;
   return { units, explainer, clock: cluster.clock, signal, origin: { by: 'operator' } };
 }
 
-function write(...requests: UnitRequest[]): Promise<readonly UnitResultBody[]> {
+function write(...requests: UnitWriteRequest[]): Promise<readonly UnitWriteResultBody[]> {
   const inspector = { status: () => Promise.resolve('') };
   const options = { ...writer(), inspector };
   return writeUnits({ ...options, self: { machineId: 'm1' } }, requests, { by: 'operator' });
@@ -57,7 +63,7 @@ async function wait(
   return said;
 }
 
-function roll(program: string, fleet = ''): Promise<readonly UnitResultBody[]> {
+function roll(program: string, fleet = ''): Promise<readonly UnitWriteResultBody[]> {
   const file = fileOf(program, fleet);
   return write(...all.map((name) => ({ name, file, ...start, replace: true, rolling: true })));
 }
@@ -75,14 +81,14 @@ describe('in a stuck rollout', () => {
     await cluster.apply({ units: template('web', 3, 'missing') });
   });
 
-  test.each<[string, Omit<UnitRequest, 'name'>[]]>([
+  test.each<[string, Omit<UnitWriteRequest, 'name'>[]]>([
     ['restart', [{ restart: true }]],
     ['stop and start', [stop, start]],
     ['unload and start', [{ desiredState: 'inactive' }, start]],
     ['load and restart', [{ desiredState: 'loaded' }, { restart: true }]],
   ])('%s runs a waiting instance with its last good file', async (_, requests) => {
     const { jobs } = cluster;
-    let results: readonly UnitResultBody[] = [];
+    let results: readonly UnitWriteResultBody[] = [];
     for (const request of requests) {
       await cluster.clock.advance(3000);
       results = await write({ name: web(3), ...request });
@@ -133,7 +139,7 @@ describe('in a stuck rollout', () => {
 
   test('a move of the failed instance says that it gets the last good file', async () => {
     const [here] = (await cluster.snapshot()).assignments.get(web(1))?.keys() ?? [];
-    const begun = await moveUnit(writer(), web(1), here === 'm1' ? 'm2' : 'm1');
+    const begun = await requestUnitMove(writer(), web(1), here === 'm1' ? 'm2' : 'm1');
     expect(begun.getGoodFile).toEqual([web(1)]);
     await cluster.clock.advance(20_000);
     expect(await cluster.programs()).toEqual({ ...good, 'web@1': 'v1' });
@@ -193,7 +199,7 @@ describe('outside of projects', () => {
   test.each(['', 'Rollback=yes', 'MaxUnavailable=0'])(
     'a retry fails again until the cause is gone: %s',
     async (fleet) => {
-      const retry = () => retryChange(writer(), { unit: 'web@.service' });
+      const retry = () => retryFailedChange(writer(), { unit: 'web@.service' });
       expect(await retry()).toMatchObject({ result: 'nothing', units: [] });
       breakUnit(web(1), true);
       await roll('v2', fleet);
@@ -235,7 +241,7 @@ describe('with a check', () => {
       const steps = [
         () => write({ name: web(3), restart: true }, { name: web(4), ...start }),
         () => write({ name: web(1), ...stop }),
-        () => writeDrain(writer(), 'm2', {}),
+        () => requestDrain(writer(), 'm2', {}),
         async () => {
           await cluster.machine(3).kill();
           cluster.machine(3).reboot();
@@ -259,7 +265,9 @@ describe('with a check', () => {
       await cluster.begin({ units: units(checked('v2', 'never', fleet)) });
       await cluster.clock.advance(60_000);
       for (const { prober } of cluster.machines) for (const name of all) prober.set(name, 'passes');
-      expect(await retryChange(writer(), { project: 'shop' })).toMatchObject({ result: 'begun' });
+      expect(await retryFailedChange(writer(), { project: 'shop' })).toMatchObject({
+        result: 'begun',
+      });
       expect(await cluster.rollout()).toMatchObject({ state: 'done' });
       expect(Object.values(await cluster.programs())).toEqual(['v2', 'v2', 'v2']);
     },
@@ -274,7 +282,7 @@ test('a retry helps a first deploy, and runs a failed job with Once=yes again', 
   await cluster.clock.advance(5000);
   for (const name of ['migrate.service', 'api.service']) breakUnit(name, false);
   const { jobs } = cluster;
-  const retry = () => retryChange(writer(), { project: 'shop' });
+  const retry = () => retryFailedChange(writer(), { project: 'shop' });
   expect(await retry()).toMatchObject({
     result: 'begun',
     number: 1,
@@ -292,7 +300,7 @@ test('a retry does not restart all instances that fail a wrong check', async () 
   await cluster.begin({ units: units('/wrong') });
   await cluster.clock.advance(60_000);
   const { jobs } = cluster;
-  await retryChange(writer(), { project: 'shop' });
+  await retryFailedChange(writer(), { project: 'shop' });
   await cluster.clock.advance(60_000);
   expect([cluster.jobs - jobs, (await cluster.rollout()).state]).toEqual([1, 'stuck']);
 });

@@ -1,4 +1,4 @@
-import type { ProjectRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol';
 import { ProjectCluster, service, template } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
 
@@ -10,7 +10,7 @@ beforeEach(async () => {
 afterEach(() => cluster.stop());
 
 const port = 'Ports=80\n[Service]\nExecStop=/bin/sleep 1';
-const pruning = (units: Units): ProjectRequest => ({ units, prune: true, most: 100 });
+const pruning = (units: Units): ProjectApplyRequest => ({ units, prune: true, most: 100 });
 
 async function copies(): Promise<string[]> {
   const each = await Promise.all(cluster.machines.map((machine) => machine.up()));
@@ -27,7 +27,7 @@ async function fewestIn(ms: number): Promise<number> {
   return fewest;
 }
 
-async function fewestDuring(request: ProjectRequest): Promise<number> {
+async function fewestDuring(request: ProjectApplyRequest): Promise<number> {
   await cluster.begin(request);
   return fewestIn(30_000);
 }
@@ -36,7 +36,7 @@ describe.each([
   ['a port', port],
   ['Conflicts=', 'Conflicts=w*@*.service\n[Service]\nExecStop=/bin/sleep 1'],
 ])('a renamed template with %s', (_, fleet) => {
-  const www = (program: string): ProjectRequest => pruning(template('www', 3, program, fleet));
+  const www = (program: string): ProjectApplyRequest => pruning(template('www', 3, program, fleet));
   beforeEach(() => cluster.apply({ units: template('web', 3, 'v1', fleet) }));
 
   test('stops at the first failure, and a correction goes on one at a time', async () => {
@@ -116,7 +116,7 @@ describe('the instances of a renamed template with a port', () => {
   });
 
   test('make room for a global unit machine by machine', async () => {
-    const all = (program: string): ProjectRequest =>
+    const all = (program: string): ProjectApplyRequest =>
       pruning([service('all', program, `Global=true\n${port}`)]);
     expect(await fewestDuring(all('missing'))).toBe(2);
     expect(await cluster.rollout()).toMatchObject({ why: 'all.service: 203/EXEC' });
@@ -135,7 +135,7 @@ describe('the instances of a renamed template with a port', () => {
 
 test('a second bad file of a renamed template with a port for each instance ends no more old ones', async () => {
   const ports = 'Ports=900%i\nMachineID=m1\n[Service]\nExecStop=/bin/sleep 1';
-  const www = (program: string, more = ''): ProjectRequest =>
+  const www = (program: string, more = ''): ProjectApplyRequest =>
     pruning(template('www', 3, program, `${ports}\n${more}\n[X-Fleet]\nMaxUnavailable=2`));
   await cluster.apply({ units: template('web', 3, 'v1', ports) });
   expect(await fewestDuring(www('missing'))).toBe(1);

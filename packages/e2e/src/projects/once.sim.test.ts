@@ -1,4 +1,4 @@
-import type { UnitRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
 import { offlineMs } from '@muster/sim/in-memory/musterd';
@@ -44,7 +44,7 @@ function shop(file: string): Units {
   ];
 }
 
-async function request(change: Omit<UnitRequest, 'name'>, ms = 5_000): Promise<void> {
+async function request(change: Omit<UnitWriteRequest, 'name'>, ms = 5_000): Promise<void> {
   await cluster.byHand({ name: job, ...change });
   await cluster.clock.advance(ms);
 }

@@ -1,5 +1,5 @@
 import { isHolder } from '@muster/core';
-import type { ProjectPlanBody, UnitRequest } from '@muster/protocol';
+import type { ProjectPlanBody, UnitWriteRequest } from '@muster/protocol';
 import fc from 'fast-check';
 import { ProjectCluster, service, template } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
@@ -130,7 +130,11 @@ test('a new unit waits for the machine of its plan while a destroyed one still e
   }));
 
 describe('a dry run names the machines that units then get', () => {
-  async function dryRun(cluster: ProjectCluster, units: UnitRequest[], destroy: string[] = []) {
+  async function dryRun(
+    cluster: ProjectCluster,
+    units: UnitWriteRequest[],
+    destroy: string[] = [],
+  ) {
     const plan = await cluster.dryRun({ units, destroy });
     const placed = plan.units.filter(({ explanation }) => explanation.status === 'placed');
     return Object.fromEntries(

@@ -3,15 +3,15 @@ import type { ClusterSnapshot } from '@muster/core';
 import type {
   ProjectAppliedBody,
   ProjectPlanBody,
-  ProjectRequest,
+  ProjectApplyRequest,
   RolloutBody,
-  UnitRequest,
-  UnitsPlannedBody,
+  UnitWriteRequest,
+  UnitsDryRunBody,
 } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 
-export type Units = NonNullable<ProjectRequest['units']>;
+export type Units = NonNullable<ProjectApplyRequest['units']>;
 
 /** A service whose program has this name. The program `missing` cannot be executed. */
 export function fileOf(program: string, fleet = ''): string {
@@ -39,17 +39,17 @@ export class ProjectCluster extends MemoryCluster {
   via = 1;
   readonly #explainer = createExplainer();
 
-  plan(request: ProjectRequest, project = 'shop'): Promise<ProjectPlanBody> {
+  plan(request: ProjectApplyRequest, project = 'shop'): Promise<ProjectPlanBody> {
     return planProject(this.#writer(), project, request);
   }
 
   /** Stores a revision. No time passes. */
-  begin(request: ProjectRequest, project = 'shop'): Promise<ProjectAppliedBody> {
+  begin(request: ProjectApplyRequest, project = 'shop'): Promise<ProjectAppliedBody> {
     return applyProject(this.#writer(), project, request);
   }
 
   /** Stores a revision, and waits as `musterctl apply` does. */
-  async apply(request: ProjectRequest, project = 'shop'): Promise<RolloutBody> {
+  async apply(request: ProjectApplyRequest, project = 'shop'): Promise<RolloutBody> {
     await this.begin(request, project);
     return this.rollout(project);
   }
@@ -68,11 +68,11 @@ export class ProjectCluster extends MemoryCluster {
     }
   }
 
-  dryRun(request: Parameters<typeof planUnits>[1]): Promise<UnitsPlannedBody> {
+  dryRun(request: Parameters<typeof planUnits>[1]): Promise<UnitsDryRunBody> {
     return planUnits(this.#writer(), request);
   }
 
-  async byHand(...requests: readonly UnitRequest[]): Promise<void> {
+  async byHand(...requests: readonly UnitWriteRequest[]): Promise<void> {
     const { id, registry } = this.machine(this.via);
     const inspector = { status: () => Promise.resolve('') };
     const options = {

@@ -1,4 +1,4 @@
-import { moveUnit, writeDrain } from '@muster/api';
+import { requestUnitMove, requestDrain } from '@muster/api';
 import type { ProjectPlanBody } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { FakeContainers } from '@muster/systemd';
@@ -49,7 +49,7 @@ async function watch(ms: number): Promise<string[]> {
   return seen.filter((each) => each !== '');
 }
 
-const writer = (): Parameters<typeof moveUnit>[0] => ({
+const writer = (): Parameters<typeof requestUnitMove>[0] => ({
   units: cluster.machine(1).registry.units,
   explainer: createExplainer(),
   origin: { by: 'operator' },
@@ -128,7 +128,7 @@ test.each([
 ])('an heir that is moved to %s does not start beside the old unit', async (machine, expected) => {
   await startDatabase();
   await cluster.apply({ units: [database('pg')] });
-  await moveUnit(writer(), 'pg.service', machine, { leaveData: true });
+  await requestUnitMove(writer(), 'pg.service', machine, { leaveData: true });
   await cluster.clock.advance(5_000);
   expect(await running()).toEqual(expected);
 });
@@ -138,7 +138,7 @@ test.each(['m2', 'm3'])('an heir that waits does not hold up the drain of %s', a
   await cluster.byHand(service('first'));
   await cluster.byHand(service('alone', 'v1', 'Conflicts=db.service\nConflicts=first.service'));
   await cluster.apply({ units: [database('pg')] });
-  await writeDrain(writer(), machine, {});
+  await requestDrain(writer(), machine, {});
   await cluster.clock.advance(30_000);
   expect((await cluster.snapshot()).maintenance.get(machine)?.task?.state).toBe('drained');
 });

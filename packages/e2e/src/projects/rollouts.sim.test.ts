@@ -1,4 +1,4 @@
-import type { ProjectRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol';
 import { ProjectCluster, service, template } from './project-cluster.ts';
 
 let cluster: ProjectCluster;
@@ -10,7 +10,7 @@ afterEach(() => cluster.stop());
 
 const done = { state: 'done' };
 
-async function actions(request: ProjectRequest): Promise<string[]> {
+async function actions(request: ProjectApplyRequest): Promise<string[]> {
   return (await cluster.plan(request)).changes.map(({ unit, action, isRestarted, byHand }) => {
     return `${isRestarted ? 'restart' : action} ${unit}${byHand === null ? '' : `: ${byHand}`}`;
   });
@@ -59,7 +59,7 @@ test('a bad revision takes down one instance, and its undo restarts only that on
 });
 
 test('with MaxUnavailable=0 a bad revision takes down nothing, and the next one goes ahead', async () => {
-  const web = (program: string): ProjectRequest => ({
+  const web = (program: string): ProjectApplyRequest => ({
     units: template('web', 2, program, 'MaxUnavailable=0'),
   });
   await cluster.apply(web('v1'));

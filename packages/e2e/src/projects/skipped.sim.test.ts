@@ -1,4 +1,4 @@
-import { moveUnit, writeDrain } from '@muster/api';
+import { requestUnitMove, requestDrain } from '@muster/api';
 import { causesOf } from '@muster/core';
 import { createExplainer } from '@muster/scheduler';
 import { renderStates } from '../../../api/src/render/render.ts';
@@ -131,7 +131,7 @@ test('a drain moves a skipped instance although another one is down', async () =
     ...((await cluster.snapshot()).assignments.get('web@1.service')?.keys() ?? []),
   ];
   const [from = ''] = await machines();
-  await writeDrain(writer(), from, {});
+  await requestDrain(writer(), from, {});
   await cluster.clock.advance(60_000);
   expect(await machines()).toEqual([expect.not.stringMatching(from)]);
 });
@@ -146,7 +146,12 @@ describe.each(['', 'OnPartition=stop'])('a move of a unit with %j', (fleet) => {
     const [from = 0] = await cluster.where(name);
     const to = (from % 3) + 1;
     skipOn(name, to);
-    await moveUnit({ ...writer(), explainer: createExplainer() }, name, cluster.machine(to).id, {});
+    await requestUnitMove(
+      { ...writer(), explainer: createExplainer() },
+      name,
+      cluster.machine(to).id,
+      {},
+    );
     await cluster.clock.advance(60_000);
     expect(await cluster.where(name)).toEqual([from]);
   });
@@ -156,7 +161,7 @@ describe.each(['', 'OnPartition=stop'])('a move of a unit with %j', (fleet) => {
     const [from = 0] = await cluster.where(name);
     skipOn(name, ...[1, 2, 3].filter((number) => number !== from));
     const { id } = cluster.machine(from);
-    await writeDrain(writer(), id, {});
+    await requestDrain(writer(), id, {});
     await cluster.clock.advance(120_000);
     expect((await cluster.snapshot()).maintenance.get(id)?.task).toMatchObject({
       failed: { [name]: expect.stringContaining('failed on') },
@@ -167,7 +172,7 @@ describe.each(['', 'OnPartition=stop'])('a move of a unit with %j', (fleet) => {
     await cluster.apply({ units: [service('api', 'v1', `${fleet}\n${unmet}`)] });
     const from = (await machineOf()) ?? '';
     const to = cluster.machines.find(({ id }) => id !== from)?.id ?? '';
-    await moveUnit({ ...writer(), explainer: createExplainer() }, name, to, {});
+    await requestUnitMove({ ...writer(), explainer: createExplainer() }, name, to, {});
     await cluster.clock.advance(60_000);
     expect(await machineOf()).toBe(to);
     const { assignments, moves } = await cluster.snapshot();

@@ -1,4 +1,4 @@
-import type { ProjectRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol';
 import { ProjectCluster, service, template } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
 
@@ -16,7 +16,7 @@ const routed = (name: string, ...hosts: string[]): Units[number] =>
   service(name, 'v1', ['Ports=auto', ...hosts.map((host) => `Route=${host}`)].join('\n'));
 
 async function warnings(
-  request: ProjectRequest,
+  request: ProjectApplyRequest,
   about: RegExp,
   project = 'shop',
 ): Promise<string[]> {
@@ -81,7 +81,7 @@ describe('a plan names', () => {
 });
 
 test('a new misspelt option is refused unless forced, and a known or foreign one is not', async () => {
-  const refusals = async (request: ProjectRequest) => (await cluster.plan(request)).refusals;
+  const refusals = async (request: ProjectApplyRequest) => (await cluster.plan(request)).refusals;
   const units = [service('a', 'v1', 'OnPartiton=stop')];
   expect(await refusals({ units })).toEqual([has('the nearest known option is OnPartition')]);
   expect(await refusals({ units: [service('a', 'v1', 'Team=payments')] })).toEqual([]);

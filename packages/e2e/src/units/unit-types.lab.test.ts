@@ -3,7 +3,7 @@ import { sleeper } from '@muster/lab/cluster';
 import type { Cluster } from '@muster/lab/cluster';
 import { waitFor } from '@muster/lab/lab';
 import { useSharedCluster } from '@muster/lab/testing/shared-cluster';
-import type { UnitRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol';
 
 jest.setTimeout(300_000);
 
@@ -25,11 +25,11 @@ interface Kind {
   /** The unit's state in systemd while it is launched. */
   readonly up: string;
   /** Other units that it needs. They are loaded, and only this unit starts them. */
-  readonly others: readonly UnitRequest[];
+  readonly others: readonly UnitWriteRequest[];
 }
 
 const running = '[Service]\nExecStart=/bin/sleep infinity\n';
-const loaded = (name: string, file = running): UnitRequest => ({
+const loaded = (name: string, file = running): UnitWriteRequest => ({
   name,
   file,
   desiredState: 'loaded',

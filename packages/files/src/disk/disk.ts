@@ -27,7 +27,7 @@ type Result<K extends keyof DiskOperations> = Awaited<ReturnType<DiskOperations[
  * Runs `createDiskOperations` in a worker thread. Synchronous calls cost a third of what promises
  * do, and there they do not delay the event loop. The thread exists only while there is work.
  */
-export class DiskWorker {
+export class DiskIoThread {
   readonly #calls = new Map<number, (answer: Answer<never> | Error) => void>();
   #worker: Worker | null = null;
   #buffer: Uint8Array | null = null;

@@ -14,7 +14,7 @@ export interface FileSliceWrite extends FileSlice {
 }
 
 /** A file, folder or symlink to create at an absolute path. A file is a hard link to `target`. */
-export interface EntryPlacement {
+export interface FsEntryToCreate {
   readonly type: ManifestEntry['type'];
   readonly path: string;
   readonly target: string;
@@ -100,14 +100,14 @@ export function createDiskOperations(fs: typeof Fs, buffer: Uint8Array) {
   const statOf = (path: string): Fs.Stats | undefined =>
     unless(damageCodes, () => fs.lstatSync(path, { throwIfNoEntry: false }));
 
-  function isInPlace({ type, path, target }: EntryPlacement): boolean {
+  function isInPlace({ type, path, target }: FsEntryToCreate): boolean {
     const stats = statOf(path);
     if (type === 'folder') return stats?.isDirectory() === true;
     if (type === 'file') return stats?.isFile() === true;
     return stats?.isSymbolicLink() === true && fs.readlinkSync(path) === target;
   }
 
-  function create({ type, path, target }: EntryPlacement): void {
+  function create({ type, path, target }: FsEntryToCreate): void {
     if (type === 'file') return fs.linkSync(target, path);
     if (type === 'link') return fs.symlinkSync(target, path);
     fs.mkdirSync(path);
@@ -116,7 +116,7 @@ export function createDiskOperations(fs: typeof Fs, buffer: Uint8Array) {
   }
 
   /** Replaces an entry. A file is replaced atomically, so that a running unit always finds one. */
-  function replace(entry: EntryPlacement, spare: string): void {
+  function replace(entry: FsEntryToCreate, spare: string): void {
     // Another repair may have made the folder meanwhile.
     if (entry.type !== 'file' && isInPlace(entry)) return;
     if (entry.type !== 'file' || statOf(entry.path)?.isDirectory() === true) {
@@ -164,7 +164,7 @@ export function createDiskOperations(fs: typeof Fs, buffer: Uint8Array) {
         (path) => unless(damageCodes, () => fs.lstatSync(path, { bigint: true }).ino) ?? null,
       ),
 
-    areInPlace: (entries: readonly EntryPlacement[]): boolean[] => entries.map(isInPlace),
+    areInPlace: (entries: readonly FsEntryToCreate[]): boolean[] => entries.map(isInPlace),
 
     /** Reads slices into the buffer. Returns for each whether it worked and the size fit. */
     read(parts: readonly (FileSlice & { readonly size: number })[]): boolean[] {
@@ -215,7 +215,7 @@ export function createDiskOperations(fs: typeof Fs, buffer: Uint8Array) {
      * many hard links.
      * @param spare - a free temporary name, if the entries replace what is at their paths
      */
-    place(entries: readonly EntryPlacement[], spare: string | null): number {
+    place(entries: readonly FsEntryToCreate[], spare: string | null): number {
       for (const [index, entry] of entries.entries()) {
         try {
           if (spare === null) create(entry);

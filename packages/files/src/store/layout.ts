@@ -5,7 +5,7 @@ import { isDigest } from '@muster/core/files';
 import type { Digest, FileEntry } from '@muster/core/files';
 
 /** The paths of the folders and files in a tree store. */
-export class StoreLayout {
+export class TreeStorePaths {
   readonly top: string;
   readonly trees: string;
   readonly objects: string;
@@ -25,7 +25,7 @@ export class StoreLayout {
   }
 
   object(file: FileEntry): string {
-    return `${this.objects}/${objectName(file)}`;
+    return `${this.objects}/${contentFileName(file)}`;
   }
 
   /** Returns a new temporary path in `incoming`. */
@@ -35,7 +35,7 @@ export class StoreLayout {
 }
 
 /** Names a stored file by hash, size and mode. A manifest with a wrong size thus finds none. */
-export function objectName(file: FileEntry): string {
+export function contentFileName(file: FileEntry): string {
   return `${fileContentKey(file)}.${file.isExecutable ? 'x' : 'f'}`;
 }
 

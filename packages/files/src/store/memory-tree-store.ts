@@ -2,7 +2,7 @@ import { Listeners, NotFoundError } from '@muster/core';
 import type { Clock, Unsubscribe } from '@muster/core';
 import { FilesMismatchError, FilesNoSpaceError } from '@muster/core/files';
 import { selectedFiles, selectFiles } from '@muster/core/files';
-import type { AddTreeOptions, Digest, FileEntry, FileStream } from '@muster/core/files';
+import type { AddTreeOptions, Digest, FileEntry, TreeContentStream } from '@muster/core/files';
 import type { Manifest, FileSelection, TreeStore } from '@muster/core/files';
 
 const hashBytes = 64;
@@ -30,7 +30,7 @@ export class MemoryTreeStore implements TreeStore {
   }
 
   /** Returns the stream that a store with these files would send. */
-  static stream(manifest: Manifest, selection: FileSelection): FileStream {
+  static stream(manifest: Manifest, selection: FileSelection): TreeContentStream {
     const store = new MemoryTreeStore({ monotonic: () => 0 });
     store.put(manifest);
     return { selection, chunks: store.send(manifest.digest, selection) };
@@ -94,7 +94,7 @@ export class MemoryTreeStore implements TreeStore {
 
   async add(
     manifest: Manifest,
-    open: (missing: FileSelection) => Promise<FileStream>,
+    open: (missing: FileSelection) => Promise<TreeContentStream>,
     options: AddTreeOptions,
   ): Promise<void> {
     const work = this.#removal.then(() => this.#add(manifest, open, options));
@@ -155,7 +155,7 @@ export class MemoryTreeStore implements TreeStore {
 
   async #add(
     manifest: Manifest,
-    open: (missing: FileSelection) => Promise<FileStream>,
+    open: (missing: FileSelection) => Promise<TreeContentStream>,
     { signal, progress }: AddTreeOptions,
   ): Promise<void> {
     if ((await this.manifest(manifest.digest)) !== null) return;

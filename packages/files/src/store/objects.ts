@@ -1,14 +1,14 @@
 import { rm } from 'node:fs/promises';
 import type { FileEntry } from '@muster/core/files';
 import { batchesOf, diskBatchLimits } from '../disk/disk.ts';
-import type { DiskWorker } from '../disk/disk.ts';
+import type { DiskIoThread } from '../disk/disk.ts';
 import type { FileSliceWrite, MtimeUpdate } from '../disk/operations.ts';
 import { FileHasher } from '../stream/file-hasher.ts';
-import { brokenStreamError, streamTooLongError } from '../stream/inflate.ts';
+import { corruptStreamError, streamTooLongError } from '../stream/inflate.ts';
 import { fileMismatchError } from '../stream/pack.ts';
 import { MtimeAllocator } from './mtime-allocator.ts';
-import { fileContentKey, objectName, withExecBitFlipped } from './layout.ts';
-import type { StoreLayout } from './layout.ts';
+import { fileContentKey, contentFileName, withExecBitFlipped } from './layout.ts';
+import type { TreeStorePaths } from './layout.ts';
 import { readVerifiedFiles } from './read-files.ts';
 import type { CorruptFile } from './read-files.ts';
 import type { SpaceNeeded } from './disk-space-guard.ts';
@@ -23,12 +23,12 @@ export interface MissingObjects {
 }
 
 /** The folder `objects`, which stores files by content. They enter it only verified and synced. */
-export class ObjectStore {
-  readonly #disk: DiskWorker;
-  readonly #layout: StoreLayout;
+export class ContentAddressedStore {
+  readonly #disk: DiskIoThread;
+  readonly #layout: TreeStorePaths;
   readonly #times = new MtimeAllocator();
 
-  constructor(disk: DiskWorker, layout: StoreLayout) {
+  constructor(disk: DiskIoThread, layout: TreeStorePaths) {
     this.#disk = disk;
     this.#layout = layout;
   }
@@ -96,7 +96,7 @@ export class ObjectStore {
         }
       }
       while (files[index]?.size === 0) await store(new Uint8Array());
-      if (index < files.length) throw brokenStreamError('it ends before its last file');
+      if (index < files.length) throw corruptStreamError('it ends before its last file');
     } finally {
       this.#times.forgetBefore(Date.now() / 1_000);
       await rm(`${spare}.${index}`, { force: true });
@@ -135,7 +135,7 @@ export class ObjectStore {
   /** Removes the objects that no tree has used for `unusedMs`, except for those of `kept`. */
   prune(unusedMs: number, kept: readonly FileEntry[]): Promise<void> {
     const names = new Set(
-      kept.flatMap((file) => [objectName(file), objectName(withExecBitFlipped(file))]),
+      kept.flatMap((file) => [contentFileName(file), contentFileName(withExecBitFlipped(file))]),
     );
     return this.#disk.run('prune', this.#layout.objects, unusedMs, names);
   }
@@ -165,5 +165,5 @@ export class ObjectStore {
 
 function withoutDuplicates(files: readonly FileEntry[]): FileEntry[] {
   const seen = new Set<string>();
-  return files.filter((file) => seen.size < seen.add(objectName(file)).size);
+  return files.filter((file) => seen.size < seen.add(contentFileName(file)).size);
 }

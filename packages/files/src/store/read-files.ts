@@ -1,6 +1,6 @@
 import type { FileEntry } from '@muster/core/files';
 import { diskBatchLimits } from '../disk/disk.ts';
-import type { DiskWorker } from '../disk/disk.ts';
+import type { DiskIoThread } from '../disk/disk.ts';
 import { FileHasher } from '../stream/file-hasher.ts';
 
 /** A stored file that is missing, cannot be read, or has other bytes than its entry says. */
@@ -23,7 +23,7 @@ interface FilePart {
  *   throw, reading continues, but the yielded bytes are meaningless.
  */
 export async function* readVerifiedFiles(
-  disk: DiskWorker,
+  disk: DiskIoThread,
   files: readonly FileEntry[],
   pathOf: (file: FileEntry) => string,
   onCorrupt: (corrupt: CorruptFile) => Promise<void> | void,

@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { InvalidInputError } from '@muster/core';
 import { parseManifest, selectedFiles, selectFiles } from '@muster/core/files';
 import type { Manifest, TreeStore } from '@muster/core/files';
-import { packFiles } from '../index.ts';
+import { gzipFileStream } from '../index.ts';
 import { add, chunksOf, collect, digestAt, never, noise } from '../testing/test-store.ts';
 import { treeOf, useStores } from '../testing/test-store.ts';
 import type { TestTree } from '../testing/test-store.ts';
@@ -134,7 +134,7 @@ test('a stream that lacks a file is refused, and a failed source keeps its error
 
 test.each(['tex', 'texts', 'test'])('packFiles refuses %j for "text"', async (content) => {
   const tree = treeOf({ a: 'text' });
-  const chunks = packFiles(selectedFiles(tree.manifest, everything(tree)), () => [
+  const chunks = gzipFileStream(selectedFiles(tree.manifest, everything(tree)), () => [
     Buffer.from(content),
   ]);
   await expect(collect(chunks)).rejects.toMatchObject({ code: 'files-mismatch', path: 'a' });
@@ -185,7 +185,7 @@ test('no generated manifest writes outside its tree', async () => {
       accepted += 1;
       const open: TestTree['open'] = async (selection) => ({
         selection,
-        chunks: packFiles(selectedFiles(manifest, selection), () => [Buffer.from('x')]),
+        chunks: gzipFileStream(selectedFiles(manifest, selection), () => [Buffer.from('x')]),
       });
       await store.add(manifest, open, { signal: never });
       expect(digestAt(store.pathOf(manifest.digest))).toBe(manifest.digest);

@@ -11,24 +11,24 @@ import type {
   AddTreeOptions,
   Digest,
   FileEntry,
-  FileStream,
+  TreeContentStream,
   Manifest,
   ManifestEntry,
   FileSelection,
   TreeStore,
 } from '@muster/core/files';
-import { DiskWorker, hasErrorCode } from '../disk/disk.ts';
+import { DiskIoThread, hasErrorCode } from '../disk/disk.ts';
 import { inflate } from '../stream/inflate.ts';
 import { fileMismatchError, gzipChunks } from '../stream/pack.ts';
-import { fileContentKey, pathInTree, StoreLayout, withExecBitFlipped } from './layout.ts';
+import { fileContentKey, pathInTree, TreeStorePaths, withExecBitFlipped } from './layout.ts';
 import { ReadWriteLock } from './lock.ts';
-import { ObjectStore } from './objects.ts';
+import { ContentAddressedStore } from './objects.ts';
 import type { MissingObjects } from './objects.ts';
 import { readVerifiedFiles } from './read-files.ts';
 import type { CorruptFile } from './read-files.ts';
 import { DiskSpaceGuard } from './disk-space-guard.ts';
 import type { SpaceNeeded } from './disk-space-guard.ts';
-import { fileEntriesOf, listFolder, TreeFolder } from './trees.ts';
+import { fileEntriesOf, listFolder, TreesDirectoryStore } from './trees.ts';
 
 interface TreeStoreOptions {
   /** The directory of the store, which is created with the first tree. */
@@ -43,7 +43,7 @@ interface Plan extends MissingObjects {
   readonly entries: readonly ManifestEntry[];
 }
 
-type Open = (missing: FileSelection) => Promise<FileStream>;
+type Open = (missing: FileSelection) => Promise<TreeContentStream>;
 
 /** Returns the store in a directory. Nothing is read or written yet. */
 export function openTreeStore(
@@ -53,7 +53,7 @@ export function openTreeStore(
 }
 
 class DiskTreeStore implements TreeStore {
-  readonly #disk = new DiskWorker();
+  readonly #disk = new DiskIoThread();
   /**
    * Trees are built under the shared lock, and trees or objects are removed under the exclusive
    * one. Neither is held while waiting for a stream, so a stalled sender delays only its own add.
@@ -62,9 +62,9 @@ class DiskTreeStore implements TreeStore {
   /** The calls of `add` in progress, whose files `prune` must not remove. */
   readonly #adds = new Set<{ readonly manifest: Manifest; readonly done: Promise<unknown> }>();
   readonly #closing = new AbortController();
-  readonly #layout: StoreLayout;
-  readonly #objects: ObjectStore;
-  readonly #trees: TreeFolder;
+  readonly #layout: TreeStorePaths;
+  readonly #objects: ContentAddressedStore;
+  readonly #trees: TreesDirectoryStore;
   readonly #room: DiskSpaceGuard;
   readonly #listeners: Listeners;
   readonly #log: Log;
@@ -73,9 +73,9 @@ class DiskTreeStore implements TreeStore {
   readonly #listed = new Set<Digest>();
 
   constructor({ directory, reserveBytes, log }: TreeStoreOptions) {
-    this.#layout = new StoreLayout(directory);
-    this.#objects = new ObjectStore(this.#disk, this.#layout);
-    this.#trees = new TreeFolder(this.#disk, this.#layout);
+    this.#layout = new TreeStorePaths(directory);
+    this.#objects = new ContentAddressedStore(this.#disk, this.#layout);
+    this.#trees = new TreesDirectoryStore(this.#disk, this.#layout);
     this.#room = new DiskSpaceGuard(this.#layout.top, reserveBytes);
     this.#listeners = new Listeners(log);
     this.#log = log;

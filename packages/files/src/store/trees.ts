@@ -4,10 +4,10 @@ import { InvalidInputError } from '@muster/core';
 import { isDigest, parseManifest } from '@muster/core/files';
 import type { Digest, FileEntry, Manifest, ManifestEntry } from '@muster/core/files';
 import { batchesOf, diskBatchLimits, hasErrorCode } from '../disk/disk.ts';
-import type { DiskWorker } from '../disk/disk.ts';
-import type { EntryPlacement } from '../disk/operations.ts';
+import type { DiskIoThread } from '../disk/disk.ts';
+import type { FsEntryToCreate } from '../disk/operations.ts';
 import { pathInTree, withExecBitFlipped } from './layout.ts';
-import type { StoreLayout } from './layout.ts';
+import type { TreeStorePaths } from './layout.ts';
 import { readVerifiedFiles } from './read-files.ts';
 import type { CorruptFile } from './read-files.ts';
 
@@ -26,11 +26,11 @@ export interface TreeDamage {
  * The folder `trees`. A tree is marked as damaged by renaming its manifest, or on a full disk by
  * removing it. Nothing is kept in memory that could be wrong after somebody has removed the folder.
  */
-export class TreeFolder {
-  readonly #disk: DiskWorker;
-  readonly #layout: StoreLayout;
+export class TreesDirectoryStore {
+  readonly #disk: DiskIoThread;
+  readonly #layout: TreeStorePaths;
 
-  constructor(disk: DiskWorker, layout: StoreLayout) {
+  constructor(disk: DiskIoThread, layout: TreeStorePaths) {
     this.#disk = disk;
     this.#layout = layout;
   }
@@ -222,7 +222,7 @@ export class TreeFolder {
     }
   }
 
-  #placements(home: string, entries: readonly ManifestEntry[]): EntryPlacement[] {
+  #placements(home: string, entries: readonly ManifestEntry[]): FsEntryToCreate[] {
     return entries.map((entry) => {
       const { type } = entry;
       const path = pathInTree(home, entry);

@@ -4,7 +4,7 @@ import { FilesMismatchError } from '@muster/core/files';
 import type { FileEntry } from '@muster/core/files';
 
 /**
- * Decompresses the chunks of a `FileStream`, and reads no more than `files` can need. If the source
+ * Decompresses the chunks of a `TreeContentStream`, and reads no more than `files` can need. If the source
  * fails, all earlier data is yielded first, which `pipeline` would drop.
  * @throws {FilesMismatchError} if the chunks are not gzip, or go on after its end
  */
@@ -25,7 +25,7 @@ export async function* inflate(
     for (;;) {
       const piece: Uint8Array | null = gunzip.read();
       if (piece !== null) yield piece;
-      else if (gunzip.errored !== null) throw brokenStreamError(messageOf(gunzip.errored));
+      else if (gunzip.errored !== null) throw corruptStreamError(messageOf(gunzip.errored));
       else if (isDone()) return;
       else await new Promise<void>((resolve) => (wake = resolve));
     }
@@ -55,9 +55,9 @@ export async function* inflate(
 }
 
 export function streamTooLongError(): FilesMismatchError {
-  return brokenStreamError('it is longer than its manifest says');
+  return corruptStreamError('it is longer than its manifest says');
 }
 
-export function brokenStreamError(reason: string): FilesMismatchError {
+export function corruptStreamError(reason: string): FilesMismatchError {
   return new FilesMismatchError(null, `the stream of files is broken: ${reason}`);
 }

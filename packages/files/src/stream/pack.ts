@@ -5,20 +5,20 @@ import type { FileEntry } from '@muster/core/files';
 import { FileHasher } from './file-hasher.ts';
 
 /** Returns the content of a file in pieces, which the caller may keep. */
-export type ReadContent = (file: FileEntry) => Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+export type FileChunkReader = (file: FileEntry) => Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
 /** Each write to zlib goes through another thread, so small files are batched up to this size. */
 const batchBytes = 256 * 1024;
 const nothing = new Uint8Array();
 
 /**
- * Returns the chunks of a `FileStream`. Nothing is read before the first one is asked for.
+ * Returns the chunks of a `TreeContentStream`. Nothing is read before the first one is asked for.
  * @param progress - is called with the bytes of content that have been read so far
  * @throws {FilesMismatchError} if a file does not have the content that its entry says
  */
-export async function* packFiles(
+export async function* gzipFileStream(
   files: readonly FileEntry[],
-  read: ReadContent,
+  read: FileChunkReader,
   progress: (bytes: number) => void = () => undefined,
 ): AsyncIterable<Uint8Array> {
   yield* gzipChunks(contents(files, read, progress));
@@ -36,7 +36,7 @@ export function fileMismatchError({ path }: { readonly path: string }): FilesMis
 
 async function* contents(
   files: readonly FileEntry[],
-  read: ReadContent,
+  read: FileChunkReader,
   progress: (bytes: number) => void,
 ): AsyncGenerator<Uint8Array> {
   const checksum = new FileHasher();

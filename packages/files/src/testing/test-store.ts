@@ -5,13 +5,13 @@ import { join } from 'node:path';
 import type { Log } from '@muster/core';
 import { makeManifest, selectedFiles } from '@muster/core/files';
 import type {
-  FileStream,
+  TreeContentStream,
   Manifest,
   ManifestEntry,
   FileSelection,
   TreeStore,
 } from '@muster/core/files';
-import { openTreeStore, packFiles } from '../index.ts';
+import { openTreeStore, gzipFileStream } from '../index.ts';
 
 /** Contents by path. A name that ends with `*` is executable, and a text `-> X` is a link. */
 export type Contents = Readonly<Record<string, string | Uint8Array>>;
@@ -22,7 +22,7 @@ export interface TestTree {
   /** The paths that each call of `open` has asked for. */
   readonly asked: string[][];
   readonly contentOf: (path: string) => Buffer;
-  readonly open: (selection: FileSelection) => Promise<FileStream>;
+  readonly open: (selection: FileSelection) => Promise<TreeContentStream>;
 }
 
 const ignore = (): void => undefined;
@@ -49,12 +49,12 @@ export function treeOf(contents: Contents): TestTree {
   const manifest = makeManifest([...entries.values()]);
   const contentOf = (path: string): Buffer => bytes.get(path) ?? Buffer.alloc(0);
   const asked: string[][] = [];
-  const open = (selection: FileSelection): Promise<FileStream> => {
+  const open = (selection: FileSelection): Promise<TreeContentStream> => {
     const files = selectedFiles(manifest, selection);
     asked.push(files.map(({ path }) => path));
     return Promise.resolve({
       selection,
-      chunks: packFiles(files, ({ path }) => [contentOf(path)]),
+      chunks: gzipFileStream(files, ({ path }) => [contentOf(path)]),
     });
   };
   return { manifest, digest: manifest.digest, asked, contentOf, open };

@@ -1,12 +1,12 @@
 import type { Clock, Log } from '@muster/core';
-import type { MachineFacts } from '@muster/registry';
+import type { MachineSelfReport } from '@muster/registry';
 import type { Config } from './config-model.ts';
 import type { Environment } from './config-sources.ts';
 
 /** The current configuration and this machine's current record. A reload replaces both. */
 export interface RunningConfig {
   config: Config;
-  machine: MachineFacts;
+  machine: MachineSelfReport;
 }
 
 /** What musterd passes to each of its components. */
@@ -20,4 +20,4 @@ export interface ComponentContext {
 }
 
 /** Changes fields of this machine's record, and publishes the record in the background. */
-export type UpdateMachine = (changes: Partial<MachineFacts>) => void;
+export type MachineRecordUpdater = (changes: Partial<MachineSelfReport>) => void;

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { Assignment, Log } from '@muster/core';
 import { MemoryIdentityStore } from '@muster/registry';
 import { AssignmentFile } from './assignment-file.ts';
-import type { AssignmentOwner } from './assignment-file.ts';
+import type { AssignmentFileOwner } from './assignment-file.ts';
 import { DuplicateMachineFile } from './duplicate-machine-file.ts';
 
 let directory: string;
@@ -20,7 +20,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(directory, { recursive: true }));
 
-const home: AssignmentOwner = {
+const home: AssignmentFileOwner = {
   machine: 'm1',
   prefix: '/muster',
   endpoints: ['http://a:2379', 'http://b:2379'],
@@ -42,7 +42,7 @@ const noted = {
   assignments: [assignment],
   files: new Map([[assignment.hash, '[Service]\nExecStart=/bin/echo ä "\n']]),
 };
-const open = (changed: Partial<AssignmentOwner> = {}): AssignmentFile =>
+const open = (changed: Partial<AssignmentFileOwner> = {}): AssignmentFile =>
   new AssignmentFile({ directory, home: { ...home, ...changed }, knownStore, log });
 
 test('the last assignments are loaded, and only their owner can read them', async () => {
@@ -55,7 +55,7 @@ test('the last assignments are loaded, and only their owner can read them', asyn
   expect(said).toEqual([]);
 });
 
-test.each<[string, Partial<AssignmentOwner>, string | null]>([
+test.each<[string, Partial<AssignmentFileOwner>, string | null]>([
   ['another machine-id', { machine: 'm2' }, 'c0ffee'],
   ['another prefix', { prefix: '/green' }, 'c0ffee'],
   ['other endpoints', { endpoints: ['http://a:2379', 'http://c:2379'] }, 'c0ffee'],

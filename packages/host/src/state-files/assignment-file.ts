@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type {
   Assignment,
-  AssignmentStore,
+  AssignmentDiskStore,
   CachedAssignments,
   Log,
-  StoreIdentityStore,
+  EtcdIdentityStore,
 } from '@muster/core';
 import { isDiskFullError } from './disk-full.ts';
 import { isJsonObject, StateFile } from './state-file.ts';
@@ -16,7 +16,7 @@ import { isJsonObject, StateFile } from './state-file.ts';
  * The machine and cluster that the stored assignments belong to. After a move to another cluster,
  * the machine must not start the units of the old one.
  */
-export interface AssignmentOwner {
+export interface AssignmentFileOwner {
   /** The machine-id. A clone of the disk with a new id is another machine. */
   readonly machine: string;
   readonly prefix: string;
@@ -25,9 +25,9 @@ export interface AssignmentOwner {
 
 interface AssignmentFileOptions {
   readonly directory: string;
-  readonly home: AssignmentOwner;
+  readonly home: AssignmentFileOwner;
   /** The identity of the cluster to which this machine belongs. */
-  readonly knownStore: StoreIdentityStore;
+  readonly knownStore: EtcdIdentityStore;
   readonly log: Log;
 }
 
@@ -40,7 +40,7 @@ const formats = { plain: 1, withOnce: 2, withTrees: 3 };
 interface Content {
   readonly format: number;
   readonly cluster: string;
-  readonly home: AssignmentOwner;
+  readonly home: AssignmentFileOwner;
   readonly assignments: readonly Assignment[];
   readonly files: Readonly<Record<string, string>>;
   readonly acceptedAt?: number;
@@ -56,9 +56,9 @@ interface Sealed {
  * Stores the assignments of this machine in `assignments.json` in the state directory. They are
  * needed to start units after a boot without etcd.
  */
-export class AssignmentFile implements AssignmentStore {
+export class AssignmentFile implements AssignmentDiskStore {
   readonly #options: AssignmentFileOptions;
-  readonly #home: AssignmentOwner;
+  readonly #home: AssignmentFileOwner;
   readonly #file: StateFile<Sealed>;
 
   constructor(options: AssignmentFileOptions) {

@@ -1,15 +1,15 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseRecord } from '@muster/core';
-import type { StoreIdentityRecord, StoreIdentityStore, RaftLogIdentity } from '@muster/core';
+import type { EtcdIdentityRecord, EtcdIdentityStore, RaftLogIdentity } from '@muster/core';
 import { isJsonObject, StateFile, StateFileDamagedError } from './state-file.ts';
 
 /**
  * Stores the identity of the cluster's etcd, so that musterd notices if etcd is replaced or
  * emptied.
  */
-export class StoreIdentityFile implements StoreIdentityStore {
-  readonly #file: StateFile<StoreIdentityRecord>;
+export class StoreIdentityFile implements EtcdIdentityStore {
+  readonly #file: StateFile<EtcdIdentityRecord>;
   #isHandedOver = false;
 
   constructor(stateDirectory: string) {
@@ -21,7 +21,7 @@ export class StoreIdentityFile implements StoreIdentityStore {
    * @throws {StateFileDamagedError} if the record is damaged. Returning null would make musterd
    *   trust any etcd.
    */
-  load(): Promise<StoreIdentityRecord | null> {
+  load(): Promise<EtcdIdentityRecord | null> {
     return this.#file.loadOr((cause) => {
       const why = 'it cannot be told whether the store is still the one this machine belongs to';
       const remedy = 'start musterd once with --accept-store to accept the store as it is now';
@@ -29,12 +29,12 @@ export class StoreIdentityFile implements StoreIdentityStore {
     });
   }
 
-  async save(state: StoreIdentityRecord): Promise<void> {
+  async save(state: EtcdIdentityRecord): Promise<void> {
     if (!this.#isHandedOver) await this.#file.save(state);
   }
 
   /** Saves the record for the next musterd process. After a success, `save` does nothing. */
-  async handOver(state: StoreIdentityRecord): Promise<void> {
+  async handOver(state: EtcdIdentityRecord): Promise<void> {
     this.#isHandedOver = true;
     await this.#file.save(state).catch((error: unknown) => {
       this.#isHandedOver = false;
@@ -53,7 +53,7 @@ export class StoreIdentityFile implements StoreIdentityStore {
   }
 }
 
-function parseKnown(value: unknown): StoreIdentityRecord | null {
+function parseKnown(value: unknown): EtcdIdentityRecord | null {
   if (!isJsonObject(value)) return null;
   const { clusterId, revision } = value;
   if (typeof clusterId !== 'string' || clusterId === '') return null;

@@ -6,8 +6,8 @@ import { text } from 'node:stream/consumers';
 import type { Authority } from '@muster/core';
 import {
   createKey,
-  createRouteAuthority,
-  issueHostCertificate,
+  createRouteCa,
+  issueDomainCertificate,
   issueTemporaryRootCertificate,
   publicKeyOf,
   readSigningRequest,
@@ -51,7 +51,7 @@ async function replyTo(path: string, request: string): Promise<Reply> {
   if (path === '/finalize') {
     const { csr } = JSON.parse(Buffer.from(JSON.parse(request).payload, 'base64url').toString());
     const publicKey = await readSigningRequest(Buffer.from(csr, 'base64url').toString('base64'));
-    chain = await issueHostCertificate(authority, { publicKey, host }, Date.now());
+    chain = await issueDomainCertificate(authority, { publicKey, host }, Date.now());
   }
   const usual: Record<string, Reply> = {
     '/': {
@@ -90,7 +90,7 @@ const count = (path: string): number => paths.filter((each) => each === path).le
 beforeAll(async () => {
   const tls = await issueTemporaryRootCertificate(Date.now());
   ca = tls.ca;
-  authority = await createRouteAuthority(Date.now());
+  authority = await createRouteCa(Date.now());
   server = createServer(tls, (request, response) => {
     void text(request).then(async (sent) => {
       const reply = await replyTo(request.url ?? '', sent);
@@ -240,7 +240,7 @@ test('a request without an answer ends', async () => {
 
 test('a chain has to be in order, and loses all that is no certificate', async () => {
   const key = createKey();
-  const leaf = await issueHostCertificate(
+  const leaf = await issueDomainCertificate(
     authority,
     { publicKey: publicKeyOf(key), host },
     Date.now(),

@@ -1,6 +1,6 @@
 import type { HttpResponse } from '@muster/client';
 import type { JsonFields } from '@muster/core';
-import { createHostSigningRequest, createKey } from '@muster/trust';
+import { createDomainCsr, createKey } from '@muster/trust';
 import { acmeErrorText, hasNonNullField, parseAcmeResponse } from './acme-responses.ts';
 import { AcmeOrderClient, isAcmeProblem, locationHeaderOf } from './acme-order-client.ts';
 import type { AcmeOrderOptions } from './acme-order-client.ts';
@@ -34,7 +34,7 @@ async function carryOut(requests: AcmeOrderClient, host: string): Promise<Issued
   }
   const key = createKey();
   if (statusOf(response) === 'ready') {
-    const csr = (await createHostSigningRequest(key, host)).toString('base64url');
+    const csr = (await createDomainCsr(key, host)).toString('base64url');
     const finalize = order((f) => f.text('finalize'));
     response = await requests.post(finalize, { csr }).catch(async (error: unknown) => {
       if (!(error instanceof AcmeError)) throw error;

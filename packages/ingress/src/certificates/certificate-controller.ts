@@ -16,8 +16,8 @@ import type { AcmeOrderRequest, CertificateIssuers } from './issuers.ts';
 import {
   orderAfterChallengeFixed,
   orderAfterFailure,
-  orderBeforeAttempt,
-  routeToStoreOutcome,
+  withAttemptRecorded,
+  routeForIssuanceResult,
 } from './orders.ts';
 import type { IssuanceAttempt, IssuanceOutcome } from './orders.ts';
 import { planCertificates } from './plan-certificates.ts';
@@ -99,7 +99,7 @@ export class CertificateController {
     const proxy = isRestorePending(snapshot.restore) ? null : this.#findProxy(snapshot);
     if (proxy === null) return false;
     for (const outcome of this.#outcomes) {
-      const route = routeToStoreOutcome(outcome, snapshot, proxy.certificates);
+      const route = routeForIssuanceResult(outcome, snapshot, proxy.certificates);
       if (route === null || (await this.#store(access, outcome, route)))
         this.#outcomes.delete(outcome);
       if (route !== null) return true;
@@ -109,7 +109,7 @@ export class CertificateController {
     const attempt = (route: RouteHost, source: string): IssuanceAttempt => ({
       route,
       source,
-      begun: orderBeforeAttempt(route.order, source, clock.now()),
+      begun: withAttemptRecorded(route.order, source, clock.now()),
       replaces:
         snapshot.credentials.get(proxyCredentialPrefixes.issued + route.host)?.modRevision ?? 0,
     });

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { httpRequestOnce } from '@muster/client';
 import type { Clock } from '@muster/core';
-import { createKey, createRouteAuthority, issueHostCertificate, publicKeyOf } from '@muster/trust';
+import { createKey, createRouteCa, issueDomainCertificate, publicKeyOf } from '@muster/trust';
 import { accountThumbprint } from './account-key.ts';
 import { orderCertificate } from './acme-order.ts';
 import { checkCertificateChain } from './check-chain.ts';
@@ -9,11 +9,11 @@ import type { CertificateIssuers } from './issuers.ts';
 
 export function createCertificateIssuers(clock: Clock): CertificateIssuers {
   return {
-    createAuthority: () => createRouteAuthority(clock.now()),
+    createAuthority: () => createRouteCa(clock.now()),
     issueInternal: async (authority, host) => {
       const key = createKey();
       const subject = { publicKey: publicKeyOf(key), host };
-      const chain = await issueHostCertificate(authority, subject, clock.now());
+      const chain = await issueDomainCertificate(authority, subject, clock.now());
       return checkCertificateChain(chain, { key, host });
     },
     createAccountKey: createKey,

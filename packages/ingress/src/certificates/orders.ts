@@ -22,7 +22,7 @@ interface Failure {
 }
 
 /** Returns the order to store before the CA is contacted. It already has the next retry time. */
-export function orderBeforeAttempt(
+export function withAttemptRecorded(
   last: CertificateOrder | undefined,
   source: string,
   now: number,
@@ -79,7 +79,7 @@ export type IssuanceOutcome = IssuanceAttempt &
  * Returns the current route record to store an outcome with, or null if the outcome is obsolete.
  * @param certificates - `Certificates=` of the proxy's unit
  */
-export function routeToStoreOutcome(
+export function routeForIssuanceResult(
   outcome: IssuanceOutcome,
   { routes, credentials }: Pick<ClusterSnapshot, 'routes' | 'credentials'>,
   certificates: string,

@@ -1,4 +1,4 @@
-import type { Address, WatchedSnapshot } from '@muster/core';
+import type { Address, RecordCacheSnapshot } from '@muster/core';
 import type { RouteHost, RoutePath } from '@muster/core/routes';
 import { routeKey } from '@muster/core/routes';
 import type { ProxyStructure } from './config-file.ts';
@@ -15,7 +15,7 @@ export function addTablesForRemovedPaths(
   tables: BackendTables,
   before: BackendTables,
   loaded: ProxyStructure,
-  records: { routes: WatchedSnapshot<RouteHost>; addresses: WatchedSnapshot<Address> },
+  records: { routes: RecordCacheSnapshot<RouteHost>; addresses: RecordCacheSnapshot<Address> },
 ): BackendTables {
   const { routes, addresses } = records;
   const inherited: Record<string, BackendTable> = {};
@@ -62,7 +62,7 @@ function movedCopies(
 /** Keeps the servers that still have an address record, as a copy cannot stop while listed. */
 function remainingCopies(
   old: BackendTable,
-  { records }: WatchedSnapshot<Address>,
+  { records }: RecordCacheSnapshot<Address>,
 ): BackendTable | undefined {
   const present = new Set([...records.values()].map(({ unit, machine }) => `${unit}/${machine}`));
   const servers = old.servers.filter(({ unit, machine }) => present.has(`${unit}/${machine}`));

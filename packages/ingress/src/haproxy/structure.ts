@@ -1,12 +1,12 @@
-import type { Credential, Revision, WatchedSnapshot } from '@muster/core';
+import type { Credential, Revision, RecordCacheSnapshot } from '@muster/core';
 import type { AcmeAccount, RouteHost } from '@muster/core/routes';
 import { certificateFinder, isProxyCredential, proxyCredentialPrefixes } from '@muster/core/routes';
 import type { ProxyCredential, ProxyStructure, ServedHost } from './config-file.ts';
 
-export interface ProxySourceRecords {
-  readonly routes: WatchedSnapshot<RouteHost>;
-  readonly credentials: WatchedSnapshot<Credential>;
-  readonly acme: WatchedSnapshot<AcmeAccount>;
+export interface ProxyConfigInputs {
+  readonly routes: RecordCacheSnapshot<RouteHost>;
+  readonly credentials: RecordCacheSnapshot<Credential>;
+  readonly acme: RecordCacheSnapshot<AcmeAccount>;
 }
 
 /** The desired proxy configuration, before its credentials are fetched and validated. */
@@ -24,7 +24,7 @@ export function isDirectiveCredential(name: string): boolean {
  * @param now - in ms since the epoch
  */
 export function desiredProxyConfig(
-  { routes, credentials, acme }: ProxySourceRecords,
+  { routes, credentials, acme }: ProxyConfigInputs,
   present: ProxyStructure,
   now: number,
 ): DesiredProxyConfig {
@@ -54,7 +54,7 @@ export function desiredProxyConfig(
 }
 
 /** Returns `ProxyReport.revision` for a proxy that has loaded these records. */
-export function latestProxyRevision({ routes, credentials }: ProxySourceRecords): Revision {
+export function latestProxyRevision({ routes, credentials }: ProxyConfigInputs): Revision {
   const own = [...credentials.records.values()].filter(({ name }) => isProxyCredential(name));
   const records = [...routes.records.values(), ...own];
   return records.reduce((max, each) => Math.max(max, each.modRevision), 0);
@@ -94,7 +94,7 @@ export function buildProxyStructure(
   return { hosts, directives, thumbprint: wanted.thumbprint, isPartial: present.isPartial };
 }
 
-function isUnknown({ records, unreadable }: WatchedSnapshot<unknown>, key: string): boolean {
+function isUnknown({ records, unreadable }: RecordCacheSnapshot<unknown>, key: string): boolean {
   return !records.has(key) && unreadable.includes(key);
 }
 

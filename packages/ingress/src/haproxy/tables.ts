@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { Address, WatchedSnapshot } from '@muster/core';
+import type { Address, RecordCacheSnapshot } from '@muster/core';
 import type { RouteBackend } from '@muster/core/routes';
 import { backendsByRoute, activeBackends } from '@muster/core/routes';
 
@@ -47,7 +47,7 @@ export function enabledServerNames(table: BackendTable | undefined): ReadonlySet
  * @param overdue - the backends that have been holding requests for `backendWaitMs`
  */
 export function planBackendTables(
-  { records, unreadable }: WatchedSnapshot<Address>,
+  { records, unreadable }: RecordCacheSnapshot<Address>,
   before: BackendTables,
   overdue: ReadonlySet<string>,
 ): BackendTables {

@@ -8,7 +8,7 @@ import type { Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createKey, createRouteAuthority, issueHostCertificate, publicKeyOf } from '@muster/trust';
+import { createKey, createRouteCa, issueDomainCertificate, publicKeyOf } from '@muster/trust';
 import { EntryMachine, haproxies } from '../testing/entry-machine.ts';
 import type { ProxyRecords } from '../testing/proxy-records.ts';
 
@@ -22,13 +22,13 @@ let entry: EntryMachine;
 let records: ProxyRecords;
 
 async function certificate(host: string): Promise<{ ca: string; key: string; pem: string }> {
-  const [authority, key] = [await createRouteAuthority(Date.now()), createKey()];
+  const [authority, key] = [await createRouteCa(Date.now()), createKey()];
   return {
     ca: authority.cert,
     key,
     pem:
       key +
-      (await issueHostCertificate(authority, { publicKey: publicKeyOf(key), host }, Date.now())),
+      (await issueDomainCertificate(authority, { publicKey: publicKeyOf(key), host }, Date.now())),
   };
 }
 

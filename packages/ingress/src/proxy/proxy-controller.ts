@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { LocalProxy, ProxyUnit } from '@muster/agent';
+import type { LocalProxy, LocalProxyUnitState } from '@muster/agent';
 import { messageOf, withTimeout } from '@muster/core';
 import { ProxyState } from './proxy-state.ts';
 import type { ProxyDependencies } from './proxy-state.ts';
@@ -27,7 +27,7 @@ export class ProxyController implements LocalProxy {
   readonly #parts: ProxyDependencies;
   #leftoverCheck: Promise<void> | null = null;
   #isWanted = false;
-  #unit: ProxyUnit | null = null;
+  #unit: LocalProxyUnitState | null = null;
   #loops: Loops | null = null;
   #problem: string | null = null;
   #wake: (() => void) | null = null;
@@ -41,7 +41,7 @@ export class ProxyController implements LocalProxy {
     return this.#isWanted;
   }
 
-  setUnit(unit: ProxyUnit | null): void {
+  setUnit(unit: LocalProxyUnitState | null): void {
     if (unit !== null && isDeepStrictEqual(unit, this.#unit)) return;
     this.#unit = unit;
     this.#isWanted = unit !== null;

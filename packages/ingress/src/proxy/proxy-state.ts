@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { FetchCredentialValue, ProxyUnit } from '@muster/agent';
+import type { FetchCredentialValue, LocalProxyUnitState } from '@muster/agent';
 import { MusterError, Mutex } from '@muster/core';
 import type {
   Address,
@@ -8,12 +8,12 @@ import type {
   Credential,
   Log,
   WatchedRecords,
-  WatchedSnapshot,
+  RecordCacheSnapshot,
 } from '@muster/core';
 import type { ProxyRegistry } from '@muster/core/routes';
 import type { BackendServer } from '../haproxy/tables.ts';
 import type { HaproxyRuntimeState } from '../haproxy/commands.ts';
-import type { ProxySourceRecords } from '../haproxy/structure.ts';
+import type { ProxyConfigInputs } from '../haproxy/structure.ts';
 import type { HaproxyDriver, PersistedProxyState } from './haproxy-driver.ts';
 import type { ConnectionProbe } from './reachability.ts';
 
@@ -44,7 +44,7 @@ const nothing: PersistedProxyState = {
 /** The state that the table and structure controllers share. Each changes its own fields. */
 export class ProxyState {
   /** The state of the proxy's unit. Null until the agent has reported it. */
-  unit: ProxyUnit | null = null;
+  unit: LocalProxyUnitState | null = null;
   /** HAProxy's state at the last poll. Null if HAProxy did not respond. */
   running: HaproxyRuntimeState | null = null;
   unreachable: readonly BackendServer[] = [];
@@ -93,7 +93,8 @@ export class ProxyState {
    * Returns the watched records, `unknown` if they were never read, or `held` during the hold after
    * a restore, when they come from a backup and HAProxy's file is newer.
    */
-  records(): (ProxySourceRecords & { addresses: WatchedSnapshot<Address> }) | 'unknown' | 'held' {
+  records():
+    (ProxyConfigInputs & { addresses: RecordCacheSnapshot<Address> }) | 'unknown' | 'held' {
     const { agent, addresses, credentials, proxy } = this.#parts.registry;
     try {
       if (agent.snapshot().isOnHold === true && !this.#stored.structure.isPartial) return 'held';

@@ -1,5 +1,5 @@
 import { Listeners, StoreUnavailableError } from '@muster/core';
-import type { Address, Credential, WatchedRecords, WatchedSnapshot } from '@muster/core';
+import type { Address, Credential, WatchedRecords, RecordCacheSnapshot } from '@muster/core';
 import type { AcmeAccount, ProxyRegistry, RouteHost } from '@muster/core/routes';
 import type { ProxyDependencies } from '../proxy/proxy-state.ts';
 
@@ -14,7 +14,7 @@ class Records<T> implements WatchedRecords<T> {
     this.#listeners.call();
   }
 
-  snapshot(): WatchedSnapshot<T> {
+  snapshot(): RecordCacheSnapshot<T> {
     if (!this.isRead) throw new StoreUnavailableError('etcd is away');
     return { records: new Map(this.#records), unreadable: [] };
   }

@@ -58,7 +58,7 @@ export const issuedCertificatesResponse = Type.Object(
   { title: 'Credentials' },
 );
 
-export const tokenRequest = strictObject({
+export const createTokenRequest = strictObject({
   role,
   project,
   name: Type.Optional(
@@ -79,7 +79,7 @@ export const tokenRequest = strictObject({
   ),
 });
 
-export const tokenResponse = Type.Object(
+export const tokenInfoResponse = Type.Object(
   {
     id: tokenId,
     role,
@@ -92,12 +92,12 @@ export const tokenResponse = Type.Object(
 );
 
 export const newTokenResponse = Type.Object({
-  ...tokenResponse.properties,
+  ...tokenInfoResponse.properties,
   token: Type.String({ description: 'It is not stored, and cannot be shown again.' }),
   servers: Type.Optional(servers),
 });
 
-export const tokensResponse = Type.Object({ tokens: Type.Array(tokenResponse) });
+export const tokensResponse = Type.Object({ tokens: Type.Array(tokenInfoResponse) });
 
 export const identityResponse = Type.Object(
   {

@@ -10,4 +10,6 @@ export const backupQuery = Type.Object({
   ),
 });
 
-export const backupBytes = Type.String({ description: 'A tar archive, compressed with gzip.' });
+export const backupArchiveBody = Type.String({
+  description: 'A tar archive, compressed with gzip.',
+});

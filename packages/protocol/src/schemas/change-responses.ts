@@ -18,7 +18,7 @@ export const failedChangesResponse = Type.Object(
   { title: 'FailedChanges' },
 );
 
-export const retryResponse = Type.Object(
+export const changeRetryResponse = Type.Object(
   {
     revision,
     result: enumOf(['begun', 'nothing'], { description: '`nothing`: nothing has failed.' }),

@@ -16,7 +16,7 @@ import type { BodyOf } from './schema.ts';
 
 const unit = Type.String();
 
-export const namesResponse = Type.Object(
+export const dnsNamesResponse = Type.Object(
   {
     revision,
     names: Type.Array(
@@ -85,7 +85,7 @@ export const credentialsListResponse = Type.Object(
   { title: 'CredentialList' },
 );
 
-export const credentialRequest = strictObject(
+export const setCredentialRequest = strictObject(
   {
     value,
     restart: Type.Optional(
@@ -159,10 +159,10 @@ export const credentialRestartsResponse = Type.Object(
   { title: 'CredentialRestarts' },
 );
 
-export type NamesBody = BodyOf<typeof namesResponse>;
+export type DnsNamesBody = BodyOf<typeof dnsNamesResponse>;
 export type PrometheusTargetsBody = BodyOf<typeof prometheusTargetsResponse>;
 export type HomesBody = BodyOf<typeof homesResponse>;
 export type CredentialListBody = BodyOf<typeof credentialsListResponse>;
 export type CredentialWrittenBody = BodyOf<typeof credentialWrittenResponse>;
 export type CredentialValueBody = BodyOf<typeof credentialValueResponse>;
-export type RestartsBody = BodyOf<typeof credentialRestartsResponse>;
+export type CredentialRestartsBody = BodyOf<typeof credentialRestartsResponse>;

@@ -5,7 +5,7 @@ import type {
   Identity,
   MachineLoss,
   Machine,
-  MachineSettings,
+  OperatorMetadata,
   Maintenance,
   Policy,
   Rebalance,
@@ -74,12 +74,12 @@ export const eventTypes = [
 ] as const;
 export type EventType = (typeof eventTypes)[number];
 
-export type UnitFacts = Pick<Unit, 'hash' | 'desiredState' | 'restarts' | 'perMachine'>;
-export type AssignmentFacts = Pick<
+export type UnitEventFields = Pick<Unit, 'hash' | 'desiredState' | 'restarts' | 'perMachine'>;
+export type AssignmentEventFields = Pick<
   Assignment,
   'hash' | 'desiredState' | 'restarts' | 'starts' | 'role' | 'incarnation'
 >;
-export type StateFacts = Pick<
+export type UnitStateEventFields = Pick<
   UnitState,
   | 'loadState'
   | 'activeState'
@@ -94,7 +94,7 @@ export type StateFacts = Pick<
   | 'hash'
   | 'since'
 >;
-export type MachineFacts = Pick<
+export type MachineEventFields = Pick<
   Machine,
   | 'hostname'
   | 'address'
@@ -123,15 +123,15 @@ type BrakeFacts = Pick<Brake, 'isOn' | 'machines'>;
 type EventDetails =
   | {
       readonly type: 'unit-submitted' | 'unit-changed' | 'unit-destroyed';
-      readonly details: RecordTransition<UnitFacts>;
+      readonly details: RecordTransition<UnitEventFields>;
     }
   | {
       readonly type: 'unit-assigned' | 'unit-reassigned' | 'unit-withdrawn';
-      readonly details: RecordTransition<AssignmentFacts>;
+      readonly details: RecordTransition<AssignmentEventFields>;
     }
   | {
       readonly type: 'unit-state' | 'requests-cut' | 'unit-unhealthy' | 'unit-healthy';
-      readonly details: RecordTransition<StateFacts>;
+      readonly details: RecordTransition<UnitStateEventFields>;
     }
   | {
       readonly type: 'change-failed' | 'change-rolled-back' | 'change-cleared';
@@ -144,12 +144,12 @@ type EventDetails =
   | {
       readonly type:
         'machine-joined' | 'machine-changed' | 'machine-away' | 'machine-back' | 'machine-left';
-      readonly details: RecordTransition<MachineFacts>;
+      readonly details: RecordTransition<MachineEventFields>;
     }
   | {
       /** The metadata that operators have set. Null hides a key of the machine's config. */
       readonly type: 'metadata-changed';
-      readonly details: RecordTransition<MachineSettings['metadata']>;
+      readonly details: RecordTransition<OperatorMetadata['metadata']>;
     }
   | {
       readonly type: MaintenanceEventType;

@@ -160,7 +160,7 @@ export const brakeStatusResponse = Type.Object(
   { title: 'BrakeStatus' },
 );
 
-export const lossesAcceptedResponse = Type.Object(
+export const declaredLostResponse = Type.Object(
   {
     revision,
     machines: Type.Array(

@@ -1,4 +1,4 @@
-import type { Machine, MachineSettings, Metadata } from '@muster/core';
+import type { Machine, OperatorMetadata, Metadata } from '@muster/core';
 
 /** Allows the same characters as fleet. */
 export function isMetadataKey(key: string): boolean {
@@ -11,7 +11,7 @@ export function isMetadataValue(value: string): boolean {
 }
 
 /** Combines the metadata of a machine's configuration with what operators have set. */
-export function mergedMetadata(machine: Machine, settings: MachineSettings | undefined): Metadata {
+export function mergedMetadata(machine: Machine, settings: OperatorMetadata | undefined): Metadata {
   if (settings === undefined) return machine.metadata;
   const merged = new Map(Object.entries(machine.metadata));
   for (const [key, value] of Object.entries(settings.metadata)) {
@@ -28,7 +28,7 @@ export function mergedMetadata(machine: Machine, settings: MachineSettings | und
  */
 export function patchMetadata(
   machine: Machine | null,
-  settings: MachineSettings | undefined,
+  settings: OperatorMetadata | undefined,
   patch: ReadonlyMap<string, string | null>,
 ): Readonly<Record<string, string | null>> {
   // A map, because an object would lose the key `__proto__`.

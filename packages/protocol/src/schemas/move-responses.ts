@@ -83,7 +83,7 @@ export const task = nullable(
   { description: 'What is done with the machine. It takes no new units, unless it is `waiting`.' },
 );
 
-export const drainResponse = Type.Object(
+export const drainProgressResponse = Type.Object(
   {
     revision,
     machine,

@@ -3,7 +3,7 @@ import { maxNotifyAfterMs, notifyFormats } from '@muster/core';
 import { origin, revision, silentSince } from './common-responses.ts';
 import { enumOf, nullable, nullableString, optionalString, strictObject, uint } from './schema.ts';
 
-export const notifyRequest = strictObject(
+export const notifySettingsPatch = strictObject(
   {
     webhook: optionalString('A URL. It replaces `unit`.'),
     unit: optionalString('A loaded service. It replaces `webhook`.'),
@@ -14,7 +14,7 @@ export const notifyRequest = strictObject(
   { description: 'A setting that is left out stays as it is.' },
 );
 
-export const notifyResponse = Type.Object({
+export const notifySettingsResponse = Type.Object({
   revision,
   settings: nullable(
     Type.Object({

@@ -10,7 +10,7 @@ import {
   optionalString,
   optionalTrue,
   optionalUint,
-  requestList,
+  boundedRequestArray,
   strictObject,
   stringList,
   uint,
@@ -31,10 +31,10 @@ const wantedUnit = strictObject({
   isCounted: optionalBoolean('For a template: `units` has all the instances that it should have.'),
 });
 
-export const projectRequest = strictObject(
+export const projectApplyRequest = strictObject(
   {
     units: Type.Optional(
-      requestList(wantedUnit, {
+      boundedRequestArray(wantedUnit, {
         description: 'All units of the project.',
         minItems: 1,
         emptyFault: () => 'must have at least one unit',

@@ -60,7 +60,7 @@ export const journalQuery = Type.Object({
 });
 
 /** `machine` is required if the unit is on several machines. */
-export const inspectQuery = Type.Object({
+export const unitStatusQuery = Type.Object({
   machine: Type.Optional(machineId),
 });
 
@@ -84,7 +84,7 @@ export const listQuery = Type.Object({
   ),
 });
 
-export const longListQuery = Type.Object({
+export const incrementalListQuery = Type.Object({
   ...listQuery.properties,
   since: optionalUint(
     'The `revision` of an earlier answer. Only changes are sent, if musterd still knows them.',

@@ -8,7 +8,7 @@ import {
   nullable,
   optionalBoolean,
   optionalString,
-  requestList,
+  boundedRequestArray,
   strictObject,
   uint,
 } from './schema.ts';
@@ -31,7 +31,7 @@ export const machineId = Type.String({
   fault: () => 'must be 32 lower-case hexadecimal digits',
 });
 
-const machineIds = requestList(machineId, {
+const machineIds = boundedRequestArray(machineId, {
   minItems: 1,
   emptyFault: () => 'must name at least one machine',
 });
@@ -68,7 +68,7 @@ const unitFields = {
   ),
 };
 
-export const unitRequest = strictObject(
+export const unitWriteRequest = strictObject(
   { name: unitName, ...unitFields },
   {
     title: 'UnitRequest',
@@ -76,7 +76,7 @@ export const unitRequest = strictObject(
   },
 );
 
-export const namedUnitRequest = strictObject(
+export const putUnitRequest = strictObject(
   {
     // Any value is accepted here, because `readUnitRequest` compares it with the name in the path.
     name: Type.Optional(
@@ -93,29 +93,29 @@ export const bringsFiles = optionalBoolean(
   'Has no effect. A musterd that does not know files refuses it.',
 );
 
-export const unitsRequest = strictObject(
-  { units: requestList(unitRequest), bringsFiles },
+export const unitsWriteRequest = strictObject(
+  { units: boundedRequestArray(unitWriteRequest), bringsFiles },
   { title: 'UnitsRequest' },
 );
 
-export const planRequest = strictObject(
+export const unitsDryRunRequest = strictObject(
   {
-    units: requestList(unitRequest),
+    units: boundedRequestArray(unitWriteRequest),
     destroy: Type.Optional(
-      requestList(unitName, { description: 'Names of units that would be destroyed.' }),
+      boundedRequestArray(unitName, { description: 'Names of units that would be destroyed.' }),
     ),
   },
   { title: 'PlanRequest' },
 );
 
 export const destroyRequest = strictObject(
-  { names: requestList(unitName) },
+  { names: boundedRequestArray(unitName) },
   { title: 'DestroyRequest' },
 );
 
 export const waitRequest = strictObject(
   {
-    units: requestList(unitName),
+    units: boundedRequestArray(unitName),
     until: enumOf(['launched', 'loaded', 'inactive', 'absent'], {
       description: '`absent`: the unit is destroyed, and has ended on its machines.',
     }),
@@ -218,4 +218,7 @@ export const rebalanceRequest = strictObject(
   { title: 'RebalanceRequest' },
 );
 
-export const machinesRequest = strictObject({ machines: machineIds }, { title: 'MachinesRequest' });
+export const machineIdsRequest = strictObject(
+  { machines: machineIds },
+  { title: 'MachinesRequest' },
+);

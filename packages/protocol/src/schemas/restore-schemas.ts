@@ -37,7 +37,7 @@ const copy = Type.Object({
   ),
 });
 
-export const restoreResponse = Type.Object(
+export const restoreStatusResponse = Type.Object(
   {
     revision,
     restore: nullable(

@@ -83,10 +83,10 @@ export const routesResponse = Type.Object(
   { title: 'Routes' },
 );
 
-export const routeAuthorityResponse = Type.Object(
+export const routeCaResponse = Type.Object(
   { certificate: Type.String({ description: 'In PEM.' }) },
   { title: 'RouteAuthority' },
 );
 
 export type RoutesBody = BodyOf<typeof routesResponse>;
-export type RouteAuthorityBody = BodyOf<typeof routeAuthorityResponse>;
+export type RouteCaBody = BodyOf<typeof routeCaResponse>;

@@ -1,12 +1,12 @@
 import * as Type from '@sinclair/typebox';
 import { machineId, unitName } from './requests.ts';
-import { enumOf, requestList, strictObject, uint } from './schema.ts';
+import { enumOf, boundedRequestArray, strictObject, uint } from './schema.ts';
 
 export const runQuery = Type.Object({ machine: Type.Optional(machineId) });
 
 export const localRunsQuery = Type.Object({ unit: unitName });
 
-export const windowSize = strictObject({
+export const terminalSize = strictObject({
   rows: uint({ maximum: 65_535 }),
   columns: uint({ maximum: 65_535 }),
 });
@@ -20,7 +20,7 @@ export const runRequest = strictObject({
     [
       strictObject({
         type: enumOf(['command']),
-        words: requestList(Type.String(), { minItems: 1 }),
+        words: boundedRequestArray(Type.String(), { minItems: 1 }),
       }),
       strictObject({ type: enumOf(['own-command']) }),
       strictObject({ type: enumOf(['job']) }),
@@ -29,7 +29,7 @@ export const runRequest = strictObject({
   ),
   terminal: Type.Optional(
     strictObject({
-      ...windowSize.properties,
+      ...terminalSize.properties,
       term: Type.Optional(Type.String({ maxLength: 128 })),
     }),
   ),

@@ -79,7 +79,7 @@ export function strictObject<Fields extends Type.TProperties>(
   return Type.Object(fields, { ...options, additionalProperties: false });
 }
 
-export function requestList<S extends Type.TSchema>(
+export function boundedRequestArray<S extends Type.TSchema>(
   items: S,
   options: Type.ArrayOptions & ValidationMessages = {},
 ): Type.TArray<S> {

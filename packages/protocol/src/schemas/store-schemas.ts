@@ -2,7 +2,7 @@ import * as Type from '@sinclair/typebox';
 import { restoreNoticeOutcomes } from '@muster/core/recovery';
 import { enumOf, nullable, strictObject, stringList, uint } from './schema.ts';
 
-export const signedNotice = strictObject(
+export const signedRestoreNotice = strictObject(
   {
     text: Type.String({ maxLength: 4096, description: 'The notice as JSON.' }),
     signature: Type.String({ maxLength: 256, description: "By the API's CA, in base64." }),
@@ -10,12 +10,12 @@ export const signedNotice = strictObject(
   { title: 'Notice' },
 );
 
-export const storeReportResponse = Type.Object({
+export const localEtcdStatusResponse = Type.Object({
   cluster: nullable(Type.String()),
   restore: nullable(Type.Object({ id: Type.String(), firstRevision: uint() }), {
     description: 'The restore that has made the store which the machine trusts.',
   }),
-  notice: nullable(signedNotice),
+  notice: nullable(signedRestoreNotice),
   revision: uint({ description: 'The highest one that the machine has acted on.' }),
   isStoreWorking: Type.Boolean(),
   servers: stringList('The IP addresses that it uses.'),
@@ -26,4 +26,4 @@ export const storeReportResponse = Type.Object({
   }),
 });
 
-export const noticeResponse = Type.Object({ outcome: enumOf(restoreNoticeOutcomes) });
+export const restoreNoticeResponse = Type.Object({ outcome: enumOf(restoreNoticeOutcomes) });

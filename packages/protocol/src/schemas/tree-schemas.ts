@@ -85,7 +85,7 @@ export const treeQuery = Type.Object({ local });
 /** A download key is a hash, which a server prefixes with the project for a deployer. */
 const download = '([a-z0-9-]{1,63}:)?[0-9a-f]{64}';
 
-export const uploadQuery = Type.Object({
+export const treeUploadQuery = Type.Object({
   local,
   downloads: Type.Optional(
     Type.String({
@@ -98,10 +98,14 @@ export const uploadQuery = Type.Object({
 
 const binary = (description: string): Type.TString => Type.String({ description });
 
-export const manifestBytes = binary('The manifest, compressed with gzip.');
-export const selectionBytes = binary('One bit for each entry of the manifest, the lowest first.');
-export const contentBytes = binary('The selected files, one after the other, in one gzip stream.');
-export const uploadBytes = binary(
+export const gzippedManifestBody = binary('The manifest, compressed with gzip.');
+export const fileSelectionBitmap = binary(
+  'One bit for each entry of the manifest, the lowest first.',
+);
+export const treeContentStream = binary(
+  'The selected files, one after the other, in one gzip stream.',
+);
+export const treeUploadStream = binary(
   'The length of the compressed manifest in 4 bytes, big-endian; that manifest; a selection; the selected files in one gzip stream.',
 );
 

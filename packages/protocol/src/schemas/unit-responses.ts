@@ -3,7 +3,7 @@ import {
   checkStatuses,
   conditions,
   desiredStates,
-  exitCodes,
+  processExitKinds,
   pendingUnitCodes,
   assignmentRoles,
   machineVerdicts,
@@ -93,7 +93,7 @@ export const unitsResponse = Type.Object(
 );
 
 const exitFields = {
-  code: enumOf(exitCodes, { description: '`dumped`: killed, with a core dump.' }),
+  code: enumOf(processExitKinds, { description: '`dumped`: killed, with a core dump.' }),
   status: uint({ description: 'The exit status, or the number of the signal.' }),
   option: optionalString('`ExecStartPre` or `ExecStartPost`, if the process is not the main one.'),
 };
@@ -137,7 +137,7 @@ const crash = Type.Object(
   },
 );
 
-export const stateResponse = Type.Object(
+export const unitStateResponse = Type.Object(
   {
     unit,
     machine,
@@ -211,10 +211,10 @@ export const stateResponse = Type.Object(
   { title: 'UnitState', description: 'What systemd says of a unit on one machine.' },
 );
 
-export const statesResponse = Type.Object(
+export const unitStatesResponse = Type.Object(
   {
     revision,
-    states: Type.Array(stateResponse, { description: 'Sorted by unit and machine.' }),
+    states: Type.Array(unitStateResponse, { description: 'Sorted by unit and machine.' }),
     ...incrementalListFields('`UNIT MACHINE`'),
     pending: Type.Array(
       Type.Object({
@@ -258,12 +258,12 @@ export const unitDetailResponse = Type.Object(
       }),
       { description: "The leader's orders. Sorted by machine." },
     ),
-    states: Type.Array(stateResponse, { description: 'Sorted by machine.' }),
+    states: Type.Array(unitStateResponse, { description: 'Sorted by machine.' }),
   },
   { title: 'UnitDetail' },
 );
 
-export const unitResult = Type.Object(
+export const unitWriteResult = Type.Object(
   {
     name: unit,
     result: enumOf(['created', 'updated', 'unchanged', 'conflict'], {
@@ -288,7 +288,7 @@ const isHeld = optionalTrue('The request takes effect when the restore is accept
 export const unitsWrittenResponse = Type.Object(
   {
     revision: uint({ description: 'The highest of all results.' }),
-    units: Type.Array(unitResult, { description: 'In the order of the request.' }),
+    units: Type.Array(unitWriteResult, { description: 'In the order of the request.' }),
     isHeld,
   },
   { title: 'UnitsWritten' },
@@ -344,9 +344,9 @@ export const explanationResponse = Type.Object(
   { title: 'ExplanationAnswer' },
 );
 
-const { revision: _, ...plannedResult } = unitResult.properties;
+const { revision: _, ...plannedResult } = unitWriteResult.properties;
 
-export const unitsPlannedResponse = Type.Object(
+export const unitsDryRunResponse = Type.Object(
   {
     revision,
     units: Type.Array(Type.Object({ ...plannedResult, explanation }), {

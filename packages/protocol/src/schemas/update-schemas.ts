@@ -66,7 +66,7 @@ export const updateGroupResponse = Type.Object(
   { title: 'UpdateGroupWritten' },
 );
 
-export const updatesResponse = Type.Object(
+export const osUpdatesResponse = Type.Object(
   {
     revision,
     groups: Type.Array(group, { description: 'The groups whose updates are on. Sorted.' }),
@@ -126,5 +126,5 @@ export const rebootBegunResponse = Type.Object(
 
 export type UpdateGroupPatch = BodyOf<typeof updateGroupPatch>;
 export type UpdateGroupWrittenBody = BodyOf<typeof updateGroupResponse>;
-export type UpdatesBody = BodyOf<typeof updatesResponse>;
+export type OsUpdatesBody = BodyOf<typeof osUpdatesResponse>;
 export type RebootBegunBody = BodyOf<typeof rebootBegunResponse>;

@@ -9,7 +9,7 @@ const pending = Type.Array(
 );
 
 /** A wait answers with lines of JSON. The last one is `end`, or `error` if the wait broke off. */
-export const waitLine = Type.Union(
+export const waitProgressLine = Type.Union(
   [
     Type.Object({
       type: Type.Literal('done'),

@@ -4,7 +4,7 @@ import type { MachineTreesOptions } from './tree-parts.ts';
 
 /** How often a non-empty store is listed, to notice trees that someone has deleted by hand. */
 const listEveryMs = 10_000;
-export const idleResyncMs = 24 * 3600_000;
+export const treeResyncIntervalMs = 24 * 3600_000;
 
 /** Keeps this machine's `copy/` keys in etcd in sync with the complete trees on its disk. */
 export class TreeAnnouncer {
@@ -22,7 +22,7 @@ export class TreeAnnouncer {
     this.loop = new ReconcileLoop({
       clock,
       pass: () => this.#mutex.run(() => this.#pass()),
-      resyncMs: idleResyncMs,
+      resyncMs: treeResyncIntervalMs,
       maxBackoffMs: 5_000,
       onFailure: (err, failures) => {
         const level = failures === 5 && this.#listed.length > 0 ? 'warn' : 'debug';

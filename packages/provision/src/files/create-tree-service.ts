@@ -1,8 +1,8 @@
 import { statfs } from 'node:fs/promises';
 import { untilAborted } from '@muster/core';
-import type { AssignmentStore } from '@muster/core';
+import type { AssignmentDiskStore } from '@muster/core';
 import { openTreeStore } from '@muster/files';
-import type { ComponentContext, UpdateMachine } from '@muster/host';
+import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
 import type { Registry } from '@muster/registry';
 import { defaultUnitDirectory } from '@muster/systemd';
 import type { Metrics } from '@muster/telemetry';
@@ -16,12 +16,12 @@ export interface TreeService {
   /** Can be used before `run` is called, because the API may receive an upload that early. */
   readonly trees: MachineTrees;
   /** Resolves as soon as the signal aborts, even if the disk or etcd hangs. Never rejects. */
-  readonly run: (updateMachine: UpdateMachine, signal: AbortSignal) => Promise<void>;
+  readonly run: (updateMachine: MachineRecordUpdater, signal: AbortSignal) => Promise<void>;
   readonly close: () => Promise<void>;
 }
 
 interface TreeServiceOptions extends Pick<MachineTreesOptions, 'architecture' | 'peers'> {
-  readonly assignments: AssignmentStore;
+  readonly assignments: AssignmentDiskStore;
 }
 
 export function createTreeService(
@@ -30,7 +30,7 @@ export function createTreeService(
 ): TreeService {
   const { config, running, registry, metrics, clock, env } = context;
   const log = context.log.child({ component: 'files' });
-  let updateMachine: UpdateMachine | null = null;
+  let updateMachine: MachineRecordUpdater | null = null;
   const reserveBytes = (): number => running.machine.capacity.reserved?.diskBytes ?? 0;
   const directory = treeStoreDirectory(config.state);
   const store = openTreeStore({ directory, reserveBytes, log });

@@ -1,7 +1,7 @@
 import { backoffMs, ReconcileLoop } from '@muster/core';
 import { FilesNoSpaceError } from '@muster/core/files';
 import type { Digest, Tree } from '@muster/core/files';
-import { idleResyncMs } from './announcer.ts';
+import { treeResyncIntervalMs } from './announcer.ts';
 import type { MachineTreesOptions } from './tree-parts.ts';
 
 /**
@@ -42,7 +42,7 @@ export class TreeReplicator {
     this.loop = new ReconcileLoop({
       clock,
       pass: (signal) => this.#pass(signal),
-      resyncMs: idleResyncMs,
+      resyncMs: treeResyncIntervalMs,
       maxBackoffMs: 2_000,
       onFailure: (err) => log.debug({ err }, 'cannot tell now which trees to fetch'),
     });

@@ -8,7 +8,7 @@ import type { Assignment } from '@muster/core';
 import { makeManifest, selectedFiles } from '@muster/core/files';
 import type { TreeStore } from '@muster/core/files';
 import { VirtualClock } from '@muster/core/testing';
-import { openTreeStore, packFiles } from '@muster/files';
+import { openTreeStore, gzipFileStream } from '@muster/files';
 import { MemoryAssignmentStore, MemoryStore, openFakeRegistry } from '@muster/registry';
 import { TreeAnnouncer } from './announcer.ts';
 import { TreeJanitor } from './janitor.ts';
@@ -33,7 +33,7 @@ async function add(store: TreeStore, text: string): Promise<string> {
   await store.add(
     manifest,
     async (selection) => {
-      const chunks = packFiles(selectedFiles(manifest, selection), () => [Buffer.from(text)]);
+      const chunks = gzipFileStream(selectedFiles(manifest, selection), () => [Buffer.from(text)]);
       return { selection, chunks };
     },
     new AbortController(),

@@ -1,6 +1,6 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { AgentRegistry, AssignmentStore } from '@muster/core';
+import type { AgentRegistry, AssignmentDiskStore } from '@muster/core';
 import { treeImageRepository, treesNamedIn } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import { fallbackOnErrorCodes } from '@muster/host';
@@ -8,7 +8,7 @@ import { fallbackOnErrorCodes } from '@muster/host';
 /** Returns the trees that the assignments in etcd or in the disk cache name. Throws if unsure. */
 export async function assignedTrees(
   registry: Pick<AgentRegistry, 'snapshot' | 'unitFiles'>,
-  onDisk: Pick<AssignmentStore, 'load'>,
+  onDisk: Pick<AssignmentDiskStore, 'load'>,
 ): Promise<Digest[]> {
   const { assignments, unreadable } = registry.snapshot();
   if (unreadable.length > 0) throw new Error(`the assignment of ${unreadable[0]} does not parse`);

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createApiClient } from '@muster/client';
 import { makeManifest, selectFiles } from '@muster/core/files';
-import { packFiles } from '@muster/files';
+import { gzipFileStream } from '@muster/files';
 import { noUserManagerReason, startUserManager } from '@muster/systemd/testing';
 import { startEtcd } from '../../../registry/src/testing/etcd.ts';
 import { until } from '../../../registry/src/testing/fixture.ts';
@@ -28,7 +28,7 @@ machine: { reserve: { disk: "${disk}" } }`);
     const client = createApiClient({ endpoint: `unix:${daemon.socket}` });
     const selection = selectFiles(manifest, () => true);
     const upload = () =>
-      client.putTree(manifest, { selection, chunks: packFiles([file], () => [content]) });
+      client.putTree(manifest, { selection, chunks: gzipFileStream([file], () => [content]) });
     try {
       reserve('100%');
       await daemon.start();

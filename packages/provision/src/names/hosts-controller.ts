@@ -1,6 +1,6 @@
 import { hostsFileLines, MusterError, ReconcileLoop, StoreUnavailableError } from '@muster/core';
 import type { Clock, Log } from '@muster/core';
-import type { ComponentContext, UpdateMachine } from '@muster/host';
+import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
 import type { Registry } from '@muster/registry';
 import type { Metrics } from '@muster/telemetry';
 import { HostsFile } from './hosts-file.ts';
@@ -144,7 +144,7 @@ export class HostsController {
 /** Creates the controller that writes the names of the cluster's units to the hosts files. */
 export function createHostsController(
   context: ComponentContext & { readonly registry: Registry; readonly metrics: Metrics },
-  updateMachine: UpdateMachine,
+  updateMachine: MachineRecordUpdater,
 ): HostsController {
   const { config, running, registry, metrics, clock, log } = context;
   // During the hold after a restore, etcd has the backup's addresses. The hosts files are newer.

@@ -3,23 +3,23 @@ import type { Machine, Revision, Unsubscribe } from '@muster/core';
 import type {
   TreeCopyRegistry,
   Digest,
-  TreeRecords,
+  ClusterTreeRecords,
   TreeSourceMachine,
   TreeReplicationStatus,
 } from '@muster/core/files';
-import type { Presence } from '../presence/presence.ts';
+import type { PresenceHeartbeat } from '../presence/presence.ts';
 import { parseMachine } from '../records/codec.ts';
 import { parseKeepers } from '../records/tree-codec.ts';
-import { inChunks, oneKey, put, remove, unchanged } from '../store/store.ts';
+import { inChunks, singleKeyRange, put, remove, unchanged } from '../store/store.ts';
 import type { Compare, KeyRange, StoredKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 import type { DiscoveryView } from './discovery-view.ts';
-import { readFenced } from '../view/store-context.ts';
+import { readUnlessStoreWiped } from '../view/store-context.ts';
 import { recordOrNull } from '../records/kind.ts';
 
 interface CopyRegistryOptions extends StoreContext {
   readonly machineId: string;
-  readonly presence: Pick<Presence, 'session' | 'onChange'>;
+  readonly presence: Pick<PresenceHeartbeat, 'session' | 'onChange'>;
   readonly watched: Pick<DiscoveryView, 'keepers' | 'trees'>;
 }
 
@@ -30,7 +30,7 @@ const machinesPerStep = 32;
 const recheckMs = 5 * 60_000;
 
 /** Records in etcd which trees this machine has, and finds other machines that have a tree. */
-export class StoreCopyRegistry implements TreeCopyRegistry {
+export class StoreTreeCopyRegistry implements TreeCopyRegistry {
   readonly #options: CopyRegistryOptions;
   #hasHadTrees = false;
   /** Caches which trees etcd lists for this machine. Null if that has to be read again. */
@@ -40,7 +40,7 @@ export class StoreCopyRegistry implements TreeCopyRegistry {
     this.#options = options;
   }
 
-  snapshot(): TreeRecords {
+  snapshot(): ClusterTreeRecords {
     const keepers = this.#options.watched.keepers.snapshot();
     const trees = this.#options.watched.trees.snapshot();
     return {
@@ -184,13 +184,13 @@ export class StoreCopyRegistry implements TreeCopyRegistry {
   }
 
   async #read(names: readonly string[]): Promise<(StoredKey | undefined)[]> {
-    const pages = await readFenced(this.#options, names.map(oneKey));
+    const pages = await readUnlessStoreWiped(this.#options, names.map(singleKeyRange));
     return pages.map((page) => page.keys[0]);
   }
 
   async *#pages(range: KeyRange, limit = pageSize): AsyncGenerator<readonly StoredKey[]> {
     for (let key = range.key; ;) {
-      const [page] = await readFenced(this.#options, [{ key, end: range.end }], limit);
+      const [page] = await readUnlessStoreWiped(this.#options, [{ key, end: range.end }], limit);
       const last = page?.keys.at(-1);
       if (page === undefined || last === undefined) return;
       yield page.keys;

@@ -14,18 +14,18 @@ import type {
 import type { ConditionalWrite, WriteOutcome } from '../records/conditional-writes.ts';
 import {
   encodeCredential,
-  formerValueSlotOf,
+  previousCredentialSlot,
   parseCredential,
 } from '../records/discovery-codec.ts';
-import type { Keys } from '../records/keys.ts';
+import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
-import { get, oneKey, put, remove } from '../store/store.ts';
+import { get, singleKeyRange, put, remove } from '../store/store.ts';
 import type { Store, StoredKey } from '../store/store.ts';
 import type { StoreIdentityCheck } from '../view/store-identity.ts';
 
 interface CredentialRegistryOptions {
   readonly identity: Pick<StoreIdentityCheck, 'read'>;
-  readonly keys: Keys;
+  readonly keys: EtcdKeyBuilder;
   readonly write: (change: ConditionalWrite, changesUnits: boolean) => Promise<UnitWriteResult>;
 }
 
@@ -76,7 +76,7 @@ export class StoreCredentialRegistry implements CredentialRegistry {
     const nonce = newNonce();
     const record = encodeCredential(write, nonce);
     const expect = new Map([[key, previous?.modRevision ?? 0]]);
-    const slot = formerValueSlotOf(write);
+    const slot = previousCredentialSlot(write);
     // The former value is written first, because two values may not fit into one request. No record
     // points to its slot until the second write.
     if (slot !== undefined && typeof former === 'object') {
@@ -109,7 +109,7 @@ export class StoreCredentialRegistry implements CredentialRegistry {
   }
 
   async #get(keys: readonly string[]): Promise<(StoredKey | undefined)[]> {
-    const { gets } = await this.#options.identity.read(keys.map((key) => get(oneKey(key))));
+    const { gets } = await this.#options.identity.read(keys.map((key) => get(singleKeyRange(key))));
     return gets.map((page) => page.keys[0]);
   }
 
@@ -128,8 +128,8 @@ export class StoreCredentialRegistry implements CredentialRegistry {
 }
 
 /** Returns the leader's access to credentials. @param write - fails if the leadership was lost */
-export function leaderCredentials(
-  { store, keys }: { readonly store: Store; readonly keys: Keys },
+export function leaderCredentialRegistry(
+  { store, keys }: { readonly store: Store; readonly keys: EtcdKeyBuilder },
   write: (changes: readonly ConditionalWrite[]) => Promise<readonly WriteOutcome[]>,
 ): CredentialRegistry {
   return new StoreCredentialRegistry({

@@ -1,11 +1,17 @@
 import { Listeners, StoreUnavailableError } from '@muster/core';
-import type { Address, Credential, Parsed, WatchedRecords, WatchedSnapshot } from '@muster/core';
+import type {
+  Address,
+  Credential,
+  ParseResult,
+  WatchedRecords,
+  RecordCacheSnapshot,
+} from '@muster/core';
 import type { Keepers, Tree } from '@muster/core/files';
 import type { AcmeAccount, RouteHost } from '@muster/core/routes';
 import { parseAddress, parseCredential } from '../records/discovery-codec.ts';
 import { parseAcmeAccount, parseRouteHost } from '../records/route-codec.ts';
 import { parseKeepers, parseTree } from '../records/tree-codec.ts';
-import { oneKey } from '../store/store.ts';
+import { singleKeyRange } from '../store/store.ts';
 import type { KeyRange } from '../store/store.ts';
 import type { KeyChange } from '../view/diff.ts';
 import { Informer } from '../view/informer.ts';
@@ -53,10 +59,10 @@ export class DiscoveryView {
     this.#watches = [common, entry];
     this.addresses = common.add(this.#addresses, keys.range('address'));
     this.credentials = common.add(this.#credentials, keys.range('credential'));
-    this.keepers = common.add(this.#keepers, oneKey(keys.keepers));
+    this.keepers = common.add(this.#keepers, singleKeyRange(keys.keepers));
     this.trees = common.add(this.#trees, keys.range('tree'));
     this.routes = entry.add(this.#routes, keys.range('route'));
-    this.acme = entry.add(this.#acme, oneKey(keys.acme));
+    this.acme = entry.add(this.#acme, singleKeyRange(keys.acme));
   }
 
   async close(): Promise<void> {
@@ -103,7 +109,7 @@ class LazyWatch {
   constructor(options: LazyWatchOptions) {
     const { keys, contact } = options;
     this.#options = options;
-    this.#ranges = [oneKey(keys.cluster)];
+    this.#ranges = [singleKeyRange(keys.cluster)];
     this.#informer = new Informer({
       ...options,
       contact: {
@@ -163,7 +169,7 @@ class RecordSet<T> {
   readonly listeners = new Listeners();
   readonly #records = new Map<string, T>();
   readonly #unreadable = new Set<string>();
-  #snapshot: WatchedSnapshot<T> | null = null;
+  #snapshot: RecordCacheSnapshot<T> | null = null;
   /** Starts as true, so that listeners hear of the first read even if it finds no record. */
   #hasChanged = true;
 
@@ -172,7 +178,7 @@ class RecordSet<T> {
   }
 
   /** Stores or removes a record. Returns the parse error if it is malformed, and otherwise null. */
-  put(name: string, parsed: Parsed<T> | null): string | null {
+  put(name: string, parsed: ParseResult<T> | null): string | null {
     this.#snapshot = null;
     this.#hasChanged = true;
     if (parsed?.type === 'malformed') {
@@ -185,7 +191,7 @@ class RecordSet<T> {
     return null;
   }
 
-  snapshot(): WatchedSnapshot<T> {
+  snapshot(): RecordCacheSnapshot<T> {
     this.#snapshot ??= { records: new Map(this.#records), unreadable: [...this.#unreadable] };
     return this.#snapshot;
   }

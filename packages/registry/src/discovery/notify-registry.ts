@@ -2,13 +2,13 @@ import { ConflictError, parseRecord } from '@muster/core';
 import type { NotifyRegistry, Revision, UnitWriteResult } from '@muster/core';
 import { recordWrite, unconditionalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
-import type { Keys } from '../records/keys.ts';
+import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeNotify, parseNotify } from '../records/notify-codec.ts';
-import { get, oneKey, put, remove } from '../store/store.ts';
+import { get, singleKeyRange, put, remove } from '../store/store.ts';
 import type { StoreIdentityCheck } from '../view/store-identity.ts';
 
 export function notifyRegistry(
-  { identity, keys }: { readonly identity: StoreIdentityCheck; readonly keys: Keys },
+  { identity, keys }: { readonly identity: StoreIdentityCheck; readonly keys: EtcdKeyBuilder },
   write: (change: ConditionalWrite) => Promise<UnitWriteResult>,
 ): NotifyRegistry {
   // No credential's name begins with a dot, so no unit can load the secret URLs.
@@ -19,7 +19,9 @@ export function notifyRegistry(
   };
   return {
     read: async () => {
-      const { gets } = await identity.read([keys.notify, urlsKey].map((key) => get(oneKey(key))));
+      const { gets } = await identity.read(
+        [keys.notify, urlsKey].map((key) => get(singleKeyRange(key))),
+      );
       const [record, secret] = gets.map((page) => page.keys[0]);
       if (record === undefined) return null;
       const settings = parseNotify(record);

@@ -1,15 +1,22 @@
 import { Mutex, StoreUnavailableError } from '@muster/core';
 import type { ProxyRegistry } from '@muster/core/routes';
-import type { Presence } from '../presence/presence.ts';
+import type { PresenceHeartbeat } from '../presence/presence.ts';
 import { parseProxiedPorts } from '../records/route-codec.ts';
-import { inChunks, LeaseGoneError, oneKey, put, remove, unchanged } from '../store/store.ts';
+import {
+  inChunks,
+  LeaseGoneError,
+  singleKeyRange,
+  put,
+  remove,
+  unchanged,
+} from '../store/store.ts';
 import type { Delete, Put, StoredKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
-import { readFenced } from '../view/store-context.ts';
+import { readUnlessStoreWiped } from '../view/store-context.ts';
 
 interface ProxyRegistryOptions extends StoreContext {
   readonly machineId: string;
-  readonly presence: Pick<Presence, 'session' | 'onChange'>;
+  readonly presence: Pick<PresenceHeartbeat, 'session' | 'onChange'>;
   readonly watched: Pick<ProxyRegistry, 'routes' | 'acme'>;
 }
 
@@ -75,15 +82,15 @@ export class StoreProxyRegistry implements ProxyRegistry {
     if (clock.monotonic() < this.#doubtsUntil) {
       throw new StoreUnavailableError('the entry machines may not have registered again yet');
     }
-    const [reports] = await readFenced(this.#options, [keys.range('proxy')]);
+    const [reports] = await readUnlessStoreWiped(this.#options, [keys.range('proxy')]);
     const entries = (reports?.keys ?? []).flatMap(({ key }) => {
       const path = keys.path(key);
       return path.type === 'proxy' ? [path.machine] : [];
     });
     const used = new Set<number>();
     for (const part of inChunks(entries, keysPerTxn)) {
-      const ranges = part.map((entry) => oneKey(keys.proxied(entry, machineId)));
-      const pages = await readFenced(this.#options, ranges);
+      const ranges = part.map((entry) => singleKeyRange(keys.proxied(entry, machineId)));
+      const pages = await readUnlessStoreWiped(this.#options, ranges);
       for (const stored of pages.flatMap((page) => page.keys)) {
         const parsed = parseProxiedPorts(stored);
         if (parsed.type === 'malformed') {
@@ -143,8 +150,8 @@ export class StoreProxyRegistry implements ProxyRegistry {
 
   async #readOwn(): Promise<OwnKeys> {
     const { keys, machineId } = this.#options;
-    const ranges = [oneKey(keys.proxy(machineId)), keys.range('proxied', machineId)];
-    const pages = await readFenced(this.#options, ranges);
+    const ranges = [singleKeyRange(keys.proxy(machineId)), keys.range('proxied', machineId)];
+    const pages = await readUnlessStoreWiped(this.#options, ranges);
     return new Map(pages.flatMap((page) => page.keys).map((stored) => [stored.key, stored]));
   }
 }

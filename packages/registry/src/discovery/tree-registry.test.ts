@@ -1,11 +1,11 @@
-import { keysOf } from '../records/keys.ts';
+import { createKeyBuilder } from '../records/keys.ts';
 import { unitWrite } from '../testing/fixture.ts';
 import { PlacedCluster } from '../testing/placed-cluster.ts';
-import { writeChanges } from '../records/conditional-writes.ts';
-import { get, oneKey, remove } from '../store/store.ts';
+import { commitWritesInBatches } from '../records/conditional-writes.ts';
+import { get, singleKeyRange, remove } from '../store/store.ts';
 import { StoreTreeRegistry } from './tree-registry.ts';
 
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 const digest = 'd'.repeat(64);
 const tree = { digest, bytes: 1, files: 1, isSafe: true, downloads: [] };
 const texts = new Map([['hash', `[X-Files]\nTree=sha256:${digest}:/opt/shop\n`]]);
@@ -22,13 +22,18 @@ test('a text is not stored if its tree is removed between the read and the write
   const registry = new StoreTreeRegistry({
     keys,
     read: async (wanted) => {
-      const { gets } = await store.txn({ success: wanted.map((key) => get(oneKey(key))) });
+      const { gets } = await store.txn({ success: wanted.map((key) => get(singleKeyRange(key))) });
       await store.txn({ success: [remove(keys.tree(digest))] });
       return new Map(gets.flatMap((page) => page.keys.map((stored) => [stored.key, stored])));
     },
     write: async (change) => {
       const fence = { target: 'mod', key: '/none', equals: 0 } as const;
-      const [outcome] = await writeChanges({ store, fence, auditKey: '', changes: [change] });
+      const [outcome] = await commitWritesInBatches({
+        store,
+        fence,
+        auditKey: '',
+        changes: [change],
+      });
       return outcome?.type === 'written' ? outcome : { type: 'conflict' };
     },
   });

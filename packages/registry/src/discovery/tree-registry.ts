@@ -4,7 +4,7 @@ import { treesNamedIn } from '@muster/core/files';
 import type { Digest, Tree, TreeRegistry } from '@muster/core/files';
 import { etcdTxnLimits, recordWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
-import type { Keys } from '../records/keys.ts';
+import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeTree, parseTree } from '../records/tree-codec.ts';
 import { newNonce } from '../store/nonce.ts';
 import { put } from '../store/store.ts';
@@ -12,7 +12,7 @@ import type { StoredKey } from '../store/store.ts';
 import { recordOrNull } from '../records/kind.ts';
 
 interface Options {
-  readonly keys: Keys;
+  readonly keys: EtcdKeyBuilder;
   readonly read: (keys: readonly string[]) => Promise<ReadonlyMap<string, StoredKey>>;
   readonly write: (change: ConditionalWrite) => Promise<UnitWriteResult>;
 }

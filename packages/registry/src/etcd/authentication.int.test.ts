@@ -6,11 +6,11 @@ import path from 'node:path';
 import { StoreUnavailableError } from '@muster/core';
 import { Etcd3 } from 'etcd3';
 import { EtcdStore } from './etcd-store.ts';
-import { get, oneKey } from '../store/store.ts';
+import { get, singleKeyRange } from '../store/store.ts';
 import { startEtcd } from '../testing/etcd.ts';
 
 const flags = { 'bcrypt-cost': '4' };
-const read = { success: [get(oneKey('/a'))] };
+const read = { success: [get(singleKeyRange('/a'))] };
 
 /** Enables authentication in etcd. The user `root` may do everything. */
 async function enableAuthentication(admin: Etcd3): Promise<void> {

@@ -6,7 +6,7 @@ import type { IOptions } from 'etcd3';
 import { realTimer, withTimeout } from '@muster/core';
 import { isAuthRevisionOutdated, TransportError } from './etcd-errors.ts';
 import { withRawMessages } from './raw-calls.ts';
-import { omitIpServerNames } from './server-names.ts';
+import { disableSniForIps } from './server-names.ts';
 
 /** Certificates in PEM. `cert` and `key` belong to the client; set both or neither. */
 export interface EtcdTls {
@@ -26,7 +26,11 @@ export const callDeadlineMs = 2000;
  * @param generation - a new number gives the client its own connection, because gRPC shares
  * connections between clients with equal options
  */
-export function connect(endpoint: string, tls: EtcdTls | undefined, generation: number): Etcd3 {
+export function connectEtcdMember(
+  endpoint: string,
+  tls: EtcdTls | undefined,
+  generation: number,
+): Etcd3 {
   const client = new Etcd3({
     hosts: endpoint,
     ...(tls === undefined ? {} : { credentials: credentials(tls) }),
@@ -60,7 +64,7 @@ export function connect(endpoint: string, tls: EtcdTls | undefined, generation: 
       }),
     },
   });
-  if (endpoint.startsWith('https:')) omitIpServerNames(client);
+  if (endpoint.startsWith('https:')) disableSniForIps(client);
   return client;
 }
 
@@ -93,9 +97,11 @@ function credentials({ ca, cert, key }: EtcdTls): NonNullable<IOptions['credenti
 
 /** Rejects if the call has no response after `ms`. Changes of the wall clock have no effect. */
 export async function rejectAfter<T>(ms: number, call: Promise<T>): Promise<T> {
-  const response = await withTimeout(Promise.all([call]), ms, realTimer);
+  // The wrapper tells a result of null from a timeout.
+  const wrapped = call.then((value) => ({ value }));
+  const response = await withTimeout(wrapped, ms, realTimer);
   if (response === null) throw new Error(`no answer for ${Math.round(ms)} ms`);
-  return response[0];
+  return response.value;
 }
 
 /**

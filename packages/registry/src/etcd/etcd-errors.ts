@@ -8,10 +8,10 @@ import {
   GRPCInvalidArgumentError,
 } from 'etcd3';
 import {
-  AnswerTooLargeError,
+  ResponseTooLargeError,
   CompactedError,
   LeaseGoneError,
-  NoAnswerError,
+  MemberUnavailableError,
 } from '../store/store.ts';
 
 /** A call has failed in a way that a retry may fix. `cause` is the error of etcd3. */
@@ -52,21 +52,21 @@ export function translateEtcdError(error: unknown, endpoints: string, doing: str
     return new InvalidInputError(`etcd at ${endpoints} refused a request: ${text}`, cause);
   }
   if (text.includes('larger than max')) {
-    return new AnswerTooLargeError(
+    return new ResponseTooLargeError(
       `etcd at ${endpoints} sent a larger answer than musterd accepts`,
       cause,
     );
   }
   if (error instanceof TransportError && error.cause instanceof GRPCDeadlineExceededError) {
-    return new NoAnswerError(`etcd at ${endpoints} did not ${doing} in time`);
+    return new MemberUnavailableError(`etcd at ${endpoints} did not ${doing} in time`);
   }
   const message = `etcd at ${endpoints} did not ${doing}: ${text}`;
   const isRefusal = error instanceof GRPCGenericError || error instanceof EtcdError;
   // A learner refuses almost everything, so another member is tried as after a timeout. A
-  // `NoAnswerError` gets no `cause`, which would only repeat the message in the log.
+  // `MemberUnavailableError` gets no `cause`, which would only repeat the message in the log.
   return isRefusal && !text.includes('not supported for learner')
     ? new StoreUnavailableError(message, cause)
-    : new NoAnswerError(message);
+    : new MemberUnavailableError(message);
 }
 
 /** Whether the error is about authentication, which etcd may report as an invalid argument. */

@@ -1,10 +1,10 @@
 import { randomInt } from 'node:crypto';
 import type { Log } from '@muster/core';
 import type { Etcd3 } from 'etcd3';
-import { connect } from './connect.ts';
+import { connectEtcdMember } from './connect.ts';
 import type { EtcdTls } from './connect.ts';
 import { hostOfEndpoint, MemberProbe } from './member-probe.ts';
-import { MemberStore } from './member-store.ts';
+import { SingleMemberStore } from './member-store.ts';
 import { FailoverStore } from '../store/failover-store.ts';
 import type { MemberConnections } from '../store/member-choice.ts';
 import { realClock } from '../store/real-clock.ts';
@@ -28,11 +28,11 @@ export interface EtcdStoreOptions extends EtcdOptions {
 const retireMs = 5000;
 
 /** Implements `Store` on a real etcd cluster. The constructor does not connect yet. */
-export class EtcdStore extends FailoverStore<MemberStore> {
+export class EtcdStore extends FailoverStore<SingleMemberStore> {
   readonly members: MemberProbe;
   #options: EtcdStoreOptions;
   /** The connections from before `reconfigure`, which may still have calls in flight. */
-  readonly #retired = new Set<MemberStore>();
+  readonly #retired = new Set<SingleMemberStore>();
   #isClosed = false;
 
   constructor(options: EtcdStoreOptions) {
@@ -43,7 +43,7 @@ export class EtcdStore extends FailoverStore<MemberStore> {
       endpoints: () => this.#options.endpoints,
       inUse: () => this.choice.current.endpoint,
       connect: (url, generation) =>
-        connect(url, url.startsWith('http:') ? undefined : this.#options.tls, generation),
+        connectEtcdMember(url, url.startsWith('http:') ? undefined : this.#options.tls, generation),
     });
   }
 
@@ -67,7 +67,7 @@ export class EtcdStore extends FailoverStore<MemberStore> {
 
   /** Returns a client with a connection of its own to one member. The caller has to close it. */
   connectTo(endpoint: string): Etcd3 {
-    return connect(endpoint, this.#options.tls, -randomInt(1, 2 ** 32));
+    return connectEtcdMember(endpoint, this.#options.tls, -randomInt(1, 2 ** 32));
   }
 
   /** Returns a store that talks to only one member. The caller has to close it. */
@@ -90,7 +90,7 @@ export class EtcdStore extends FailoverStore<MemberStore> {
     const known = this.choice.all.find((member) => member.endpoint === endpoint);
     if (known !== undefined) return known.request(doing, call, deadlineMs);
     const tls = endpoint.startsWith('http:') ? undefined : this.#options.tls;
-    const member = new MemberStore({ endpoint, tls, title: endpoint });
+    const member = new SingleMemberStore({ endpoint, tls, title: endpoint });
     try {
       return await member.request(doing, call, deadlineMs);
     } finally {
@@ -106,13 +106,13 @@ export class EtcdStore extends FailoverStore<MemberStore> {
   }
 }
 
-function membersOf(options: EtcdStoreOptions): MemberConnections<MemberStore> {
+function membersOf(options: EtcdStoreOptions): MemberConnections<SingleMemberStore> {
   const { endpoints, tls, ownAddress } = options;
   const title = endpoints.join(', ');
   // Machines without a local member start with a random one, which spreads the load.
   const first = randomInt(Math.max(1, endpoints.length));
   const all = [...endpoints.slice(first), ...endpoints.slice(0, first)].map(
-    (endpoint) => new MemberStore({ endpoint, tls, title }),
+    (endpoint) => new SingleMemberStore({ endpoint, tls, title }),
   );
   return { all, own: all.find(({ endpoint }) => hostOfEndpoint(endpoint) === ownAddress) };
 }

@@ -53,7 +53,7 @@ export class EtcdWatch implements Watch {
       this.#fail(new Error(`it was not opened within ${openWithinMs / 1000} s`));
       onOpenTimeout();
     }, openWithinMs);
-    client.watch({ interceptors: [requireLeader] }).then(
+    client.watch({ interceptors: [requireLeaderMetadata] }).then(
       (stream) => this.#attach(stream),
       (error: unknown) => this.#fail(error),
     );
@@ -171,7 +171,7 @@ type Interceptor = NonNullable<
  * Makes etcd end a watch when its member has no leader, so that the client can use another member.
  * Without this header the watch would stay open and deliver nothing.
  */
-export const requireLeader: Interceptor = (options, nextCall) => {
+export const requireLeaderMetadata: Interceptor = (options, nextCall) => {
   const call = nextCall(options);
   const start = call.start.bind(call);
   call.start = (metadata, listener) => {

@@ -10,7 +10,7 @@ type GrpcStream = Awaited<ReturnType<Etcd3['leaseClient']['leaseKeepAlive']>>;
  * stream is reused after a response. Each stream carries one keepalive at a time, so none is
  * queued, and a late response cannot be mistaken for that of a later keepalive.
  */
-export class KeepaliveStreams {
+export class LeaseKeepaliveStreams {
   readonly #client: Etcd3;
   #idle: KeepaliveStream | null = null;
   #isClosed = false;

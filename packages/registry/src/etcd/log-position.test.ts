@@ -1,5 +1,5 @@
 import { EtcdPermissionDeniedError } from 'etcd3';
-import { readLogPosition } from './log-position.ts';
+import { readRaftLogPosition } from './log-position.ts';
 
 test('a client that may not ask for the status still learns the id of the cluster', async () => {
   const header = { cluster_id: '7', member_id: '1', revision: '5', raft_term: '2' };
@@ -8,5 +8,5 @@ test('a client that may not ask for the status still learns the id of the cluste
     kv: { range: async () => ({ header, kvs: [], more: false, count: '0' }) },
     maintenance: { status: () => Promise.reject(refusal) },
   };
-  expect(await readLogPosition(member, '/muster/cluster')).toEqual({ etcdCluster: '7' });
+  expect(await readRaftLogPosition(member, '/muster/cluster')).toEqual({ etcdCluster: '7' });
 });

@@ -1,6 +1,6 @@
 import { EtcdPermissionDeniedError, GRPCNotImplementedError } from 'etcd3';
 import type { Etcd3, IStatusResponse } from 'etcd3';
-import type { LogPosition } from '../store/store.ts';
+import type { RaftLogPosition } from '../store/store.ts';
 
 /**
  * The requests of one read must reach the same member. Behind a load balancer they may not, and are
@@ -18,7 +18,7 @@ interface Calls {
  * because members lag behind each other.
  * @param key - any key that this client may read
  */
-export async function readLogPosition(member: Calls, key: string): Promise<LogPosition> {
+export async function readRaftLogPosition(member: Calls, key: string): Promise<RaftLogPosition> {
   for (let attempt = 1; ; attempt += 1) {
     // This read is linearizable, so the member has then applied all that any client has seen.
     const { header } = await member.kv.range({ key: Buffer.from(key), keys_only: true });

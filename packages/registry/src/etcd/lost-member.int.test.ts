@@ -2,7 +2,7 @@
 import { MemoryIdentityStore, MemoryLeaseStore, silentLog } from '../fake-registry.ts';
 import { openRegistryOn } from '../registry.ts';
 import { realClock } from '../store/real-clock.ts';
-import { get, oneKey } from '../store/store.ts';
+import { get, singleKeyRange } from '../store/store.ts';
 import { startEtcdCluster } from '../testing/etcd-cluster.ts';
 import type { TestEtcdCluster } from '../testing/etcd-cluster.ts';
 import { facts, until } from '../testing/fixture.ts';
@@ -42,7 +42,7 @@ test.each(['is killed', 'hangs'])(
       knownStore: new MemoryIdentityStore(),
     });
     const presence = async (): Promise<unknown> => {
-      const { gets } = await store.txn({ success: [get(oneKey('/muster/machine/a'))] });
+      const { gets } = await store.txn({ success: [get(singleKeyRange('/muster/machine/a'))] });
       return gets[0]?.keys[0]?.createRevision;
     };
     try {
@@ -82,10 +82,10 @@ test('a server uses the member at its own address', async () => {
   const endpoints = proxies.map(({ endpoint }) => endpoint);
   const store = new EtcdStore({ endpoints, ownAddress: '127.0.0.3' });
   try {
-    for (let i = 0; i < 20; i += 1) await store.txn({ success: [get(oneKey('/a'))] });
+    for (let i = 0; i < 20; i += 1) await store.txn({ success: [get(singleKeyRange('/a'))] });
     expect(proxies.map((proxy) => proxy.received() > 0)).toEqual([false, true, false]);
     proxies[1]?.block(true);
-    await store.txn({ success: [get(oneKey('/a'))] });
+    await store.txn({ success: [get(singleKeyRange('/a'))] });
     expect(store.members.hostInUse()).not.toBe('127.0.0.3');
     proxies[1]?.block(false);
     await until('its own member again', () => store.members.hostInUse() === '127.0.0.3');

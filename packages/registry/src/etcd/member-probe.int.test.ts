@@ -3,7 +3,7 @@ import { StoreUnavailableError } from '@muster/core';
 import { startEtcdCluster } from '../testing/etcd-cluster.ts';
 import { until } from '../testing/fixture.ts';
 import { EtcdStore } from './etcd-store.ts';
-import { memberHosts } from './member-probe.ts';
+import { etcdMemberHostnames } from './member-probe.ts';
 
 test('a member answers only while it runs and has a leader', async () => {
   const etcd = await startEtcdCluster(3);
@@ -45,5 +45,5 @@ test.each([
   ['http://localhost:2380', 'http://store.example:2379', 'store.example'],
   ['http://127.0.0.1:0', 'unix:/run/etcd.sock', 'localhost'],
 ])('a member with the peer URL %s, reached at %s, runs on %s', (peer, endpoint, host) => {
-  expect(memberHosts([peer], [endpoint])).toEqual([host]);
+  expect(etcdMemberHostnames([peer], [endpoint])).toEqual([host]);
 });

@@ -42,7 +42,7 @@ export class MemberProbe implements StoreMembers {
     const members = await this.#list(clients.connect).finally(clients.close);
     return members.map(({ ID, peerURLs }) => ({
       id: formatMemberId(ID),
-      hosts: memberHosts(peerURLs, this.#options.endpoints()),
+      hosts: etcdMemberHostnames(peerURLs, this.#options.endpoints()),
     }));
   }
 
@@ -136,7 +136,10 @@ async function whoAnswers(client: Etcd3, key: string): Promise<string> {
  * Returns the hosts of a member's peer URLs. An etcd on a single machine often has only `localhost`
  * there; the hosts of the configured endpoints are then returned instead.
  */
-export function memberHosts(peerUrls: readonly string[], endpoints: readonly string[]): string[] {
+export function etcdMemberHostnames(
+  peerUrls: readonly string[],
+  endpoints: readonly string[],
+): string[] {
   const remote = peerUrls.filter(isRemoteUrl);
   return [...new Set((remote.length > 0 ? remote : endpoints).map(hostOfEndpoint))];
 }

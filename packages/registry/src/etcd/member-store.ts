@@ -1,19 +1,19 @@
 import type { MusterError } from '@muster/core';
 import type { Etcd3 } from 'etcd3';
-import { callDeadlineMs, connect, rejectAfter } from './connect.ts';
+import { callDeadlineMs, connectEtcdMember, rejectAfter } from './connect.ts';
 import type { EtcdTls } from './connect.ts';
 import { isConnectionRefused, translateEtcdError } from './etcd-errors.ts';
 import { rangeRequestBounds } from './etcd-messages.ts';
 import { EtcdWatch } from './etcd-watch.ts';
-import { KeepaliveStreams } from './keepalive-streams.ts';
-import { readLogPosition } from './log-position.ts';
+import { LeaseKeepaliveStreams } from './keepalive-streams.ts';
+import { readRaftLogPosition } from './log-position.ts';
 import { sendTxn } from './raw-calls.ts';
 import type { MemberConnection } from '../store/member-choice.ts';
-import { CompactedError, NoAnswerError } from '../store/store.ts';
+import { CompactedError, MemberUnavailableError } from '../store/store.ts';
 import type {
   LeaseGrant,
-  LeaseLeft,
-  LogPosition,
+  LeaseTimeToLive,
+  RaftLogPosition,
   LeaseRenewal,
   Txn,
   TxnResult,
@@ -31,7 +31,7 @@ interface MemberStoreOptions {
 
 interface Connection {
   readonly client: Etcd3;
-  readonly keepalives: KeepaliveStreams;
+  readonly keepalives: LeaseKeepaliveStreams;
   openWatches: number;
   /** The start time of the first call without a response. Null if the last call got one. */
   unansweredSince: number | null;
@@ -49,7 +49,7 @@ const watchOpenMs = 5000;
 const maxSilenceMs = 5000;
 
 /** Talks to one member of a real etcd. It connects with the first call, and never retries. */
-export class MemberStore implements MemberConnection {
+export class SingleMemberStore implements MemberConnection {
   readonly endpoint: string;
   readonly #options: MemberStoreOptions;
   #connection: Connection | null = null;
@@ -83,7 +83,7 @@ export class MemberStore implements MemberConnection {
     return this.#call('renew a lease', renew, deadlineMs);
   }
 
-  async leaseLeft(lease: string): Promise<LeaseLeft | null> {
+  async leaseLeft(lease: string): Promise<LeaseTimeToLive | null> {
     const left = await this.request('report the time to live of a lease', (client) =>
       client.leaseClient.leaseTimeToLive({ ID: lease }),
     );
@@ -102,8 +102,10 @@ export class MemberStore implements MemberConnection {
     );
   }
 
-  logPosition(key: string): Promise<LogPosition> {
-    return this.request('report the position of its log', (client) => readLogPosition(client, key));
+  logPosition(key: string): Promise<RaftLogPosition> {
+    return this.request('report the position of its log', (client) =>
+      readRaftLogPosition(client, key),
+    );
   }
 
   async compact(revision: number): Promise<void> {
@@ -154,8 +156,8 @@ export class MemberStore implements MemberConnection {
       if (old.isRefused || now - (old.unansweredSince ?? now) >= maxSilenceMs) this.#drop(old);
     }
     if (this.#connection !== null) return this.#connection;
-    const client = connect(this.endpoint, this.#options.tls, this.#generation);
-    const keepalives = new KeepaliveStreams(client);
+    const client = connectEtcdMember(this.endpoint, this.#options.tls, this.#generation);
+    const keepalives = new LeaseKeepaliveStreams(client);
     const unused = { openWatches: 0, unansweredSince: null, isRefused: false };
     this.#connection = { client, keepalives, ...unused };
     if (this.#isClosed) disconnect(this.#connection);
@@ -183,7 +185,7 @@ export class MemberStore implements MemberConnection {
       return answer;
     } catch (cause) {
       const error = this.#translate(connection, cause, doing);
-      const isSilent = error instanceof NoAnswerError;
+      const isSilent = error instanceof MemberUnavailableError;
       connection.unansweredSince = isSilent ? (connection.unansweredSince ?? began) : null;
       throw error;
     }

@@ -1,6 +1,6 @@
 // needs: etcd
 import { EtcdStore } from './etcd-store.ts';
-import { oneKey } from '../store/store.ts';
+import { singleKeyRange } from '../store/store.ts';
 import { startEtcdCluster } from '../testing/etcd-cluster.ts';
 import type { TestEtcdCluster } from '../testing/etcd-cluster.ts';
 
@@ -14,7 +14,7 @@ afterAll(() => etcd.stop());
 function watchFor(store: EtcdStore, ms: number): Promise<string> {
   return new Promise((resolve) => {
     const timer = setTimeout(() => resolve('it hangs'), ms);
-    const watch = store.watch([{ range: oneKey('/a'), from: 1 }], {
+    const watch = store.watch([{ range: singleKeyRange('/a'), from: 1 }], {
       opened: () => undefined,
       events: () => undefined,
       failed: ({ message }) => {

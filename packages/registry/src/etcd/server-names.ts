@@ -17,7 +17,7 @@ interface Credentials {
  * same.
  * @throws {Error} The internals of etcd3 or grpc-js differ from those known here.
  */
-export function omitIpServerNames(client: Etcd3): void {
+export function disableSniForIps(client: Etcd3): void {
   // Neither library has an option for this, so a private method is replaced.
   const credentials = credentialsOf(client);
   const create = credentials._createSecureConnector.bind(credentials);

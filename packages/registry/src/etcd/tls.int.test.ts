@@ -7,7 +7,7 @@ import { EtcdStore } from './etcd-store.ts';
 import { startEtcd } from '../testing/etcd.ts';
 import { startProxy } from '../testing/proxy.ts';
 import type { TestEtcd } from '../testing/etcd.ts';
-import { get, oneKey } from '../store/store.ts';
+import { get, singleKeyRange } from '../store/store.ts';
 
 let directory: string;
 let etcd: TestEtcd;
@@ -27,7 +27,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-const read = { success: [get(oneKey('/a'))] };
+const read = { success: [get(singleKeyRange('/a'))] };
 
 // Node 26 refuses an IP address as server name, and older versions only warn. To test both, run
 // this with `node@26` from npm too.

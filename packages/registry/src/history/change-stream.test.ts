@@ -4,11 +4,11 @@ import { encodeCluster } from '../records/codec.ts';
 import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';
 import { StoreIdentityCheck } from '../view/store-identity.ts';
-import { keysOf } from '../records/keys.ts';
+import { createKeyBuilder } from '../records/keys.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import type { Store } from '../store/store.ts';
 
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 const clock = realClock();
 const log = silentLog();
 

@@ -1,7 +1,7 @@
 import { backoffMs, StoreUnavailableError } from '@muster/core';
 import type { ChangeBatch, Revision } from '@muster/core';
 import { decodeTransaction, splitTransactions } from './decode-changes.ts';
-import type { HistoryEnd } from './history-end.ts';
+import type { HistoryEndDetector } from './history-end.ts';
 import { CompactedError, eventRevision, eventKey } from '../store/store.ts';
 import type { KeyEvent } from '../store/store.ts';
 import { WatchReader } from './watch-reader.ts';
@@ -17,7 +17,7 @@ const keysPerTurn = 100;
  */
 export class ChangeStream {
   readonly #options: StoreContext;
-  readonly #end: HistoryEnd | null;
+  readonly #end: HistoryEndDetector | null;
   /** The first revision that was not returned yet. */
   #next: Revision;
   /** The number of interruptions in a row. */
@@ -25,7 +25,7 @@ export class ChangeStream {
   #keysInTurn = 0;
 
   /** Starts at revision `from`. If `end` is null, the stream follows new changes forever. */
-  constructor(options: StoreContext, from: Revision, end: HistoryEnd | null) {
+  constructor(options: StoreContext, from: Revision, end: HistoryEndDetector | null) {
     this.#options = options;
     this.#next = from;
     this.#end = end;

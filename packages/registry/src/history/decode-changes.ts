@@ -1,17 +1,20 @@
 import type { ChangeBatch, RecordChange, Revision } from '@muster/core';
-import type { KeyPathOf, Keys } from '../records/keys.ts';
+import type { ParsedKeyOf, EtcdKeyBuilder } from '../records/keys.ts';
 import type { RecordKind, RecordOf } from '../records/kind.ts';
-import { kinds } from '../records/kinds.ts';
-import type { KindName, Kinds } from '../records/kinds.ts';
+import { recordKinds } from '../records/kinds.ts';
+import type { RecordKindName, RecordKinds } from '../records/kinds.ts';
 import { CompactedError, eventRevision, eventKey } from '../store/store.ts';
 import type { KeyEvent } from '../store/store.ts';
 
 /** The type of a record's change, derived from the table in kinds.ts. */
 type KindChange = {
-  [K in KindName]: Kinds[K] extends { hasEvents: true }
-    ? KeyPathOf<K> & { index: number } & Record<'before' | 'after', RecordOf<Kinds[K]> | null>
+  [K in RecordKindName]: RecordKinds[K] extends { hasEvents: true }
+    ? ParsedKeyOf<K> & { index: number } & Record<
+          'before' | 'after',
+          RecordOf<RecordKinds[K]> | null
+        >
     : never;
-}[KindName];
+}[RecordKindName];
 
 /** Groups events by transaction, in order. */
 export function splitTransactions(events: readonly KeyEvent[]): readonly KeyEvent[][] {
@@ -33,7 +36,7 @@ export function splitTransactions(events: readonly KeyEvent[]): readonly KeyEven
  * @throws {CompactedError} An event has no previous value, because etcd has compacted it.
  */
 export function decodeTransaction(
-  keys: Keys,
+  keys: EtcdKeyBuilder,
   revision: Revision,
   events: readonly KeyEvent[],
 ): ChangeBatch {
@@ -42,12 +45,12 @@ export function decodeTransaction(
 }
 
 /** Decodes one event. Returns null if the history does not report such a change. */
-function decode(keys: Keys, event: KeyEvent, index: number): RecordChange | null {
+function decode(keys: EtcdKeyBuilder, event: KeyEvent, index: number): RecordChange | null {
   if (event.before === undefined)
     throw new CompactedError('etcd has compacted the previous values');
   const key = eventKey(event);
   const path = keys.path(key);
-  const kind: RecordKind | null = path.type === 'unknown' ? null : kinds[path.type];
+  const kind: RecordKind | null = path.type === 'unknown' ? null : recordKinds[path.type];
   if (kind?.hasEvents !== true) return null;
   const was = event.before && kind.parse(path, event.before);
   const is = event.type === 'put' ? kind.parse(path, event.stored) : null;

@@ -1,4 +1,4 @@
-import { HistoryEnd } from './history-end.ts';
+import { HistoryEndDetector } from './history-end.ts';
 import type { KeyEvent, StoredKey } from '../store/store.ts';
 
 const stored = (key: string, modRevision: number): StoredKey => {
@@ -12,7 +12,7 @@ const removed = (key: string, at: number): KeyEvent => {
 };
 
 test('a key that was created and removed after the base does not count as one of the removals', () => {
-  const end = new HistoryEnd({ after: 3, until: 20, base: 5, removed: 1 });
+  const end = new HistoryEndDetector({ after: 3, until: 20, base: 5, removed: 1 });
   const steps: (readonly [KeyEvent, number])[] = [
     [made('a', 5), 5],
     [made('b', 6), 6],
@@ -27,7 +27,7 @@ test('a key that was created and removed after the base does not count as one of
 });
 
 test('a transaction after the last revision of the reading is after the end', () => {
-  const end = new HistoryEnd({ after: 3, until: 5, base: 5, removed: 0 });
+  const end = new HistoryEndDetector({ after: 3, until: 5, base: 5, removed: 0 });
   expect(end.isReached()).toBe(false);
   expect(end.take(6, [made('a', 6)])).toBe(false);
   expect(end.take(5, [made('a', 5)])).toBe(true);

@@ -23,7 +23,7 @@ interface HistoryEndFacts {
  * created and removed after `base` is not counted, and the reader may miss it. It has therefore
  * read up to the last transaction it got, not up to `until`.
  */
-export class HistoryEnd {
+export class HistoryEndDetector {
   readonly #facts: HistoryEndFacts;
   #delivered: Revision;
   #removalsLeft: number;
@@ -62,12 +62,12 @@ export async function findHistoryEnd(
   store: Store,
   range: KeyRange,
   { after, until }: { readonly after: Revision; readonly until: Revision },
-): Promise<HistoryEnd> {
+): Promise<HistoryEndDetector> {
   const last = await store.txn({
     success: [get(range, { revision: until, limit: 1, newestFirst: true })],
   });
   const base = Math.max(after, last.gets[0]?.keys[0]?.modRevision ?? 0);
   const then = await store.txn({ success: [get(range, { revision: base, limit: 1 })] });
   const removed = (then.gets[0]?.count ?? 0) - (last.gets[0]?.count ?? 0);
-  return new HistoryEnd({ after, until, base, removed });
+  return new HistoryEndDetector({ after, until, base, removed });
 }

@@ -4,7 +4,7 @@ import { EtcdStore } from '../etcd/etcd-store.ts';
 import { encodeUnit } from '../records/codec.ts';
 import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';
-import { keysOf } from '../records/keys.ts';
+import { createKeyBuilder } from '../records/keys.ts';
 import { openRegistry } from '../registry.ts';
 import type { Registry } from '../registry.ts';
 import type { Put } from '../store/store.ts';
@@ -14,7 +14,7 @@ import { hashOf, until } from '../testing/fixture.ts';
 import { startProxy } from '../testing/proxy.ts';
 import type { TestProxy } from '../testing/proxy.ts';
 
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 const perTransaction = 100;
 
 let etcd: TestEtcd;

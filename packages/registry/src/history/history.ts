@@ -8,7 +8,7 @@ import {
 import type { ChangeBatch, History, HistoryQuery, HistoryReader, Revision } from '@muster/core';
 import { ChangeStream } from './change-stream.ts';
 import { findHistoryEnd } from './history-end.ts';
-import { CompactedError, get, oneKey } from '../store/store.ts';
+import { CompactedError, get, singleKeyRange } from '../store/store.ts';
 import type { Watch } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 
@@ -42,7 +42,7 @@ export class StoreHistory implements History {
     try {
       // This read fails at once if the revision is compacted. A watch would report that later.
       const revision = Math.max(1, after);
-      await store.txn({ success: [get(oneKey(keys.cluster), { revision })] });
+      await store.txn({ success: [get(singleKeyRange(keys.cluster), { revision })] });
       const end = follow ? null : await findHistoryEnd(store, keys.all, { after, until });
       const stream = new ChangeStream(this.#options, after + 1, end);
       return { after, batches: this.#read(stream, signal) };
@@ -76,7 +76,7 @@ export class StoreHistory implements History {
     const { store, keys, clock } = this.#options;
     let watch: Watch | undefined;
     const reported = new Promise<Revision>((resolve, reject) => {
-      watch = store.watch([{ range: oneKey(keys.cluster), from: 1 }], {
+      watch = store.watch([{ range: singleKeyRange(keys.cluster), from: 1 }], {
         opened: () => undefined,
         events: () => resolve(1),
         failed: (error) => {

@@ -2,7 +2,7 @@ import { VirtualClock } from '@muster/core/testing';
 import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { openRegistryOn } from '../registry.ts';
-import { keysUnder } from '../store/store.ts';
+import { prefixRange } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
 import { unitWrite } from '../testing/fixture.ts';
 import { WatchReader } from './watch-reader.ts';
@@ -22,7 +22,7 @@ function noting(store: Store): { store: Store; notes: string[] } {
   return { store: { ...store, watch }, notes };
 }
 
-const range = { range: keysUnder('/x/'), from: 1, withBefore: true };
+const range = { range: prefixRange('/x/'), from: 1, withBefore: true };
 const opened = (): void => undefined;
 
 async function readAll(reader: WatchReader, count: number): Promise<number> {

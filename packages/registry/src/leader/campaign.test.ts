@@ -2,7 +2,7 @@ import { VirtualClock } from '@muster/core/testing';
 import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { openRegistryOn } from '../registry.ts';
-import { NoAnswerError } from '../store/store.ts';
+import { MemberUnavailableError } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
 
 test('a leader that has given up does not wait for the end of its own lease', async () => {
@@ -11,7 +11,9 @@ test('a leader that has given up does not wait for the end of its own lease', as
   const direct = new MemoryStore().connect('a');
   let isElecting = true;
   const renewLease: Store['renewLease'] = (lease, deadlineMs) =>
-    isElecting ? Promise.reject(new NoAnswerError('no')) : direct.renewLease(lease, deadlineMs);
+    isElecting
+      ? Promise.reject(new MemberUnavailableError('no'))
+      : direct.renewLease(lease, deadlineMs);
   const knownStore = new MemoryIdentityStore();
   const options = { prefix: '/muster', machineId: 'a', clock, log: silentLog(), knownStore };
   const registry = openRegistryOn({ ...direct, renewLease }, options);

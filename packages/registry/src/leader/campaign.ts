@@ -1,11 +1,11 @@
 import { backoffMs, linkSignals, StoreUntrustedError } from '@muster/core';
 import type { LeaderCampaign, Leader, Leadership } from '@muster/core';
-import type { Keys } from '../records/keys.ts';
+import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeLeader, parseLeader } from '../records/leader-codec.ts';
 import { StoreLeadership } from './leadership.ts';
 import { newNonce } from '../store/nonce.ts';
 import { sleepUntilAborted } from '../store/sleep.ts';
-import { get, oneKey, put } from '../store/store.ts';
+import { get, singleKeyRange, put } from '../store/store.ts';
 import type { Store, StoredKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 import { recordOrNull } from '../records/kind.ts';
@@ -33,7 +33,7 @@ const untrustedRetryMs = 5000;
  * Elects the leader: the candidate that creates the `leader` key wins. Waiting candidates write
  * nothing.
  */
-export class StoreCampaign implements LeaderCampaign {
+export class LeaderElector implements LeaderCampaign {
   readonly #options: CampaignOptions;
   /** The lease of this candidate's previous attempt or leadership, which has ended. */
   #formerLease: string | null = null;
@@ -75,7 +75,7 @@ export class StoreCampaign implements LeaderCampaign {
   async #attempt(signal: AbortSignal): Promise<Leadership | null> {
     const { store, keys, identity } = this.#options;
     await identity.verify();
-    const { gets, revision } = await store.txn({ success: [get(oneKey(keys.leader))] });
+    const { gets, revision } = await store.txn({ success: [get(singleKeyRange(keys.leader))] });
     const present = gets[0]?.keys[0];
     if (present !== undefined) {
       // The key may be on a lease that this candidate has given up but an etcd election extended.
@@ -100,7 +100,7 @@ export class StoreCampaign implements LeaderCampaign {
     const taken = await store.txn({
       compare: [identity.fence(), { target: 'create', key: keys.leader, equals: 0 }],
       success: [put(keys.leader, value, lease)],
-      failure: [get(oneKey(keys.leader))],
+      failure: [get(singleKeyRange(keys.leader))],
     });
     const stored = taken.gets[0]?.keys[0];
     // An attempt whose response was lost may have been applied.
@@ -131,7 +131,7 @@ export class StoreCampaign implements LeaderCampaign {
     log.debug({ leader }, 'another machine leads');
     const gone = new AbortController();
     const wake = (): void => gone.abort();
-    const watch = store.watch([{ range: oneKey(keys.leader), from: revision + 1 }], {
+    const watch = store.watch([{ range: singleKeyRange(keys.leader), from: revision + 1 }], {
       opened: () => undefined,
       events: (_, events) => {
         if (events.some(({ type }) => type === 'delete')) wake();
@@ -145,8 +145,8 @@ export class StoreCampaign implements LeaderCampaign {
 }
 
 /** Returns the current leader, or null if there is none or its record does not parse. */
-export async function readLeader(store: Store, keys: Keys): Promise<Leader | null> {
-  const { gets } = await store.txn({ success: [get(oneKey(keys.leader))] });
+export async function readLeader(store: Store, keys: EtcdKeyBuilder): Promise<Leader | null> {
+  const { gets } = await store.txn({ success: [get(singleKeyRange(keys.leader))] });
   const stored = gets[0]?.keys[0];
   return recordOrNull(stored && parseLeader(stored));
 }

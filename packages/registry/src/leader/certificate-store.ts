@@ -5,20 +5,20 @@ import type { CertificateStore } from '@muster/core/routes';
 import { recordWrite, unconditionalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import { encodeCredential } from '../records/discovery-codec.ts';
-import type { Keys } from '../records/keys.ts';
+import type { EtcdKeyBuilder } from '../records/keys.ts';
 import {
   encodeAcmeAccount,
   encodeRouteHost,
-  readAccountKey,
-  readRouteAuthority,
+  parseAcmeAccountKey,
+  parseRouteCa,
 } from '../records/route-codec.ts';
 import { newNonce } from '../store/nonce.ts';
-import { get, oneKey, put } from '../store/store.ts';
+import { get, singleKeyRange, put } from '../store/store.ts';
 import type { Store, StoredKey } from '../store/store.ts';
 
 /** Returns the leader's storage for TLS certificates. `write` fails if the leadership was lost. */
 export function certificateStore(
-  { store, keys }: { readonly store: Store; readonly keys: Keys },
+  { store, keys }: { readonly store: Store; readonly keys: EtcdKeyBuilder },
   write: (change: ConditionalWrite) => Promise<CommitResult>,
 ): CertificateStore {
   async function readOrCreate<T extends object>(
@@ -26,7 +26,7 @@ export function certificateStore(
     read: (stored: StoredKey) => T,
     create: () => T | Promise<T>,
   ): Promise<T> {
-    const stored = (await store.txn({ success: [get(oneKey(key))] })).gets[0]?.keys[0];
+    const stored = (await store.txn({ success: [get(singleKeyRange(key))] })).gets[0]?.keys[0];
     if (stored !== undefined) return read(stored);
     const created = await create();
     const change = recordWrite(key, 0, created, (all, nonce) => JSON.stringify({ ...all, nonce }));
@@ -34,9 +34,9 @@ export function certificateStore(
     throw new StoreUnavailableError(`${key} was not stored, because it or the leader has changed`);
   }
   return {
-    authority: (create) => readOrCreate(keys.routeAuthority, readRouteAuthority, create),
+    authority: (create) => readOrCreate(keys.routeAuthority, parseRouteCa, create),
     accountKey: async (create) =>
-      (await readOrCreate(keys.accountKey, readAccountKey, () => ({ key: create() }))).key,
+      (await readOrCreate(keys.accountKey, parseAcmeAccountKey, () => ({ key: create() }))).key,
     // The account and the certificate are written unconditionally, to replace damaged records.
     writeAccount: async (account) => {
       await write(unconditionalWrite([put(keys.acme, encodeAcmeAccount(account))]));

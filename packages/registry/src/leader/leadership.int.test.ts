@@ -3,7 +3,7 @@ import type { Clock } from '@muster/core';
 import { EtcdStore } from '../etcd/etcd-store.ts';
 import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';
-import { oneKey } from '../store/store.ts';
+import { singleKeyRange } from '../store/store.ts';
 import { openRegistry } from '../registry.ts';
 import type { Registry } from '../registry.ts';
 import { startEtcd } from '../testing/etcd.ts';
@@ -47,7 +47,7 @@ async function leaderTtlSeconds(): Promise<number | undefined> {
   const store = new EtcdStore({ endpoints: [etcd.endpoint] });
   try {
     const { gets } = await store.txn({
-      success: [{ type: 'get', range: oneKey('/muster/leader') }],
+      success: [{ type: 'get', range: singleKeyRange('/muster/leader') }],
     });
     return (await store.leaseLeft(gets[0]?.keys[0]?.lease ?? '0'))?.grantedSeconds;
   } finally {

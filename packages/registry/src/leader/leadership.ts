@@ -21,33 +21,38 @@ import type { Digest } from '@muster/core/files';
 import type { KeptCopyRelease, KeptReleaseWrite, Restore } from '@muster/core/recovery';
 import { proxyCredentialPrefixes } from '@muster/core/routes';
 import type { RouteHost } from '@muster/core/routes';
-import { leaderCredentials } from '../discovery/credential-registry.ts';
+import { leaderCredentialRegistry } from '../discovery/credential-registry.ts';
 import {
   etcdTxnLimits,
   recordWrite,
   removalWrite,
-  writeChanges,
+  commitWritesInBatches,
 } from '../records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from '../records/conditional-writes.ts';
-import { encodeChange } from '../records/change-codec.ts';
+import { encodeRollingChange } from '../records/change-codec.ts';
 import { encodeBrake } from '../records/codec.ts';
 import { encodeLeader } from '../records/leader-codec.ts';
 import { encodeMaintenance } from '../records/maintenance-codec.ts';
 import { encodeMoves, encodeRebalance } from '../records/move-codec.ts';
 import { encodeNotified } from '../records/notify-codec.ts';
 import { rolloutWrites } from '../records/project-writes.ts';
-import { encodeRestore, releaseWrite } from '../records/restore-codec.ts';
+import { encodeRestore, keptCopyReleaseWrite } from '../records/restore-codec.ts';
 import { machineLossWrite } from '../records/unit-writes.ts';
 import { encodeRouteHost } from '../records/route-codec.ts';
 import { encodeTimer } from '../records/timer-codec.ts';
 import { encodeKeepers } from '../records/tree-codec.ts';
 import { newNonce } from '../store/nonce.ts';
-import { renewEveryMs } from '../store/renewal-times.ts';
+import { leaseRenewIntervalMs } from '../store/renewal-times.ts';
 import { isPermissionDenied, put, remove } from '../store/store.ts';
 import type { Compare } from '../store/store.ts';
-import { addressWrites, placementWrite, splitLargeWrite, txnOpCount } from './placement-writes.ts';
+import {
+  unitAddressWrites,
+  placementWrite,
+  splitLargeWrite,
+  txnOpCount,
+} from './placement-writes.ts';
 import { certificateStore } from './certificate-store.ts';
-import { endLossWrites, machineTaskWrite } from './machine-writes.ts';
+import { removeMachineLossWrites, rebootTaskWrite } from './machine-writes.ts';
 import type { StoreContext } from '../view/store-context.ts';
 
 interface LeadershipOptions extends StoreContext {
@@ -85,7 +90,7 @@ export class StoreLeadership implements Leadership {
     this.#renewedAt = options.renewedAt;
     this.fence = options.fence;
     this.certificates = certificateStore(options, (change) => this.#one(change));
-    this.credentials = leaderCredentials(options, (changes) => this.#enqueueWrites(changes));
+    this.credentials = leaderCredentialRegistry(options, (changes) => this.#enqueueWrites(changes));
   }
 
   get signal(): AbortSignal {
@@ -109,7 +114,7 @@ export class StoreLeadership implements Leadership {
   }
 
   async writeAddresses(changes: readonly AddressChange[]): Promise<Revision | null> {
-    const writes = changes.flatMap((change) => addressWrites(this.#options.keys, change));
+    const writes = changes.flatMap((change) => unitAddressWrites(this.#options.keys, change));
     const last = (await this.#enqueueWrites(writes)).at(-1);
     if (last === undefined) return 0;
     return last.type === 'written' ? last.revision : null;
@@ -162,7 +167,7 @@ export class StoreLeadership implements Leadership {
   }
 
   async writeTask(change: RebootTaskChange): Promise<CommitResult> {
-    return this.#one(machineTaskWrite(this.#options.keys, change));
+    return this.#one(rebootTaskWrite(this.#options.keys, change));
   }
 
   async writeRollout(step: RolloutStep): Promise<CommitResult> {
@@ -172,7 +177,7 @@ export class StoreLeadership implements Leadership {
   async writeChanges(writes: readonly ChangeWrite[]): Promise<CommitResult> {
     const { keys } = this.#options;
     const changes = writes.map(({ name, expect, record }) =>
-      recordWrite(keys.change(name), expect, record, encodeChange),
+      recordWrite(keys.change(name), expect, record, encodeRollingChange),
     );
     return this.#all(changes);
   }
@@ -195,7 +200,9 @@ export class StoreLeadership implements Leadership {
   }
 
   async endLosses(losses: readonly MachineLoss[]): Promise<void> {
-    await this.#enqueueWrites(losses.flatMap((loss) => endLossWrites(this.#options.keys, loss)));
+    await this.#enqueueWrites(
+      losses.flatMap((loss) => removeMachineLossWrites(this.#options.keys, loss)),
+    );
   }
 
   async endHold(
@@ -216,7 +223,7 @@ export class StoreLeadership implements Leadership {
   ): Promise<Revision | null> {
     const { keys } = this.#options;
     const outcomes = await this.#enqueueWrites([
-      ...add.map((release) => releaseWrite(keys, release)),
+      ...add.map((release) => keptCopyReleaseWrite(keys, release)),
       ...ended.map((each) => removalWrite(keys.release(each.machine, each.unit), each.modRevision)),
     ]);
     if (outcomes.some(({ type }) => type === 'fenced')) return null;
@@ -311,7 +318,7 @@ export class StoreLeadership implements Leadership {
     // If the process was suspended, the timer that ends the leadership may not have fired yet.
     if (!this.#isLeading()) return changes.map(() => ({ type: 'fenced' }));
     const { store, keys } = this.#options;
-    return writeChanges({ store, fence: this.#compare(), auditKey: keys.audit, changes });
+    return commitWritesInBatches({ store, fence: this.#compare(), auditKey: keys.audit, changes });
   }
 
   #compare(): Compare {
@@ -336,7 +343,7 @@ export class StoreLeadership implements Leadership {
   async #renew(): Promise<void> {
     const { store, clock, lease, ttlMs, log } = this.#options;
     const { signal } = this.#lost;
-    const everyMs = renewEveryMs(ttlMs);
+    const everyMs = leaseRenewIntervalMs(ttlMs);
     // The TTL counts from the request, so a slow response must not delay the next renewal.
     const untilDueMs = (): number => Math.max(0, this.#renewedAt + everyMs - clock.monotonic());
     let pauseMs = untilDueMs();

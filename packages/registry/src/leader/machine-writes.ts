@@ -1,13 +1,13 @@
 import type { MachineLoss, RebootTaskChange } from '@muster/core';
 import { removalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
-import type { Keys } from '../records/keys.ts';
+import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeMaintenance } from '../records/maintenance-codec.ts';
 import { newNonce } from '../store/nonce.ts';
 import { put, remove } from '../store/store.ts';
 
-export function machineTaskWrite(
-  keys: Keys,
+export function rebootTaskWrite(
+  keys: EtcdKeyBuilder,
   { record, machineRevision, group, lastCordon }: RebootTaskChange,
 ): ConditionalWrite {
   const key = keys.maintenance(record.machine);
@@ -32,8 +32,8 @@ export function machineTaskWrite(
  * Returns the writes that remove a machine's `MachineLoss` record. The settings of a forgotten machine are
  * removed with it, but only if the machine is still absent.
  */
-export function endLossWrites(
-  keys: Keys,
+export function removeMachineLossWrites(
+  keys: EtcdKeyBuilder,
   { machine, isForgotten, modRevision }: MachineLoss,
 ): ConditionalWrite[] {
   const end = removalWrite(keys.loss(machine), modRevision);

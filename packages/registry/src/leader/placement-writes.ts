@@ -1,9 +1,9 @@
-import type { AddressChange, AuditEntry, PlacementChange, Revision } from '@muster/core';
+import type { AddressChange, RemovalAuditEntry, PlacementChange, Revision } from '@muster/core';
 import { encodeAssignment, encodePlacement } from '../records/codec.ts';
 import { etcdTxnLimits, unconditionalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import { encodeAddress, putOrRemoveHome } from '../records/discovery-codec.ts';
-import type { Keys } from '../records/keys.ts';
+import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeRuns } from '../records/run-codec.ts';
 import { newNonce } from '../store/nonce.ts';
 import { inChunks, put, remove } from '../store/store.ts';
@@ -11,7 +11,7 @@ import type { Delete, Put } from '../store/store.ts';
 import { chunksFittingTxn } from '../records/txn-chunks.ts';
 
 export function placementWrite(
-  { keys, fence }: { readonly keys: Keys; readonly fence: Revision },
+  { keys, fence }: { readonly keys: EtcdKeyBuilder; readonly fence: Revision },
   change: PlacementChange,
   at: number,
 ): ConditionalWrite {
@@ -48,7 +48,7 @@ export function placementWrite(
   if (whileChange !== undefined) expect.set(keys.change(whileChange.name), whileChange.modRevision);
   const whole = { expect, ops, nonce };
   if (change.withdraw.length === 0) return whole;
-  const audit = change.withdraw.map((withdrawal): AuditEntry => {
+  const audit = change.withdraw.map((withdrawal): RemovalAuditEntry => {
     return { type: 'withdrawn', unit, ...withdrawal, at, fence };
   });
   return { ...whole, audit };
@@ -72,7 +72,7 @@ export function txnOpCount({ expect, ops, audit }: ConditionalWrite): number {
  * for what it removes.
  */
 export function splitLargeWrite(
-  keys: Keys,
+  keys: EtcdKeyBuilder,
   { expect, ops, nonce, audit = [] }: ConditionalWrite,
 ): ConditionalWrite[] {
   // Besides its machines, each part compares the leader, the unit, the placement, the home, the
@@ -94,7 +94,7 @@ export function splitLargeWrite(
  * limit of a transaction.
  */
 function expectedWithout(
-  keys: Keys,
+  keys: EtcdKeyBuilder,
   all: ConditionalWrite['expect'],
   others: ConditionalWrite['ops'],
 ): ConditionalWrite['expect'] {
@@ -107,7 +107,7 @@ function expectedWithout(
 }
 
 /** Returns the writes for a unit's addresses. Removals come last, so its name always resolves. */
-export function addressWrites(keys: Keys, change: AddressChange): ConditionalWrite[] {
+export function unitAddressWrites(keys: EtcdKeyBuilder, change: AddressChange): ConditionalWrite[] {
   const keyOn = (machine: string): string => keys.address(change.unit, machine);
   const puts = change.put.map((address) => put(keyOn(address.machine), encodeAddress(address)));
   const ops = [...puts, ...change.remove.map(keyOn).map(remove)];

@@ -2,12 +2,12 @@ import { EtcdStore } from '../etcd/etcd-store.ts';
 import type { EtcdStoreOptions } from '../etcd/etcd-store.ts';
 import { EtcdMaintenance } from './etcd-maintenance.ts';
 import { EtcdUsers } from './etcd-users.ts';
-import { MemberSurvey } from './member-survey.ts';
-import { NoticeRecords } from './notice-records.ts';
+import { MemberStatusPoller } from './member-survey.ts';
+import { RestoreNoticeReader } from './notice-records.ts';
 import { MemberDataReader } from './member-data.ts';
-import { RaftMembers } from './raft-members.ts';
+import { EtcdMembershipClient } from './raft-members.ts';
 import { RosterStore } from './roster.ts';
-import { ServerTurnStore } from './turn-store.ts';
+import { MaintenanceTurnStore } from './turn-store.ts';
 
 /** A connection to etcd, with all that is needed to add and remove machines. */
 export type EtcdAdmin = ReturnType<typeof openEtcdAdmin>;
@@ -19,11 +19,11 @@ export function openEtcdAdmin(options: EtcdStoreOptions & { readonly prefix: str
   return {
     store,
     roster: new RosterStore(store, prefix),
-    members: new RaftMembers(store),
+    members: new EtcdMembershipClient(store),
     maintenance: new EtcdMaintenance(store),
-    survey: new MemberSurvey(store, prefix),
-    notices: new NoticeRecords(store, prefix),
-    turns: new ServerTurnStore(store, prefix),
+    survey: new MemberStatusPoller(store, prefix),
+    notices: new RestoreNoticeReader(store, prefix),
+    turns: new MaintenanceTurnStore(store, prefix),
     users: new EtcdUsers(store, prefix),
     /** Opens a reader for the data of the member with this client URL. */
     dataAt: (endpoint: string) => new MemberDataReader(store.connectTo(endpoint), endpoint, prefix),

@@ -1,8 +1,8 @@
 import type { Etcd3 } from 'etcd3';
 import { rangeRequestBounds } from '../etcd/etcd-messages.ts';
 import type { EtcdStore } from '../etcd/etcd-store.ts';
-import { keysOf } from '../records/keys.ts';
-import { oneKey } from '../store/store.ts';
+import { createKeyBuilder } from '../records/keys.ts';
+import { singleKeyRange } from '../store/store.ts';
 import { departureKey } from './roster.ts';
 
 interface Permission {
@@ -87,14 +87,14 @@ export class EtcdUsers {
   }
 
   #permissionsOf(machine: string): Permission[] {
-    const keys = keysOf(this.#prefix);
+    const keys = createKeyBuilder(this.#prefix);
     const departure = departureKey(this.#prefix, machine);
     const own = [keys.machine(machine), keys.told(machine), keys.loss(machine), departure];
     const ranges = [
       keys.range('state', machine),
       keys.range('copy', machine),
-      ...own.map(oneKey),
-      oneKey(keys.proxy(machine)),
+      ...own.map(singleKeyRange),
+      singleKeyRange(keys.proxy(machine)),
       keys.range('proxied', machine),
     ];
     return [keys.all, ...ranges].map((range) => ({

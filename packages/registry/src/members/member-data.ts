@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { StoreUnavailableError } from '@muster/core';
-import type { Parsed } from '@muster/core';
+import type { ParseResult } from '@muster/core';
 import { treesNamedIn } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import type { Restore } from '@muster/core/recovery';
@@ -9,12 +9,12 @@ import type { Etcd3, ISnapshotResponse } from 'etcd3';
 import { translateEtcdError } from '../etcd/etcd-errors.ts';
 import { rangeRequestBounds } from '../etcd/etcd-messages.ts';
 import { rejectAfter } from '../etcd/connect.ts';
-import { parseAuthorities } from '../records/access-codec.ts';
+import { parseCaRecord } from '../records/access-codec.ts';
 import { parseAssignment, parseCluster, parseUnit } from '../records/codec.ts';
-import { keysOf } from '../records/keys.ts';
-import type { Keys } from '../records/keys.ts';
+import { createKeyBuilder } from '../records/keys.ts';
+import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { parseRestore } from '../records/restore-codec.ts';
-import { keysUnder, oneKey } from '../store/store.ts';
+import { prefixRange, singleKeyRange } from '../store/store.ts';
 import type { KeyRange, StoredKey } from '../store/store.ts';
 
 export interface EtcdSnapshot {
@@ -39,14 +39,14 @@ export class MemberDataReader {
   readonly #client: Etcd3;
   readonly #endpoint: string;
   readonly #prefix: string;
-  readonly #keys: Keys;
+  readonly #keys: EtcdKeyBuilder;
   readonly #cancels: (() => void)[] = [];
 
   constructor(client: Etcd3, endpoint: string, prefix: string) {
     this.#client = client;
     this.#endpoint = endpoint;
     this.#prefix = prefix;
-    this.#keys = keysOf(prefix);
+    this.#keys = createKeyBuilder(prefix);
   }
 
   /** Starts a snapshot, and resolves once its content is fixed. Later reads are at least as new. */
@@ -72,7 +72,7 @@ export class MemberDataReader {
   /** Returns the id and the human-readable name of the cluster. */
   async cluster(): Promise<{ readonly id: string; readonly name: string }> {
     const cluster = await this.#record(this.#keys.cluster, parseCluster);
-    const authorities = await this.#record(this.#keys.authorities, parseAuthorities);
+    const authorities = await this.#record(this.#keys.authorities, parseCaRecord);
     if (cluster === null || authorities === null) throw this.#lacks('the data of a cluster');
     return { id: cluster.id, name: authorities.cluster };
   }
@@ -86,7 +86,7 @@ export class MemberDataReader {
     const hash = createHash('sha256');
     const health = `${this.#prefix}/roster/health/`;
     // The prefix has no trailing slash, so the range includes CAs and credential values.
-    for await (const { key, modRevision } of this.#read(keysUnder(this.#prefix), 'keys')) {
+    for await (const { key, modRevision } of this.#read(prefixRange(this.#prefix), 'keys')) {
       if (!key.startsWith(health)) hash.update(`${modRevision} ${key}\n`);
     }
     return hash.digest('hex');
@@ -135,8 +135,8 @@ export class MemberDataReader {
     this.#client.close();
   }
 
-  async #record<T>(key: string, parse: (stored: StoredKey) => Parsed<T>): Promise<T | null> {
-    const first = await this.#read(oneKey(key), 'values').next();
+  async #record<T>(key: string, parse: (stored: StoredKey) => ParseResult<T>): Promise<T | null> {
+    const first = await this.#read(singleKeyRange(key), 'values').next();
     if (first.done === true) return null;
     const parsed = parse(first.value);
     if (parsed.type === 'parsed') return parsed.record;

@@ -2,8 +2,8 @@ import { StoreUnavailableError } from '@muster/core';
 import type { SurveyedEtcdMember } from '@muster/core/recovery';
 import type { IMember } from 'etcd3';
 import type { EtcdStore } from '../etcd/etcd-store.ts';
-import { requireLeader } from '../etcd/etcd-watch.ts';
-import { formatMemberId, isRemoteUrl, memberHosts } from '../etcd/member-probe.ts';
+import { requireLeaderMetadata } from '../etcd/etcd-watch.ts';
+import { formatMemberId, isRemoteUrl, etcdMemberHostnames } from '../etcd/member-probe.ts';
 import { isPermissionDenied } from '../store/store.ts';
 import { EtcdMaintenance } from './etcd-maintenance.ts';
 
@@ -24,7 +24,7 @@ type Answer = Pick<
 const noAnswer = { hasLeader: false, version: null, databaseBytes: null, hasQuotaAlarm: false };
 
 /** Asks each member of etcd for its status. Unlike `MemberProbe`, this needs no quorum. */
-export class MemberSurvey {
+export class MemberStatusPoller {
   readonly #store: EtcdStore;
   readonly #key: Buffer;
   #listed: readonly IMember[] = [];
@@ -57,7 +57,7 @@ export class MemberSurvey {
       return {
         ...(answer ?? { id: formatMemberId(ID), ...noAnswer }),
         name,
-        host: memberHosts(peerURLs, endpoints)[0] ?? '',
+        host: etcdMemberHostnames(peerURLs, endpoints)[0] ?? '',
         isLearner,
         hasStarted: clientURLs.length > 0,
         answers: answer !== undefined,
@@ -98,7 +98,7 @@ export class MemberSurvey {
     const range = { key: this.#key, serializable: true, count_only: true };
     return this.#store.requestAt(url, 'answer a read', async ({ kv }) => {
       const { header } = await kv.range(range);
-      const hasLeader = await kv.range(range, { interceptors: [requireLeader] }).then(
+      const hasLeader = await kv.range(range, { interceptors: [requireLeaderMetadata] }).then(
         () => true,
         () => false,
       );

@@ -2,10 +2,10 @@ import { InvalidInputError } from '@muster/core';
 import type { Machine, Revision } from '@muster/core';
 import type { Restore } from '@muster/core/recovery';
 import { parseMachine } from '../records/codec.ts';
-import { keysOf } from '../records/keys.ts';
-import type { Keys } from '../records/keys.ts';
+import { createKeyBuilder } from '../records/keys.ts';
+import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { parseRestore } from '../records/restore-codec.ts';
-import { get, oneKey, put } from '../store/store.ts';
+import { get, singleKeyRange, put } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
 import { recordOrNull } from '../records/kind.ts';
 
@@ -18,14 +18,14 @@ interface NoticeGrounds {
 }
 
 /** Reads what a server needs to notify absent machines. All methods throw as `Store.txn` does. */
-export class NoticeRecords {
+export class RestoreNoticeReader {
   readonly #store: Store;
-  readonly #keys: Keys;
+  readonly #keys: EtcdKeyBuilder;
   readonly #announcement: string;
 
   constructor(store: Store, prefix: string) {
     this.#store = store;
-    this.#keys = keysOf(prefix);
+    this.#keys = createKeyBuilder(prefix);
     this.#announcement = `${prefix}/roster/announcement`;
   }
 
@@ -37,7 +37,7 @@ export class NoticeRecords {
   /** Reads the reasons for notices. @throws {InvalidInputError} if the restore record is damaged */
   async grounds(): Promise<NoticeGrounds> {
     const { gets, revision } = await this.#store.txn({
-      success: [get(oneKey(this.#keys.restore)), get(oneKey(this.#announcement))],
+      success: [get(singleKeyRange(this.#keys.restore)), get(singleKeyRange(this.#announcement))],
     });
     const stored = gets[0]?.keys[0];
     const parsed = stored && parseRestore(stored);

@@ -19,7 +19,7 @@ export interface RaftMember {
  * promotion until the learner has caught up.
  * @throws {StoreUnavailableError} from all methods but `answers`, also for these refusals
  */
-export class RaftMembers {
+export class EtcdMembershipClient {
   readonly #store: EtcdStore;
 
   constructor(store: EtcdStore) {

@@ -1,22 +1,22 @@
 import { InvalidInputError } from '@muster/core';
-import type { Authorities, Identity, Machine, Parsed, Revision } from '@muster/core';
+import type { Authorities, Identity, Machine, ParseResult, Revision } from '@muster/core';
 import type { Digest } from '@muster/core/files';
 import type { Restore } from '@muster/core/recovery';
 import { AlarmAction } from 'etcd3';
 import type { EtcdStore } from '../etcd/etcd-store.ts';
-import { encodeHolder, parseAuthorities, parseHolder } from '../records/access-codec.ts';
+import { encodeIdentity, parseCaRecord, parseHolder } from '../records/access-codec.ts';
 import { parseCluster, parseMachine } from '../records/codec.ts';
-import { keysOf } from '../records/keys.ts';
-import type { Keys } from '../records/keys.ts';
+import { createKeyBuilder } from '../records/keys.ts';
+import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeMaintenance, parseMaintenance } from '../records/maintenance-codec.ts';
 import { encodeRestore, parseRestore } from '../records/restore-codec.ts';
 import { newNonce } from '../store/nonce.ts';
-import { get, oneKey, put, remove } from '../store/store.ts';
+import { get, singleKeyRange, put, remove } from '../store/store.ts';
 import type { KeyRange, StoredKey } from '../store/store.ts';
 import { readAllPages } from '../view/read-pages.ts';
 
 /** What a restore has to know about the cluster in a backup. */
-export interface BackedUpCluster {
+export interface BackupClusterInfo {
   readonly clusterId: string;
   readonly authorities: Authorities;
   readonly holders: readonly Identity[];
@@ -34,13 +34,13 @@ const pageKeys = 1000;
  * Reads and changes restored data. Its writes are unconditional, so they are only safe while no
  * musterd is connected to this etcd. All methods need the role root, and throw as `Store.txn`.
  */
-export class RestoredData {
+export class RestoredEtcdEditor {
   readonly #store: EtcdStore;
-  readonly #keys: Keys;
+  readonly #keys: EtcdKeyBuilder;
 
   constructor(store: EtcdStore, prefix: string) {
     this.#store = store;
-    this.#keys = keysOf(prefix);
+    this.#keys = createKeyBuilder(prefix);
   }
 
   /** Alarms survive a restore, and etcd refuses writes or even reads while it has one. */
@@ -57,11 +57,11 @@ export class RestoredData {
    * @param revision - that of the backup, because later ones lack the machines whose leases have
    *   expired. Defaults to the newest.
    */
-  async read(revision?: Revision): Promise<BackedUpCluster | null> {
+  async read(revision?: Revision): Promise<BackupClusterInfo | null> {
     const keys = this.#keys;
     const all = (range: KeyRange): Promise<StoredKey[]> => this.#all(range, revision);
-    const [cluster] = await all(oneKey(keys.cluster));
-    const [authorities] = await all(oneKey(keys.authorities));
+    const [cluster] = await all(singleKeyRange(keys.cluster));
+    const [authorities] = await all(singleKeyRange(keys.authorities));
     if (cluster === undefined || authorities === undefined) return null;
     const machines = await all(keys.range('machine'));
     const counted = [keys.range('unit'), keys.range('credential')];
@@ -70,10 +70,10 @@ export class RestoredData {
     });
     return {
       clusterId: required(cluster, parseCluster(cluster)).id,
-      authorities: required(authorities, parseAuthorities(authorities)),
+      authorities: required(authorities, parseCaRecord(authorities)),
       holders: valid((await all(keys.range('holder'))).map(parseHolder)),
       machines: valid(machines.map((stored) => parseMachine(nameOf(stored), stored))),
-      restore: valid((await all(oneKey(keys.restore))).map(parseRestore))[0] ?? null,
+      restore: valid((await all(singleKeyRange(keys.restore))).map(parseRestore))[0] ?? null,
       trees: (await all(keys.range('tree'))).map(nameOf),
       counts: { units: gets[0]?.count ?? 0, credentials: gets[1]?.count ?? 0 },
     };
@@ -106,7 +106,7 @@ export class RestoredData {
     await this.#store.txn({
       success: [
         put(keys.restore, encodeRestore(restore)),
-        put(keys.holder(server.name), encodeHolder(server, newNonce())),
+        put(keys.holder(server.name), encodeIdentity(server, newNonce())),
         // The backup may mark this machine as lost and forgotten.
         remove(keys.loss(server.name)),
       ],
@@ -126,12 +126,12 @@ function nameOf({ key }: StoredKey): string {
 }
 
 /** Returns the records that parse. The others are skipped, as a running musterd does. */
-function valid<T>(all: readonly Parsed<T>[]): T[] {
+function valid<T>(all: readonly ParseResult<T>[]): T[] {
   return all.flatMap((each) => (each.type === 'parsed' ? [each.record] : []));
 }
 
 /** The error omits the parser's message, which could quote a part of a private key. */
-function required<T>({ key }: StoredKey, parsed: Parsed<T>): T {
+function required<T>({ key }: StoredKey, parsed: ParseResult<T>): T {
   if (parsed.type === 'parsed') return parsed.record;
   throw new InvalidInputError(`the record ${key} does not parse; restore another backup`);
 }

@@ -2,9 +2,9 @@ import { ConflictError, InvalidInputError, parseRecord } from '@muster/core';
 import type { JsonFields, Revision } from '@muster/core';
 import type { ServerHealth, MaintenanceTurn } from '@muster/core/recovery';
 import { strayMachineReasons } from '@muster/core/recovery';
-import { keysOf } from '../records/keys.ts';
+import { createKeyBuilder } from '../records/keys.ts';
 import { parseServerTurn } from '../records/maintenance-codec.ts';
-import { get, keysUnder, oneKey, put, remove, unchanged } from '../store/store.ts';
+import { get, prefixRange, singleKeyRange, put, remove, unchanged } from '../store/store.ts';
 import type { Store, StoredKey, Watch } from '../store/store.ts';
 import * as field from '../records/fields.ts';
 import { recordOrNull } from '../records/kind.ts';
@@ -64,7 +64,7 @@ export class RosterStore {
     this.#store = store;
     this.#prefix = prefix;
     this.#serversKey = `${prefix}/roster/servers`;
-    this.#turnKey = keysOf(prefix).serverTurn;
+    this.#turnKey = createKeyBuilder(prefix).serverTurn;
   }
 
   /** The result of the last `read`, for use while etcd is down. Null before the first read. */
@@ -74,7 +74,7 @@ export class RosterStore {
 
   /** @throws {InvalidInputError} if the list of servers cannot be parsed */
   async read(): Promise<Roster> {
-    const range = keysUnder(`${this.#prefix}/roster/`);
+    const range = prefixRange(`${this.#prefix}/roster/`);
     const { gets, revision } = await this.#store.txn({ success: [get(range)] });
     const keys = gets[0]?.keys ?? [];
     const stored = keys.find(({ key }) => key === this.#serversKey);
@@ -92,7 +92,7 @@ export class RosterStore {
     const turn = recordOrNull(storedTurn && parseServerTurn(storedTurn)) ?? undefined;
     const health = new Map<string, ServerHealth>();
     for (const { value } of keys.filter(({ key }) => key.startsWith(this.#healthKey('')))) {
-      const parsed = parseRecord(value, readHealth);
+      const parsed = parseRecord(value, parseServerHealth);
       if (parsed.type === 'parsed') health.set(parsed.record.machine, parsed.record);
     }
     const modRevision = stored?.modRevision ?? 0;
@@ -105,8 +105,8 @@ export class RosterStore {
    * health reports are not watched, because every machine has such a watch.
    */
   watch(revision: Revision, listener: () => void): Watch {
-    const all = keysUnder(`${this.#prefix}/roster/`);
-    const health = keysUnder(this.#healthKey(''));
+    const all = prefixRange(`${this.#prefix}/roster/`);
+    const health = prefixRange(this.#healthKey(''));
     const ranges = [
       { key: all.key, end: health.key },
       { key: health.end ?? health.key, end: all.end },
@@ -159,8 +159,8 @@ export class RosterStore {
 
   /** Revokes a machine's lease, because etcd renews it even for a user that was removed. */
   async endPresence(machine: string): Promise<void> {
-    const key = keysOf(this.#prefix).machine(machine);
-    const { gets } = await this.#store.txn({ success: [get(oneKey(key))] });
+    const key = createKeyBuilder(this.#prefix).machine(machine);
+    const { gets } = await this.#store.txn({ success: [get(singleKeyRange(key))] });
     const lease = gets[0]?.keys[0]?.lease ?? null;
     if (lease !== null) await this.#store.revokeLease(lease);
   }
@@ -169,10 +169,10 @@ export class RosterStore {
   async dissolve(): Promise<void> {
     const prefixes = ['/roster/', '/certificate/', '.ca/'].map((end) => this.#prefix + end);
     const { gets } = await this.#store.txn({
-      success: prefixes.map((each) => get(keysUnder(each))),
+      success: prefixes.map((each) => get(prefixRange(each))),
     });
     // The keys for the certificates of routes stay, because routes work without `init`.
-    const { routeAuthority, accountKey } = keysOf(this.#prefix);
+    const { routeAuthority, accountKey } = createKeyBuilder(this.#prefix);
     for (const { key } of gets.flatMap(({ keys }) => keys)) {
       if (key === routeAuthority || key === accountKey) continue;
       await this.#store.txn({ success: [remove(key)] });
@@ -201,7 +201,7 @@ function parseServers({ key, value }: StoredKey): readonly Server[] {
 }
 
 /** Reads a server's health report, whose JSON is the same in etcd and in the API. */
-export const readHealth: (f: JsonFields) => ServerHealth = field.tableReader<ServerHealth>({
+export const parseServerHealth: (f: JsonFields) => ServerHealth = field.tableReader<ServerHealth>({
   machine: field.text,
   hostname: field.text,
   address: field.text,

@@ -2,7 +2,7 @@ import { MemoryStore } from '../memory/memory-store.ts';
 import { put } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
 import { RosterStore } from './roster.ts';
-import { ServerTurnStore } from './turn-store.ts';
+import { MaintenanceTurnStore } from './turn-store.ts';
 
 const server = { hostname: 'm', address: '', isReady: true, isEndpoint: true, lostMember: null };
 const turn = { machine: 'm1', work: 'restart', isConfirmed: false } as const;
@@ -10,11 +10,11 @@ const snapshot = { serverTurn: null, lastCordon: 0, restore: null, leader: null 
 
 let store: Store;
 let roster: RosterStore;
-let turns: ServerTurnStore;
+let turns: MaintenanceTurnStore;
 beforeEach(async () => {
   store = new MemoryStore().connect('m1');
   roster = new RosterStore(store, '/muster');
-  turns = new ServerTurnStore(store, '/muster');
+  turns = new MaintenanceTurnStore(store, '/muster');
   await roster.changeServers(() => ['m1', 'm2'].map((machine) => ({ ...server, machine })));
 });
 

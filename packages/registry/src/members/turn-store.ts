@@ -1,26 +1,26 @@
 import { parseRecord } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import type { MaintenanceTurn } from '@muster/core/recovery';
-import { keysOf } from '../records/keys.ts';
-import type { Keys } from '../records/keys.ts';
+import { createKeyBuilder } from '../records/keys.ts';
+import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeServerTurn } from '../records/maintenance-codec.ts';
 import { newNonce } from '../store/nonce.ts';
-import { get, oneKey, put, remove, unchanged } from '../store/store.ts';
+import { get, singleKeyRange, put, remove, unchanged } from '../store/store.ts';
 import type { Delete, Put, Store } from '../store/store.ts';
 import { departureKey } from './roster.ts';
 import type { Roster } from './roster.ts';
 import { recordOrNull } from '../records/kind.ts';
 
 /** Stores whose turn it is to restart or defragment etcd. All methods throw as `Store.txn`. */
-export class ServerTurnStore {
+export class MaintenanceTurnStore {
   readonly #store: Store;
   readonly #prefix: string;
-  readonly #keys: Keys;
+  readonly #keys: EtcdKeyBuilder;
 
   constructor(store: Store, prefix: string) {
     this.#store = store;
     this.#prefix = prefix;
-    this.#keys = keysOf(prefix);
+    this.#keys = createKeyBuilder(prefix);
   }
 
   /**
@@ -44,7 +44,7 @@ export class ServerTurnStore {
         ...roster.servers.map(({ machine }) => unchanged(departureKey(this.#prefix, machine))),
       ],
       success: [put(keys.serverTurn, encodeServerTurn(turn)), put(keys.lastCordon, mark)],
-      failure: [get(oneKey(keys.lastCordon))],
+      failure: [get(singleKeyRange(keys.lastCordon))],
     });
     return succeeded || gets[0]?.keys[0]?.value === mark;
   }
@@ -60,7 +60,7 @@ export class ServerTurnStore {
 
   /** Returns when a server last disarmed etcd's quota alarm, in ms since the epoch, or 0. */
   async disarmedAt(): Promise<number> {
-    const range = oneKey(`${this.#prefix}/roster/disarmed`);
+    const range = singleKeyRange(`${this.#prefix}/roster/disarmed`);
     const stored = (await this.#store.txn({ success: [get(range)] })).gets[0]?.keys[0];
     return recordOrNull(stored && parseRecord(stored.value, (f) => f.amount('at'))) ?? 0;
   }

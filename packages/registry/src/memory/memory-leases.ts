@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/core';
-import type { LeaseLeft } from '../store/store.ts';
+import type { LeaseTimeToLive } from '../store/store.ts';
 
 interface Lease {
   readonly owner: string;
@@ -49,7 +49,7 @@ export class MemoryLeases {
     for (const lease of this.#leases.values()) this.#prolong(lease, extraMs);
   }
 
-  left(id: string): LeaseLeft | null {
+  left(id: string): LeaseTimeToLive | null {
     const lease = this.#leases.get(id);
     if (lease === undefined || this.#isOverdue(lease)) return null;
     lease.leftSeconds = Math.max(1, lease.leftSeconds - 1);

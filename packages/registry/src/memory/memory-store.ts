@@ -62,7 +62,7 @@ export class MemoryStore {
   readonly #options: MemoryStoreOptions;
   #revision: Revision = 1;
   #compacted: Revision = 0;
-  /** The number of log entries minus the revision. See `LogPosition`. */
+  /** The number of log entries minus the revision. See `RaftLogPosition`. */
   #surplus = firstEntries - 1;
   readonly #keys = new Map<string, StoredKey>();
   readonly #leases: MemoryLeases;

@@ -4,7 +4,7 @@ import { MemoryIdentityStore, MemoryLeaseStore, silentLog } from '../fake-regist
 import { MemoryStore } from '../memory/memory-store.ts';
 import { openRegistryOn } from '../registry.ts';
 import type { Registry } from '../registry.ts';
-import { get, NoAnswerError, oneKey } from '../store/store.ts';
+import { get, MemberUnavailableError, singleKeyRange } from '../store/store.ts';
 import type { Store, StoredKey, Txn } from '../store/store.ts';
 import { facts } from '../testing/fixture.ts';
 
@@ -23,7 +23,7 @@ let intercept: ((txn: Txn) => ReturnType<Store['txn']>) | null;
 let before: { presence: StoredKey; state: StoredKey };
 
 async function read(key: string): Promise<StoredKey> {
-  const stored = (await direct.txn({ success: [get(oneKey(key))] })).gets[0]?.keys[0];
+  const stored = (await direct.txn({ success: [get(singleKeyRange(key))] })).gets[0]?.keys[0];
   if (stored === undefined) throw new Error(`${key} does not exist`);
   return stored;
 }
@@ -157,7 +157,7 @@ test.each(['at once', 'late', 'never'])(
     intercept = async (txn) => {
       if (when === 'at once') await direct.txn(txn);
       if (when === 'late') clock.after(3_000, () => void direct.txn(txn));
-      throw new NoAnswerError('no answer');
+      throw new MemberUnavailableError('no answer');
     };
     elect({ answers: false });
     await clock.advance(3_000);

@@ -2,10 +2,10 @@ import { backoffMs, withTimeout } from '@muster/core';
 import { moveStatesToLease } from './move-records.ts';
 import type { PresenceSession, RegisterOptions } from './presence-options.ts';
 import type { RegistrationContext } from './registration.ts';
-import { get, oneKey, put, unchanged } from '../store/store.ts';
+import { get, singleKeyRange, put, unchanged } from '../store/store.ts';
 import type { LeaseRenewal } from '../store/store.ts';
 
-/** Lets `LeaseExchange` read and change the session of `Presence`. */
+/** Lets `LeaseReplacer` read and change the session of `Presence`. */
 interface SessionAccess {
   readonly current: () => PresenceSession | null;
   readonly replace: (session: PresenceSession) => void;
@@ -27,7 +27,7 @@ const maxRetryMs = 10_000;
  * and it often revokes them before it learns of the election (etcd issue 15247, also in 3.5.16).
  * It cannot know the new lease. The presence record exists throughout.
  */
-export class LeaseExchange {
+export class LeaseReplacer {
   readonly #parts: RegistrationContext;
   readonly #session: SessionAccess;
   /** The raft term in the last renewal. */
@@ -128,7 +128,7 @@ export class LeaseExchange {
       const { succeeded, gets } = await store.txn({
         compare: [identity.fence(), unchanged(key, stored.modRevision)],
         success: [put(key, stored.value, lease)],
-        failure: [get(oneKey(key))],
+        failure: [get(singleKeyRange(key))],
       });
       // An attempt whose response was lost may have been applied.
       const isMoved = succeeded || gets[0]?.keys[0]?.lease === lease;

@@ -1,20 +1,20 @@
 import type { LeaseAge } from '@muster/core';
-import type { Keys } from '../records/keys.ts';
-import { get, inChunks, oneKey } from '../store/store.ts';
+import type { EtcdKeyBuilder } from '../records/keys.ts';
+import { get, inChunks, singleKeyRange } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
 
 /** etcd's limit of operations per transaction. The leases of each batch are read in parallel. */
 const getsPerTxn = 128;
 
 /** Reads the time left on the leases of these machines' presence records. Nothing is cached. */
-export async function readLeaseAges(
+export async function readLeaseTimesLeft(
   store: Store,
-  keys: Keys,
+  keys: EtcdKeyBuilder,
   machines: readonly string[],
 ): Promise<ReadonlyMap<string, LeaseAge>> {
   const ages = new Map<string, LeaseAge>();
   for (const part of inChunks(machines, getsPerTxn)) {
-    const reads = part.map((machine) => get(oneKey(keys.machine(machine))));
+    const reads = part.map((machine) => get(singleKeyRange(keys.machine(machine))));
     const { gets } = await store.txn({ success: reads });
     await Promise.all(
       part.map(async (machine, i) => {

@@ -1,5 +1,5 @@
 import type { DuplicateMachineError, EtcdMemberProber, LeaseStore, Revision } from '@muster/core';
-import type { RegistryObserver } from '../store/observed-store.ts';
+import type { StoreMetricsObserver } from '../store/observed-store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 
 export interface RegisterOptions {
@@ -17,7 +17,7 @@ export interface PresenceOptions extends StoreContext {
   readonly machineId: string;
   /** Checks which members of etcd respond. Returns an empty list if the store has no members. */
   readonly probeMembers: EtcdMemberProber['probe'];
-  readonly onRenewal?: RegistryObserver['leaseRenewal'];
+  readonly onRenewal?: StoreMetricsObserver['leaseRenewal'];
 }
 
 /** The time during which this machine is registered on one lease. */

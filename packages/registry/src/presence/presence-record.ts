@@ -1,11 +1,11 @@
 import type { Machine, MachineOsStatus, Revision } from '@muster/core';
 import type { StoredPresence } from './duplicate-machine.ts';
 import { encodePresence, parsePresence } from '../records/codec.ts';
-import { get, oneKey, put, unchanged } from '../store/store.ts';
+import { get, singleKeyRange, put, unchanged } from '../store/store.ts';
 import type { PresenceOptions, PresenceSession } from './presence-options.ts';
 
 /** Reads and writes the presence record of this machine. */
-export class OwnPresenceRecord {
+export class OwnPresenceStore {
   /** The state of the operating system, which each write includes. Null if none was reported. */
   system: MachineOsStatus | null = null;
   readonly #options: PresenceOptions;
@@ -25,7 +25,7 @@ export class OwnPresenceRecord {
   async read(): Promise<StoredPresence | null> {
     const { store, keys, machineId, log } = this.#options;
     const key = keys.machine(machineId);
-    const { gets } = await store.txn({ success: [get(oneKey(key))] });
+    const { gets } = await store.txn({ success: [get(singleKeyRange(key))] });
     const stored = gets[0]?.keys[0];
     if (stored === undefined) return null;
     const parsed = parsePresence(machineId, stored);
@@ -41,7 +41,7 @@ export class OwnPresenceRecord {
    */
   async write(
     { lease, token }: { readonly lease: string; readonly token: string },
-    machine: PresenceFacts,
+    machine: PresenceContent,
     seen: StoredPresence | null,
   ): Promise<boolean> {
     const { store, keys, machineId, clock } = this.#options;
@@ -60,13 +60,13 @@ export class OwnPresenceRecord {
         unchanged(key, present?.stored.modRevision),
       ],
       success: [put(key, value, lease)],
-      failure: [get(oneKey(key))],
+      failure: [get(singleKeyRange(key))],
     });
     // An attempt whose response was lost may have been applied.
     return succeeded || (gets[0]?.keys[0]?.value === value && gets[0].keys[0].lease === lease);
   }
 
-  /** Publishes that this machine is about to reboot. See `SystemReporter.goDown`. */
+  /** Publishes that this machine is about to reboot. See `OsStatusPublisher.goDown`. */
   goDown(
     session: () => PresenceSession | null,
     system: MachineOsStatus,
@@ -115,13 +115,16 @@ export class OwnPresenceRecord {
 }
 
 /** What a machine reports about itself. */
-export type MachineFacts = Omit<Machine, 'modRevision' | 'awaySince' | 'isShuttingDown' | 'at'>;
+export type MachineSelfReport = Omit<
+  Machine,
+  'modRevision' | 'awaySince' | 'isShuttingDown' | 'at'
+>;
 
-/** `MachineFacts` and whether the machine is shutting down. */
-export type PresenceFacts = MachineFacts & Pick<Machine, 'awaySince' | 'isShuttingDown'>;
+/** `MachineSelfReport` and whether the machine is shutting down. */
+export type PresenceContent = MachineSelfReport & Pick<Machine, 'awaySince' | 'isShuttingDown'>;
 
 /** Publishes `Machine.system`. It stays in the presence when other facts or the lease change. */
-export interface SystemReporter {
+export interface OsStatusPublisher {
   /** Publishes in the background, with retries. It may be called before the registration. */
   report(system: MachineOsStatus): void;
   /**

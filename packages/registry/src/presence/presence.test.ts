@@ -7,7 +7,7 @@ import { openRegistryOn } from '../registry.ts';
 import type { Registry } from '../registry.ts';
 import { FailoverStore } from '../store/failover-store.ts';
 import type { MemberConnection } from '../store/member-choice.ts';
-import { get, NoAnswerError, oneKey } from '../store/store.ts';
+import { get, MemberUnavailableError, singleKeyRange } from '../store/store.ts';
 import type { Delete, Put, LeaseRenewal, Store } from '../store/store.ts';
 import { facts, placing } from '../testing/fixture.ts';
 
@@ -211,7 +211,7 @@ test('members that hang delay only the first renewal', async () => {
   const asked = [0, 0, 0];
   const hang = async (): Promise<never> => {
     await clock.sleep(2_000, never);
-    throw new NoAnswerError('no answer');
+    throw new MemberUnavailableError('no answer');
   };
   const all = asked.map((_, i): MemberConnection => ({
     ...store,
@@ -265,7 +265,9 @@ test.each([
     store.outage(false);
     await clock.advance(500);
     await leaving;
-    const { gets } = await store.connect('b').txn({ success: [get(oneKey('/muster/machine/a'))] });
+    const { gets } = await store
+      .connect('b')
+      .txn({ success: [get(singleKeyRange('/muster/machine/a'))] });
     const stored = gets[0]?.keys.map(({ value }) => JSON.parse(value) as Machine) ?? [];
     expect(stored.map(({ awaySince }) => awaySince !== null)).toEqual(isAway);
     await close(clock, registry);

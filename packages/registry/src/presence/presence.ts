@@ -6,17 +6,17 @@ import {
   StoreUntrustedError,
 } from '@muster/core';
 import type { Clock, LeaseTerm, Revision, Unsubscribe } from '@muster/core';
-import { LeaseExchange } from './lease-exchange.ts';
+import { LeaseReplacer } from './lease-exchange.ts';
 import { LeaseListeners } from './lease-listeners.ts';
 import type { PresenceOptions, PresenceSession, RegisterOptions } from './presence-options.ts';
-import { OwnPresenceRecord } from './presence-record.ts';
+import { OwnPresenceStore } from './presence-record.ts';
 import { moveRecordsToLease } from './move-records.ts';
-import { renewalDeadlineMs, renewEveryMs } from '../store/renewal-times.ts';
+import { renewalDeadlineMs, leaseRenewIntervalMs } from '../store/renewal-times.ts';
 import { sleepUntilAborted } from '../store/sleep.ts';
 import { registerOnNewLease, resumeLease } from './registration.ts';
 import type { RegistrationContext } from './registration.ts';
-import type { MachineFacts, PresenceFacts, SystemReporter } from './presence-record.ts';
-import { handOver } from './hand-over.ts';
+import type { MachineSelfReport, PresenceContent, OsStatusPublisher } from './presence-record.ts';
+import { releasePresence } from './hand-over.ts';
 import { isErrorResponse } from '../store/connectivity.ts';
 
 const retryMs = 500;
@@ -32,14 +32,14 @@ const stopTimeoutMs = 3000;
  * Keeps the presence record of this machine in etcd, on a lease that it renews until `close`.
  * Without changes it writes nothing but renewals. If the lease ends, the machine registers again.
  */
-export class Presence {
-  readonly system: SystemReporter;
+export class PresenceHeartbeat {
+  readonly system: OsStatusPublisher;
   /** Whether the machine has units with `OnPartition=stop`. It then renews its lease more often. */
   isUrgent = false;
   readonly #options: PresenceOptions;
-  readonly #record: OwnPresenceRecord;
+  readonly #record: OwnPresenceStore;
   readonly #parts: RegistrationContext;
-  readonly #exchange: LeaseExchange;
+  readonly #exchange: LeaseReplacer;
   readonly #changed = new Listeners();
   readonly #listeners = new LeaseListeners();
   readonly #closing = new AbortController();
@@ -47,7 +47,7 @@ export class Presence {
   #checkNow = new AbortController();
   /** Aborts when the session ends, so that `#keepLease` continues with the next one at once. */
   #ended = new AbortController();
-  #facts: MachineFacts | null = null;
+  #facts: MachineSelfReport | null = null;
   /** When the machine began to shut down, ms since the epoch. Null if it is not shutting down. */
   #shutdownAt: number | null = null;
   #session: PresenceSession | null = null;
@@ -57,7 +57,7 @@ export class Presence {
 
   constructor(options: PresenceOptions) {
     this.#options = options;
-    this.#record = new OwnPresenceRecord(options);
+    this.#record = new OwnPresenceStore(options);
     this.#parts = {
       ...options,
       record: this.#record,
@@ -65,7 +65,7 @@ export class Presence {
       facts: () => this.#currentFacts(),
       closing: this.#closing.signal,
     };
-    this.#exchange = new LeaseExchange(this.#parts, {
+    this.#exchange = new LeaseReplacer(this.#parts, {
       current: () => this.#session,
       replace: (session) => {
         this.#ended.abort();
@@ -113,7 +113,7 @@ export class Presence {
    * @throws {DuplicateMachineError} Another running machine has this machine-id.
    * @throws {StoreUnavailableError} The presence was closed meanwhile.
    */
-  async register(machine: MachineFacts, options: RegisterOptions): Promise<void> {
+  async register(machine: MachineSelfReport, options: RegisterOptions): Promise<void> {
     this.#facts = machine;
     await this.#registerWithRetries(options);
     this.#running = Promise.all([this.#keepLease(options), this.#checkRegularly(options)]);
@@ -124,7 +124,7 @@ export class Presence {
    * background. Never rejects.
    * @returns whether the store has these facts
    */
-  async update(machine: MachineFacts): Promise<boolean> {
+  async update(machine: MachineSelfReport): Promise<boolean> {
     this.#facts = machine;
     const session = this.#session;
     try {
@@ -187,7 +187,7 @@ export class Presence {
     const { clock } = this.#options;
     await this.#listeners.notifyEnd(clock.monotonic(), session.ttlMs);
     const options = { ...this.#options, machine: this.#currentFacts(), lease: session.lease };
-    await retryUnanswered(clock, () => handOver(options));
+    await retryUnanswered(clock, () => releasePresence(options));
     this.#setSession(null);
   }
 
@@ -235,7 +235,8 @@ export class Presence {
       const sentAt = await this.#renew(session);
       // The pause counts from the request, so that a slow response does not delay the next one.
       const tookMs = clock.monotonic() - (sentAt ?? beganAt);
-      const intervalMs = sentAt === null ? retryMs : renewEveryMs(session.ttlMs, this.isUrgent);
+      const intervalMs =
+        sentAt === null ? retryMs : leaseRenewIntervalMs(session.ttlMs, this.isUrgent);
       const pauseMs = Math.max(0, intervalMs - tookMs);
       if (this.#session === session) {
         await sleepUntilAborted(clock, pauseMs, [signal, this.#ended.signal]);
@@ -344,7 +345,7 @@ export class Presence {
     }
   }
 
-  #currentFacts(): PresenceFacts {
+  #currentFacts(): PresenceContent {
     if (this.#facts === null) throw new Error('a presence is used before it was registered');
     const awaySince = this.#shutdownAt;
     return { ...this.#facts, awaySince, ...(awaySince === null ? {} : { isShuttingDown: true }) };

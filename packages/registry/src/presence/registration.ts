@@ -1,16 +1,16 @@
 import { detectDuplicateMachine } from './duplicate-machine.ts';
 import type { LeaseListeners } from './lease-listeners.ts';
 import type { PresenceOptions, PresenceSession, RegisterOptions } from './presence-options.ts';
-import type { OwnPresenceRecord, PresenceFacts } from './presence-record.ts';
+import type { OwnPresenceStore, PresenceContent } from './presence-record.ts';
 import { newNonce } from '../store/nonce.ts';
 import { renewalDeadlineMs } from '../store/renewal-times.ts';
-import { get, oneKey, put, remove, unchanged } from '../store/store.ts';
+import { get, singleKeyRange, put, remove, unchanged } from '../store/store.ts';
 
 /** The parts of `Presence` that are needed to begin a session. */
 export interface RegistrationContext extends PresenceOptions {
-  readonly record: OwnPresenceRecord;
+  readonly record: OwnPresenceStore;
   readonly listeners: LeaseListeners;
-  readonly facts: () => PresenceFacts;
+  readonly facts: () => PresenceContent;
   readonly closing: AbortSignal;
 }
 
@@ -80,7 +80,7 @@ export async function registerOnNewLease(
       // The machine is back, so any record that marks it as lost is removed.
       remove(keys.loss(machineId)),
     ],
-    failure: [get(oneKey(key))],
+    failure: [get(singleKeyRange(key))],
   });
   // An attempt whose response was lost may have been applied.
   if (!succeeded && gets[0]?.keys[0]?.lease !== lease) {

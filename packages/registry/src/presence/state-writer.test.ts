@@ -1,14 +1,14 @@
 import { StoreUnavailableError } from '@muster/core';
 import type { StateReport } from '@muster/core';
 import { etcdTxnLimits } from '../records/conditional-writes.ts';
-import { keysOf } from '../records/keys.ts';
+import { createKeyBuilder } from '../records/keys.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
-import { StateWriter } from './state-writer.ts';
-import { get, oneKey, put, remove } from '../store/store.ts';
+import { UnitStateWriter } from './state-writer.ts';
+import { get, singleKeyRange, put, remove } from '../store/store.ts';
 import type { Store, Txn } from '../store/store.ts';
 import { report } from '../testing/fixture.ts';
 
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 const x = keys.state('a', 'x.service');
 
 /**
@@ -21,7 +21,7 @@ type Fate = 'held' | 'answer lost';
  * states.
  */
 async function machine(): Promise<{
-  writer: StateWriter;
+  writer: UnitStateWriter;
   memory: MemoryStore;
   sent: Txn[];
   next: (nextFate: Fate) => void;
@@ -48,7 +48,7 @@ async function machine(): Promise<{
   };
   const presence = { session: () => lease, doubt: () => undefined };
   return {
-    writer: new StateWriter({ store: { ...store, txn }, keys, machineId: 'a', presence }),
+    writer: new UnitStateWriter({ store: { ...store, txn }, keys, machineId: 'a', presence }),
     memory,
     sent,
     next: (what) => {
@@ -152,7 +152,7 @@ test.each([remove(x), put(x, '{}')])(
     await byHand.txn({ success: [op] });
     await expect(writer.publish(reports(2))).rejects.toThrow(StoreUnavailableError);
     await writer.publish(reports(2));
-    const { gets } = await byHand.txn({ success: [get(oneKey(x))] });
+    const { gets } = await byHand.txn({ success: [get(singleKeyRange(x))] });
     expect(gets[0]?.keys).toMatchObject([{ lease: expect.any(String) }]);
     expect(answerOf(memory)).toBe(2);
   },

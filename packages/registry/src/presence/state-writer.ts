@@ -1,16 +1,16 @@
 import { StoreFullError, StoreUnavailableError } from '@muster/core';
 import type { Revision, StateReport } from '@muster/core';
-import { encodeState } from '../records/state-codec.ts';
+import { encodeUnitState } from '../records/state-codec.ts';
 import { chunksFittingTxn, maxPutsOnLease } from '../records/txn-chunks.ts';
 import { newNonce } from '../store/nonce.ts';
-import type { Presence } from './presence.ts';
-import { get, LeaseGoneError, oneKey, put, remove, unchanged } from '../store/store.ts';
+import type { PresenceHeartbeat } from './presence.ts';
+import { get, LeaseGoneError, singleKeyRange, put, remove, unchanged } from '../store/store.ts';
 import type { Delete, Get, Put, RangePage, TxnResult } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 
 interface StateWriterOptions extends Pick<StoreContext, 'store' | 'keys'> {
   readonly machineId: string;
-  readonly presence: Pick<Presence, 'session' | 'doubt'>;
+  readonly presence: Pick<PresenceHeartbeat, 'session' | 'doubt'>;
 }
 
 /** This process's last write of states. The next write fails if another came in between. */
@@ -26,7 +26,7 @@ const statesPerTxn = 100;
  * compares the revision that the previous write left there. A write that timed out and arrives late
  * is therefore refused.
  */
-export class StateWriter {
+export class UnitStateWriter {
   readonly #options: StateWriterOptions;
   /** Null if the last write got no response, or if there was none yet. */
   #last: LastWrite | null = null;
@@ -60,7 +60,7 @@ export class StateWriter {
     const ops = [...reports].map(([unit, report]): Put | Delete => {
       const key = keys.state(machineId, unit);
       if (report === null) return remove(key);
-      return { keepsLease: leased.has(key), ...put(key, encodeState(report), lease) };
+      return { keepsLease: leased.has(key), ...put(key, encodeUnitState(report), lease) };
     });
     const added = ops.filter((op) => op.type === 'put' && !op.keepsLease).length;
     const maxAdded = maxPutsOnLease(leased.size + added);
@@ -150,7 +150,7 @@ export class StateWriter {
           ...(last === null ? [] : [unchanged(this.#key, last.revision)]),
         ],
         success: ops,
-        failure: [get(oneKey(this.#key)), ...ops.filter((op) => op.type === 'get')],
+        failure: [get(singleKeyRange(this.#key)), ...ops.filter((op) => op.type === 'get')],
       });
     } catch (error) {
       if (error instanceof LeaseGoneError) throw this.#lostRecordError();

@@ -1,10 +1,10 @@
 import { accessRoles, parseRecord } from '@muster/core';
-import type { Authorities, Authority, Identity, Parsed, JoinToken } from '@muster/core';
+import type { Authorities, Authority, Identity, ParseResult, JoinToken } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 import * as field from './fields.ts';
-import { plainCodec } from './table-codec.ts';
+import { singletonCodec } from './table-codec.ts';
 
-const authorityFields: field.Table<Authority> = { cert: field.text, key: field.text };
+const authorityFields: field.FieldReaderTable<Authority> = { cert: field.text, key: field.text };
 
 const readAuthorities = field.tableReader<Authorities>({
   cluster: field.text,
@@ -12,7 +12,7 @@ const readAuthorities = field.tableReader<Authorities>({
   etcd: field.object(authorityFields),
 });
 
-const roleFields: field.Table<Pick<Identity, 'role' | 'project'>> = {
+const roleFields: field.FieldReaderTable<Pick<Identity, 'role' | 'project'>> = {
   role: field.oneOf(accessRoles),
   project: (f, name) => (f.text('role') === 'deployer' ? f.text(name) : undefined),
 };
@@ -25,19 +25,19 @@ const readToken = field.tableReader<JoinToken>({
   origin: field.origin,
 });
 
-export function parseAuthorities(stored: StoredKey): Parsed<Authorities> {
+export function parseCaRecord(stored: StoredKey): ParseResult<Authorities> {
   return parseRecord(stored.value, readAuthorities);
 }
 
-export function parseToken(stored: StoredKey): Parsed<JoinToken> {
+export function parseToken(stored: StoredKey): ParseResult<JoinToken> {
   return parseRecord(stored.value, readToken);
 }
 
-export function encodeHolder(holder: Identity, nonce: string): string {
+export function encodeIdentity(holder: Identity, nonce: string): string {
   return JSON.stringify({ ...holder, modRevision: undefined, nonce });
 }
 
-export const { parse: parseHolder } = plainCodec<Identity>({
+export const { parse: parseHolder } = singletonCodec<Identity>({
   name: field.text,
   ...roleFields,
   generation: field.count,

@@ -1,9 +1,9 @@
 import { parseRecord } from '@muster/core';
-import type { AuditEntry, Parsed } from '@muster/core';
+import type { RemovalAuditEntry, ParseResult } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 import { readOrigin } from './fields.ts';
 
-export function encodeAudit(entries: readonly AuditEntry[]): string {
+export function encodeAudit(entries: readonly RemovalAuditEntry[]): string {
   const destroyed = entries
     .filter((entry) => entry.type === 'destroyed')
     .map(({ unit, origin }) => ({ unit, ...origin }));
@@ -16,12 +16,12 @@ export function encodeAudit(entries: readonly AuditEntry[]): string {
   return JSON.stringify({ destroyed, withdrawn, ...(runs.length > 0 ? { runs } : {}) });
 }
 
-export function parseAudit(stored: StoredKey): Parsed<readonly AuditEntry[]> {
+export function parseAudit(stored: StoredKey): ParseResult<readonly RemovalAuditEntry[]> {
   return parseRecord(stored.value, (f) => [
-    ...f.objects('destroyed').map((entry): AuditEntry => {
+    ...f.objects('destroyed').map((entry): RemovalAuditEntry => {
       return { type: 'destroyed', unit: entry.text('unit'), origin: readOrigin(entry) };
     }),
-    ...(f.has('runs') ? f.objects('runs') : []).map((entry): AuditEntry => ({
+    ...(f.has('runs') ? f.objects('runs') : []).map((entry): RemovalAuditEntry => ({
       type: 'run',
       id: entry.text('id'),
       unit: entry.text('unit'),
@@ -29,7 +29,7 @@ export function parseAudit(stored: StoredKey): Parsed<readonly AuditEntry[]> {
       program: entry.textOrNull('program'),
       origin: readOrigin(entry),
     })),
-    ...f.objects('withdrawn').map((entry): AuditEntry => ({
+    ...f.objects('withdrawn').map((entry): RemovalAuditEntry => ({
       type: 'withdrawn',
       unit: entry.text('unit'),
       machine: entry.text('machine'),

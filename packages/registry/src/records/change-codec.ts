@@ -1,15 +1,15 @@
 import { changeFailureCodes, groupBy, parseRecord, escapeControls } from '@muster/core';
 import type {
   RollingChange,
-  ChangeContent,
+  RollingChangeFields,
   ChangeFailure,
   JsonFields,
-  Parsed,
-  RollingRequest,
+  ParseResult,
+  RollingRequestGroup,
 } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 
-export function encodeChange(change: ChangeContent, nonce: string): string {
+export function encodeRollingChange(change: RollingChangeFields, nonce: string): string {
   const { good, requests, failures, trials, forgiven } = change;
   // Thousands of instances can share a unit file, so each hash is stored once with its units.
   const files = [...groupBy([...good], ([, hash]) => hash)].map(([hash, entries]) => {
@@ -18,7 +18,7 @@ export function encodeChange(change: ChangeContent, nonce: string): string {
   return JSON.stringify({ good: files, requests, failures, trials, forgiven, nonce });
 }
 
-export function parseChange(name: string, stored: StoredKey): Parsed<RollingChange> {
+export function parseRollingChange(name: string, stored: StoredKey): ParseResult<RollingChange> {
   return parseRecord(stored.value, (f) => ({
     name,
     good: new Map(
@@ -36,7 +36,7 @@ export function parseChange(name: string, stored: StoredKey): Parsed<RollingChan
   }));
 }
 
-function readRequest(f: JsonFields): RollingRequest {
+function readRequest(f: JsonFields): RollingRequestGroup {
   return { id: f.text('id'), ...f.marks('isRestart') };
 }
 

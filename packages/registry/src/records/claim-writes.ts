@@ -1,13 +1,13 @@
 import type { Revision } from '@muster/core';
-import type { HostClaim } from '@muster/core/routes';
+import type { RouteClaimWrite } from '@muster/core/routes';
 import type { StoredKey } from '../store/store.ts';
 import { batchWrites, etcdTxnLimits, recordWrite } from './conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from './conditional-writes.ts';
-import type { Keys } from './keys.ts';
+import type { EtcdKeyBuilder } from './keys.ts';
 import { encodeRouteHost, parseRouteHost } from './route-codec.ts';
 
 interface Access {
-  readonly keys: Keys;
+  readonly keys: EtcdKeyBuilder;
   readonly read: (keys: readonly string[]) => Promise<ReadonlyMap<string, StoredKey>>;
   readonly write: (changes: readonly ConditionalWrite[]) => Promise<readonly WriteOutcome[]>;
 }
@@ -21,10 +21,10 @@ const limits = { ...etcdTxnLimits, maxOps: etcdTxnLimits.maxOps - 2 };
  * or a crash stops halfway, and can leave records of unused hosts, which anybody may claim.
  * @returns one outcome for each change
  */
-export async function writeWithHostClaim(
+export async function writeWithDomainClaim(
   { keys, read, write }: Access,
   changes: readonly ConditionalWrite[],
-  { lastClaim, owners }: HostClaim,
+  { lastClaim, owners }: RouteClaimWrite,
 ): Promise<readonly WriteOutcome[]> {
   const found = await read([...owners.keys()].map((host) => keys.route(host)));
   const hosts = [...owners].flatMap(([host, project]) => {
@@ -58,7 +58,7 @@ async function isOutdated(
 }
 
 function together(
-  keys: Keys,
+  keys: EtcdKeyBuilder,
   batch: readonly ConditionalWrite[],
   lastClaim: Revision,
 ): ConditionalWrite {

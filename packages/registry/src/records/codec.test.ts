@@ -56,7 +56,7 @@ const examples = {
   placement: codec.encodePlacement(set(change.placement), 'nonce'),
   machine: codec.encodePresence({ ...facts('m1'), awaySince: 5 }, 'token'),
   settings: codec.encodeSettings({ machine: 'm1', metadata: { a: 'b', c: null } }, 'nonce'),
-  state: codec.encodeState(report('x.service', { invocationId: null, problem: 'refused' })),
+  state: codec.encodeUnitState(report('x.service', { invocationId: null, problem: 'refused' })),
   leader: encodeLeader({ machine: 'm1', apiUrl: null }, 'nonce'),
   cluster: codec.encodeCluster('id', 1),
   audit: encodeAudit(auditEntries),
@@ -70,7 +70,7 @@ const parsers = {
   placement: (value: string) => codec.parsePlacement('x.service', stored(value)),
   machine: (value: string) => codec.parsePresence('m1', stored(value)),
   settings: (value: string) => codec.parseSettings('m1', stored(value)),
-  state: (value: string) => codec.parseState(at, stored(value)),
+  state: (value: string) => codec.parseUnitState(at, stored(value)),
   leader: (value: string) => parseLeader(stored(value)),
   cluster: (value: string) => codec.parseCluster(stored(value)),
   audit: (value: string) => parseAudit(stored(value)),
@@ -219,11 +219,11 @@ test('what becomes of a unit when its machine is cut off, and that it is to leav
 
 test('how a service failed is kept; states from before that are read as well', () => {
   const failing = { exit: { code: 'dumped', status: 11 }, flapping: 7 } as const;
-  const value = codec.encodeState(report('x.service', failing));
-  expect(codec.parseState(at, stored(value))).toMatchObject({ record: failing });
+  const value = codec.encodeUnitState(report('x.service', failing));
+  expect(codec.parseUnitState(at, stored(value))).toMatchObject({ record: failing });
   const { exit, flapping, ...before } = JSON.parse(value);
   expect({ exit, flapping }).toEqual(failing);
-  const parsed = codec.parseState(at, stored(JSON.stringify(before)));
+  const parsed = codec.parseUnitState(at, stored(JSON.stringify(before)));
   expect(Object.keys(parsed.type === 'parsed' ? parsed.record : {})).not.toContain('exit');
   expect(parsed.type).toBe('parsed');
 });
@@ -242,10 +242,10 @@ test.each([
   ['with a later code', { problem: notSet, problemDetails: { code: 'later' } }, undefined],
 ])('a problem %s is read', (_, fields, details) => {
   const value = JSON.stringify({
-    ...JSON.parse(codec.encodeState(report('x.service'))),
+    ...JSON.parse(codec.encodeUnitState(report('x.service'))),
     ...fields,
   });
-  const parsed = codec.parseState(at, stored(value));
+  const parsed = codec.parseUnitState(at, stored(value));
   expect(parsed.type === 'parsed' && parsed.record.problemDetails).toEqual(details);
 });
 

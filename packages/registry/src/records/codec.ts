@@ -1,6 +1,6 @@
 import {
   desiredStates,
-  factsOf,
+  unitFactsOf,
   packingStrategies,
   parseRecord,
   rebootNeedValues,
@@ -15,9 +15,9 @@ import type {
   MachineLoss,
   Machine,
   PerMachineCounters,
-  MachineSettings,
+  OperatorMetadata,
   MachineOsStatus,
-  Parsed,
+  ParseResult,
   Placement,
   Policy,
   Revision,
@@ -30,10 +30,10 @@ import {
   isOnceRecord,
   isRecordWithTrees,
   readDesiredState,
-  readRun,
+  readOnceJobRun,
 } from './run-codec.ts';
 import * as field from './fields.ts';
-import { namedCodec, pickFields, plainCodec } from './table-codec.ts';
+import { namedCodec, pickFields, singletonCodec } from './table-codec.ts';
 
 /*
  * Encodes and parses the JSON values of records, which omit what the key and its revisions say.
@@ -41,7 +41,7 @@ import { namedCodec, pickFields, plainCodec } from './table-codec.ts';
  */
 
 /** Stored under `cluster`. Writes compare `createRevision`, so they fail in another store. */
-export interface ClusterRecord {
+export interface ClusterIdRecord {
   readonly id: string;
   readonly format: number;
   readonly createRevision: Revision;
@@ -62,7 +62,7 @@ export function encodeCluster(id: string, format: number): string {
   return JSON.stringify({ id, format });
 }
 
-export function parseCluster(stored: StoredKey): Parsed<ClusterRecord> {
+export function parseCluster(stored: StoredKey): ParseResult<ClusterIdRecord> {
   return parseRecord(stored.value, (f) => ({
     id: f.matching('id', /./, 'an id'),
     format: f.count('format'),
@@ -78,8 +78,8 @@ export function encodeUnit(
 ): string {
   const { hash: fileHash, desiredState, restarts, perMachine, rolling, project, origin } = set;
   // Only services can have `Once=` and `Files=`, so any service name will do for parsing them.
-  const { isOnce, trees } = factsOf('job.service', set.file);
-  const hasRouting = factsOf(name, set.file).routing.routingOption !== undefined;
+  const { isOnce, trees } = unitFactsOf('job.service', set.file);
+  const hasRouting = unitFactsOf(name, set.file).routing.routingOption !== undefined;
   const hasTrees = trees.length > 0;
   return JSON.stringify({
     hash: fileHash,
@@ -94,7 +94,7 @@ export function encodeUnit(
   });
 }
 
-export function parseUnit(name: string, stored: StoredKey): Parsed<Unit> {
+export function parseUnit(name: string, stored: StoredKey): ParseResult<Unit> {
   return parseRecord(stored.value, (f) => ({
     name,
     hash: f.matching('hash', hash, hashWords),
@@ -146,7 +146,7 @@ export function encodeAssignment(a: Omit<Assignment, 'modRevision'>, nonce: stri
 export function parseAssignment(
   at: { readonly machine: string; readonly unit: string },
   stored: StoredKey,
-): Parsed<Assignment> {
+): ParseResult<Assignment> {
   return parseRecord(stored.value, (f) => {
     const starts = f.optionalCount('starts');
     const credentialRevision = f.optionalCount('credentialRevision');
@@ -170,8 +170,8 @@ export function parseAssignment(
       ...f.optionalCounts('stamp'),
       ...(f.isMarked('wasUp') ? { wasUp: true } : {}),
       ...(isRecordWithTrees(f) ? { hasTrees: true } : {}),
-      ...(isOnceRecord(f) ? { run: null, ...f.optionalPart('run', readRun) } : {}),
-      ...field.readTime(f),
+      ...(isOnceRecord(f) ? { run: null, ...f.optionalPart('run', readOnceJobRun) } : {}),
+      ...field.readTimestampField(f),
     };
   });
 }
@@ -188,7 +188,7 @@ export const { encode: encodePlacement, parse: parsePlacement } = namedCodec<Pla
   },
 );
 
-const capacityFields: field.Table<Capacity> = {
+const capacityFields: field.FieldReaderTable<Capacity> = {
   cpus: field.amount,
   memoryBytes: field.amount,
   diskBytes: field.optional(field.count),
@@ -199,7 +199,7 @@ const capacityFields: field.Table<Capacity> = {
   ),
 };
 
-const systemFields: field.Table<MachineOsStatus> = {
+const systemFields: field.FieldReaderTable<MachineOsStatus> = {
   // An unknown value from a later version is read as `unknown`.
   rebootNeed: (f, name) => rebootNeedValues.find((word) => word === f.text(name)) ?? 'unknown',
   since: field.optional(field.count),
@@ -213,7 +213,7 @@ const systemFields: field.Table<MachineOsStatus> = {
   goesDown: field.trueOrAbsent,
 };
 
-const machineFields: field.Table<Omit<Machine, 'id' | 'modRevision'>> = {
+const machineFields: field.FieldReaderTable<Omit<Machine, 'id' | 'modRevision'>> = {
   bootId: field.text,
   hostname: field.text,
   address: field.nullable(field.text),
@@ -250,34 +250,34 @@ export function encodePresence(machine: Omit<Machine, 'modRevision'>, token: str
 export function parsePresence(
   id: string,
   { value, modRevision }: StoredKey,
-): Parsed<PresenceRecord> {
+): ParseResult<PresenceRecord> {
   return parseRecord(value, (f) => ({
     machine: { id, ...readMachine(f), modRevision },
     token: f.text('token'),
   }));
 }
 
-export function parseMachine(id: string, stored: StoredKey): Parsed<Machine> {
+export function parseMachine(id: string, stored: StoredKey): ParseResult<Machine> {
   const parsed = parsePresence(id, stored);
   return parsed.type === 'malformed' ? parsed : { type: 'parsed', record: parsed.record.machine };
 }
 
 export const { encode: encodeSettings, parse: parseSettings } = namedCodec<
-  MachineSettings,
+  OperatorMetadata,
   'machine'
 >('machine', {
   metadata: (f, name) => f.textsOrNulls(name),
   origin: field.optional(field.origin),
 });
 
-export const { encode: encodeBrake, parse: parseBrake } = plainCodec<Brake>({
+export const { encode: encodeBrake, parse: parseBrake } = singletonCodec<Brake>({
   isOn: field.flag,
   machines: field.texts,
   reason: field.text,
   at: field.count,
 });
 
-export const { encode: encodePolicy, parse: parsePolicy } = plainCodec<Policy>({
+export const { encode: encodePolicy, parse: parsePolicy } = singletonCodec<Policy>({
   placement: field.oneOf(packingStrategies),
   // An unknown value from a later version is treated as absent.
   rebalance: (f, name) => (f.optionalText(name) === 'auto' ? 'auto' : undefined),

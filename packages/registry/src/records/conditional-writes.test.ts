@@ -1,9 +1,9 @@
 import { StoreUnavailableError } from '@muster/core';
-import { batchWrites, writeChanges } from './conditional-writes.ts';
+import { batchWrites, commitWritesInBatches } from './conditional-writes.ts';
 import type { ConditionalWrite } from './conditional-writes.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { parseAudit } from './audit-codec.ts';
-import { get, oneKey } from '../store/store.ts';
+import { get, singleKeyRange } from '../store/store.ts';
 import type { Compare, Put, Store } from '../store/store.ts';
 
 const limits = { maxOps: 8, maxBytes: 2000 };
@@ -122,7 +122,7 @@ describe('a write whose answer is lost', () => {
 
   test.each([[true], [false]])('is recognised as ours (sent again: %s)', async (isSentAgain) => {
     const store = losingFirstAnswer(new MemoryStore().connect('test'), isSentAgain);
-    const outcomes = await writeChanges({ store, fence, auditKey, changes: [ours()] });
+    const outcomes = await commitWritesInBatches({ store, fence, auditKey, changes: [ours()] });
     expect(outcomes).toEqual([{ type: 'written', revision: 2 }]);
   });
 
@@ -130,7 +130,7 @@ describe('a write whose answer is lost', () => {
     const memory = new MemoryStore();
     memory.put('a', '{"nonce":"n2"}');
     const store = losingFirstAnswer(memory.connect('test'), true);
-    expect(await writeChanges({ store, fence, auditKey, changes: [ours()] })).toEqual([
+    expect(await commitWritesInBatches({ store, fence, auditKey, changes: [ours()] })).toEqual([
       { type: 'conflict' },
     ]);
   });
@@ -139,7 +139,7 @@ describe('a write whose answer is lost', () => {
     const memory = new MemoryStore();
     memory.put('a', 'x');
     const store = losingFirstAnswer(memory.connect('test'), false);
-    const writing = writeChanges({ store, fence, auditKey, changes: [ours()] });
+    const writing = commitWritesInBatches({ store, fence, auditKey, changes: [ours()] });
     await expect(writing).rejects.toThrow(StoreUnavailableError);
   });
 });
@@ -153,9 +153,10 @@ test('the audit record names what was removed in its transaction, and not what w
     return { ...destroying(key), expect: new Map([[key, key === 'b' ? 99 : i + 2]]) };
   });
   const store = memory.connect('test');
-  const outcomes = await writeChanges({ store, fence, auditKey, changes });
+  const outcomes = await commitWritesInBatches({ store, fence, auditKey, changes });
   expect(outcomes.map(({ type }) => type)).toEqual(['written', 'conflict', 'written']);
-  const [stored] = (await store.txn({ success: [get(oneKey(auditKey))] })).gets[0]?.keys ?? [];
+  const [stored] =
+    (await store.txn({ success: [get(singleKeyRange(auditKey))] })).gets[0]?.keys ?? [];
   if (stored === undefined) throw new Error('there is no audit record');
   expect(parseAudit(stored)).toEqual({
     type: 'parsed',
@@ -169,7 +170,7 @@ test('when the fence does not hold nothing more is written', async () => {
   memory.put('fence', 'somebody');
   const store = memory.connect('test');
   const changes = [change('a'), change('b')];
-  expect(await writeChanges({ store, fence, auditKey, changes })).toEqual([
+  expect(await commitWritesInBatches({ store, fence, auditKey, changes })).toEqual([
     { type: 'fenced' },
     { type: 'fenced' },
   ]);

@@ -1,7 +1,7 @@
 import { InvalidInputError, StoreFullError, StoreUnavailableError } from '@muster/core';
-import type { AuditEntry, Revision } from '@muster/core';
+import type { RemovalAuditEntry, Revision } from '@muster/core';
 import { encodeAudit } from './audit-codec.ts';
-import { get, oneKey, put, remove, unchanged } from '../store/store.ts';
+import { get, singleKeyRange, put, remove, unchanged } from '../store/store.ts';
 import type { Compare, Delete, Put, Store, StoredKey } from '../store/store.ts';
 import { newNonce } from '../store/nonce.ts';
 
@@ -19,7 +19,7 @@ export interface ConditionalWrite {
    */
   readonly nonce: string | null;
   /** Entries for the audit record, which is part of the same transaction. */
-  readonly audit?: readonly AuditEntry[];
+  readonly audit?: readonly RemovalAuditEntry[];
 }
 
 /** Writes one record if it still has the expected revision, or removes it if `record` is null. */
@@ -148,7 +148,9 @@ interface WriteOptions {
  * @throws {StoreUnavailableError} it is not known what was written
  * @throws {InvalidInputError} one change exceeds etcd's limits; those before it were written
  */
-export async function writeChanges(options: WriteOptions): Promise<readonly WriteOutcome[]> {
+export async function commitWritesInBatches(
+  options: WriteOptions,
+): Promise<readonly WriteOutcome[]> {
   const numbered = options.changes.map((change, index) => ({ index, ...change }));
   const outcomes: WriteOutcome[] = numbered.map(() => ({ type: 'fenced' }));
   let full: StoreFullError | null = null;
@@ -226,7 +228,7 @@ async function writeBatch<T extends ConditionalWrite>(
       .map((one) => [one.key, one.createRevision]),
   );
   const look = [...fences.map(({ key }) => key), ...expected.keys(), ...kept.keys()].map((key) =>
-    get(oneKey(key)),
+    get(singleKeyRange(key)),
   );
   const compare = [...expected].map(([key, revision]) => unchanged(key, revision));
   for (const [key, equals] of kept) compare.push({ target: 'create', key, equals });

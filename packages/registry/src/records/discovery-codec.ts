@@ -4,8 +4,8 @@ import type {
   Credential,
   CredentialWrite,
   StickyHome,
-  StickyHomeContent,
-  Parsed,
+  StickyHomeFields,
+  ParseResult,
 } from '@muster/core';
 import { put, remove } from '../store/store.ts';
 import type { Delete, Put, StoredKey } from '../store/store.ts';
@@ -37,7 +37,7 @@ export const parseHome = homeCodec.parse;
 /** Returns the operation that stores a home, or removes the record if `home` is null. */
 export function putOrRemoveHome(
   key: string,
-  home: StickyHomeContent | null,
+  home: StickyHomeFields | null,
   nonce: string,
 ): Put | Delete {
   return home === null ? remove(key) : put(key, homeCodec.encode(home, nonce));
@@ -54,7 +54,7 @@ export function encodeCredential(write: CredentialWrite, nonce: string): string 
     restartRevision,
     restartsImports,
     certificate,
-    formerSlot: formerValueSlotOf(write),
+    formerSlot: previousCredentialSlot(write),
     isOnTrial: isOnTrial === true || undefined,
     rollback,
     nonce,
@@ -62,7 +62,10 @@ export function encodeCredential(write: CredentialWrite, nonce: string): string 
 }
 
 /** Picks which of two slots holds the previous value: a new one goes to the slot not in use. */
-export function formerValueSlotOf({ former, previous }: CredentialWrite): Credential['formerSlot'] {
+export function previousCredentialSlot({
+  former,
+  previous,
+}: CredentialWrite): Credential['formerSlot'] {
   if (former === 'same') return previous?.formerSlot;
   return former && (previous?.formerSlot === 'a' ? 'b' : 'a');
 }
@@ -70,7 +73,7 @@ export function formerValueSlotOf({ former, previous }: CredentialWrite): Creden
 export function parseCredential(
   name: string,
   stored: Pick<StoredKey, 'value' | 'modRevision'>,
-): Parsed<Credential> {
+): ParseResult<Credential> {
   return parseRecord(stored.value, (f) => ({
     name,
     size: f.count('size'),

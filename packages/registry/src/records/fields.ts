@@ -4,7 +4,7 @@ import type { JsonFields, Origin } from '@muster/core';
 type Reader<T> = (f: JsonFields, name: string) => T;
 
 /** Has a reader for each field of `T`. The compiler also requires one for each optional field. */
-export type Table<T> = { readonly [Name in keyof Required<T>]: Reader<T[Name]> };
+export type FieldReaderTable<T> = { readonly [Name in keyof Required<T>]: Reader<T[Name]> };
 
 export const text: Reader<string> = (f, name) => f.text(name);
 export const texts: Reader<string[]> = (f, name) => f.listOfTexts(name);
@@ -26,7 +26,7 @@ export function nullable<T>(read: Reader<T>): Reader<T | null> {
   return (f, name) => (f.isNull(name) ? null : read(f, name));
 }
 
-export function object<T>(table: NoInfer<Table<T>>): Reader<T> {
+export function object<T>(table: NoInfer<FieldReaderTable<T>>): Reader<T> {
   return objectWith(tableReader(table));
 }
 
@@ -34,13 +34,13 @@ export function objectWith<T>(read: (f: JsonFields) => T): Reader<T> {
   return (f, name) => read(f.object(name));
 }
 
-export function objects<T>(table: NoInfer<Table<T>>): Reader<readonly T[]> {
+export function objects<T>(table: NoInfer<FieldReaderTable<T>>): Reader<readonly T[]> {
   const read = tableReader<T>(table);
   return (f, name) => f.objects(name).map((each) => read(each));
 }
 
 /** Returns a function that reads the fields of a table, in its order, and adds them to `record`. */
-export function tableReader<T>(table: Table<T>): (f: JsonFields, record?: object) => T {
+export function tableReader<T>(table: FieldReaderTable<T>): (f: JsonFields, record?: object) => T {
   const entries = Object.entries<Reader<unknown>>(table).map(([name, read]) => ({ name, read }));
   return (f, record = {}) => {
     for (const { name, read } of entries) {
@@ -53,11 +53,15 @@ export function tableReader<T>(table: Table<T>): (f: JsonFields, record?: object
 
 export function readOrigin(f: JsonFields): Origin {
   const commit = f.optionalText('commit');
-  return { by: f.text('by'), ...(commit === undefined ? undefined : { commit }), ...readTime(f) };
+  return {
+    by: f.text('by'),
+    ...(commit === undefined ? undefined : { commit }),
+    ...readTimestampField(f),
+  };
 }
 
 /** Reads the optional `at`. This runs for most records, and is faster than `optionalCounts`. */
-export function readTime(f: JsonFields): { at?: number } {
+export function readTimestampField(f: JsonFields): { at?: number } {
   const at = f.optionalCount('at');
   return at === undefined ? {} : { at };
 }

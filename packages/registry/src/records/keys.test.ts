@@ -1,8 +1,8 @@
 import { InvalidInputError } from '@muster/core';
-import { keysOf } from './keys.ts';
+import { createKeyBuilder } from './keys.ts';
 import { isInRange } from '../store/store.ts';
 
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 
 test.each([
   ['the cluster record', keys.cluster, '/muster/cluster', { type: 'cluster' }],
@@ -130,7 +130,7 @@ test.each([
 test.each(['', 'muster', '/muster/', '/', '/a//b', '/a b'])(
   'the prefix %j is refused',
   (prefix) => {
-    expect(() => keysOf(prefix)).toThrow(InvalidInputError);
+    expect(() => createKeyBuilder(prefix)).toThrow(InvalidInputError);
   },
 );
 

@@ -1,24 +1,24 @@
 import { InvalidInputError } from '@muster/core';
-import { keysUnder } from '../store/store.ts';
+import { prefixRange } from '../store/store.ts';
 import type { KeyRange } from '../store/store.ts';
 import type { KeyParts, RecordKind } from './kind.ts';
-import { kinds } from './kinds.ts';
-import type { KindName, Kinds } from './kinds.ts';
+import { recordKinds } from './kinds.ts';
+import type { RecordKindName, RecordKinds } from './kinds.ts';
 
 /** The key of a single record, or a function that builds a key from its parts. */
 type KeyBuilder<Names extends readonly string[]> = Names extends []
   ? string
   : (...parts: { [I in keyof Names]: KeyParts<Names[I]>[Names[I]] }) => string;
 
-type KindKeys = { readonly [K in KindName]: KeyBuilder<Kinds[K]['names']> };
+type KindKeys = { readonly [K in RecordKindName]: KeyBuilder<RecordKinds[K]['names']> };
 
 /** Builds the keys of all records. Each kind in kinds.ts has a member, like `keys.unit(name)`. */
-export interface Keys extends KindKeys {
+export interface EtcdKeyBuilder extends KindKeys {
   readonly all: KeyRange;
   /** Returns the keys of a kind, or only those whose first part is `first`. */
-  range(kind: KindName, first?: string): KeyRange;
+  range(kind: RecordKindName, first?: string): KeyRange;
   /** Splits a key into its kind and parts. Those of other prefixes or versions are `unknown`. */
-  path(key: string): KeyPath;
+  path(key: string): ParsedKey;
   /** CAs and tokens are stored outside of `all`, so that no list, event or worker can read them. */
   readonly authorities: string;
   readonly routeAuthority: string;
@@ -29,17 +29,18 @@ export interface Keys extends KindKeys {
   credentialValue(name: string): string;
 }
 
-export type KeyPathOf<K extends KindName> = { readonly type: K } & KeyParts<
-  Kinds[K]['names'][number]
+export type ParsedKeyOf<K extends RecordKindName> = { readonly type: K } & KeyParts<
+  RecordKinds[K]['names'][number]
 >;
-export type KeyPath = { [K in KindName]: KeyPathOf<K> }[KindName] | { readonly type: 'unknown' };
+export type ParsedKey =
+  { [K in RecordKindName]: ParsedKeyOf<K> }[RecordKindName] | { readonly type: 'unknown' };
 
-const entries: readonly (readonly [string, RecordKind])[] = Object.entries(kinds);
+const entries: readonly (readonly [string, RecordKind])[] = Object.entries(recordKinds);
 const byHead = new Map(entries.map(([type, { head, names }]) => [head, { type, names }]));
 const unknown = { type: 'unknown' } as const;
 
 /** @throws {InvalidInputError} if the prefix does not look like `/muster` */
-export function keysOf(prefix: string): Keys {
+export function createKeyBuilder(prefix: string): EtcdKeyBuilder {
   if (!/^(\/[\w.-]+)+$/.test(prefix)) {
     throw new InvalidInputError(
       `etcd prefix "${prefix}": it must look like /muster (begin with a slash, not end with one)`,
@@ -53,21 +54,21 @@ export function keysOf(prefix: string): Keys {
   });
   return {
     ...(Object.fromEntries(builders) as KindKeys),
-    all: keysUnder(under),
+    all: prefixRange(under),
     range: (kind, first) =>
-      keysUnder(`${under}${kinds[kind].head}/${first === undefined ? '' : `${first}/`}`),
+      prefixRange(`${under}${recordKinds[kind].head}/${first === undefined ? '' : `${first}/`}`),
     path: (key) => (key.startsWith(under) ? parsePath(key, under.length) : unknown),
     authorities: `${prefix}.ca/authorities`,
     routeAuthority: `${prefix}.ca/routes`,
     accountKey: `${prefix}.ca/acme`,
     token: (hash) => `${prefix}.ca/token/${hash}`,
-    tokens: keysUnder(`${prefix}.ca/token/`),
+    tokens: prefixRange(`${prefix}.ca/token/`),
     credentialValue: (name) => `${prefix}.credentials/${name}`,
   };
 }
 
 /** Parses a key without splitting it into an array, because this runs for each key that is read. */
-function parsePath(key: string, start: number): KeyPath {
+function parsePath(key: string, start: number): ParsedKey {
   let end = endOfPart(key, start);
   let kind = byHead.get(key.slice(start, end));
   if (kind === undefined) [kind, end] = [byHead.get(key.slice(start)), key.length];
@@ -81,7 +82,7 @@ function parsePath(key: string, start: number): KeyPath {
     if (name === 'number' && !/^[1-9]\d{0,14}$/.test(part)) return unknown;
     path[name] = name === 'number' ? Number(part) : part;
   }
-  return end === key.length ? (path as KeyPath) : unknown;
+  return end === key.length ? (path as ParsedKey) : unknown;
 }
 
 function endOfPart(key: string, from: number): number {

@@ -1,4 +1,4 @@
-import type { ChangedRecords, ClusterSnapshot, Parsed } from '@muster/core';
+import type { ChangedRecords, ClusterSnapshot, ParseResult } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 
 /** The variable parts of a key, by name. The part `number` is a positive integer. */
@@ -32,31 +32,36 @@ export interface RecordKind<
   /** The key parts by which the snapshot's outer and inner maps index the records. */
   readonly outer?: string;
   readonly inner?: string;
-  parse(parts: KeyParts<Names[number]>, stored: StoredKey): Parsed<T>;
+  parse(parts: KeyParts<Names[number]>, stored: StoredKey): ParseResult<T>;
 }
 
 /** Describes a record that exists once, with the key `head`. */
-export function singleKind<T, const U extends Uses>(
+export function singletonRecordKind<T, const U extends Uses>(
   head: string,
-  parse: (stored: StoredKey) => Parsed<T>,
+  parse: (stored: StoredKey) => ParseResult<T>,
   uses: U,
 ): NoInfer<RecordKind<[], T> & U> {
   return { head, names: [], parse: (_, stored) => parse(stored), ...uses };
 }
 
 /** Describes records with the key `head/<name>`. */
-export function namedKind<Name extends string, T, const U extends Uses>(
+export function namedRecordKind<Name extends string, T, const U extends Uses>(
   [head, name]: readonly [string, Name],
-  parse: (name: KeyParts<Name>[Name], stored: StoredKey) => Parsed<T>,
+  parse: (name: KeyParts<Name>[Name], stored: StoredKey) => ParseResult<T>,
   uses: U,
 ): NoInfer<RecordKind<[Name], T> & U> {
   return { head, names: [name], outer: name, parse: (at, s) => parse(at[name], s), ...uses };
 }
 
 /** Describes records with the key `head/<first>/<second>`. Snapshots index them by unit first. */
-export function pairedKind<First extends string, Second extends string, T, const U extends Uses>(
+export function twoPartRecordKind<
+  First extends string,
+  Second extends string,
+  T,
+  const U extends Uses,
+>(
   [head, first, second]: readonly [string, First, Second],
-  parse: (parts: KeyParts<NoInfer<First | Second>>, stored: StoredKey) => Parsed<T>,
+  parse: (parts: KeyParts<NoInfer<First | Second>>, stored: StoredKey) => ParseResult<T>,
   uses: U,
 ): NoInfer<RecordKind<[First, Second], T> & U> {
   const [outer, inner] = second === 'unit' ? [second, first] : [first, second];
@@ -66,6 +71,6 @@ export function pairedKind<First extends string, Second extends string, T, const
 export type RecordOf<K extends RecordKind> = K extends RecordKind<K['names'], infer T> ? T : never;
 
 /** Returns the parsed record, or null if the key does not exist or its value is damaged. */
-export function recordOrNull<T>(parsed: Parsed<T> | undefined): T | null {
+export function recordOrNull<T>(parsed: ParseResult<T> | undefined): T | null {
   return parsed?.type === 'parsed' ? parsed.record : null;
 }

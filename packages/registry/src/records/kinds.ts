@@ -1,18 +1,18 @@
-import type { Parsed, RecordChange } from '@muster/core';
+import type { ParseResult, RecordChange } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 import { parseHolder } from './access-codec.ts';
-import { parseChange } from './change-codec.ts';
+import { parseRollingChange } from './change-codec.ts';
 import { parseAudit } from './audit-codec.ts';
 import * as codec from './codec.ts';
 import { parseAddress, parseCredential, parseHome } from './discovery-codec.ts';
-import { namedKind, pairedKind, singleKind } from './kind.ts';
+import { namedRecordKind, twoPartRecordKind, singletonRecordKind } from './kind.ts';
 import type { RecordKind } from './kind.ts';
 import { parseLeader } from './leader-codec.ts';
-import { parseLimits, parseProject, parseRevision } from './project-codec.ts';
+import { parseLimits, parseProject, parseProjectRevision } from './project-codec.ts';
 import { parseMaintenance, parseServerTurn } from './maintenance-codec.ts';
 import { parseMoves, parseRebalance } from './move-codec.ts';
 import { parseNotified, parseNotify } from './notify-codec.ts';
-import { parseRelease, parseRestore } from './restore-codec.ts';
+import { parseKeptCopyRelease, parseRestore } from './restore-codec.ts';
 import {
   parseAcmeAccount,
   parseProxiedPorts,
@@ -20,102 +20,112 @@ import {
   parseRouteHost,
 } from './route-codec.ts';
 import { parseRuns } from './run-codec.ts';
-import { parseState } from './state-codec.ts';
+import { parseUnitState } from './state-codec.ts';
 import { parseTimer } from './timer-codec.ts';
-import { parseCopy, parseKeepers, parseTree } from './tree-codec.ts';
+import { parseTreeCopy, parseKeepers, parseTree } from './tree-codec.ts';
 import { parseUpdateGroup } from './update-codec.ts';
 
 const hasEvents = true;
-const asText = ({ value }: StoredKey): Parsed<string> => ({ type: 'parsed', record: value });
+const asText = ({ value }: StoredKey): ParseResult<string> => ({ type: 'parsed', record: value });
 
 /**
  * All kinds of records below the prefix. Keys, snapshots and the history follow from this table,
  * and the type checker compares it with the interfaces in core. docs/internals/records.md says who
  * writes each kind.
  */
-export const kinds = {
-  cluster: singleKind('cluster', codec.parseCluster, {}),
-  leader: singleKind('leader', parseLeader, { field: 'leader', hasEvents }),
-  audit: singleKind('audit', parseAudit, { hasEvents }),
-  brake: singleKind('brake', codec.parseBrake, { field: 'brake', hasEvents }),
-  policy: singleKind('policy', codec.parsePolicy, { field: 'policy', hasEvents }),
-  rebalance: singleKind('rebalance', parseRebalance, { field: 'rebalance', hasEvents }),
-  moves: singleKind('moves', parseMoves, { field: 'moves' }),
-  lastClaim: singleKind('last-claim', asText, {}),
-  lastCordon: singleKind('last-cordon', asText, {}),
-  unit: namedKind(['unit', 'unit'], codec.parseUnit, {
+export const recordKinds = {
+  cluster: singletonRecordKind('cluster', codec.parseCluster, {}),
+  leader: singletonRecordKind('leader', parseLeader, { field: 'leader', hasEvents }),
+  audit: singletonRecordKind('audit', parseAudit, { hasEvents }),
+  brake: singletonRecordKind('brake', codec.parseBrake, { field: 'brake', hasEvents }),
+  policy: singletonRecordKind('policy', codec.parsePolicy, { field: 'policy', hasEvents }),
+  rebalance: singletonRecordKind('rebalance', parseRebalance, { field: 'rebalance', hasEvents }),
+  moves: singletonRecordKind('moves', parseMoves, { field: 'moves' }),
+  lastClaim: singletonRecordKind('last-claim', asText, {}),
+  lastCordon: singletonRecordKind('last-cordon', asText, {}),
+  unit: namedRecordKind(['unit', 'unit'], codec.parseUnit, {
     field: 'units',
     changed: 'units',
     hasEvents,
   }),
-  file: namedKind(['file', 'hash'], (_, s) => asText(s), { field: 'files', changed: 'files' }),
-  placement: namedKind(['placement', 'unit'], codec.parsePlacement, {
+  file: namedRecordKind(['file', 'hash'], (_, s) => asText(s), {
+    field: 'files',
+    changed: 'files',
+  }),
+  placement: namedRecordKind(['placement', 'unit'], codec.parsePlacement, {
     field: 'placements',
     changed: 'units',
   }),
-  home: namedKind(['home', 'unit'], parseHome, { field: 'homes', changed: 'units', hasEvents }),
-  runs: namedKind(['runs', 'unit'], parseRuns, { field: 'runs', changed: 'units' }),
-  timer: namedKind(['timer', 'unit'], (_, s) => parseTimer(s), { field: 'timers' }),
-  change: namedKind(['change', 'name'], parseChange, {
+  home: namedRecordKind(['home', 'unit'], parseHome, {
+    field: 'homes',
+    changed: 'units',
+    hasEvents,
+  }),
+  runs: namedRecordKind(['runs', 'unit'], parseRuns, { field: 'runs', changed: 'units' }),
+  timer: namedRecordKind(['timer', 'unit'], (_, s) => parseTimer(s), { field: 'timers' }),
+  change: namedRecordKind(['change', 'name'], parseRollingChange, {
     field: 'changes',
     changed: 'changes',
     hasEvents,
   }),
-  assignment: pairedKind(['assignment', 'machine', 'unit'], codec.parseAssignment, {
+  assignment: twoPartRecordKind(['assignment', 'machine', 'unit'], codec.parseAssignment, {
     field: 'assignments',
     changed: 'assignments',
     hasEvents,
   }),
-  state: pairedKind(['state', 'machine', 'unit'], parseState, {
+  state: twoPartRecordKind(['state', 'machine', 'unit'], parseUnitState, {
     field: 'states',
     changed: 'states',
     hasEvents,
   }),
-  address: pairedKind(['address', 'unit', 'machine'], parseAddress, {
+  address: twoPartRecordKind(['address', 'unit', 'machine'], parseAddress, {
     field: 'addresses',
     changed: 'addresses',
   }),
-  machine: namedKind(['machine', 'machine'], codec.parseMachine, {
+  machine: namedRecordKind(['machine', 'machine'], codec.parseMachine, {
     field: 'machines',
     changed: 'machines',
     hasEvents,
   }),
-  settings: namedKind(['machine-settings', 'machine'], codec.parseSettings, {
+  settings: namedRecordKind(['machine-settings', 'machine'], codec.parseSettings, {
     field: 'settings',
     changed: 'machines',
     hasEvents,
   }),
-  maintenance: namedKind(['maintenance', 'machine'], parseMaintenance, {
+  maintenance: namedRecordKind(['maintenance', 'machine'], parseMaintenance, {
     field: 'maintenance',
     changed: 'machines',
     hasEvents,
   }),
-  loss: namedKind(['loss', 'machine'], codec.parseLoss, { field: 'losses', hasEvents }),
-  told: namedKind(['told', 'machine'], (_, s) => asText(s), {}),
-  updates: namedKind(['updates', 'group'], parseUpdateGroup, { field: 'updateGroups', hasEvents }),
-  project: namedKind(['project', 'project'], parseProject, { field: 'projects', hasEvents }),
-  limits: namedKind(['limits', 'project'], parseLimits, { field: 'limits' }),
-  revision: pairedKind(['revision', 'project', 'number'], parseRevision, {
+  loss: namedRecordKind(['loss', 'machine'], codec.parseLoss, { field: 'losses', hasEvents }),
+  told: namedRecordKind(['told', 'machine'], (_, s) => asText(s), {}),
+  updates: namedRecordKind(['updates', 'group'], parseUpdateGroup, {
+    field: 'updateGroups',
+    hasEvents,
+  }),
+  project: namedRecordKind(['project', 'project'], parseProject, { field: 'projects', hasEvents }),
+  limits: namedRecordKind(['limits', 'project'], parseLimits, { field: 'limits' }),
+  revision: twoPartRecordKind(['revision', 'project', 'number'], parseProjectRevision, {
     field: 'projectRevisions',
     hasEvents,
   }),
-  restore: singleKind('restore', parseRestore, { field: 'restore', hasEvents }),
-  release: pairedKind(['release', 'machine', 'unit'], parseRelease, {
+  restore: singletonRecordKind('restore', parseRestore, { field: 'restore', hasEvents }),
+  release: twoPartRecordKind(['release', 'machine', 'unit'], parseKeptCopyRelease, {
     field: 'releases',
     changed: 'states',
   }),
-  serverTurn: singleKind('roster/turn', parseServerTurn, { field: 'serverTurn' }),
-  keepers: singleKind('keepers', parseKeepers, { field: 'keepers' }),
-  tree: namedKind(['tree', 'digest'], parseTree, { field: 'trees' }),
-  copy: pairedKind(['copy', 'machine', 'digest'], parseCopy, { field: 'treeCopies' }),
-  route: namedKind(['route', 'host'], parseRouteHost, { field: 'routes' }),
-  acme: singleKind('acme', parseAcmeAccount, { field: 'acme' }),
-  notify: singleKind('notify', parseNotify, { field: 'notify' }),
-  notified: singleKind('notified', parseNotified, { field: 'notified' }),
-  proxy: namedKind(['proxy', 'machine'], parseProxyReport, { field: 'proxies' }),
-  proxied: pairedKind(['proxied', 'entry', 'machine'], (_, s) => parseProxiedPorts(s), {}),
-  holder: namedKind(['certificate', 'name'], (_, s) => parseHolder(s), { hasEvents }),
-  credential: namedKind(['credential', 'name'], parseCredential, {
+  serverTurn: singletonRecordKind('roster/turn', parseServerTurn, { field: 'serverTurn' }),
+  keepers: singletonRecordKind('keepers', parseKeepers, { field: 'keepers' }),
+  tree: namedRecordKind(['tree', 'digest'], parseTree, { field: 'trees' }),
+  copy: twoPartRecordKind(['copy', 'machine', 'digest'], parseTreeCopy, { field: 'treeCopies' }),
+  route: namedRecordKind(['route', 'host'], parseRouteHost, { field: 'routes' }),
+  acme: singletonRecordKind('acme', parseAcmeAccount, { field: 'acme' }),
+  notify: singletonRecordKind('notify', parseNotify, { field: 'notify' }),
+  notified: singletonRecordKind('notified', parseNotified, { field: 'notified' }),
+  proxy: namedRecordKind(['proxy', 'machine'], parseProxyReport, { field: 'proxies' }),
+  proxied: twoPartRecordKind(['proxied', 'entry', 'machine'], (_, s) => parseProxiedPorts(s), {}),
+  holder: namedRecordKind(['certificate', 'name'], (_, s) => parseHolder(s), { hasEvents }),
+  credential: namedRecordKind(['credential', 'name'], parseCredential, {
     field: 'credentials',
     changed: 'credentials',
     hasEvents,
@@ -123,5 +133,5 @@ export const kinds = {
 } satisfies Record<string, RecordKind> &
   Record<Exclude<RecordChange['type'], 'corrupt'>, { hasEvents: true }>;
 
-export type Kinds = typeof kinds;
-export type KindName = keyof Kinds;
+export type RecordKinds = typeof recordKinds;
+export type RecordKindName = keyof RecordKinds;

@@ -1,10 +1,10 @@
 import { parseRecord, recordVersion } from '@muster/core';
-import type { Leader, Parsed } from '@muster/core';
+import type { Leader, ParseResult } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 import * as field from './fields.ts';
 import { pickFields } from './table-codec.ts';
 
-const leaderFields: field.Table<Omit<Leader, 'createRevision'>> = {
+const leaderFields: field.FieldReaderTable<Omit<Leader, 'createRevision'>> = {
   machine: field.text,
   apiUrl: field.nullable(field.text),
   recordVersion: field.optional(field.count),
@@ -20,6 +20,6 @@ export function encodeLeader(
   return JSON.stringify({ ...pickFields(leaderFields, { ...leader, recordVersion }), nonce });
 }
 
-export function parseLeader({ value, createRevision }: StoredKey): Parsed<Leader> {
+export function parseLeader({ value, createRevision }: StoredKey): ParseResult<Leader> {
   return parseRecord(value, (f) => ({ ...readLeader(f), createRevision }));
 }

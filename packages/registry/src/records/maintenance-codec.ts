@@ -2,9 +2,9 @@ import { drainStates, rebootStates } from '@muster/core';
 import type { DrainTask, JsonFields, MaintenanceTask, Maintenance, RebootTask } from '@muster/core';
 import type { MaintenanceTurn } from '@muster/core/recovery';
 import * as field from './fields.ts';
-import { namedCodec, pickFields, plainCodec } from './table-codec.ts';
+import { namedCodec, pickFields, singletonCodec } from './table-codec.ts';
 
-const taskFields: field.Table<Omit<DrainTask, 'type' | 'state'>> = {
+const taskFields: field.FieldReaderTable<Omit<DrainTask, 'type' | 'state'>> = {
   origin: field.origin,
   isForced: field.trueOrAbsent,
   since: field.count,
@@ -45,7 +45,7 @@ function readTask(f: JsonFields): MaintenanceTask {
   return f.oneOf('type', ['drain', 'reboot']) === 'drain' ? readDrain(f) : readReboot(f);
 }
 
-const maintenanceFields: field.Table<Omit<Maintenance, 'machine' | 'modRevision'>> = {
+const maintenanceFields: field.FieldReaderTable<Omit<Maintenance, 'machine' | 'modRevision'>> = {
   cordon: field.optional(
     field.object({ origin: field.origin, reason: field.optional(field.text) }),
   ),
@@ -70,7 +70,7 @@ export function encodeMaintenance(
 }
 
 export const { encodeWithoutNonce: encodeServerTurn, parse: parseServerTurn } =
-  plainCodec<MaintenanceTurn>({
+  singletonCodec<MaintenanceTurn>({
     machine: field.text,
     work: field.oneOf(['restart', 'defragment']),
     isConfirmed: field.flag,

@@ -2,7 +2,7 @@ import { moveOrders, parseRecord, rebalanceEndReasons } from '@muster/core';
 import type {
   JsonFields,
   MoveRequester,
-  Parsed,
+  ParseResult,
   Rebalance,
   RequestedMove,
   RequestedMoves,
@@ -18,7 +18,7 @@ export function encodeRebalance(
   return JSON.stringify({ origin, limit, atOnce, moved, moves: moves.map(writeMove), end, nonce });
 }
 
-export function parseRebalance(stored: StoredKey): Parsed<Rebalance> {
+export function parseRebalance(stored: StoredKey): ParseResult<Rebalance> {
   return parseRecord(stored.value, (f) => {
     const end = f.optionalObject('end');
     return {
@@ -39,7 +39,7 @@ export function encodeMoves(moves: readonly RequestedMove[], nonce: string): str
   return JSON.stringify({ moves: moves.map(writeMove), nonce });
 }
 
-export function parseMoves(stored: StoredKey): Parsed<RequestedMoves> {
+export function parseMoves(stored: StoredKey): ParseResult<RequestedMoves> {
   return parseRecord(stored.value, (f) => ({
     moves: f.objects('moves').map(readRequestedMove),
     modRevision: stored.modRevision,

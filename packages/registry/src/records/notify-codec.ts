@@ -1,9 +1,9 @@
 import { notifyFormats } from '@muster/core';
 import type { AlertState, NotifySettings } from '@muster/core';
 import * as field from './fields.ts';
-import { plainCodec } from './table-codec.ts';
+import { singletonCodec } from './table-codec.ts';
 
-export const { encode: encodeNotify, parse: parseNotify } = plainCodec<NotifySettings>({
+export const { encode: encodeNotify, parse: parseNotify } = singletonCodec<NotifySettings>({
   hasWebhook: field.flag,
   unit: field.nullable(field.text),
   hasHeartbeat: field.flag,
@@ -14,7 +14,7 @@ export const { encode: encodeNotify, parse: parseNotify } = plainCodec<NotifySet
 
 const causeFields = { key: field.text, code: field.text, title: field.text };
 
-export const { encode: encodeNotified, parse: parseNotified } = plainCodec<AlertState>({
+export const { encode: encodeNotified, parse: parseNotified } = singletonCodec<AlertState>({
   open: field.objects(causeFields),
   unsent: field.objects({
     id: field.text,

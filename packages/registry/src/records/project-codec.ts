@@ -2,7 +2,7 @@ import { desiredStates, groupBy, parseRecord, removalPolicies } from '@muster/co
 import type {
   JsonFields,
   Handover,
-  Parsed,
+  ParseResult,
   Project,
   ProjectRevision,
   ProjectUnit,
@@ -22,7 +22,7 @@ export const { encode: encodeProject, parse: parseProject } = namedCodec<Project
 });
 
 /** To keep the record small, `desiredState` is left out for launched units. */
-export function encodeRevision(
+export function encodeProjectRevision(
   revision: Omit<ProjectRevision, 'createRevision'>,
   nonce: string,
 ): string {
@@ -47,10 +47,10 @@ export function encodeRevision(
   });
 }
 
-export function parseRevision(
+export function parseProjectRevision(
   { project, number }: Pick<ProjectRevision, 'project' | 'number'>,
   stored: StoredKey,
-): Parsed<ProjectRevision> {
+): ParseResult<ProjectRevision> {
   return parseRecord(stored.value, (f) => ({
     project,
     number,

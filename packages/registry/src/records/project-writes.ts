@@ -6,27 +6,30 @@ import { put, remove } from '../store/store.ts';
 import { etcdTxnLimits, recordWrite, unconditionalWrite } from './conditional-writes.ts';
 import type { ConditionalWrite } from './conditional-writes.ts';
 import { putOrRemoveHome } from './discovery-codec.ts';
-import type { Keys } from './keys.ts';
-import { encodeLimits, encodeProject, encodeRevision } from './project-codec.ts';
+import type { EtcdKeyBuilder } from './keys.ts';
+import { encodeLimits, encodeProject, encodeProjectRevision } from './project-codec.ts';
 import { unitRecordWrite } from './unit-writes.ts';
 
 /** Stores unit files. No compare is needed, because the key of a file is the hash of its text. */
-export function unitFileWrites(keys: Keys, files: ReadonlyMap<string, string>): ConditionalWrite[] {
+export function unitFileWrites(
+  keys: EtcdKeyBuilder,
+  files: ReadonlyMap<string, string>,
+): ConditionalWrite[] {
   return [...files].map(([hash, text]) => unconditionalWrite([put(keys.file(hash), text)]));
 }
 
-export function revisionSwitchWrite(
-  keys: Keys,
+export function activateRevisionWrite(
+  keys: EtcdKeyBuilder,
   { project, revision, expired, limitsRevision = 0 }: ProjectRevisionSwitch,
 ): ConditionalWrite {
   if (revision === null) return projectChange(keys, project);
   const nonce = newNonce();
-  const whole = encodeRevision(revision, nonce);
+  const whole = encodeProjectRevision(revision, nonce);
   // If the record is too large with its planned machines, it is stored without them.
   const value =
     Buffer.byteLength(whole) <= etcdTxnLimits.maxBytes
       ? whole
-      : encodeRevision({ ...revision, planned: new Map() }, nonce);
+      : encodeProjectRevision({ ...revision, planned: new Map() }, nonce);
   if (Buffer.byteLength(value) > etcdTxnLimits.maxBytes) {
     throw new InvalidInputError(
       `the list of the ${revision.units.size} units of project ${project.name} is larger than the ${etcdTxnLimits.maxBytes} bytes that etcd writes at once: split the project`,
@@ -51,7 +54,7 @@ export function revisionSwitchWrite(
 }
 
 export function projectLimitsWrite(
-  keys: Keys,
+  keys: EtcdKeyBuilder,
   { project, limits, expect }: LimitsWrite,
 ): ConditionalWrite {
   const write = recordWrite(keys.limits(project), expect.limits, limits, encodeLimits);
@@ -68,7 +71,7 @@ export function projectLimitsWrite(
 }
 
 /** Returns a rollout step's writes. Each fails if the project has switched to another revision. */
-export function rolloutWrites(keys: Keys, step: RolloutStep): ConditionalWrite[] {
+export function rolloutWrites(keys: EtcdKeyBuilder, step: RolloutStep): ConditionalWrite[] {
   const { project } = step;
   const key = keys.project(project.name);
   const expect = new Map([unchanged(keys, project)]);
@@ -95,10 +98,13 @@ export function rolloutWrites(keys: Keys, step: RolloutStep): ConditionalWrite[]
   }
 }
 
-function projectChange(keys: Keys, project: Project): ConditionalWrite {
+function projectChange(keys: EtcdKeyBuilder, project: Project): ConditionalWrite {
   return recordWrite(keys.project(project.name), project.modRevision, project, encodeProject);
 }
 
-function unchanged(keys: Keys, { name, modRevision }: Project): readonly [string, number] {
+function unchanged(
+  keys: EtcdKeyBuilder,
+  { name, modRevision }: Project,
+): readonly [string, number] {
   return [keys.project(name), modRevision];
 }

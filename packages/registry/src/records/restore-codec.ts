@@ -4,9 +4,9 @@ import { put } from '../store/store.ts';
 import { newNonce } from '../store/nonce.ts';
 import type { ConditionalWrite } from './conditional-writes.ts';
 import * as field from './fields.ts';
-import { plainCodec, unitOnMachineCodec } from './table-codec.ts';
+import { singletonCodec, unitOnMachineCodec } from './table-codec.ts';
 
-export const { encodeWithoutNonce: encodeRestore, parse: parseRestore } = plainCodec<Restore>({
+export const { encodeWithoutNonce: encodeRestore, parse: parseRestore } = singletonCodec<Restore>({
   id: field.text,
   fileHash: field.nullable(field.text),
   firstRevision: field.count,
@@ -27,10 +27,10 @@ export const { encodeWithoutNonce: encodeRestore, parse: parseRestore } = plainC
 
 const releaseCodec = unitOnMachineCodec<KeptCopyRelease>({ origin: field.origin });
 
-export const parseRelease = releaseCodec.parse;
+export const parseKeptCopyRelease = releaseCodec.parse;
 
 /** Releases a unit that was kept after a restore. The write is idempotent, so it has no compare. */
-export function releaseWrite(
+export function keptCopyReleaseWrite(
   keys: { release(machine: string, unit: string): string },
   release: KeptReleaseWrite,
 ): ConditionalWrite {

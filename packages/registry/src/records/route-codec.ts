@@ -1,11 +1,11 @@
 import { ConflictError, parseRecord } from '@muster/core';
-import type { Authority, JsonFields, Parsed } from '@muster/core';
+import type { Authority, JsonFields, ParseResult } from '@muster/core';
 import type { AcmeAccount, ProxyReport, RouteHost, RoutePath } from '@muster/core/routes';
 import type { StoredKey } from '../store/store.ts';
 import * as field from './fields.ts';
-import { namedCodec, plainCodec } from './table-codec.ts';
+import { namedCodec, singletonCodec } from './table-codec.ts';
 
-export const routePathFields: field.Table<RoutePath> = {
+export const routePathFields: field.FieldReaderTable<RoutePath> = {
   path: field.text,
   isPlain: field.flag,
   wasPlain: field.trueOrAbsent,
@@ -30,7 +30,7 @@ export const { encode: encodeRouteHost, parse: parseRouteHost } = namedCodec<Rou
 );
 
 export const { encodeWithoutNonce: encodeAcmeAccount, parse: parseAcmeAccount } =
-  plainCodec<AcmeAccount>({
+  singletonCodec<AcmeAccount>({
     directory: field.text,
     thumbprint: (f, name) => f.matching(name, /^[\w-]{43}$/, 'a SHA-256 digest in base64url'),
   });
@@ -46,17 +46,17 @@ export const { parse: parseProxyReport } = namedCodec<ProxyReport, 'machine'>('m
   ),
 });
 
-export function parseProxiedPorts(stored: StoredKey): Parsed<readonly number[]> {
+export function parseProxiedPorts(stored: StoredKey): ParseResult<readonly number[]> {
   return parseRecord(stored.value, (f) => f.listOfCounts('ports'));
 }
 
 /** Parses the CA of routes. @throws {ConflictError} if its record is damaged */
-export function readRouteAuthority(stored: StoredKey): Authority {
+export function parseRouteCa(stored: StoredKey): Authority {
   return readSecret(stored, (f) => ({ cert: f.text('cert'), key: f.text('key') }));
 }
 
 /** Parses the key of the ACME account. @throws {ConflictError} if its record is damaged */
-export function readAccountKey(stored: StoredKey): { readonly key: string } {
+export function parseAcmeAccountKey(stored: StoredKey): { readonly key: string } {
   return readSecret(stored, (f) => ({ key: f.text('key') }));
 }
 

@@ -3,7 +3,7 @@ import type { JsonFields, JobRun, JobRuns } from '@muster/core';
 import * as field from './fields.ts';
 import { namedCodec } from './table-codec.ts';
 
-const runFields: field.Table<JobRun> = {
+const runFields: field.FieldReaderTable<JobRun> = {
   id: field.count,
   content: field.text,
   rerun: field.count,
@@ -13,7 +13,7 @@ const runFields: field.Table<JobRun> = {
   ownContent: field.optional(field.text),
 };
 
-export const readRun = field.tableReader(runFields);
+export const readOnceJobRun = field.tableReader(runFields);
 
 export const { encode: encodeRuns, parse: parseRuns } = namedCodec<JobRuns, 'unit'>('unit', {
   runs: field.objects(runFields),

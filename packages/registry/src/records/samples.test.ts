@@ -1,23 +1,23 @@
 import { readFileSync } from 'node:fs';
 import { recordVersion } from '@muster/core';
-import { encodeHolder } from './access-codec.ts';
+import { encodeIdentity } from './access-codec.ts';
 import { encodeAudit } from './audit-codec.ts';
-import { encodeChange } from './change-codec.ts';
+import { encodeRollingChange } from './change-codec.ts';
 import * as codec from './codec.ts';
 import { encodeAddress, encodeCredential, putOrRemoveHome } from './discovery-codec.ts';
-import { keysOf } from './keys.ts';
+import { createKeyBuilder } from './keys.ts';
 import type { RecordKind, RecordOf } from './kind.ts';
-import { kinds } from './kinds.ts';
-import type { KindName, Kinds } from './kinds.ts';
+import { recordKinds } from './kinds.ts';
+import type { RecordKindName, RecordKinds } from './kinds.ts';
 import { encodeLeader } from './leader-codec.ts';
-import { encodeLimits, encodeProject, encodeRevision } from './project-codec.ts';
+import { encodeLimits, encodeProject, encodeProjectRevision } from './project-codec.ts';
 import { encodeMaintenance, encodeServerTurn } from './maintenance-codec.ts';
 import { encodeMoves, encodeRebalance } from './move-codec.ts';
 import { encodeNotified, encodeNotify } from './notify-codec.ts';
-import { encodeRestore, releaseWrite } from './restore-codec.ts';
+import { encodeRestore, keptCopyReleaseWrite } from './restore-codec.ts';
 import { encodeAcmeAccount, encodeRouteHost } from './route-codec.ts';
 import { encodeRuns } from './run-codec.ts';
-import { encodeState } from './state-codec.ts';
+import { encodeUnitState } from './state-codec.ts';
 import { encodeTimer } from './timer-codec.ts';
 import { encodeKeepers, encodeTree } from './tree-codec.ts';
 import { encodeUpdateGroup } from './update-codec.ts';
@@ -27,7 +27,7 @@ import type { Delete, Put } from '../store/store.ts';
  * Each line of samples.txt is a key and its stored value, with all optional fields set. Clusters
  * hold such values, so add a new field or kind there, but never change what is already there.
  */
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 const samples = readFileSync(`${__dirname}/samples.txt`, 'utf8')
   .trimEnd()
   .split('\n')
@@ -37,7 +37,9 @@ const file = `[Service]\nType=oneshot\nExecStart=/a\n[X-Fleet]\nFiles=a:/a\nOnce
 const valueOf = (op: Put | Delete | undefined): string => (op?.type === 'put' ? op.value : '');
 
 /** Kinds that have no encoder are stored as plain JSON by their writers, and so they are here. */
-const encoders: { [K in KindName]: (record: RecordOf<Kinds[K]>, nonce: string) => string } = {
+const encoders: {
+  [K in RecordKindName]: (record: RecordOf<RecordKinds[K]>, nonce: string) => string;
+} = {
   cluster: ({ id, format }) => codec.encodeCluster(id, format),
   // A leader always writes its own version.
   leader: (leader, nonce) =>
@@ -55,9 +57,9 @@ const encoders: { [K in KindName]: (record: RecordOf<Kinds[K]>, nonce: string) =
   home: (home, nonce) => valueOf(putOrRemoveHome('', home, nonce)),
   runs: encodeRuns,
   timer: encodeTimer,
-  change: encodeChange,
+  change: encodeRollingChange,
   assignment: codec.encodeAssignment,
-  state: encodeState,
+  state: encodeUnitState,
   address: encodeAddress,
   machine: codec.encodePresence,
   settings: codec.encodeSettings,
@@ -67,10 +69,10 @@ const encoders: { [K in KindName]: (record: RecordOf<Kinds[K]>, nonce: string) =
   updates: encodeUpdateGroup,
   project: encodeProject,
   limits: encodeLimits,
-  revision: encodeRevision,
+  revision: encodeProjectRevision,
   restore: encodeRestore,
   release: (release, nonce) => {
-    const write = releaseWrite(keys, release);
+    const write = keptCopyReleaseWrite(keys, release);
     return valueOf(write.ops[0]).replace(String(write.nonce), nonce);
   },
   serverTurn: encodeServerTurn,
@@ -83,7 +85,7 @@ const encoders: { [K in KindName]: (record: RecordOf<Kinds[K]>, nonce: string) =
   notified: encodeNotified,
   proxy: (report) => JSON.stringify({ ...report, machine: undefined, modRevision: undefined }),
   proxied: (ports) => JSON.stringify({ ports }),
-  holder: encodeHolder,
+  holder: encodeIdentity,
   credential: (previous, nonce) => {
     const kept = { previous, former: 'same', restartsUnits: false } as const;
     const { size, rollback = '' } = previous;
@@ -93,13 +95,13 @@ const encoders: { [K in KindName]: (record: RecordOf<Kinds[K]>, nonce: string) =
 
 test('each kind of record has a sample', () => {
   const sampled = new Set(samples.map(({ key }) => keys.path(key).type));
-  expect([...sampled].sort()).toEqual(Object.keys(kinds).sort());
+  expect([...sampled].sort()).toEqual(Object.keys(recordKinds).sort());
 });
 
 test.each(samples)('$key parses, and encodes to the same bytes', ({ key, value }) => {
   const path = keys.path(key);
   if (path.type === 'unknown') throw new Error('no kind has this key');
-  const kind: RecordKind = kinds[path.type];
+  const kind: RecordKind = recordKinds[path.type];
   const parsed = kind.parse(path, { key, value, createRevision: 3, modRevision: 9, lease: null });
   if (parsed.type === 'malformed') throw new Error(parsed.problem);
   expect(encoders[path.type](parsed.record as never, 'n')).toBe(value);

@@ -1,5 +1,11 @@
-import { parseRecord, readCheckState, readCrash, readExit, jobRunStages } from '@muster/core';
-import type { JsonFields, Parsed, StateReport, UnitState } from '@muster/core';
+import {
+  parseRecord,
+  parseCheckState,
+  parseCrashRecord,
+  parseProcessExit,
+  jobRunStages,
+} from '@muster/core';
+import type { JsonFields, ParseResult, StateReport, UnitState } from '@muster/core';
 import { timerStateFields } from './timer-codec.ts';
 import * as field from './fields.ts';
 import type { StoredKey } from '../store/store.ts';
@@ -10,14 +16,14 @@ type OptionalName = {
 
 const addOptionalFields = field.tableReader<Pick<UnitState, OptionalName>>({
   isSkipped: field.trueOrAbsent,
-  exit: field.optional(field.objectWith(readExit)),
+  exit: field.optional(field.objectWith(parseProcessExit)),
   flapping: field.optional(field.count),
   pulling: field.optional(field.text),
   fetching: field.optional(
     field.object({ path: field.text, bytes: field.count, totalBytes: field.count }),
   ),
-  check: field.optional(field.objectWith(readCheckState)),
-  crash: field.optional(field.objectWith(readCrash)),
+  check: field.optional(field.objectWith(parseCheckState)),
+  crash: field.optional(field.objectWith(parseCrashRecord)),
   cutsRequests: field.trueOrAbsent,
   port: field.optional(field.count),
   mark: field.optional(field.object({ run: field.count, stage: field.oneOf(jobRunStages) })),
@@ -34,10 +40,10 @@ const addOptionalFields = field.tableReader<Pick<UnitState, OptionalName>>({
 });
 
 /** States are read often, so the required fields are in a literal, which is faster than a table. */
-export function parseState(
+export function parseUnitState(
   at: Pick<UnitState, 'unit' | 'machine'>,
   stored: StoredKey,
-): Parsed<UnitState> {
+): ParseResult<UnitState> {
   return parseRecord(stored.value, (f) => {
     const state = {
       unit: at.unit,
@@ -60,7 +66,7 @@ export function parseState(
 }
 
 /** States are written often, and this literal is a quarter faster than encoding by the table. */
-export function encodeState(s: StateReport): string {
+export function encodeUnitState(s: StateReport): string {
   return JSON.stringify({
     loadState: s.loadState,
     activeState: s.activeState,

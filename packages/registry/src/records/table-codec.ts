@@ -1,8 +1,8 @@
 import { parseRecord } from '@muster/core';
-import type { Parsed } from '@muster/core';
+import type { ParseResult } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 import { tableReader } from './fields.ts';
-import type { Table } from './fields.ts';
+import type { FieldReaderTable } from './fields.ts';
 
 /** The fields of a record that its value holds. The others come from its key and from etcd. */
 type Value<T, KeyField extends keyof T = never> = Omit<T, KeyField | 'modRevision'>;
@@ -14,9 +14,9 @@ interface Encoders<T, KeyField extends keyof T = never> {
 }
 
 /** Builds the codec of a record that takes no field from its key. */
-export function plainCodec<T>(
-  table: Table<Value<T>>,
-): Encoders<T> & { readonly parse: (stored: StoredKey) => Parsed<T> } {
+export function singletonCodec<T>(
+  table: FieldReaderTable<Value<T>>,
+): Encoders<T> & { readonly parse: (stored: StoredKey) => ParseResult<T> } {
   const parse = parserOf<T>(table);
   return { ...encodersOf(table), parse: (stored) => parse({}, stored) };
 }
@@ -24,17 +24,17 @@ export function plainCodec<T>(
 /** Builds the codec of a record whose field `keyField` is the last part of its key. */
 export function namedCodec<T, KeyField extends keyof T>(
   keyField: KeyField,
-  table: Table<Value<T, KeyField>>,
-): Encoders<T, KeyField> & { readonly parse: (name: string, stored: StoredKey) => Parsed<T> } {
+  table: FieldReaderTable<Value<T, KeyField>>,
+): Encoders<T, KeyField> & { readonly parse: (name: string, stored: StoredKey) => ParseResult<T> } {
   const parse = parserOf<T>(table);
   return { ...encodersOf(table), parse: (name, stored) => parse({ [keyField]: name }, stored) };
 }
 
 /** Builds the codec of a record whose key names a unit and a machine. */
 export function unitOnMachineCodec<T extends Record<'unit' | 'machine', string>>(
-  table: Table<Value<T, 'unit' | 'machine'>>,
+  table: FieldReaderTable<Value<T, 'unit' | 'machine'>>,
 ): Encoders<T, 'unit' | 'machine'> & {
-  readonly parse: (at: Pick<T, 'unit' | 'machine'>, stored: StoredKey) => Parsed<T>;
+  readonly parse: (at: Pick<T, 'unit' | 'machine'>, stored: StoredKey) => ParseResult<T>;
 } {
   const parse = parserOf<T>(table);
   return {
@@ -64,8 +64,10 @@ function encodersOf(table: object) {
   };
 }
 
-function parserOf<T>(table: object): (keyFields: object, stored: StoredKey) => Parsed<T> {
-  const read = tableReader<{ modRevision?: number }>(table as Table<{ modRevision?: number }>);
+function parserOf<T>(table: object): (keyFields: object, stored: StoredKey) => ParseResult<T> {
+  const read = tableReader<{ modRevision?: number }>(
+    table as FieldReaderTable<{ modRevision?: number }>,
+  );
   return (keyFields, { value, modRevision }) =>
     parseRecord(value, (f) => {
       const record = read(f, keyFields);

@@ -1,8 +1,8 @@
-import type { Parsed } from '@muster/core';
+import type { ParseResult } from '@muster/core';
 import type { Keepers, Tree, TreeCopy } from '@muster/core/files';
 import type { StoredKey } from '../store/store.ts';
 import * as field from './fields.ts';
-import { namedCodec, plainCodec } from './table-codec.ts';
+import { namedCodec, singletonCodec } from './table-codec.ts';
 
 export const { encode: encodeTree, parse: parseTree } = namedCodec<Tree, 'digest'>('digest', {
   bytes: field.count,
@@ -11,14 +11,14 @@ export const { encode: encodeTree, parse: parseTree } = namedCodec<Tree, 'digest
   downloads: field.texts,
 });
 
-export const { encode: encodeKeepers, parse: parseKeepers } = plainCodec<Keepers>({
+export const { encode: encodeKeepers, parse: parseKeepers } = singletonCodec<Keepers>({
   machines: field.texts,
 });
 
 /** Parses the record that a machine has a tree. The key has all data, so the value is ignored. */
-export function parseCopy(
+export function parseTreeCopy(
   { machine, digest }: Pick<TreeCopy, 'machine' | 'digest'>,
   { modRevision }: StoredKey,
-): Parsed<TreeCopy> {
+): ParseResult<TreeCopy> {
   return { type: 'parsed', record: { machine, digest, modRevision } };
 }

@@ -5,11 +5,11 @@ import { encodeLoss, encodeUnit } from './codec.ts';
 import { recordWrite } from './conditional-writes.ts';
 import type { ConditionalWrite } from './conditional-writes.ts';
 import { putOrRemoveHome } from './discovery-codec.ts';
-import type { Keys } from './keys.ts';
+import type { EtcdKeyBuilder } from './keys.ts';
 
 /** Writes a unit together with its file, or destroys it. */
 export function unitRecordWrite(
-  keys: Keys,
+  keys: EtcdKeyBuilder,
   { name, expect, set, destroyedBy }: UnitWrite,
 ): ConditionalWrite {
   const write = recordWrite(keys.unit(name), expect, set, (unit, nonce) =>
@@ -21,12 +21,18 @@ export function unitRecordWrite(
 }
 
 /** The write fails if the machine is present: only an absent machine can be marked as lost. */
-export function machineLossWrite(keys: Keys, { loss, expect }: MachineLossWrite): ConditionalWrite {
+export function machineLossWrite(
+  keys: EtcdKeyBuilder,
+  { loss, expect }: MachineLossWrite,
+): ConditionalWrite {
   const write = recordWrite(keys.loss(loss.machine), expect, loss, encodeLoss);
   return { ...write, expect: new Map([[keys.machine(loss.machine), 0], ...write.expect]) };
 }
 
-export function homesWrite(keys: Keys, homes: readonly StickyHomeWrite[]): ConditionalWrite {
+export function homesWrite(
+  keys: EtcdKeyBuilder,
+  homes: readonly StickyHomeWrite[],
+): ConditionalWrite {
   const nonce = newNonce();
   const expected = new Map<string, number>();
   for (const { unit, expect, placementRevision } of homes) {

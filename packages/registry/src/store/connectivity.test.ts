@@ -1,7 +1,7 @@
 import { VirtualClock } from '@muster/core/testing';
 import { InvalidInputError, StoreUnavailableError, StoreUntrustedError } from '@muster/core';
-import { ConnectivityTracker, renewalGraceMs } from './connectivity.ts';
-import { NoAnswerError } from './store.ts';
+import { ConnectivityTracker, leaseElectionGraceMs } from './connectivity.ts';
+import { MemberUnavailableError } from './store.ts';
 
 let clock: VirtualClock;
 let contact: ConnectivityTracker;
@@ -74,10 +74,10 @@ describe('after a missed renewal', () => {
     await contact.recordRenewal(Promise.resolve(renewal));
   };
   const miss = (): Promise<unknown> =>
-    contact.recordRenewal(Promise.reject(new NoAnswerError('no'))).catch(() => undefined);
+    contact.recordRenewal(Promise.reject(new MemberUnavailableError('no'))).catch(() => undefined);
   const begin = async (ttlMs: number): Promise<void> => {
     changes.length = 0;
-    contact = new ConnectivityTracker(clock, (is) => changes.push(is), renewalGraceMs(ttlMs));
+    contact = new ConnectivityTracker(clock, (is) => changes.push(is), leaseElectionGraceMs(ttlMs));
     await renewAfter(0, 2);
     await clock.advance(4_000);
     await miss();
@@ -103,7 +103,7 @@ describe('after a missed renewal', () => {
     const late = contact.recordRenewal(
       clock
         .sleep(600, new AbortController().signal)
-        .then(() => Promise.reject(new NoAnswerError('no'))),
+        .then(() => Promise.reject(new MemberUnavailableError('no'))),
     );
     late.catch(() => undefined);
     await renewAfter(500, 3);

@@ -1,6 +1,11 @@
 import type { Clock, Revision, StoreConnectivity, Unsubscribe } from '@muster/core';
 import { StoreFullError, StoreUnavailableError } from '@muster/core';
-import { AnswerTooLargeError, CompactedError, LeaseGoneError, NoAnswerError } from './store.ts';
+import {
+  ResponseTooLargeError,
+  CompactedError,
+  LeaseGoneError,
+  MemberUnavailableError,
+} from './store.ts';
 import type { LeaseGrant, LeaseRenewal, Store } from './store.ts';
 
 /**
@@ -18,7 +23,7 @@ const termLagMs = 2_500;
  * longer gap is an outage: a healthy machine whose last renewal was 2 s earlier, and which needs 1
  * s for the next, might have lost its lease.
  */
-export function renewalGraceMs(machineTtlMs: number): number {
+export function leaseElectionGraceMs(machineTtlMs: number): number {
   return Math.min(maxGapMs, machineTtlMs - 3000);
 }
 
@@ -55,7 +60,7 @@ export class ConnectivityTracker implements StoreConnectivity {
   /**
    * @param onChange - called with the first result, and whenever the store starts or stops
    * answering
-   * @param graceMs - see `renewalGraceMs`
+   * @param graceMs - see `leaseElectionGraceMs`
    */
   constructor(
     clock: Clock,
@@ -152,7 +157,7 @@ export class ConnectivityTracker implements StoreConnectivity {
     // Read the term now, as another lease's renewal may report a new one before this one fails.
     const raftTerm = this.#raftTerm;
     await call.catch((error: unknown) => {
-      if (!(error instanceof NoAnswerError) || this.#isGraceOver()) return;
+      if (!(error instanceof MemberUnavailableError) || this.#isGraceOver()) return;
       if (this.#since !== null) this.#paused ??= { since: this.#since, raftTerm };
       this.#since = null;
       throw error;
@@ -185,11 +190,11 @@ export class ConnectivityTracker implements StoreConnectivity {
 export function isErrorResponse(error: unknown): boolean {
   if (error instanceof LeaseGoneError || error instanceof CompactedError) return true;
   if (error instanceof StoreFullError) return true;
-  return error instanceof AnswerTooLargeError || !(error instanceof StoreUnavailableError);
+  return error instanceof ResponseTooLargeError || !(error instanceof StoreUnavailableError);
 }
 
 /** Returns the same store with the result of every call recorded in the tracker. */
-export function withConnectivity(contact: ConnectivityTracker, store: Store): Store {
+export function trackConnectivity(contact: ConnectivityTracker, store: Store): Store {
   return {
     txn: (txn) => contact.recordRevision(store.txn(txn)),
     grantLease: (ttlSeconds) => contact.recordGrant(store.grantLease(ttlSeconds)),
@@ -209,7 +214,7 @@ export function withConnectivity(contact: ConnectivityTracker, store: Store): St
         },
         events: (range, events, revision) => listener.events(range, events, revision),
         failed: (error) => {
-          if (isOpen && error instanceof NoAnswerError) contact.disturbed();
+          if (isOpen && error instanceof MemberUnavailableError) contact.disturbed();
           else if (!isErrorResponse(error)) contact.failed(error);
           listener.failed(error);
         },

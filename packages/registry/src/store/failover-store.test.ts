@@ -3,7 +3,7 @@ import { VirtualClock } from '@muster/core/testing';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { FailoverStore } from './failover-store.ts';
 import type { MemberConnection } from './member-choice.ts';
-import { get, NoAnswerError, oneKey } from './store.ts';
+import { get, MemberUnavailableError, singleKeyRange } from './store.ts';
 import type { Store } from './store.ts';
 
 type Health = 'well' | 'silent' | 'refusing' | 'denying';
@@ -26,7 +26,9 @@ function member(name: Name): MemberConnection {
     const now = health[name];
     await clock.sleep(now === 'silent' ? 2_000 : answerMs[name], never);
     if (now === 'well') return act();
-    throw now === 'denying' ? new StoreUnavailableError('denied') : new NoAnswerError(name);
+    throw now === 'denying'
+      ? new StoreUnavailableError('denied')
+      : new MemberUnavailableError(name);
   };
   return {
     ...memory,
@@ -55,7 +57,7 @@ function open({ hasOwn }: { hasOwn: boolean }): void {
 /** Reads a key. @returns the virtual ms until the answer, or the error */
 async function read(): Promise<unknown> {
   const began = clock.monotonic();
-  const outcome = store.txn({ success: [get(oneKey(key))] }).then(
+  const outcome = store.txn({ success: [get(singleKeyRange(key))] }).then(
     () => clock.monotonic() - began,
     (error: unknown) => error,
   );
@@ -65,7 +67,7 @@ async function read(): Promise<unknown> {
 
 function watch(): string[] {
   const seen: string[] = [];
-  store.watch([{ range: oneKey(key), from: 1 }], {
+  store.watch([{ range: singleKeyRange(key), from: 1 }], {
     opened: () => seen.push('opened'),
     events: () => undefined,
     failed: (error) => seen.push(error.constructor.name),
@@ -113,7 +115,7 @@ test('a call outlasts an election, and stays with a member that survives it', as
 
 test('in an outage calls fail, and afterwards any member will do', async () => {
   health = { a: 'refusing', b: 'refusing', c: 'refusing' };
-  expect(await read()).toBeInstanceOf(NoAnswerError);
+  expect(await read()).toBeInstanceOf(MemberUnavailableError);
   const failed = jest.fn();
   void store.txn({ success: [] }).catch(failed);
   await clock.advance(1);
@@ -194,6 +196,6 @@ test('an open watch fails once when a call finds its member dead', async () => {
 test('a closed store asks no member any more, and its calls end', async () => {
   health = { a: 'refusing', b: 'refusing', c: 'refusing' };
   clock.after(1_000, () => void store.close().then(() => (asked = [])));
-  expect(await read()).toBeInstanceOf(NoAnswerError);
+  expect(await read()).toBeInstanceOf(MemberUnavailableError);
   expect(asked).toEqual([]);
 });

@@ -1,11 +1,11 @@
 import { backoffMs } from '@muster/core';
 import type { Clock, Revision, Unsubscribe } from '@muster/core';
-import { MemberChoice, memberSilenceMs } from './member-choice.ts';
-import type { MemberConnection, MemberChoiceOptions } from './member-choice.ts';
-import { NoAnswerError } from './store.ts';
+import { MemberSelector, memberSuspectAfterMs } from './member-choice.ts';
+import type { MemberConnection, MemberSelectorOptions } from './member-choice.ts';
+import { MemberUnavailableError } from './store.ts';
 import type {
   LeaseGrant,
-  LogPosition,
+  RaftLogPosition,
   LeaseRenewal,
   Store,
   Txn,
@@ -18,19 +18,19 @@ import type {
 const maxAttempts = 3;
 
 /**
- * Combines the members of etcd into one store. Every call goes to the member that `MemberChoice`
+ * Combines the members of etcd into one store. Every call goes to the member that `MemberSelector`
  * picks, and is retried if that one fails. With several members a call outlasts an election, so an
  * error means an outage.
  */
 export class FailoverStore<M extends MemberConnection> implements Store {
-  protected readonly choice: MemberChoice<M>;
+  protected readonly choice: MemberSelector<M>;
   readonly #clock: Clock;
   readonly #closing = new AbortController();
   /** The monotonic time in ms of each member's last response to a call. */
   readonly #answeredAt = new WeakMap<M, number>();
 
-  constructor(options: MemberChoiceOptions<M>) {
-    this.choice = new MemberChoice(options);
+  constructor(options: MemberSelectorOptions<M>) {
+    this.choice = new MemberSelector(options);
     this.#clock = options.clock;
   }
 
@@ -52,7 +52,7 @@ export class FailoverStore<M extends MemberConnection> implements Store {
     if (attempt > 0) choice.doubt(current);
     const other = choice.isInDoubt ? choice.nextOther() : null;
     const renewal = current.renewLease(lease, deadlineMs).catch((error: unknown) => {
-      if (error instanceof NoAnswerError) choice.doubt(current);
+      if (error instanceof MemberUnavailableError) choice.doubt(current);
       throw error;
     });
     if (other === null) return renewal;
@@ -67,7 +67,7 @@ export class FailoverStore<M extends MemberConnection> implements Store {
     return this.call((member) => member.revokeLease(lease));
   }
 
-  logPosition(key: string): Promise<LogPosition> {
+  logPosition(key: string): Promise<RaftLogPosition> {
     return this.call((member) => member.logPosition(key));
   }
 
@@ -90,7 +90,7 @@ export class FailoverStore<M extends MemberConnection> implements Store {
       const fail = (error: Error): void => {
         release();
         inner.close();
-        if (error instanceof NoAnswerError) choice.doubt(member);
+        if (error instanceof MemberUnavailableError) choice.doubt(member);
         if (isOpen || choice.all.length === 1) return listener.failed(error);
         void this.#mayRepeat(member, error, attempt).then((mayRepeat) => {
           if (isClosed) return;
@@ -166,7 +166,7 @@ export class FailoverStore<M extends MemberConnection> implements Store {
 
   /** Waits until a retry is due. Returns false if the call must not be retried. */
   async #mayRepeat(member: M, error: unknown, attempt: number): Promise<boolean> {
-    if (!(error instanceof NoAnswerError)) return false;
+    if (!(error instanceof MemberUnavailableError)) return false;
     const { choice } = this;
     choice.doubt(member);
     if (attempt === maxAttempts || !(await choice.settled())) return false;
@@ -184,8 +184,8 @@ export class FailoverStore<M extends MemberConnection> implements Store {
     const over = new AbortController();
     const silentMs = (): number => clock.monotonic() - (this.#answeredAt.get(member) ?? -Infinity);
     const observe = async (): Promise<void> => {
-      do await clock.sleep(memberSilenceMs, over.signal);
-      while (!over.signal.aborted && silentMs() < memberSilenceMs);
+      do await clock.sleep(memberSuspectAfterMs, over.signal);
+      while (!over.signal.aborted && silentMs() < memberSuspectAfterMs);
       if (!over.signal.aborted) this.choice.doubt(member);
     };
     void observe();
@@ -194,6 +194,6 @@ export class FailoverStore<M extends MemberConnection> implements Store {
   }
 }
 
-function leftError({ endpoint }: MemberConnection): NoAnswerError {
-  return new NoAnswerError(`etcd at ${endpoint} is no longer used; another member is`);
+function leftError({ endpoint }: MemberConnection): MemberUnavailableError {
+  return new MemberUnavailableError(`etcd at ${endpoint} is no longer used; another member is`);
 }

@@ -1,6 +1,6 @@
 import { backoffMs } from '@muster/core';
 import type { Clock, Log, Unsubscribe } from '@muster/core';
-import { get, NoAnswerError, oneKey } from './store.ts';
+import { get, MemberUnavailableError, singleKeyRange } from './store.ts';
 import type { Store } from './store.ts';
 
 /** The connection to one member of etcd. Its calls are not retried. */
@@ -15,7 +15,7 @@ export interface MemberConnections<M extends MemberConnection> {
   readonly own?: M | undefined;
 }
 
-export interface MemberChoiceOptions<M extends MemberConnection> extends MemberConnections<M> {
+export interface MemberSelectorOptions<M extends MemberConnection> extends MemberConnections<M> {
   readonly clock: Clock;
   readonly log?: Log | undefined;
   /** Any key that this client may read. */
@@ -36,7 +36,7 @@ const graceMs = 250;
  */
 const slow = { graceMs: 2000, forMs: 60_000 };
 /** A member that has a pending call and sends no response for this long is suspected to be down. */
-export const memberSilenceMs = 500;
+export const memberSuspectAfterMs = 500;
 /**
  * If no member answers for this long, etcd is down. Its election takes up to 2 s, and as long again
  * after a split vote.
@@ -51,8 +51,8 @@ const returnEveryMs = 5000;
  * otherwise the same one until it fails. A member is healthy if it serves a linearizable read,
  * which needs a leader and a quorum. No health checks are sent while calls succeed.
  */
-export class MemberChoice<M extends MemberConnection> {
-  readonly #options: MemberChoiceOptions<M>;
+export class MemberSelector<M extends MemberConnection> {
+  readonly #options: MemberSelectorOptions<M>;
   readonly #onLeave = new Set<(isLost: boolean) => void>();
   #members: MemberConnections<M>;
   #current: M;
@@ -63,7 +63,7 @@ export class MemberChoice<M extends MemberConnection> {
   /** The monotonic time at which the current member last responded after the grace period. */
   #slowAt = -Infinity;
 
-  constructor(options: MemberChoiceOptions<M>) {
+  constructor(options: MemberSelectorOptions<M>) {
     this.#options = options;
     this.#members = options;
     this.#current = firstOf(options);
@@ -168,11 +168,11 @@ export class MemberChoice<M extends MemberConnection> {
 
   async #isWell(member: M): Promise<boolean> {
     try {
-      await member.txn({ success: [get(oneKey(this.#options.probeKey))] });
+      await member.txn({ success: [get(singleKeyRange(this.#options.probeKey))] });
       return true;
     } catch (error) {
       // A refusal counts as healthy, because any other member would refuse this client as well.
-      return !(error instanceof NoAnswerError);
+      return !(error instanceof MemberUnavailableError);
     }
   }
 
@@ -180,7 +180,7 @@ export class MemberChoice<M extends MemberConnection> {
     const { clock, log } = this.#options;
     const answersAtOnce = async (): Promise<boolean> => {
       const askedAt = clock.monotonic();
-      return (await this.#isWell(own)) && clock.monotonic() - askedAt < memberSilenceMs;
+      return (await this.#isWell(own)) && clock.monotonic() - askedAt < memberSuspectAfterMs;
     };
     do await clock.sleep(returnEveryMs, signal);
     while (!signal.aborted && !(await answersAtOnce()));

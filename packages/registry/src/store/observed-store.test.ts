@@ -2,12 +2,12 @@ import type { CallResult } from '@muster/core';
 import { MemoryLeaseStore, openFakeRegistry } from '../fake-registry.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { withObserver } from './observed-store.ts';
-import type { RegistryObserver } from './observed-store.ts';
+import type { StoreMetricsObserver } from './observed-store.ts';
 import { LeaseGoneError } from './store.ts';
 import { facts, report, until } from '../testing/fixture.ts';
 
 /** Counts the events by name, such as `call write ok`. */
-class EventCounts implements RegistryObserver {
+class EventCounts implements StoreMetricsObserver {
   readonly counts = new Map<string, number>();
   readonly call = (operation: string) => (result: CallResult) =>
     this.#add(`call ${operation} ${result}`);

@@ -3,7 +3,7 @@ import { isErrorResponse } from './connectivity.ts';
 import type { Store, Txn } from './store.ts';
 
 /** Receives events about the connection to the store, for metrics. Its methods must not throw. */
-export interface RegistryObserver {
+export interface StoreMetricsObserver {
   /**
    * Operations are `read`, `write`, `lease-grant`, `lease-renew`, `lease-left`, `lease-revoke` and
    * `compact`.
@@ -25,7 +25,7 @@ export interface RegistryObserver {
 }
 
 /** Returns the same store with every call and watch reported to the observer. */
-export function withObserver(observer: RegistryObserver, store: Store): Store {
+export function withObserver(observer: StoreMetricsObserver, store: Store): Store {
   const call = async <T>(operation: string, act: () => Promise<T>): Promise<T> => {
     const ended = observer.call(operation);
     try {

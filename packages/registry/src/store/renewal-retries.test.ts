@@ -1,7 +1,7 @@
 import { VirtualClock } from '@muster/core/testing';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { withRenewalRetries } from './renewal-retries.ts';
-import { NoAnswerError } from './store.ts';
+import { MemberUnavailableError } from './store.ts';
 import type { Store } from './store.ts';
 
 /** The ms that etcd takes to answer, or that it refuses the connection. */
@@ -17,7 +17,7 @@ async function attemptsWith(rounds: readonly Etcd[]): Promise<number[]> {
     attempts += 1;
     const ms = etcd;
     if (ms !== 'refuses') await clock.sleep(Math.min(ms, deadlineMs), signal);
-    if (ms === 'refuses' || ms > deadlineMs) throw new NoAnswerError('no answer');
+    if (ms === 'refuses' || ms > deadlineMs) throw new MemberUnavailableError('no answer');
     return { ttlSeconds: 8, revision: 1, raftTerm: 1, sentAfterMs: 0 };
   };
   const direct = new MemoryStore().connect('a');

@@ -10,7 +10,7 @@ const maxDeadlineMs = 2000;
  * @param isUrgent - whether units stop half a TTL after that renewal. The next one then comes early
  *   enough to leave time for an etcd election.
  */
-export function renewEveryMs(ttlMs: number, isUrgent = false): number {
+export function leaseRenewIntervalMs(ttlMs: number, isUrgent = false): number {
   return Math.min(ttlMs / (isUrgent ? 8 : 3), maxEveryMs);
 }
 

@@ -24,14 +24,14 @@ export interface Store {
    */
   renewLease(lease: string, deadlineMs: number, attempt?: number): Promise<LeaseRenewal>;
   /** Returns the remaining and the granted TTL of a lease, or null if it does not exist. */
-  leaseLeft(lease: string): Promise<LeaseLeft | null>;
+  leaseLeft(lease: string): Promise<LeaseTimeToLive | null>;
   /** Ends a lease and removes its keys. A lease that does not exist is no error. */
   revokeLease(lease: string): Promise<void>;
   /**
    * Reads the position of the raft log. It is at least as new as anything that was read before.
    * @param key - any key that this client may read
    */
-  logPosition(key: string): Promise<LogPosition>;
+  logPosition(key: string): Promise<RaftLogPosition>;
   /** Discards revisions before this one. Compacting the same revision again is no error. */
   compact(revision: Revision): Promise<void>;
   /**
@@ -49,7 +49,7 @@ export interface Store {
  * the revision therefore never shrinks. A restore starts a new log but keeps the revision or raises
  * it.
  */
-export interface LogPosition {
+export interface RaftLogPosition {
   /** The id that etcd gave its own cluster. Only a restore may change it. */
   readonly etcdCluster: string;
   /**
@@ -68,7 +68,7 @@ export interface LeaseGrant {
   readonly raftTerm?: number;
 }
 
-export interface LeaseLeft extends Pick<LeaseGrant, 'raftTerm'> {
+export interface LeaseTimeToLive extends Pick<LeaseGrant, 'raftTerm'> {
   readonly leftSeconds: number;
   readonly grantedSeconds: number;
 }
@@ -210,7 +210,7 @@ export interface Watch {
  * A member of etcd is unreachable, silent or without a leader. Another member or a later attempt
  * may answer.
  */
-export class NoAnswerError extends StoreUnavailableError {}
+export class MemberUnavailableError extends StoreUnavailableError {}
 
 /** A put names a lease that does not exist or has ended. */
 export class LeaseGoneError extends StoreUnavailableError {}
@@ -229,16 +229,16 @@ export class CompactedError extends StoreUnavailableError {
 /**
  * The response was larger than this client accepts. The caller has to request fewer keys at a time.
  */
-export class AnswerTooLargeError extends StoreUnavailableError {}
+export class ResponseTooLargeError extends StoreUnavailableError {}
 
-export function oneKey(key: string): KeyRange {
+export function singleKeyRange(key: string): KeyRange {
   return { key, end: null };
 }
 
 /**
  * Returns the range of all keys that begin with `prefix`. Its last character must not be U+FFFF.
  */
-export function keysUnder(prefix: string): KeyRange {
+export function prefixRange(prefix: string): KeyRange {
   const last = prefix.length - 1;
   return {
     key: prefix,

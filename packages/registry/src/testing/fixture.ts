@@ -1,17 +1,11 @@
-import type {
-  StoreIdentityStore,
-  Log,
-  PlacementChange,
-  StateReport,
-  UnitWrite,
-} from '@muster/core';
-import type { MachineFacts } from '../presence/presence-record.ts';
+import type { EtcdIdentityStore, Log, PlacementChange, StateReport, UnitWrite } from '@muster/core';
+import type { MachineSelfReport } from '../presence/presence-record.ts';
 import type { Registry } from '../registry.ts';
 import type { StoredKey } from '../store/store.ts';
 
 /** A store with the operations that tests need. The contract suites run on every implementation. */
 export interface StoreFixture {
-  open(machineId: string, options?: { knownStore?: StoreIdentityStore; log?: Log }): Registry;
+  open(machineId: string, options?: { knownStore?: EtcdIdentityStore; log?: Log }): Registry;
   /** Ends the leases of a machine, as if the machine had failed. */
   expire(machineId: string): Promise<void>;
   /** Writes a key under the prefix directly. */
@@ -95,7 +89,7 @@ export function placing(
   };
 }
 
-export function facts(id: string, change: Partial<MachineFacts> = {}): MachineFacts {
+export function facts(id: string, change: Partial<MachineSelfReport> = {}): MachineSelfReport {
   return {
     id,
     bootId: `boot-of-${id}`,

@@ -14,7 +14,7 @@ import type {
   UnitWriteResult,
 } from '@muster/core';
 import type { Restore } from '@muster/core/recovery';
-import type { HostClaim } from '@muster/core/routes';
+import type { RouteClaimWrite } from '@muster/core/routes';
 import {
   encodeAssignment,
   encodeBrake,
@@ -22,13 +22,13 @@ import {
   encodePolicy,
   encodePresence,
 } from '../records/codec.ts';
-import { encodeState } from '../records/state-codec.ts';
+import { encodeUnitState } from '../records/state-codec.ts';
 import { encodeRebalance } from '../records/move-codec.ts';
 import { encodeRestore } from '../records/restore-codec.ts';
 import { openFakeRegistry } from '../fake-registry.ts';
-import { keysOf } from '../records/keys.ts';
+import { createKeyBuilder } from '../records/keys.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
-import { keysUnder } from '../store/store.ts';
+import { prefixRange } from '../store/store.ts';
 
 /**
  * What happens to a unit that should be loaded or launched. `hangs`: the unit is placed, but its
@@ -36,7 +36,7 @@ import { keysUnder } from '../store/store.ts';
  */
 export type Behaviour = 'runs' | 'finishes' | 'fails' | 'is-unplaced' | 'hangs';
 
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 
 /**
  * The registry of one machine on a store in memory, for tests of the API and its clients. There is
@@ -292,12 +292,12 @@ export class PlacedCluster {
       answers: assignment.modRevision,
       ...more,
     };
-    this.store.put(keys.state(assignment.machine, assignment.unit), encodeState(report));
+    this.store.put(keys.state(assignment.machine, assignment.unit), encodeUnitState(report));
   }
 
   async #write(
     writes: readonly UnitWrite[],
-    claim?: HostClaim,
+    claim?: RouteClaimWrite,
   ): Promise<readonly UnitWriteResult[]> {
     await this.beforeWrite();
     this.calls.push(`write ${writes.length}`);
@@ -350,7 +350,7 @@ export class PlacedCluster {
 
   async #namesUnder(prefix: string): Promise<string[]> {
     const { gets } = await this.#direct.txn({
-      success: [{ type: 'get', range: keysUnder(prefix) }],
+      success: [{ type: 'get', range: prefixRange(prefix) }],
     });
     return (gets[0]?.keys ?? []).map(({ key }) => key.slice(prefix.length));
   }

@@ -1,7 +1,7 @@
 import type { ChangedRecords } from '@muster/core';
-import type { KeyPath } from '../records/keys.ts';
+import type { ParsedKey } from '../records/keys.ts';
 import type { KeyParts, RecordKind } from '../records/kind.ts';
-import { kinds } from '../records/kinds.ts';
+import { recordKinds } from '../records/kinds.ts';
 
 /**
  * Collects the names of changed records until `take` returns them. It holds names only, so its size
@@ -22,9 +22,9 @@ export class ChangedKeys {
     this.#changed = noChanges(true);
   }
 
-  add(path: KeyPath): void {
+  add(path: ParsedKey): void {
     if (this.#changed.isAll || path.type === 'unknown') return;
-    const { changed, outer, inner }: RecordKind = kinds[path.type];
+    const { changed, outer, inner }: RecordKind = recordKinds[path.type];
     if (changed === undefined || outer === undefined) return;
     const parts: KeyParts = path;
     const names = this.#changed[changed];

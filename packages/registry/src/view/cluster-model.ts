@@ -1,8 +1,8 @@
 import type { ClusterSnapshot, CorruptRecord, Revision } from '@muster/core';
-import type { KeyPath, Keys } from '../records/keys.ts';
+import type { ParsedKey, EtcdKeyBuilder } from '../records/keys.ts';
 import type { KeyParts, RecordKind, RecordOf } from '../records/kind.ts';
-import { kinds } from '../records/kinds.ts';
-import type { KindName, Kinds } from '../records/kinds.ts';
+import { recordKinds } from '../records/kinds.ts';
+import type { RecordKindName, RecordKinds } from '../records/kinds.ts';
 import type { StoredKey } from '../store/store.ts';
 import type { KeyChange } from './diff.ts';
 
@@ -17,18 +17,19 @@ type Held<Names, T> = Names extends [string, infer Second extends string]
 
 /** The fields of the snapshot that are derived from the table in kinds.ts. */
 type Records = {
-  [K in KindName as Kinds[K] extends { field: infer Field extends string } ? Field : never]: Held<
-    Kinds[K]['names'],
-    RecordOf<Kinds[K]>
-  >;
+  [
+    K in RecordKindName as RecordKinds[K] extends { field: infer Field extends string }
+      ? Field
+      : never
+  ]: Held<RecordKinds[K]['names'], RecordOf<RecordKinds[K]>>;
 };
 
 /**
  * Holds the decoded records of the cluster. Snapshots share its maps, so they change with the next
  * `apply`.
  */
-export class ClusterModel {
-  readonly #keys: Keys;
+export class ClusterRecordCache {
+  readonly #keys: EtcdKeyBuilder;
   readonly #records = noRecords();
   readonly #fileRevisions = new Map<string, Revision>();
   readonly #hostnames = new Map<string, string>();
@@ -37,7 +38,7 @@ export class ClusterModel {
   #lastCordon: Revision = 0;
   #corrupt: readonly CorruptRecord[] = [];
 
-  constructor(keys: Keys) {
+  constructor(keys: EtcdKeyBuilder) {
     this.#keys = keys;
   }
 
@@ -61,7 +62,7 @@ export class ClusterModel {
   /** Applies changes of keys, and returns those of the changed records that do not parse. */
   apply(
     changes: readonly KeyChange[],
-    onChange?: (path: KeyPath) => void,
+    onChange?: (path: ParsedKey) => void,
   ): readonly CorruptRecord[] {
     const corrupt: CorruptRecord[] = [];
     let hadProblem = false;
@@ -83,12 +84,12 @@ export class ClusterModel {
   }
 
   /** Stores or removes a record. Returns the parse error if it is malformed, and otherwise null. */
-  #put(path: KeyPath, stored: StoredKey | null): string | null {
+  #put(path: ParsedKey, stored: StoredKey | null): string | null {
     if (path.type === 'unknown') return null;
     if (path.type === 'lastCordon') this.#lastCordon = stored?.modRevision ?? 0;
     if (path.type === 'machine' && stored === null) this.#keepHostname(path.machine);
     if (path.type === 'file') put(this.#fileRevisions, path.hash, stored?.modRevision ?? null);
-    const kind: RecordKind = kinds[path.type];
+    const kind: RecordKind = recordKinds[path.type];
     if (kind.field === undefined) return null;
     const parsed = stored && kind.parse(path, stored);
     const record = parsed?.type === 'parsed' ? parsed.record : null;
@@ -103,7 +104,7 @@ export class ClusterModel {
   }
 
   /** Remembers vanished machines, as a failover or `machine forget` leaves no record behind. */
-  #noteGone(path: KeyPath, isRemoved: boolean): void {
+  #noteGone(path: ParsedKey, isRemoved: boolean): void {
     if (path.type !== 'machine' && path.type !== 'assignment' && path.type !== 'loss') return;
     const { machines, losses } = this.#records;
     const id = path.machine;
@@ -120,7 +121,7 @@ function remember<T>(byMachine: Map<string, T>, id: string, value: T): void {
 }
 
 function noRecords(): Records {
-  const fields = Object.values<RecordKind>(kinds).flatMap(({ field, outer }) =>
+  const fields = Object.values<RecordKind>(recordKinds).flatMap(({ field, outer }) =>
     field === undefined ? [] : [[field, outer === undefined ? null : new Map()]],
   );
   return Object.fromEntries(fields) as Records;

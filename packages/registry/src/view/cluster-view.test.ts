@@ -3,12 +3,12 @@ import { ConnectivityTracker } from '../store/connectivity.ts';
 import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';
 import { StoreIdentityCheck } from './store-identity.ts';
-import { keysOf } from '../records/keys.ts';
+import { createKeyBuilder } from '../records/keys.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import type { Store } from '../store/store.ts';
 import { until } from '../testing/fixture.ts';
 
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 
 /** Returns a store whose watches report new revisions but no events. */
 function tellingNothing(store: Store): Store {

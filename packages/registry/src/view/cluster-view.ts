@@ -1,9 +1,9 @@
 import { Listeners, StoreUnavailableError } from '@muster/core';
 import type { ClusterSnapshot, ClusterView, Revision, Unsubscribe } from '@muster/core';
 import { ChangedKeys } from './changed-keys.ts';
-import { ClusterModel } from './cluster-model.ts';
+import { ClusterRecordCache } from './cluster-model.ts';
 import type { ConnectivityTracker } from '../store/connectivity.ts';
-import type { KeyPath } from '../records/keys.ts';
+import type { ParsedKey } from '../records/keys.ts';
 import { Informer } from './informer.ts';
 import type { WatchContext } from './informer.ts';
 
@@ -21,7 +21,7 @@ const minSilenceMs = 5_000;
 
 interface CachedCluster {
   readonly informer: Informer;
-  readonly model: ClusterModel;
+  readonly model: ClusterRecordCache;
   /**
    * The last snapshot that was returned. Null if records have changed since, even at its revision.
    */
@@ -138,7 +138,7 @@ export class SharedClusterView {
   #startInformer(): CachedCluster {
     if (this.#closing.signal.aborted) throw new StoreUnavailableError('the registry is closed');
     const { keys, log } = this.#options;
-    const model = new ClusterModel(keys);
+    const model = new ClusterRecordCache(keys);
     for (const collector of this.#collectors) collector.addAll();
     const informer = new Informer({
       ...this.#options,
@@ -146,7 +146,7 @@ export class SharedClusterView {
       clusterKey: keys.cluster,
       apply: (changes) => {
         cached.lastSnapshot = null;
-        const collect = (path: KeyPath): void => {
+        const collect = (path: ParsedKey): void => {
           for (const collector of this.#collectors) collector.add(path);
         };
         for (const { key, problem } of model.apply(changes, collect)) {

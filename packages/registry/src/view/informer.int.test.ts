@@ -1,10 +1,10 @@
 // needs: etcd
 import { EtcdStore } from '../etcd/etcd-store.ts';
-import { ConnectivityTracker, withConnectivity } from '../store/connectivity.ts';
+import { ConnectivityTracker, trackConnectivity } from '../store/connectivity.ts';
 import { MemoryIdentityStore } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';
 import { StoreIdentityCheck } from './store-identity.ts';
-import { keysOf } from '../records/keys.ts';
+import { createKeyBuilder } from '../records/keys.ts';
 import { Informer } from './informer.ts';
 import type { KeyChange } from './diff.ts';
 import { get } from '../store/store.ts';
@@ -15,7 +15,7 @@ import { recordingLog, until } from '../testing/fixture.ts';
 import { startProxy } from '../testing/proxy.ts';
 import type { TestProxy } from '../testing/proxy.ts';
 
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 
 let etcd: TestEtcd;
 let proxy: TestProxy;
@@ -60,7 +60,7 @@ function watchAll(bare: Store): Watched {
   const real = realClock();
   const clock = { ...real, monotonic: () => real.monotonic() + passedMs };
   const contact = new ConnectivityTracker(clock);
-  const noted = withConnectivity(contact, bare);
+  const noted = trackConnectivity(contact, bare);
   let isMute = false;
   const store: Store = {
     ...noted,

@@ -2,15 +2,15 @@ import { ConnectivityTracker } from '../store/connectivity.ts';
 import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';
 import { StoreIdentityCheck } from './store-identity.ts';
-import { keysOf } from '../records/keys.ts';
+import { createKeyBuilder } from '../records/keys.ts';
 import { Informer } from './informer.ts';
 import type { InformerOptions } from './informer.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
-import { oneKey } from '../store/store.ts';
+import { singleKeyRange } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
 import { until } from '../testing/fixture.ts';
 
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 const clock = realClock();
 const log = silentLog();
 
@@ -53,7 +53,7 @@ test('if a watch opens at an older revision, everything is read again', async ()
   for (let i = 0; i < 5; i += 1) memory.put('/muster/unit/a.service', String(i));
   let reads = 0;
   const informer = informerOf(laggingOnce(memory.connect('test')), {
-    ranges: [oneKey(keys.cluster), oneKey(keys.unit('a.service'))],
+    ranges: [singleKeyRange(keys.cluster), singleKeyRange(keys.unit('a.service'))],
     apply: () => undefined,
     onRead: () => (reads += 1),
   });
@@ -104,7 +104,7 @@ test('the check of a silent range is postponed by an event in another, and by a 
   let now = 0;
   let answer = (_revision: number): void => undefined;
   const informer = informerOf(store, {
-    ranges: [oneKey(keys.cluster), oneKey(keys.unit('a.service'))],
+    ranges: [singleKeyRange(keys.cluster), singleKeyRange(keys.unit('a.service'))],
     apply: () => undefined,
     backsOffWhenBusy: true,
     clock: { ...clock, monotonic: () => now },

@@ -7,15 +7,15 @@ import type { KeyChange, KeyRevisions } from './diff.ts';
 import { readAllPages } from './read-pages.ts';
 import { sleepUntilAborted } from '../store/sleep.ts';
 import {
-  AnswerTooLargeError,
+  ResponseTooLargeError,
   CompactedError,
   eventRevision,
   get,
-  NoAnswerError,
+  MemberUnavailableError,
 } from '../store/store.ts';
 import type { KeyEvent, KeyRange, RangePage } from '../store/store.ts';
 import {
-  getNewestKey,
+  newestKeyGetOp,
   isWatchStalled,
   matchesCachedRange,
   nextLagCheckAt,
@@ -119,7 +119,7 @@ export class Informer {
     const { store, ranges } = this.#options;
     const index = ranges.findIndex((each) => isDeepStrictEqual(each, range));
     if ((this.#next[index] ?? Infinity) <= revision) {
-      const answer = await store.txn({ success: [getNewestKey(range)] });
+      const answer = await store.txn({ success: [newestKeyGetOp(range)] });
       this.#isCurrent(index, answer.gets[0], answer.revision);
     }
     return (this.#next[index] ?? 0) > revision;
@@ -205,7 +205,7 @@ export class Informer {
         else if (began !== null) this.#shortLived += 1;
         this.#adaptTo(error);
         // An open watch breaks whenever another member of etcd is used.
-        const level = began !== null && error instanceof NoAnswerError ? 'debug' : 'warn';
+        const level = began !== null && error instanceof MemberUnavailableError ? 'debug' : 'warn';
         if (failures === 1) log[level]({ err: error }, 'watching etcd was interrupted');
         else log.debug({ err: error, failures }, 'watching etcd failed again');
         const isUntrusted = error instanceof StoreUntrustedError;
@@ -216,9 +216,9 @@ export class Informer {
   }
 
   #adaptTo(error: unknown): void {
-    if (error instanceof AnswerTooLargeError) this.#pageSize = Math.max(10, this.#pageSize >> 1);
+    if (error instanceof ResponseTooLargeError) this.#pageSize = Math.max(10, this.#pageSize >> 1);
     if (error instanceof StoreUntrustedError) this.#wasUntrusted = true;
-    const isLost = error instanceof CompactedError || error instanceof AnswerTooLargeError;
+    const isLost = error instanceof CompactedError || error instanceof ResponseTooLargeError;
     if (isLost || this.#wasUntrusted || this.#shortLived > maxResumes) this.#mustRead = true;
   }
 
@@ -348,7 +348,7 @@ export class Informer {
   async #checkForMissed(): Promise<boolean> {
     const { store, ranges, clock, log } = this.#options;
     try {
-      const { gets, revision } = await store.txn({ success: ranges.map(getNewestKey) });
+      const { gets, revision } = await store.txn({ success: ranges.map(newestKeyGetOp) });
       const late = ranges.flatMap((_, i) => (this.#isCurrent(i, gets[i], revision) ? [] : [i]));
       if (late.length === 0) return true;
       const before = [...this.#next];

@@ -1,11 +1,11 @@
 import { StoreUntrustedError } from '@muster/core';
 import type { Assignment, Revision } from '@muster/core';
 import { parseAssignment, parseCluster } from '../records/codec.ts';
-import { keysOf } from '../records/keys.ts';
-import { get, oneKey } from '../store/store.ts';
+import { createKeyBuilder } from '../records/keys.ts';
+import { get, singleKeyRange } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
 
-export interface StorePeek {
+export interface UnverifiedStoreRead {
   /** Null if the store holds no cluster. */
   readonly clusterId: string | null;
   readonly revision: Revision;
@@ -22,10 +22,10 @@ export async function peekAtStore(
   store: Store,
   prefix: string,
   machine: string,
-): Promise<StorePeek> {
-  const keys = keysOf(prefix);
+): Promise<UnverifiedStoreRead> {
+  const keys = createKeyBuilder(prefix);
   const { gets, revision } = await store.txn({
-    success: [get(oneKey(keys.cluster)), get(keys.range('assignment', machine))],
+    success: [get(singleKeyRange(keys.cluster)), get(keys.range('assignment', machine))],
   });
   const stored = gets[0]?.keys[0];
   const cluster = stored && parseCluster(stored);

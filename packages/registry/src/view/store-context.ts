@@ -1,6 +1,6 @@
 import type { Clock, Log } from '@muster/core';
 import { StoreUnavailableError } from '@muster/core';
-import type { Keys } from '../records/keys.ts';
+import type { EtcdKeyBuilder } from '../records/keys.ts';
 import type { KeyRange, RangePage, Store } from '../store/store.ts';
 import { get } from '../store/store.ts';
 import type { StoreIdentityCheck } from './store-identity.ts';
@@ -9,13 +9,13 @@ import type { StoreIdentityCheck } from './store-identity.ts';
 export interface StoreContext {
   readonly store: Store;
   readonly identity: StoreIdentityCheck;
-  readonly keys: Keys;
+  readonly keys: EtcdKeyBuilder;
   readonly clock: Clock;
   readonly log: Log;
 }
 
 /** Reads ranges at one revision. Fails if the store was wiped, instead of returning no keys. */
-export async function readFenced(
+export async function readUnlessStoreWiped(
   { store, identity }: StoreContext,
   ranges: readonly KeyRange[],
   limit = 0,

@@ -1,14 +1,14 @@
-import type { StoreIdentityRecord } from '@muster/core';
+import type { EtcdIdentityRecord } from '@muster/core';
 import type { RestoreHoldState } from '@muster/core/recovery';
 import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { encodeCluster } from '../records/codec.ts';
-import { keysOf } from '../records/keys.ts';
+import { createKeyBuilder } from '../records/keys.ts';
 import { encodeRestore } from '../records/restore-codec.ts';
 import { realClock } from '../store/real-clock.ts';
 import { lastActedOnRevision, StoreIdentityCheck } from './store-identity.ts';
 
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 const restore = { id: 'wanted', firstRevision: 10 };
 const accepted = { clusterId: 'c', revision: 9, restore, actedOn: 5 };
 let store: MemoryStore;
@@ -20,7 +20,7 @@ beforeEach(() => {
   knownStore = new MemoryIdentityStore();
 });
 
-function checkWith(known: StoreIdentityRecord, objection?: () => Promise<string | null>) {
+function checkWith(known: EtcdIdentityRecord, objection?: () => Promise<string | null>) {
   knownStore.known = known;
   const common = { clock: realClock(), log: silentLog(), newId: () => 'new' };
   return new StoreIdentityCheck({

@@ -3,19 +3,19 @@ import type {
   Clock,
   Log,
   Revision,
-  StoreIdentityRecord,
-  StoreIdentityStore,
+  EtcdIdentityRecord,
+  EtcdIdentityStore,
   RaftLogIdentity,
   Unsubscribe,
 } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
 import type { Restore } from '@muster/core/recovery';
 import { encodeCluster, parseCluster } from '../records/codec.ts';
-import type { Keys } from '../records/keys.ts';
+import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { parseRestore } from '../records/restore-codec.ts';
-import { get, oneKey, put } from '../store/store.ts';
-import type { Compare, Get, LogPosition, Store, StoredKey, TxnResult } from '../store/store.ts';
-import { raftLogFloorOf, raftLogProblem, updateRaftLogRecord } from './store-log.ts';
+import { get, singleKeyRange, put } from '../store/store.ts';
+import type { Compare, Get, RaftLogPosition, Store, StoredKey, TxnResult } from '../store/store.ts';
+import { raftLogLowerBound, raftLogProblem, nextRaftLogIdentity } from './store-log.ts';
 import { recordOrNull } from '../records/kind.ts';
 
 /** The version of the layout of keys and records. A cluster with a newer one is refused. */
@@ -24,8 +24,8 @@ const saveEveryMs = 10_000;
 
 export interface StoreIdentityOptions {
   readonly store: Store;
-  readonly keys: Keys;
-  readonly knownStore: StoreIdentityStore;
+  readonly keys: EtcdKeyBuilder;
+  readonly knownStore: EtcdIdentityStore;
   readonly clock: Clock;
   readonly log: Log;
   /** Returns a random id for a new cluster. */
@@ -41,11 +41,11 @@ export interface StoreIdentityOptions {
   readonly isEtcdManaged?: boolean | undefined;
 }
 
-type Acceptance = Pick<StoreIdentityRecord, 'acceptedAt' | 'keepsNoUnits'>;
+type Acceptance = Pick<EtcdIdentityRecord, 'acceptedAt' | 'keepsNoUnits'>;
 
-interface KnownCluster extends Omit<StoreIdentityRecord, 'log' | 'restore' | 'actedOn'> {
+interface KnownCluster extends Omit<EtcdIdentityRecord, 'log' | 'restore' | 'actedOn'> {
   revision: Revision;
-  restore?: StoreIdentityRecord['restore'];
+  restore?: EtcdIdentityRecord['restore'];
   actedOn?: Revision | undefined;
   /** The last known position of etcd's raft log. Null if it was not read yet. */
   log: RaftLogIdentity | null;
@@ -114,7 +114,7 @@ export class StoreIdentityCheck {
   }
 
   /** Returns the locally saved identity of the store, which needs no connection to etcd. */
-  async known(): Promise<StoreIdentityRecord | null> {
+  async known(): Promise<EtcdIdentityRecord | null> {
     await this.#load();
     return this.#known && recordOf(this.#known);
   }
@@ -150,7 +150,7 @@ export class StoreIdentityCheck {
     const floor = this.#known?.revision ?? 0;
     const { store, keys } = this.#options;
     const { gets, revision } = await store.txn({
-      success: [get(oneKey(keys.cluster)), get(oneKey(keys.restore)), ...reads],
+      success: [get(singleKeyRange(keys.cluster)), get(singleKeyRange(keys.restore)), ...reads],
     });
     const interruptions = this.#countInterruptions();
     await this.#evaluate({ gets, revision }, floor);
@@ -166,7 +166,7 @@ export class StoreIdentityCheck {
   async verifyRecord(): Promise<void> {
     const { store, keys } = this.#options;
     const floor = this.#known?.revision ?? 0;
-    const { gets, revision } = await store.txn({ success: [get(oneKey(keys.cluster))] });
+    const { gets, revision } = await store.txn({ success: [get(singleKeyRange(keys.cluster))] });
     const stored = gets[0]?.keys[0] ?? null;
     if (this.#problemWith(stored, revision, floor) !== null) await this.verify();
     else this.assertTrusted();
@@ -257,13 +257,15 @@ export class StoreIdentityCheck {
   }
 
   /** Checks the raft log. It reveals a restore even if the restored store has a higher revision. */
-  async #readLog(made: Restore | null): Promise<{ position: LogPosition; problem: string | null }> {
+  async #readLog(
+    made: Restore | null,
+  ): Promise<{ position: RaftLogPosition; problem: string | null }> {
     const { store, keys } = this.#options;
     // The known position is taken first, so that the one that is read cannot be older.
     const known = this.#known;
     // A restored store starts a new log, and its `restore` record has already identified it.
     const isNew = known === null || (known.restore !== undefined && known.log === null);
-    const floor = isNew ? null : raftLogFloorOf(known);
+    const floor = isNew ? null : raftLogLowerBound(known);
     // An older musterd may have saved no log position. Then only this record reveals a restore.
     const isMissed = known?.log === null && known.revision < (made?.firstRevision ?? 0);
     const position = await store.logPosition(keys.cluster);
@@ -283,10 +285,10 @@ export class StoreIdentityCheck {
     );
   }
 
-  #recordLog(known: KnownCluster, position: LogPosition | null): void {
+  #recordLog(known: KnownCluster, position: RaftLogPosition | null): void {
     if (position === null) return;
     const isFirst = known.log === null;
-    known.log = updateRaftLogRecord(raftLogFloorOf(known), position);
+    known.log = nextRaftLogIdentity(raftLogLowerBound(known), position);
     if (!isFirst) return;
     this.#savedRevision = 0;
     this.#saveSoon(known);
@@ -313,7 +315,7 @@ export class StoreIdentityCheck {
       success: [put(keys.cluster, value)],
     });
     if (succeeded) log.info({ key: keys.cluster }, 'made the cluster record of a new store');
-    const answer = await store.txn({ success: [get(oneKey(keys.cluster))] });
+    const answer = await store.txn({ success: [get(singleKeyRange(keys.cluster))] });
     // If the key is missing again, the store is being wiped. The next check decides.
     if (answer.gets[0]?.keys[0] !== undefined) await this.#evaluate(answer, 0);
     else throw new StoreUntrustedError(`etcd: ${keys.cluster} vanished right after it was made`);
@@ -375,7 +377,7 @@ export class StoreIdentityCheck {
   }
 }
 
-function recordOf({ log, restore, actedOn, ...rest }: KnownCluster): StoreIdentityRecord {
+function recordOf({ log, restore, actedOn, ...rest }: KnownCluster): EtcdIdentityRecord {
   return {
     ...rest,
     ...(log === null ? {} : { log }),

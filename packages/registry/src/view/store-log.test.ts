@@ -1,4 +1,4 @@
-import { raftLogFloorOf, raftLogProblem, updateRaftLogRecord } from './store-log.ts';
+import { raftLogLowerBound, raftLogProblem, nextRaftLogIdentity } from './store-log.ts';
 
 /** Returns the position of a log that has this many entries at this revision. */
 function at(
@@ -9,7 +9,10 @@ function at(
   return { etcdCluster, atLeast: entries - revision, atMost: entries - revision };
 }
 const ofOldVersion = { revision: 12, log: null };
-const known = { revision: 12, log: updateRaftLogRecord(raftLogFloorOf(ofOldVersion), at(18, 12)) };
+const known = {
+  revision: 12,
+  log: nextRaftLogIdentity(raftLogLowerBound(ofOldVersion), at(18, 12)),
+};
 
 // etcd 3.4.23 and 3.5.16 reported these numbers.
 test.each([
@@ -17,8 +20,8 @@ test.each([
   ['it was restarted: a new leader writes entries', at(20, 12)],
   ['more was written', at(30, 22)],
 ])('%s: it does not count as a restore', (_, position) => {
-  expect(raftLogProblem(raftLogFloorOf(known), position)).toBeNull();
-  expect(raftLogProblem(raftLogFloorOf(ofOldVersion), position)).toBeNull();
+  expect(raftLogProblem(raftLogLowerBound(known), position)).toBeNull();
+  expect(raftLogProblem(raftLogLowerBound(ofOldVersion), position)).toBeNull();
 });
 
 test.each([
@@ -27,25 +30,27 @@ test.each([
   ['restored with a raised revision', at(5, 1_000_000_009)],
   ['restored as another cluster', at(100, 50, '2')],
 ])('%s: the restore is detected', (_, position) => {
-  expect(raftLogProblem(raftLogFloorOf(known), position)).toMatch(/restored from a backup/);
+  expect(raftLogProblem(raftLogLowerBound(known), position)).toMatch(/restored from a backup/);
 });
 
 test('the record of an older version is enough to detect a restore with a raised revision', () => {
-  expect(raftLogProblem(raftLogFloorOf(ofOldVersion), at(5, 1_000_000_009))).toMatch(/began again/);
+  expect(raftLogProblem(raftLogLowerBound(ofOldVersion), at(5, 1_000_000_009))).toMatch(
+    /began again/,
+  );
 });
 
 test('an accepted restore is not detected again, even if an older version accepted it', () => {
   const accepted = { revision: 1_000_000_020, log: null };
-  expect(raftLogProblem(raftLogFloorOf(accepted), at(40, 1_000_000_030))).toBeNull();
+  expect(raftLogProblem(raftLogLowerBound(accepted), at(40, 1_000_000_030))).toBeNull();
 });
 
 test('wide bounds, which occur while etcd is writing, do not cause distrust', () => {
-  const before = updateRaftLogRecord(raftLogFloorOf(ofOldVersion), {
+  const before = nextRaftLogIdentity(raftLogLowerBound(ofOldVersion), {
     etcdCluster: '1',
     atLeast: 2,
     atMost: 9,
   });
-  const floor = raftLogFloorOf({ revision: 12, log: before });
+  const floor = raftLogLowerBound({ revision: 12, log: before });
   expect(raftLogProblem(floor, { etcdCluster: '1', atLeast: -3, atMost: 2 })).toBeNull();
-  expect(updateRaftLogRecord(before, { etcdCluster: '1', atLeast: -3, atMost: 2 }).surplus).toBe(2);
+  expect(nextRaftLogIdentity(before, { etcdCluster: '1', atLeast: -3, atMost: 2 }).surplus).toBe(2);
 });

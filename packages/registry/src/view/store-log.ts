@@ -1,14 +1,14 @@
 import type { Revision, RaftLogIdentity } from '@muster/core';
-import type { LogPosition } from '../store/store.ts';
+import type { RaftLogPosition } from '../store/store.ts';
 
-/** The lowest log position that the known store can have now. See `LogPosition`. */
+/** The lowest log position that the known store can have now. See `RaftLogPosition`. */
 interface LogFloor {
   /** etcd's own cluster id, or null if it is not known. */
   readonly etcdCluster: string | null;
   readonly surplus: number;
 }
 
-export function raftLogFloorOf(known: {
+export function raftLogLowerBound(known: {
   readonly revision: Revision;
   readonly log: RaftLogIdentity | null;
 }): LogFloor {
@@ -19,7 +19,7 @@ export function raftLogFloorOf(known: {
 /** Returns why the raft log shows that this is not the known store, or null if it does not. */
 export function raftLogProblem(
   floor: LogFloor,
-  { etcdCluster, atMost }: LogPosition,
+  { etcdCluster, atMost }: RaftLogPosition,
 ): string | null {
   if (floor.etcdCluster !== null && floor.etcdCluster !== etcdCluster) {
     return `it is etcd cluster ${etcdCluster}, not ${floor.etcdCluster}: it was restored from a backup or is another one`;
@@ -28,9 +28,9 @@ export function raftLogProblem(
   return 'its log began again: it was restored from a backup or is another one';
 }
 
-export function updateRaftLogRecord(
+export function nextRaftLogIdentity(
   floor: LogFloor,
-  { etcdCluster, atLeast = floor.surplus }: LogPosition,
+  { etcdCluster, atLeast = floor.surplus }: RaftLogPosition,
 ): RaftLogIdentity {
   return { etcdCluster, surplus: Math.max(floor.surplus, atLeast) };
 }

@@ -1,6 +1,6 @@
 import { isWatchStalled, matchesCachedRange, nextLagCheckAt, updateWatchLag } from './watch-lag.ts';
 import type { WatchLag } from './watch-lag.ts';
-import { keysUnder } from '../store/store.ts';
+import { prefixRange } from '../store/store.ts';
 
 /**
  * Plays a store that answers every 2 s. Each answer has the store's revision and the progress of
@@ -64,7 +64,7 @@ test.each([
 });
 
 describe('the newest key and the count reveal each difference in a range', () => {
-  const range = keysUnder('/a/');
+  const range = prefixRange('/a/');
   const entries = (revisions: Record<string, number>) =>
     new Map(Object.entries(revisions).map(([key, modRevision]) => [key, { modRevision }]));
   const stored = { key: '/a/2', value: '', createRevision: 1, modRevision: 5, lease: null };

@@ -55,14 +55,14 @@ export function nextLagCheckAt(askedAt: number, answeredAt: number): number {
   return answeredAt + Math.min(maxPauseMs, pausePerLateMs * lateMs);
 }
 
-export function getNewestKey(range: KeyRange): Get {
+export function newestKeyGetOp(range: KeyRange): Get {
   return get(range, { limit: 1, newestFirst: true });
 }
 
 /**
  * Whether the cached entries match the range in etcd. Every write changes the number of its keys or
  * its newest revision.
- * @param page - the response to `getNewestKey`
+ * @param page - the response to `newestKeyGetOp`
  */
 export function matchesCachedRange(
   page: RangePage,

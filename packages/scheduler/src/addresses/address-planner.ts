@@ -1,8 +1,8 @@
 import type { AddressChange, ChangedRecords } from '@muster/core';
 import { routeHostRefsOf } from '@muster/core/routes';
 import type { Model } from '../model/model.ts';
-import type { AbsenceTimes, Plan } from '../placement/plan.ts';
-import { hasUnsettledRoutes, storedRoutes, unpublishedRolloutRoutes } from './address-routes.ts';
+import type { FailedMachineTimes, Plan } from '../placement/plan.ts';
+import { mayRoutesChange, routesInAddresses, unpublishedRolloutRoutes } from './address-routes.ts';
 import { planAddressChange } from './listed-copies.ts';
 
 /**
@@ -12,7 +12,7 @@ import { planAddressChange } from './listed-copies.ts';
 export class AddressPlanner {
   #units = new Set<string>();
   readonly #machines = new Set<string>();
-  #failed: AbsenceTimes = new Map();
+  #failed: FailedMachineTimes = new Map();
   readonly #routed = new Set<string>();
 
   /** The units that have a `Route=`, and some that had one before. */
@@ -34,7 +34,8 @@ export class AddressPlanner {
     const ending =
       this.#routed.size === 0 ? [] : [...states.keys()].filter((name) => this.#routed.has(name));
     for (const name of new Set([...units, ...addresses, ...kept, ...ending])) {
-      const uses = routeHostRefsOf(snapshot, name).length + storedRoutes(snapshot, name).length;
+      const uses =
+        routeHostRefsOf(snapshot, name).length + routesInAddresses(snapshot, name).length;
       if (uses > 0) this.#routed.add(name);
       else this.#routed.delete(name);
     }
@@ -42,7 +43,7 @@ export class AddressPlanner {
   }
 
   /** Returns the address writes. `plan` has to come from this model and these failures. */
-  plan(model: Model, plan: Plan, failed: AbsenceTimes): AddressChange[] {
+  plan(model: Model, plan: Plan, failed: FailedMachineTimes): AddressChange[] {
     const { snapshot, unreadableUnits } = model;
     const names = this.#takeUnits(model, failed);
     if (names.size === 0) return [];
@@ -61,7 +62,7 @@ export class AddressPlanner {
         ? null
         : planAddressChange(model, name, { failed, isOnItsWay, isAwaited });
       const isBetween = snapshot.addresses.has(name) && !snapshot.assignments.has(name);
-      const isOpen = this.#routed.has(name) && hasUnsettledRoutes(snapshot, name);
+      const isOpen = this.#routed.has(name) && mayRoutesChange(snapshot, name);
       if (change !== null || isUnreadable || isBetween || isOpen) this.#units.add(name);
       return change ?? [];
     });
@@ -69,7 +70,7 @@ export class AddressPlanner {
 
   #takeUnits(
     { assigned, specs, pending, snapshot }: Model,
-    failed: AbsenceTimes,
+    failed: FailedMachineTimes,
   ): ReadonlySet<string> {
     const names = this.#units;
     for (const machine of failed.keys())

@@ -1,5 +1,5 @@
 import type { ClusterSnapshot } from '@muster/core';
-import { isRolledOut, unitFactsIn, wantedRevision } from '@muster/core';
+import { isRolledOut, unitFactsIn, currentProjectRevision } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
 import { autoPort, routeHostRefsOf, routeKey } from '@muster/core/routes';
 import type { Route } from '@muster/core/routes';
@@ -11,7 +11,7 @@ export function withPermittedRoutes(
   name: string,
   addresses: AddressContent[],
 ): AddressContent[] {
-  const before = storedRoutes(snapshot, name);
+  const before = routesInAddresses(snapshot, name);
   if (before.length === 0 && addresses.every(({ routes }) => routes === undefined))
     return addresses;
   const isLaunched = snapshot.units.get(name)?.desiredState === 'launched';
@@ -33,8 +33,8 @@ export function withPermittedRoutes(
 }
 
 /** Whether the routes in a unit's addresses may change although none of its own records does. */
-export function hasUnsettledRoutes(snapshot: ClusterSnapshot, name: string): boolean {
-  const stored = storedRoutes(snapshot, name);
+export function mayRoutesChange(snapshot: ClusterSnapshot, name: string): boolean {
+  const stored = routesInAddresses(snapshot, name);
   const uses = routeHostRefsOf(snapshot, name);
   const named = new Set(uses.map(routeKey));
   return (
@@ -46,7 +46,7 @@ export function hasUnsettledRoutes(snapshot: ClusterSnapshot, name: string): boo
   );
 }
 
-export function storedRoutes({ addresses }: ClusterSnapshot, name: string): Route[] {
+export function routesInAddresses({ addresses }: ClusterSnapshot, name: string): Route[] {
   return [...(addresses.get(name)?.values() ?? [])].flatMap(({ routes = [] }) => routes);
 }
 
@@ -66,13 +66,14 @@ export function unpublishedRolloutRoutes(snapshot: ClusterSnapshot): ReadonlySet
   const [named, listed] = [new Set<string>(), new Set<string>()];
   for (const project of snapshot.projects.values()) {
     if (isRolledOut(project)) continue;
-    for (const [name, { hash, desiredState }] of wantedRevision(snapshot, project)?.units ?? []) {
+    for (const [name, { hash, desiredState }] of currentProjectRevision(snapshot, project)?.units ??
+      []) {
       if (desiredState !== 'launched') continue;
       for (const route of unitFactsIn(snapshot, name, hash).routing.routes ?? [])
         named.add(routeKey(route));
       // Skip destroyed units, whose addresses only hold the route until the new unit has it.
       if (!snapshot.units.has(name)) continue;
-      for (const route of storedRoutes(snapshot, name)) listed.add(routeKey(route));
+      for (const route of routesInAddresses(snapshot, name)) listed.add(routeKey(route));
     }
   }
   return new Set([...named].filter((key) => !listed.has(key)));
@@ -107,7 +108,7 @@ function awaitsOtherUnit(snapshot: ClusterSnapshot, name: string, route: Route):
   if (project === undefined || isRolledOut(project)) return false;
   const hasRoute = (routes: readonly Route[] = []): boolean =>
     routes.some((each) => routeKey(each) === routeKey(route));
-  const takers = [...(wantedRevision(snapshot, project)?.units ?? [])]
+  const takers = [...(currentProjectRevision(snapshot, project)?.units ?? [])]
     .filter(([, { desiredState }]) => desiredState === 'launched')
     .filter(([unit, { hash }]) => hasRoute(unitFactsIn(snapshot, unit, hash).routing.routes))
     .map(([unit]) => unit);

@@ -1,4 +1,4 @@
-import { factsOf, isHolder, networkNames, reachablePorts, unitFactsIn } from '@muster/core';
+import { unitFactsOf, isHolder, unitDnsNames, reachablePorts, unitFactsIn } from '@muster/core';
 import type { Address, AddressChange, Assignment, ClusterSnapshot } from '@muster/core';
 import { isRestorePending, keptCopiesOf } from '@muster/core/recovery';
 import type { KeptCopy } from '@muster/core/recovery';
@@ -123,7 +123,7 @@ function keptAddresses(snapshot: ClusterSnapshot, name: string): AddressContent[
     const machine = snapshot.machines.get(copy.machine);
     const text = snapshot.files.get(copy.hash) ?? copy.kept.excerpt;
     const user = readResourceConsumer(name, text);
-    const { routes } = factsOf(name, text).routing;
+    const { routes } = unitFactsOf(name, text).routing;
     const ports = reachablePorts(name, user?.requirements.resources ?? null);
     if (ports.length === 0 && routes === undefined) return [];
     if (machine?.address == null || !mayHaveName(snapshot, copy)) return [];
@@ -148,6 +148,6 @@ function mayHaveName(snapshot: ClusterSnapshot, { unit, machine }: KeptCopy): bo
 }
 
 function nameOf(unit: string): string | undefined {
-  const names = networkNames(unit);
+  const names = unitDnsNames(unit);
   return names?.group ?? names?.own;
 }

@@ -9,9 +9,9 @@ import {
 import type {
   Assignment,
   RollingChange,
-  ChangeContent,
+  RollingChangeFields,
   ChangeFailure,
-  RollingRequest,
+  RollingRequestGroup,
   Unit,
 } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
@@ -27,14 +27,14 @@ import { isAddressUnpublished } from '../model/copy-address.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 import { crashDuringChange, crashFaultOf, requirementsOf, rollingChangeFaultOf } from './faults.ts';
 import type { ChangeFault } from './faults.ts';
-import { isFailedInstanceStopped, recoveredCopy } from './failure-recovery.ts';
+import { wasFailedCopyStopped, recoveredFailedCopy } from './failure-recovery.ts';
 import { changeMembersOf, hasRunningAgent, isAssignmentCurrent } from './members.ts';
 import type { ChangeMember, ChangeMembers } from './members.ts';
 import { markForRollback, mayRollBack } from './rollbacks.ts';
 
 /** The status of the rolling change of one template or unit, before this plan gives turns. */
 export interface RollingChangeStatus {
-  readonly record: ChangeContent;
+  readonly record: RollingChangeFields;
   /** Whether all copies on machines with an agent are updated, and at least one is available. */
   readonly isComplete: boolean;
   /** Whether the change still needs a new copy that has been up for `CanarySec=`. */
@@ -87,8 +87,8 @@ export function evaluateRollingChange(
 function withoutCompleted(
   plan: PlanState,
   members: ChangeMembers,
-  record: ChangeContent,
-): ChangeContent {
+  record: RollingChangeFields,
+): RollingChangeFields {
   const { model } = plan;
   const isHeld = (unit: Unit): boolean => findBlockingFailure(record.failures, unit) !== null;
   const requests = record.requests.filter(({ id }) => {
@@ -118,7 +118,7 @@ function requestsOf(
   model: Model,
   units: readonly Unit[],
   stored: RollingChange | null,
-): RollingRequest[] {
+): RollingRequestGroup[] {
   const ids = new Set(units.map(({ rolling }) => rolling?.id));
   const known = (stored?.requests ?? []).filter(({ id }) => ids.has(id));
   const added = new Map<string, boolean>();
@@ -130,7 +130,7 @@ function requestsOf(
       model.specs.get(name)?.hash === hash && (stored?.good.get(name) ?? hash) === hash;
     added.set(rolling.id, added.get(rolling.id) !== false && isSame);
   }
-  const requests = [...added].map(([id, isRestart]): RollingRequest => {
+  const requests = [...added].map(([id, isRestart]): RollingRequestGroup => {
     return isRestart ? { id, isRestart } : { id };
   });
   return [...known, ...requests];
@@ -184,8 +184,8 @@ function withoutClearedFailures(
     const held = units.filter((unit) => findBlockingFailure(all, unit) === failure);
     if (held.length === 0) return false;
     if (failure.code === 'companion') return hasCause(model, failure);
-    if (isFailedInstanceStopped(model, failure)) return false;
-    const copy = recoveredCopy(plan, failure);
+    if (wasFailedCopyStopped(model, failure)) return false;
+    const copy = recoveredFailedCopy(plan, failure);
     const crash = copy && crashDuringChange(model, copy);
     if (crash !== null) forgiven.push(crash.invocationId ?? '');
     return copy === null;
@@ -219,7 +219,7 @@ function isOnTrial(plan: PlanState, members: ChangeMembers, id: string): boolean
 function withFaults(
   plan: PlanState,
   members: ChangeMembers,
-  { record, since }: { readonly record: ChangeContent; readonly since: number },
+  { record, since }: { readonly record: RollingChangeFields; readonly since: number },
 ): Pick<RollingChangeStatus, 'rollbacks'> & Pick<RollingChange, 'failures'> {
   const { model } = plan;
   let { failures } = record;
@@ -252,7 +252,7 @@ function withFaults(
 
 function vanishingOf(
   { model, options }: PlanState,
-  { trials }: ChangeContent,
+  { trials }: RollingChangeFields,
   machine: string,
 ): ChangeFault | null {
   if (!options.absentSince.has(machine) || !trials.includes(machine)) return null;
@@ -275,7 +275,7 @@ function faultOfMember(model: Model, { unit, copy }: ChangeMember): ChangeFault 
 function availabilityOf(
   { model, upTimer }: PlanState,
   { units, waiting, updated }: ChangeMembers,
-  { good, trials, failures }: ChangeContent,
+  { good, trials, failures }: RollingChangeFields,
 ): { readonly isAvailable: boolean; readonly awaitsCanary: boolean } {
   const { snapshot } = model;
   const hasLasted = (member: ChangeMember, ms: number): boolean => {

@@ -34,7 +34,7 @@ function hasCrashedLate(model: Model, failure: ChangeFailure, copy: Assignment):
 }
 
 /** Returns the failed copy if it has since been up with the new file for long enough. */
-export function recoveredCopy(plan: PlanState, failure: ChangeFailure): Assignment | null {
+export function recoveredFailedCopy(plan: PlanState, failure: ChangeFailure): Assignment | null {
   const { model, upTimer } = plan;
   const copy = retriedCopy(model, failure);
   if (copy?.desiredState !== 'launched' || !hasReachedDesiredState(model, copy.unit, copy.machine))
@@ -45,7 +45,7 @@ export function recoveredCopy(plan: PlanState, failure: ChangeFailure): Assignme
 }
 
 /** Whether a user has stopped the failed instance, so that the change goes on with the others. */
-export function isFailedInstanceStopped({ snapshot }: Model, failure: ChangeFailure): boolean {
+export function wasFailedCopyStopped({ snapshot }: Model, failure: ChangeFailure): boolean {
   const isStopped = snapshot.units.get(failure.unit)?.desiredState === 'loaded';
   return isStopped && instancesUnblockedByStop(snapshot, failure) !== null;
 }

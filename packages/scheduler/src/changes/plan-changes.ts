@@ -5,7 +5,7 @@ import {
   templateOf,
   waitsForTurn,
 } from '@muster/core';
-import type { RollingChange, ChangeContent, ChangeWrite } from '@muster/core';
+import type { RollingChange, RollingChangeFields, ChangeWrite } from '@muster/core';
 import { copyKey, parseCopyKey } from '../hosts/copy-key.ts';
 import { hasReachedDesiredState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -142,9 +142,9 @@ export function planChangeRecordWrites(
 }
 
 /** Compares `good` by identity, because that map is replaced only when it changes. */
-function isSame(stored: RollingChange | null, next: ChangeContent | null): boolean {
+function isSame(stored: RollingChange | null, next: RollingChangeFields | null): boolean {
   if (stored === null || next === null) return stored === next;
-  const textOf = ({ requests, failures, trials, forgiven }: ChangeContent): string =>
+  const textOf = ({ requests, failures, trials, forgiven }: RollingChangeFields): string =>
     JSON.stringify([requests, failures, trials, forgiven]);
   return stored.good === next.good && textOf(stored) === textOf(next);
 }

@@ -1,8 +1,8 @@
-import type { ChangeContent } from '@muster/core';
+import type { RollingChangeFields } from '@muster/core';
 import { truncateChangeRecord } from './record-size.ts';
 
 /** Each instance has a file of its own, and all are rolled back. */
-function recordOf(count: number, stem: string): ChangeContent {
+function recordOf(count: number, stem: string): RollingChangeFields {
   const units = Array.from({ length: count }, (_, i) => `${stem}@${i}.service`);
   const [hash, machine] = ['a'.repeat(40), 'b'.repeat(32)];
   const rolledBack = units.map((unit) => ({ unit, machine }));

@@ -1,4 +1,4 @@
-import type { ChangeContent } from '@muster/core';
+import type { RollingChangeFields } from '@muster/core';
 
 /** etcd limits a write to 1.4 MB, and a record that it refuses would block every plan. */
 const maxListBytes = 600_000;
@@ -9,7 +9,7 @@ const entryBytes = 64;
  * Truncates `good` and `rolledBack` beyond about 7,500 instances. An instance without an entry in
  * `good` uses that of another one. A copy that is not in `rolledBack` is not rolled back.
  */
-export function truncateChangeRecord(record: ChangeContent): ChangeContent {
+export function truncateChangeRecord(record: RollingChangeFields): RollingChangeFields {
   const good = [...record.good].filter(takesUpToLimit(([unit]) => unit));
   const fits = takesUpToLimit(({ unit }: { readonly unit: string }) => unit);
   const failures = record.failures.map((failure) => {

@@ -1,6 +1,6 @@
 import {
   findBlockingFailure,
-  storedLastGoodFile,
+  availableLastGoodFile,
   movesUnderWay,
   unitsThatMayBeDown,
 } from '@muster/core';
@@ -64,7 +64,7 @@ export function isMarkedForRollback(
 }
 
 function hasWayBack({ snapshot }: Model, { unit }: ChangeMember): boolean {
-  return (storedLastGoodFile(snapshot, unit) ?? unit.hash) !== unit.hash;
+  return (availableLastGoodFile(snapshot, unit) ?? unit.hash) !== unit.hash;
 }
 
 function isUnhealthy(model: Model, { copy: { unit, machine } }: ChangeMember): boolean {

@@ -23,7 +23,7 @@ interface Pattern {
  * The graph of `MachineOf=` dependencies. A unit "follows" each unit that its `MachineOf=` names,
  * its peers. A pattern stands for all other units that match it and are not `inactive`.
  */
-export class AffinityGraph {
+export class MachineOfGraph {
   readonly #specs: ReadonlyMap<string, UnitSpec>;
   readonly #wanted = new Set<string>();
   readonly #patterns = new Map<string, Pattern>();

@@ -1,14 +1,14 @@
 import type { ClusterSnapshot, PlacementRefusal, Requirements } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import type { AffinityGraph } from './affinity-graph.ts';
+import type { MachineOfGraph } from './affinity-graph.ts';
 import type { ConflictIndex } from './conflict-index.ts';
 import type { ReplacementGraph } from './replacement-graph.ts';
 
 /** What constraints may read of the rest of the cluster. */
 export interface ConstraintContext {
   readonly snapshot: ClusterSnapshot;
-  readonly affinity: Pick<AffinityGraph, 'of' | 'peersOf' | 'unmatched'>;
+  readonly affinity: Pick<MachineOfGraph, 'of' | 'peersOf' | 'unmatched'>;
   /** Which units replace which others by `Replaces=`. */
   readonly replacements: ReplacementGraph;
   /** Units with readable files, by name. */
@@ -38,7 +38,7 @@ export interface Constraint {
   readonly evict?: (unit: UnitSpec, host: Host, context: ConstraintContext) => string | null;
 }
 
-export function refusalFor(reason: string | null): PlacementRefusal | null {
+export function refusalFromReason(reason: string | null): PlacementRefusal | null {
   return reason === null ? null : { reason };
 }
 

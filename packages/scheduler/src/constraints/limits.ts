@@ -3,13 +3,15 @@ import type { ClusterSnapshot } from '@muster/core';
 import { projectLimitsIn, projectMachineMismatch, owningProjectOf } from '@muster/core/confinement';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { refusalFor } from './constraint.ts';
+import { refusalFromReason } from './constraint.ts';
 import type { Constraint } from './constraint.ts';
 
 /** A unit of a project with limits runs only in its sandbox, and on the project's machines. */
 export const projectLimitsConstraint: Constraint = {
   reject: (unit, host, { snapshot }) =>
-    refusalFor(limitViolation(unit, host, snapshot) ?? placementBlocker(unit, host, snapshot)),
+    refusalFromReason(
+      limitViolation(unit, host, snapshot) ?? placementBlocker(unit, host, snapshot),
+    ),
   evict: (unit, host, { snapshot }) => limitViolation(unit, host, snapshot),
 };
 

@@ -4,7 +4,7 @@ import { architectureMismatch, whyFilesMayBeUnsupported } from '@muster/core/fil
 import { haproxyMismatch } from '@muster/core/routes';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { machineConstraint, refusalFor } from './constraint.ts';
+import { machineConstraint, refusalFromReason } from './constraint.ts';
 import type { Constraint, MachineConstraint } from './constraint.ts';
 
 /** `agent.enabled: false` on a machine: it takes no units, and its units have to leave. */
@@ -95,7 +95,7 @@ export function machineRequirementsKey(requirements: Requirements): string {
 }
 
 export const machinePropertiesConstraint: Constraint = {
-  reject: (unit, host) => refusalFor(machineMismatch(unit, host)),
+  reject: (unit, host) => refusalFromReason(machineMismatch(unit, host)),
   evict: (unit, host) => {
     const reason = machineMismatch(unit, host);
     const isTolerated = tolerated.some(

@@ -1,4 +1,4 @@
-import { movesUnderWay, dataPredecessorsOf } from '@muster/core';
+import { movesUnderWay, previousDataOwners } from '@muster/core';
 import type { ClusterSnapshot, PlacementRefusal } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { refusalBlaming } from './constraint.ts';
@@ -9,7 +9,7 @@ export const stickyConstraint: Constraint = {
   reject: (unit, { id }, { snapshot }) => {
     const home = stickyHomeOf(snapshot, unit);
     if (home === id) return predecessorRefusal(snapshot, unit.name, id);
-    if (home === null || userMoveTarget(snapshot, unit.name, home) === id) return null;
+    if (home === null || requestedMoveTarget(snapshot, unit.name, home) === id) return null;
     return { reason: describeDataLocation(snapshot, unit.name, home) };
   },
   // A user has given the unit another home while this machine was absent.
@@ -26,7 +26,7 @@ function predecessorRefusal(
   machine: string,
 ): PlacementRefusal | null {
   const { units, assignments, states } = snapshot;
-  for (const other of dataPredecessorsOf(snapshot, name)) {
+  for (const other of previousDataOwners(snapshot, name)) {
     if (units.has(other))
       return refusalBlaming(other, 'has the same data, and has to be destroyed first');
     if ([assignments, states].some((records) => records.get(other)?.has(machine) === true))
@@ -53,7 +53,7 @@ export function stickyHomeOf(snapshot: ClusterSnapshot, unit: UnitSpec): string 
 }
 
 /** Returns the machine to which a user moves the unit from this one, or null. */
-export function userMoveTarget(
+export function requestedMoveTarget(
   { moves }: ClusterSnapshot,
   name: string,
   machine: string,

@@ -1,5 +1,5 @@
-import { activityOf, isDown, movesUnderWay } from '@muster/core';
-import type { Explainer, RequestedMove, DrainDeparture } from '@muster/core';
+import { processActivityOf, isDown, movesUnderWay } from '@muster/core';
+import type { PlacementExplainer, RequestedMove, DrainDeparture } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import { hasJobExited, hostOfHolder, isRunning, reportedState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -12,10 +12,10 @@ import {
 } from '../moves/decide-move.ts';
 import { DisruptionBudget, readOnlyBudget } from '../moves/disruption-budget.ts';
 import { initialMoveFields } from '../moves/move-group.ts';
-import { jobsOfMove } from '../moves/move-progress.ts';
+import { jobsAwaitedByMove } from '../moves/move-progress.ts';
 import { isJobRunning, nextJobPauseStep, triggeredJobs } from '../moves/triggered-jobs.ts';
 import { isDrainAwaitingHealth } from '../moves/successors.ts';
-import { isStarting } from '../reboots/staying-units.ts';
+import { isUnitStarting } from '../reboots/staying-units.ts';
 import { isSchedulable } from '../hosts/host.ts';
 import { movingUnits } from '../model/stored-moves.ts';
 import type { MoveOptions } from '../moves/decide-move.ts';
@@ -44,7 +44,7 @@ export function explainDrain(
     for (const unit of units) found.set(unit, { unit, type: 'moves', to, order, reason });
     for (const unit of units.filter((each) => isDrainAwaitingHealth(model, each, move)))
       found.set(unit, { unit, type: 'waits', to, order, reason: unhealthyReason });
-    const job = nextJobPauseStep(model, jobsOfMove(model, move)).waitsFor;
+    const job = nextJobPauseStep(model, jobsAwaitedByMove(model, move)).waitsFor;
     if (job !== null) found.set(job.unit, { ...job, type: 'waits', to, order });
   }
   const host = hosts.get(machine);
@@ -100,7 +100,7 @@ function explainHost(
       const stays = { unit: name, type, to: null, order: null, reason };
       const shown = heir === null ? stays : { ...stays, takenOverBy: heir.id };
       if (type !== 'stays' || isForced) return shown;
-      const runs = atWork.has(name) || isStarting(model, name, id);
+      const runs = atWork.has(name) || isUnitStarting(model, name, id);
       const rebootRefusal = runs ? 'it runs now' : budget.rebootRefusal(unit, id, leaving);
       return rebootRefusal === null ? shown : { ...shown, rebootRefusal };
     }),
@@ -112,7 +112,7 @@ function isLeftRunning(model: Model, { unit, type }: Shown, machine: string): bo
   if (type === 'moves' || type === 'goes' || type === 'waits') return false;
   if (model.specs.get(unit)?.requirements.isGlobal === true) return false;
   const state = reportedState(model, unit, machine);
-  return state !== null && !isDown(state) && activityOf(state) !== 'exited';
+  return state !== null && !isDown(state) && processActivityOf(state) !== 'exited';
 }
 
 function runsAgain(model: Model, name: string, machine: string): boolean {
@@ -126,7 +126,7 @@ export function explainMove(
   model: Model,
   name: string,
   machine: string,
-): ReturnType<Explainer['move']> {
+): ReturnType<PlacementExplainer['move']> {
   const from = hostOfHolder(model, name);
   const unit = from?.placed.get(name);
   if (from === undefined || unit === undefined) return 'it is on no machine that is present';
@@ -169,7 +169,7 @@ function withUserMove(model: Model, route: Pick<RequestedMove, 'units' | 'from' 
 export function explainTurns(
   model: Model,
   names: readonly string[],
-): ReturnType<Explainer['turns']> {
+): ReturnType<PlacementExplainer['turns']> {
   const budget = readOnlyBudget(new DisruptionBudget(model, new Set()));
   const reasons = new Map<string, string>();
   for (const name of names) {

@@ -1,4 +1,4 @@
-import type { Explainer } from '@muster/core';
+import type { PlacementExplainer } from '@muster/core';
 import { hasFailedOn, hasReachedDesiredState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { decideMove, updatedAffinityGroupOf } from '../moves/decide-move.ts';
@@ -11,7 +11,7 @@ import { copyKey } from '../hosts/copy-key.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
 import { allMoves } from '../model/stored-moves.ts';
 
-type WaitReasons = ReturnType<Explainer['waiting']>;
+type WaitReasons = ReturnType<PlacementExplainer['waiting']>;
 type WaitReason = NonNullable<ReturnType<WaitReasons['get']>>;
 
 interface Situation {
@@ -25,7 +25,7 @@ interface Situation {
 }
 
 /**
- * Explains why units wait for their turn, and whether they are stuck. See `Explainer.waiting`.
+ * Explains why units wait for their turn, and whether they are stuck. See `PlacementExplainer.waiting`.
  * @param outcome - returns the dry run of the same snapshot; it is called only if units are down
  */
 export function explainWaiting(

@@ -1,4 +1,4 @@
-import type { Explanation } from '@muster/core';
+import type { UnitExplanation } from '@muster/core';
 import { createExplainer } from './explainer.ts';
 import { PlannedCluster as Cluster } from '../testing/planned-cluster.ts';
 
@@ -6,7 +6,7 @@ const leader = { machine: 'm1', apiUrl: null, createRevision: 1 };
 const three = (): Cluster => new Cluster().machine('m1').machine('m2').machine('m3');
 
 /** Explains from the snapshot alone, as every API server does. */
-function explain(cluster: Cluster, unit: string, hasLeader = true): Explanation {
+function explain(cluster: Cluster, unit: string, hasLeader = true): UnitExplanation {
   const snapshot = { ...cluster.snapshot(), leader: hasLeader ? leader : null };
   const explanation = createExplainer().explain(snapshot, unit);
   if (explanation === null) throw new Error(`nothing is said of ${unit}`);

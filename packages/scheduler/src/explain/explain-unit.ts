@@ -6,14 +6,14 @@ import {
   describeHaltedChange,
   isDown,
   isHolder,
-  isTrigger,
+  isTriggerUnit,
   parseUnitName,
-  dataPredecessorsOf,
+  previousDataOwners,
   rescheduleDelayMs,
 } from '@muster/core';
 import type {
   Assignment,
-  Explanation,
+  UnitExplanation,
   MachineVerdict,
   PendingUnit,
   PlacementChange,
@@ -32,7 +32,7 @@ import { storedFailuresOf } from '../placement/failures.ts';
 import { isSchedulable } from '../hosts/host.ts';
 
 /** Explains where a unit is and why. Null if nothing is stored about the unit. Pure. */
-export function explainUnit(outcome: DryRun, name: string): Explanation | null {
+export function explainUnit(outcome: DryRun, name: string): UnitExplanation | null {
   const { snapshot, unreadableUnits } = outcome.model;
   const unit = snapshot.units.get(name);
   const corrupt = outcome.model.kept.has(name) ? undefined : unreadableUnits.get(name);
@@ -56,7 +56,7 @@ export function explainUnit(outcome: DryRun, name: string): Explanation | null {
   return explainWanted(outcome, unit, places);
 }
 
-function explainWanted(outcome: DryRun, unit: Unit, places: MachineVerdict[]): Explanation {
+function explainWanted(outcome: DryRun, unit: Unit, places: MachineVerdict[]): UnitExplanation {
   const { name } = unit;
   const spec = outcome.model.specs.get(name);
   const others = spec === undefined ? [] : otherPlaces(outcome, spec, places);
@@ -123,7 +123,7 @@ export function assignmentVerdicts(outcome: DryRun, name: string): MachineVerdic
   const { snapshot } = model;
   const change = changes.get(name) ?? null;
   // Ignore the successor assignment of a renamed unit, because its home may still refuse it.
-  const isRenamed = dataPredecessorsOf(snapshot, name).length > 0;
+  const isRenamed = previousDataOwners(snapshot, name).length > 0;
   const copies = [...(snapshot.assignments.get(name) ?? [])];
   const current = new Map(copies.filter(([, { role }]) => !isRenamed || role !== 'successor'));
   const places = [...current.values()].map((stored): MachineVerdict => {
@@ -212,7 +212,7 @@ function notesOn({ model, plan }: DryRun, unit: Unit, holders: MachineVerdict[])
     const heldBack = copy && describeHaltedChange(rollingChangeOf(snapshot, unit.name), unit, copy);
     // The copies of a global unit share one note for each file.
     if (heldBack != null && !notes.includes(heldBack)) notes.push(heldBack);
-    if (isTrigger(unit.name) && copy?.isPaused === true)
+    if (isTriggerUnit(unit.name) && copy?.isPaused === true)
       notes.push(`it is stopped on ${machine}, so that no job runs during a move or a reboot`);
     if (snapshot.machines.get(machine)?.awaySince != null) {
       notes.push(`musterd was stopped on ${machine}: nobody watches it there`);

@@ -1,4 +1,4 @@
-import type { ClusterSnapshot, Explainer, PendingUnit } from '@muster/core';
+import type { ClusterSnapshot, PlacementExplainer, PendingUnit } from '@muster/core';
 import { explainUnit } from './explain-unit.ts';
 import { dryRun, maxDryRunReasons } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';
@@ -21,7 +21,7 @@ interface CachedResults {
 }
 
 /** Creates the explainer of placements. It makes dry runs lazily, and caches one per snapshot. */
-export function createExplainer(): Explainer {
+export function createExplainer(): PlacementExplainer {
   // Successive snapshots share their `units` map, so unit files are parsed only once.
   const specs = new WeakMap<ClusterSnapshot['units'], UnitSpecCache>();
   const results = new WeakMap<ClusterSnapshot, CachedResults>();
@@ -73,8 +73,8 @@ export function createExplainer(): Explainer {
 /** Explains what each reboot waits for, by deciding as a newly elected leader would. */
 function explainReboots(
   model: Model,
-  { at, members }: Parameters<Explainer['reboots']>[1],
-): ReturnType<Explainer['reboots']> {
+  { at, members }: Parameters<PlacementExplainer['reboots']>[1],
+): ReturnType<PlacementExplainer['reboots']> {
   const context = {
     model,
     at,

@@ -1,9 +1,9 @@
-import type { Explainer } from '@muster/core';
+import type { PlacementExplainer } from '@muster/core';
 import { createExplainer } from './explainer.ts';
 import { dryRun } from './dry-run.ts';
 import { PlannedCluster as Cluster } from '../testing/planned-cluster.ts';
 
-const pending = (cluster: Cluster): ReturnType<Explainer['pending']> =>
+const pending = (cluster: Cluster): ReturnType<PlacementExplainer['pending']> =>
   createExplainer().pending({
     ...cluster.snapshot(),
     leader: { machine: 'm1', apiUrl: null, createRevision: 1 },

@@ -2,8 +2,8 @@ import { isHolder, templateOf } from '@muster/core';
 import type {
   Assignment,
   ClusterSnapshot,
-  Explainer,
-  Explanation,
+  PlacementExplainer,
+  UnitExplanation,
   MachineVerdict,
   PlacementChange,
   PlacementPreview,
@@ -23,7 +23,7 @@ import { moveOrderFor } from '../moves/move-group.ts';
 import { chooseRestartStrategy } from '../turns/only-instance.ts';
 
 /** The units as they would be stored, and those that would be destroyed. */
-type PreviewRequest = Parameters<Explainer['preview']>[1];
+type PreviewRequest = Parameters<PlacementExplainer['preview']>[1];
 
 /** The simulation stops after this many plans. A cluster normally settles in fewer. */
 const maxPlans = 12;
@@ -148,7 +148,10 @@ function setOrDelete<T>(
 }
 
 /** Distinguishes machines that would get the unit from those that already have it. */
-function markNewMachines(explanation: Explanation, { assignments }: ClusterSnapshot): Explanation {
+function markNewMachines(
+  explanation: UnitExplanation,
+  { assignments }: ClusterSnapshot,
+): UnitExplanation {
   const current = assignments.get(explanation.unit);
   const isNew = ({ machine, verdict }: MachineVerdict): boolean => {
     const stored = current?.get(machine);

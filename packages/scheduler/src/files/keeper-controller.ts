@@ -2,7 +2,7 @@ import type { ClusterSnapshot, Leadership, Log, Revision } from '@muster/core';
 import { updateAbsences } from '../liveness/absence.ts';
 import { absenceMarginMs } from '../liveness/failure-detector.ts';
 import type { FailureDetectorOptions } from '../liveness/failure-detector.ts';
-import type { AbsenceTimes } from '../placement/plan.ts';
+import type { FailedMachineTimes } from '../placement/plan.ts';
 import { chooseKeepers } from './choose-keepers.ts';
 
 export interface KeeperOptions {
@@ -33,7 +33,7 @@ const retryMs = 1_000;
 /** Keeps the record `keepers` up to date, for one term of a leader. */
 export class KeeperController {
   readonly #parts: Parts;
-  #absentSince: AbsenceTimes = new Map();
+  #absentSince: FailedMachineTimes = new Map();
   /** The last write. Its retry is delayed, because the snapshot may just not show it yet. */
   #tried: { readonly expect: Revision; readonly until: number } | null = null;
 

@@ -1,4 +1,4 @@
-import type { Machine, MachineSettings, Maintenance, Metadata } from '@muster/core';
+import type { Machine, OperatorMetadata, Maintenance, Metadata } from '@muster/core';
 import { allocate, createHostResources, deallocate } from './host-resources.ts';
 import type { HostResources } from './host-resources.ts';
 import type { UnitSpec } from './unit-spec.ts';
@@ -200,7 +200,7 @@ export function rebuildHostResources({ capacity }: Machine, host: Host): HostRes
 /** The machine's own metadata, overridden by the operator's settings. */
 export function effectiveMetadata(
   machine: Machine,
-  settings: MachineSettings | undefined,
+  settings: OperatorMetadata | undefined,
 ): Metadata {
   const merged: Record<string, string> = { ...machine.metadata };
   for (const [key, value] of Object.entries(settings?.metadata ?? {})) {

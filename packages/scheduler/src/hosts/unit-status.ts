@@ -1,5 +1,5 @@
 import {
-  activityOf,
+  processActivityOf,
   conditionOf,
   isActive,
   isDown,
@@ -152,7 +152,10 @@ export function hasJobFinished(model: WithSpecs, name: string, machine: string):
 /** Like `hasJobFinished`, but also for a job that `RemainAfterExit=yes` keeps active. */
 export function hasJobExited(model: WithSpecs, name: string, machine: string): boolean {
   const state = reportedState(model, name, machine);
-  return (state !== null && activityOf(state) === 'exited') || hasJobFinished(model, name, machine);
+  return (
+    (state !== null && processActivityOf(state) === 'exited') ||
+    hasJobFinished(model, name, machine)
+  );
 }
 
 /** Whether a copy runs, passes its health check, and has no stop or restart pending. */

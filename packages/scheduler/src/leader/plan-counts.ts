@@ -23,7 +23,7 @@ export interface PlanCounts {
 }
 
 /** Counts the machines under maintenance, the reboots, and the moves in progress, for metrics. */
-export function countMoves(
+export function countMaintenanceAndMoves(
   snapshot: ClusterSnapshot,
 ): Pick<PlanCounts, 'maintenance' | 'moves' | 'rebootProblems' | 'rebootsNeeded'> {
   const { maintenance: records, machines } = snapshot;

@@ -1,6 +1,6 @@
 import { previewRestoreAcceptance } from '@muster/core/recovery';
 import type { Restore } from '@muster/core/recovery';
-import { storedRoutes } from '../addresses/address-routes.ts';
+import { routesInAddresses } from '../addresses/address-routes.ts';
 import { planAddressChange } from '../addresses/listed-copies.ts';
 import type { Model } from '../model/model.ts';
 import type { Plan } from '../placement/plan.ts';
@@ -70,7 +70,7 @@ export class RestoreController {
     const circumstances = { failed: absent, isOnItsWay: () => true };
     // A routed copy that is not kept may have got another port since the backup.
     const routed = [...snapshot.addresses.keys()].filter(
-      (name) => storedRoutes(snapshot, name).length > 0 && !model.unreadableUnits.has(name),
+      (name) => routesInAddresses(snapshot, name).length > 0 && !model.unreadableUnits.has(name),
     );
     const addresses = [...new Set([...kept, ...routed])].flatMap(
       (name) => planAddressChange(model, name, circumstances) ?? [],

@@ -26,7 +26,7 @@ import type { KeptCopyReleasePlan } from '../restores/plan-releases.ts';
 import type { TermContext } from './scheduler-options.ts';
 import { RolloutController } from './rollout-controller.ts';
 import { orderChangesForCommit } from './write-order.ts';
-import { countMoves } from './plan-counts.ts';
+import { countMaintenanceAndMoves } from './plan-counts.ts';
 import { logPlacementChanges } from './log-changes.ts';
 import { planNextMoves } from '../moves/mover.ts';
 import type { MoveRecordWrites } from '../moves/mover.ts';
@@ -284,7 +284,7 @@ export class Term {
       unplaced: plan.unplaced.length,
       absent: model.absent.size,
       isBraked: brake !== null && brake.decision !== 'off',
-      ...countMoves(snapshot),
+      ...countMaintenanceAndMoves(snapshot),
       snapshot,
     });
     return plan;

@@ -1,13 +1,13 @@
 import { updateAbsences } from './absence.ts';
-import type { AbsenceTimes } from '../placement/plan.ts';
+import type { FailedMachineTimes } from '../placement/plan.ts';
 import type { AbsenceInput } from './absence.ts';
 
 const matureMs = 10_000;
 
 function update(
-  before: AbsenceTimes,
+  before: FailedMachineTimes,
   input: Partial<AbsenceInput> & { now: number },
-): AbsenceTimes {
+): FailedMachineTimes {
   return updateAbsences(before, {
     absent: new Set(['m1']),
     shutDown: new Set(),
@@ -17,7 +17,7 @@ function update(
   });
 }
 
-const none: AbsenceTimes = new Map();
+const none: FailedMachineTimes = new Map();
 
 test('an absence counts from when it was first seen until the machine is back', () => {
   const first = update(none, { now: 20_000 });

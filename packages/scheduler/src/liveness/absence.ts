@@ -1,4 +1,4 @@
-import type { AbsenceTimes } from '../placement/plan.ts';
+import type { FailedMachineTimes } from '../placement/plan.ts';
 
 export interface AbsenceInput {
   /** Machines that have assignments but no presence now. */
@@ -19,7 +19,10 @@ export interface AbsenceInput {
 /**
  * Updates which absent machines count as failed, and since when. An etcd outage resets the times.
  */
-export function updateAbsences(before: AbsenceTimes, input: AbsenceInput): AbsenceTimes {
+export function updateAbsences(
+  before: FailedMachineTimes,
+  input: AbsenceInput,
+): FailedMachineTimes {
   const { absent, shutDown, now, contactSince, matureMs } = input;
   const earliest = contactSince === null ? Infinity : contactSince + matureMs;
   const found: [string, number][] = [];

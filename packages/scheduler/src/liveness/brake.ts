@@ -1,6 +1,6 @@
 import { isHolder } from '@muster/core';
 import type { Brake, ClusterSnapshot, LeaseAge, MachineLoss } from '@muster/core';
-import type { AbsenceTimes } from '../placement/plan.ts';
+import type { FailedMachineTimes } from '../placement/plan.ts';
 import type { Model } from '../model/model.ts';
 
 /** The brake never engages if fewer machines than this are lost. */
@@ -83,7 +83,7 @@ export function delayBrakeRelease(
   return { lost, since, isOver: lost.size === 0 || now - since >= graceMs };
 }
 
-export function readBrakeInput(model: Model, absentSince: AbsenceTimes): BrakeInput {
+export function readBrakeInput(model: Model, absentSince: FailedMachineTimes): BrakeInput {
   const { machines, losses, brake } = model.snapshot;
   const present = machines.size + model.unreadableMachines.size;
   if (absentSince.size === 0) {

@@ -1,6 +1,6 @@
 import type { StoreConnectivity } from '@muster/core';
 import { updateAbsences } from './absence.ts';
-import type { AbsenceTimes } from '../placement/plan.ts';
+import type { FailedMachineTimes } from '../placement/plan.ts';
 import { decideBrake, delayBrakeRelease, needsLeaseCheck, readBrakeInput } from './brake.ts';
 import type { BrakeDecision, BrakeInput, BrakeReleaseDelay } from './brake.ts';
 import type { Model } from '../model/model.ts';
@@ -27,7 +27,7 @@ export interface LivenessReport {
   /** The time of the report, in boot-clock ms. */
   readonly now: number;
   /** Machines that count as failed: their units may be moved. */
-  readonly absentSince: AbsenceTimes;
+  readonly absentSince: FailedMachineTimes;
   /** The brake's decision. Null if etcd has not been reachable for long enough to decide. */
   readonly brake: { readonly decision: BrakeDecision; readonly input: BrakeInput } | null;
   /** When to check again even if no record changes, in boot-clock ms. Null if there is no need. */
@@ -45,7 +45,7 @@ interface Observation extends Omit<LivenessReport, 'brake'> {
 export class FailureDetector {
   readonly #options: FailureDetectorOptions;
   readonly #leaseCheck: LeaseCheck;
-  #absentSince: AbsenceTimes = new Map();
+  #absentSince: FailedMachineTimes = new Map();
   /** Failed machines for which the brake has already allowed the failover. */
   #cleared: ReadonlySet<string> = new Set();
   /** Set only while the brake is on and its release is being delayed. */
@@ -120,6 +120,6 @@ export class FailureDetector {
   }
 }
 
-function without(absentSince: AbsenceTimes, held: ReadonlySet<string>): AbsenceTimes {
+function without(absentSince: FailedMachineTimes, held: ReadonlySet<string>): FailedMachineTimes {
   return new Map([...absentSince].filter(([machine]) => !held.has(machine)));
 }

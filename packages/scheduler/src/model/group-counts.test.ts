@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { addUnit, removeUnit } from '../hosts/host.ts';
 import { buildModel } from '../planner/incremental-model.ts';
-import { GroupCounts } from './group-counts.ts';
+import { UnitsPerHostByGroup } from './group-counts.ts';
 import { PlannedCluster } from '../testing/planned-cluster.ts';
 
 const units = ['web@1', 'web@2', 'api@1', 'api-1', 'web-1'].map((name) => `${name}.service`);
@@ -17,7 +17,10 @@ const model = (): ReturnType<typeof buildModel> => {
 };
 
 /** The results of all methods for several groups. */
-function resultsOf(groupCounts: GroupCounts, { hosts }: ReturnType<typeof buildModel>): unknown {
+function resultsOf(
+  groupCounts: UnitsPerHostByGroup,
+  { hosts }: ReturnType<typeof buildModel>,
+): unknown {
   const groups = [
     groupCounts.ofTemplate('web@.service'),
     groupCounts.ofTemplate('api@.service'),
@@ -49,7 +52,9 @@ test('updated counts equal counts from scratch', () => {
         else removeUnit(host, unit);
         const all = { hosts, specs, groupCounts, index, ...rest };
         if (!isChecked) continue;
-        expect(resultsOf(groupCounts, all)).toEqual(resultsOf(new GroupCounts(hosts, index), all));
+        expect(resultsOf(groupCounts, all)).toEqual(
+          resultsOf(new UnitsPerHostByGroup(hosts, index), all),
+        );
         const counts = [...hosts.values()].map((h) => groupCounts.ofTemplate('web@.service').on(h));
         expect(groupCounts.ofTemplate('web@.service').minimum(3)).toBe(Math.min(...counts));
       }

@@ -80,7 +80,7 @@ const maxPatterns = 4096;
  * a template, or all units that match some patterns. It is counted when it is first needed. From
  * then on `unitAdded` and `unitRemoved` keep it up to date.
  */
-export class GroupCounts implements Pick<HostChangeListener, 'unitAdded' | 'unitRemoved'> {
+export class UnitsPerHostByGroup implements Pick<HostChangeListener, 'unitAdded' | 'unitRemoved'> {
   readonly #hosts: ReadonlyMap<string, Host>;
   readonly #placed: PlacedUnits;
   /** The counts for each template. Null until they are first needed. */

@@ -16,7 +16,7 @@ import type { KeptCopy } from '@muster/core/recovery';
 export function keptSinceRestoreReason(snapshot: ClusterSnapshot, name: string): string | null {
   const copy = lastLaunchedKeptCopy(snapshot, name);
   if (copy === null || keptCopyDifference(snapshot, copy) === null) return null;
-  if (isKeptCopyOverruled(snapshot, copy) || holderElsewhere(snapshot, copy) !== undefined)
+  if (isKeptCopyOverruled(snapshot, copy) || holderOnOtherMachine(snapshot, copy) !== undefined)
     return null;
   return `it is kept on ${copy.machine} since a restore, until it is changed or \`musterctl accept --replace\` releases it`;
 }
@@ -37,7 +37,7 @@ export function isKeptCopyOverruled(snapshot: ClusterSnapshot, copy: KeptCopy): 
 }
 
 /** Returns the unit's holder assignment on a present machine other than that of the kept copy. */
-export function holderElsewhere(
+export function holderOnOtherMachine(
   { assignments, machines }: ClusterSnapshot,
   { unit, machine }: KeptCopy,
 ): Assignment | undefined {

@@ -2,8 +2,8 @@ import type { ConstraintContext } from '../constraints/constraint.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import type { HostIndex } from './host-index.ts';
-import type { AffinityGraph } from '../constraints/affinity-graph.ts';
-import type { GroupCounts } from './group-counts.ts';
+import type { MachineOfGraph } from '../constraints/affinity-graph.ts';
+import type { UnitsPerHostByGroup } from './group-counts.ts';
 import type { CredentialIndex } from './credential-index.ts';
 
 /** The cluster as one plan sees it: the snapshot and what is derived from it. */
@@ -26,9 +26,9 @@ export interface Model extends ConstraintContext {
   readonly assigned: ReadonlyMap<string, ReadonlySet<string>>;
   /** The instance names of each template. */
   readonly instances: ReadonlyMap<string, ReadonlySet<string>>;
-  readonly groupCounts: GroupCounts;
+  readonly groupCounts: UnitsPerHostByGroup;
   /** The graph of `MachineOf=`: which units have to share a machine with which others. */
-  readonly affinity: Pick<AffinityGraph, 'of' | 'peersOf' | 'followers' | 'cycles' | 'unmatched'>;
+  readonly affinity: Pick<MachineOfGraph, 'of' | 'peersOf' | 'followers' | 'cycles' | 'unmatched'>;
   /**
    * The new specs of units with copies that wait for their turn in a rolling change. `specs` has
    * the old ones until then.

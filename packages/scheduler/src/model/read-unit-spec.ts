@@ -6,7 +6,7 @@ import {
   mayNameCredentials,
   messageOf,
   namedCredentials,
-  networkNames,
+  unitDnsNames,
   parseRequirements,
   parseUnitFile,
   parseUnitName,
@@ -47,7 +47,7 @@ const maxShared = 256;
 /** Parses a file only once for all services whose name does not affect the result. */
 function sharedContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content | string {
   const { name, hash } = unit;
-  const isOrdinary = name.endsWith('.service') && networkNames(name) !== null;
+  const isOrdinary = name.endsWith('.service') && unitDnsNames(name) !== null;
   if (!isOrdinary || text.includes('%')) return parseContent(unit, text);
   // `Ports=auto` makes an instance avoid its siblings, so the result depends on the template.
   const key = text.includes('auto') ? `${hash} ${templateOf(name)}` : hash;

@@ -16,7 +16,7 @@ import { readUnitSpec } from './read-unit-spec.ts';
  * Returns the unit with the hash of the file that its copies have now. During a rolling change,
  * that is the old file as long as any copy waits for its turn.
  */
-export function withAssignedFile(unit: Unit, records: ClusterSnapshot): Unit {
+export function withAssignedFileHash(unit: Unit, records: ClusterSnapshot): Unit {
   if (unit.rolling === undefined) return unit;
   const copies = copiesOf(unit, records);
   if (copies.length === 0 && failureBlockingNewFile(records, unit) !== null)
@@ -32,7 +32,7 @@ export function withAssignedFile(unit: Unit, records: ClusterSnapshot): Unit {
  * Applies a new `Sticky=yes` before the unit's turn. Otherwise a failover or a drain could start
  * the unit without data on another machine, which would then become its home.
  */
-export function withPendingSticky(next: UnitSpec | undefined, present: UnitSpec): UnitSpec {
+export function withNewStickyOption(next: UnitSpec | undefined, present: UnitSpec): UnitSpec {
   const { isSticky, isGlobal } = present.requirements;
   if (next?.requirements.isSticky !== true || isSticky || isGlobal) return present;
   return { ...present, requirements: { ...present.requirements, isSticky: true } };
@@ -42,7 +42,7 @@ export function withPendingSticky(next: UnitSpec | undefined, present: UnitSpec)
 export function hasCopyAwaitingTurn(unit: Unit, records: ClusterSnapshot): boolean {
   if (unit.rolling === undefined || unit.desiredState !== 'launched') return false;
   const copies = copiesOf(unit, records);
-  if (copies.length === 0) return withAssignedFile(unit, records).hash !== unit.hash;
+  if (copies.length === 0) return withAssignedFileHash(unit, records).hash !== unit.hash;
   return copies.some((assignment) => waitsForTurn(unit, assignment));
 }
 

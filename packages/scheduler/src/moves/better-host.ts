@@ -11,7 +11,7 @@ import {
   compareIgnoringLoad,
   compareScores,
   isPackingPolicy,
-  loadScorer,
+  hostLoadScorer,
   scorerFor,
 } from '../selection/score.ts';
 import type { HostScore, HostScorer } from '../selection/score.ts';
@@ -121,7 +121,7 @@ function isLighterElsewhere(state: RebalanceState, group: MoveGroup, here: HostS
   const { model } = state;
   const [lightest] = candidateHostsFor({ model }, group);
   if (lightest === undefined) return false;
-  if (loadScorer(model.snapshot)(lightest) >= here.load) return false;
+  if (hostLoadScorer(model.snapshot)(lightest) >= here.load) return false;
   const before = loadWith(state, group, here.host);
   return isPackingPolicy(model.snapshot) || isClearlyLess(before, lightest);
 }
@@ -151,7 +151,7 @@ function groupScorer(state: RebalanceState, group: MoveGroup): HostScorer {
     for (const unit of group) if (unit !== last) removeGroup(state, [unit], host);
     return sum(costs);
   };
-  const load = loadScorer(model.snapshot);
+  const load = hostLoadScorer(model.snapshot);
   const of = (host: Host): HostScore => ({ ...costOn(host), host, load: load(host) });
   return {
     of,

@@ -1,4 +1,10 @@
-import { activityOf, isActive, isHolder, summarizeRefusals, updateGroupOf } from '@muster/core';
+import {
+  processActivityOf,
+  isActive,
+  isHolder,
+  summarizeRefusals,
+  updateGroupOf,
+} from '@muster/core';
 import type { MoveOrder } from '@muster/core';
 import { describeDownload } from '@muster/core/files';
 import { evictionReason } from '../constraints/filter.ts';
@@ -28,7 +34,7 @@ import { stoppingUnits } from './successors.ts';
 import type { MoveGroup } from './move-group.ts';
 import { liveAssignments } from './move-progress.ts';
 import { triggeredJobs } from './triggered-jobs.ts';
-import { userMoveTarget } from '../constraints/sticky.ts';
+import { requestedMoveTarget } from '../constraints/sticky.ts';
 
 /**
  * The decision about a group of units that should leave its machine:
@@ -192,7 +198,7 @@ function moveStatusOf(
   if (requirements.machineId !== null && !isMisplaced(model, unit, host)) {
     return { type: 'stays', reason: `${name} has MachineID=${requirements.machineId}` };
   }
-  if (requirements.isSticky && userMoveTarget(snapshot, name, host.id) === null) {
+  if (requirements.isSticky && requestedMoveTarget(snapshot, name, host.id) === null) {
     return { type: 'stays', reason: `${name} has Sticky=yes, and its data are there` };
   }
   const assignments = liveAssignments(model, name);
@@ -206,13 +212,13 @@ function moveStatusOf(
   const state = reportedState(model, name, host.id);
   const download = describeDownload(state);
   if (state !== null && download !== null) {
-    if (activityOf(state) === 'stopped') return { type: 'down' };
+    if (processActivityOf(state) === 'stopped') return { type: 'down' };
     return { type: 'waits', reason: `${name} is ${download}` };
   }
   if (state === null || state.answers < holder.modRevision) {
     return { type: 'waits', reason: `${name} is being changed or moved` };
   }
-  const activity = activityOf(state);
+  const activity = processActivityOf(state);
   if (activity === 'failed' || (state.problem !== null && !isActive(state)))
     return { type: 'down' };
   const check = healthStatusOn(model, name, host.id);

@@ -1,5 +1,5 @@
 import {
-  activityOf,
+  processActivityOf,
   restartCountersFor,
   isActive,
   isDown,
@@ -249,7 +249,7 @@ export function isDownOn(model: Model, name: string, machine: string): boolean {
   if (state === null || hasJobFinished(model, name, machine)) return false;
   // After a failed pull there is a problem, but the old container runs on.
   if (state.problem !== null) return !isActive(state);
-  return isDown(state) || activityOf(state) === 'restarting';
+  return isDown(state) || processActivityOf(state) === 'restarting';
 }
 
 /** Whether any copy of the unit counts as up for `MaxUnavailable=`. */

@@ -5,7 +5,7 @@ import type { Model } from '../model/model.ts';
 import { isSchedulable } from '../hosts/host.ts';
 
 /** Returns a message if a proxy runs where musterd is stopped, so that its routes are frozen. */
-export function frozenProxyReason(model: Model): string | null {
+export function staleProxyRoutesReason(model: Model): string | null {
   const { hosts, schedulable, snapshot } = model;
   if (snapshot.routes.size === 0 || schedulable.length === hosts.size) return null;
   const frozen = [...hosts.values()].filter(
@@ -26,7 +26,7 @@ export function frozenProxyReason(model: Model): string | null {
 export function routedCopyStopBlocker(model: Model, name: string, machine: string): string | null {
   const isRouted = model.snapshot.addresses.get(name)?.get(machine)?.routes !== undefined;
   return isRouted && isServing(reportedState(model, name, machine))
-    ? frozenProxyReason(model)
+    ? staleProxyRoutesReason(model)
     : null;
 }
 

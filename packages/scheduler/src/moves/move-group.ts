@@ -1,4 +1,4 @@
-import { activityOf, isActive, isServing, parseUnitName } from '@muster/core';
+import { processActivityOf, isActive, isServing, parseUnitName } from '@muster/core';
 import type { MoveOrder, PlannedMove, RequestedMove } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
@@ -83,7 +83,7 @@ function mayBeMoved(model: Model, name: string): boolean {
   const state = upToDateState(model, name, machine);
   if (state === null || hasFailedOn(model, name, machine)) return false;
   const isLaunched = snapshot.units.get(name)?.desiredState === 'launched';
-  const activity = activityOf(state);
+  const activity = processActivityOf(state);
   return isLaunched ? activity === 'running' && isServing(state) : activity === 'stopped';
 }
 

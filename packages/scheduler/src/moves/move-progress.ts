@@ -9,7 +9,7 @@ import {
 import type { Assignment, PlannedMove, RequestedMove, StartedMove } from '@muster/core';
 import { DisruptionBudget } from './disruption-budget.ts';
 import type { BudgetRefusal } from './disruption-budget.ts';
-import { isAvailable } from '../placement/availability.ts';
+import { isUpForMinReady } from '../placement/availability.ts';
 import { evict } from '../placement/plan-state.ts';
 import type { DesiredPlacements, PlanState } from '../placement/plan-state.ts';
 import { addUnit, isSchedulable, removeUnit, startTermination } from '../hosts/host.ts';
@@ -109,8 +109,8 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DisruptionBudg
   reserveTarget(plan, move, at('leaves'));
   const active = at('leaves', 'arrives', 'there');
   if (active.length === 0) return { type: 'void' };
-  // Use `filter`, not `some`: the first call of `isAvailable` for each unit starts its timer.
-  if (active.filter((unit) => !isAvailable(plan, unit, move.to)).length === 0) {
+  // Use `filter`, not `some`: the first call of `isUpForMinReady` for each unit starts its timer.
+  if (active.filter((unit) => !isUpForMinReady(plan, unit, move.to)).length === 0) {
     return { type: at('arrives').length === 0 ? 'done' : 'moves' };
   }
   for (const unit of active) plan.retainedCopies.add(unit);
@@ -147,7 +147,7 @@ function tryToBegin(
   if (refusal !== null) return refusal.isFinal || isPaused ? null : { type: 'moves' };
   const route = routeOf(plan, move, names);
   if (route === null) return null;
-  const jobs = jobsOfMove(model, move);
+  const jobs = jobsAwaitedByMove(model, move);
   if (jobs.refusal !== null) return null;
   const pause = nextJobPauseStep(model, jobs);
   if (pause.waitsFor === null) {
@@ -160,7 +160,7 @@ function tryToBegin(
 }
 
 /** The jobs that a move waits for on its old machine. A forced drain waits for none. */
-export function jobsOfMove(model: Model, { units, from }: PlannedMove): TriggeredJobs {
+export function jobsAwaitedByMove(model: Model, { units, from }: PlannedMove): TriggeredJobs {
   const isForced = model.snapshot.maintenance.get(from)?.task?.isForced === true;
   return triggeredJobs(model, isForced ? [] : units, from);
 }

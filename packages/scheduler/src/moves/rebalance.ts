@@ -8,12 +8,12 @@ import {
 } from './better-host.ts';
 import type { RebalanceState } from './better-host.ts';
 import { DisruptionBudget } from './disruption-budget.ts';
-import { frozenProxyReason } from './entry-machines.ts';
+import { staleProxyRoutesReason } from './entry-machines.ts';
 import type { Host } from '../hosts/host.ts';
 import type { Model } from '../model/model.ts';
 import { mayRebalanceNow, moveGroupsOn, moveOrderFor, rebalanceGroupOf } from './move-group.ts';
 import type { MoveGroup } from './move-group.ts';
-import { loadScorer } from '../selection/score.ts';
+import { hostLoadScorer } from '../selection/score.ts';
 
 type BetterMove = RebalancePlan['moves'][number];
 
@@ -37,7 +37,7 @@ export function rebalanceBlocker(model: Model): string | null {
   if (movesUnderWay(snapshot.moves).length > 0) return 'units are moved for other reasons';
   if (snapshot.brake?.isOn === true) return 'the brake is on, as many machines are absent';
   const [first, ...others] = [...absent].sort();
-  if (first === undefined) return frozenProxyReason(model);
+  if (first === undefined) return staleProxyRoutesReason(model);
   const more = others.length === 0 ? '' : ` (and ${others.length} more)`;
   return `machine ${first} is absent${more}`;
 }
@@ -66,7 +66,7 @@ function* sweep(
   const open = model.schedulable.filter(({ maintenance }) => maintenance === null);
   const budget = new DisruptionBudget(model, new Set());
   const groups = new Map(open.map((host) => [host, movableGroups(model, host, budget)]));
-  const loadOf = loadScorer(model.snapshot);
+  const loadOf = hostLoadScorer(model.snapshot);
   for (let from = mostLoaded(groups.keys(), loadOf); from !== null;) {
     const next = groups.get(from)?.next();
     if (next === undefined || next.done === true) {

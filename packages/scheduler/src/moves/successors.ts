@@ -1,4 +1,4 @@
-import { machinesTooOldFor, dataPredecessorsOf } from '@muster/core';
+import { machinesTooOldFor, previousDataOwners } from '@muster/core';
 import type { PlannedMove, StartedMove } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import {
@@ -59,7 +59,7 @@ export function keepSuccessors(plan: PlanState, move: StartedMove, { type }: Mov
  */
 export function prepareRenamedUnit({ model, successors, renewing }: PlanState, name: string): void {
   const { snapshot, hosts, pending, specs } = model;
-  const predecessors = dataPredecessorsOf(snapshot, name);
+  const predecessors = previousDataOwners(snapshot, name);
   if (predecessors.length === 0) return;
   const to = snapshot.homes.get(name)?.machine;
   const latest = pending.get(name) ?? specs.get(name);
@@ -76,7 +76,7 @@ export function prepareRenamedUnit({ model, successors, renewing }: PlanState, n
 export function stoppingUnits(model: Model, { id, terminating }: Host): string[] {
   return [...terminating.keys()].filter(
     (name) =>
-      !isSuccessor(model, name, id) || dataPredecessorsOf(model.snapshot, name).length === 0,
+      !isSuccessor(model, name, id) || previousDataOwners(model.snapshot, name).length === 0,
   );
 }
 

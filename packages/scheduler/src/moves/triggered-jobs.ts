@@ -1,8 +1,8 @@
 import {
-  activityOf,
+  processActivityOf,
   isDown,
   isHolder,
-  isTrigger,
+  isTriggerUnit,
   knowsFeature,
   parseUnitName,
   unitFactsIn,
@@ -33,7 +33,7 @@ export interface JobPauseStep {
 /** Finds the jobs and triggers among these units of a machine. */
 export function triggeredJobs(model: Model, names: Iterable<string>, id: string): TriggeredJobs {
   const all = [...names].sort();
-  if (!all.some(isTrigger)) return { jobs: [], triggers: [], daemons: [], refusal: null };
+  if (!all.some(isTriggerUnit)) return { jobs: [], triggers: [], daemons: [], refusal: null };
   const copies = all.flatMap((name) => {
     const copy = model.snapshot.assignments.get(name)?.get(id);
     return copy !== undefined && isHolder(copy) ? [copy] : [];
@@ -45,7 +45,7 @@ export function triggeredJobs(model: Model, names: Iterable<string>, id: string)
     const target = byName.get(factsOf(model, copy).triggered ?? '');
     // A socket's service usually keeps running, so it does not count as a job to wait for.
     const isSocket = parseUnitName(copy.unit).type === 'socket';
-    if (target === undefined) return isTrigger(copy.unit) && !isSocket;
+    if (target === undefined) return isTriggerUnit(copy.unit) && !isSocket;
     const mayEnd = !isSocket && !isLaunched(model, target);
     const { isDelay } = factsOf(model, copy);
     const isJob = factsOf(model, target).isOneshot || (mayEnd && !isDelay);
@@ -106,7 +106,7 @@ function mayFire(model: Model, trigger: Assignment): boolean {
 /** Whether a job has processes, according to the latest report of its machine. */
 export function isJobRunning(model: Model, { unit, machine }: Assignment): boolean {
   const state = reportedState(model, unit, machine);
-  return state !== null && ['running', 'starting', 'stopping'].includes(activityOf(state));
+  return state !== null && ['running', 'starting', 'stopping'].includes(processActivityOf(state));
 }
 
 /**

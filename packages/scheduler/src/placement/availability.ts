@@ -9,7 +9,7 @@ import { isAddressUnpublished } from '../model/copy-address.ts';
  * copy may stop. The first copy with a new file needs `CanarySec=`. If the time has not passed yet,
  * this sets a deadline for the next plan.
  */
-export function isAvailable(plan: PlanState, name: string, machine: string): boolean {
+export function isUpForMinReady(plan: PlanState, name: string, machine: string): boolean {
   if (!hasReachedDesiredState(plan.model, name, machine)) return false;
   // Clients need this time to switch over, so it starts only when the address is published.
   if (isAddressUnpublished(plan.model, name, machine)) return false;

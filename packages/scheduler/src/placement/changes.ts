@@ -1,10 +1,10 @@
 import {
-  dataPredecessorsOf,
+  previousDataOwners,
   failureBlockingNewFile,
   fileDuringHaltedChange,
   isActive,
   isHolder,
-  isTrigger,
+  isTriggerUnit,
   restartCountersFor,
   rollingChangeOf,
   unitFactsIn,
@@ -25,7 +25,7 @@ import { leavingAssignment, mustAwaitStopReport } from './leaving.ts';
 import { previousMachines } from './left-machines.ts';
 import { isWanted, reportedState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { fileChangeNeedsRestart, withAssignedFile } from '../model/rolling-units.ts';
+import { fileChangeNeedsRestart, withAssignedFileHash } from '../model/rolling-units.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 import { decideJobRuns, isSameJobRun } from './runs.ts';
 import { latestCredentialRevision } from '../model/credential-index.ts';
@@ -174,7 +174,7 @@ function keptContent({ model, turns }: PlanState, unit: Unit | undefined): strin
   if (unit === undefined || turns.has(copyKey(unit.name, null))) return undefined;
   if (!isWanted(unit) && failureBlockingNewFile(model.snapshot, unit) === null) return undefined;
   const { snapshot } = model;
-  const { hash } = withAssignedFile(unit, snapshot);
+  const { hash } = withAssignedFileHash(unit, snapshot);
   if (hash !== unit.hash) return hash;
   // Record that the unit has run with the new file, which matters if the change fails.
   const hasRun =
@@ -224,7 +224,7 @@ export function assignmentFor(
   const spec = (hasTurn ? model.pending.get(unit.name) : undefined) ?? model.specs.get(unit.name);
   // A renamed unit must never start beside the old unit: see `getsNoFile`.
   const isWaitingRename =
-    place.role === 'successor' && dataPredecessorsOf(model.snapshot, unit.name).length > 0;
+    place.role === 'successor' && previousDataOwners(model.snapshot, unit.name).length > 0;
   const { hash, restarts, starts } = isKept
     ? { hash: stored.hash, restarts: stored.restarts, starts: stored.starts ?? 0 }
     : contentFor(model, unit, { place, stored, hasTurn }, spec?.hash);
@@ -259,7 +259,7 @@ function withRestartOf(plan: PlanState, next: Next, stored: Assignment | undefin
 
 /** Marks an assignment as paused, and stops the unit if it is a timer, socket or path unit. */
 function pausedAssignment(usual: Next): Next {
-  const desiredState = isTrigger(usual.unit) ? 'loaded' : usual.desiredState;
+  const desiredState = isTriggerUnit(usual.unit) ? 'loaded' : usual.desiredState;
   return { ...usual, desiredState, isPaused: true };
 }
 

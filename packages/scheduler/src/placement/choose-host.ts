@@ -3,7 +3,7 @@ import type { Assignment, PlacementRefusal } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { terminatingUnitsMatching } from '../constraints/conflicts.ts';
-import { refusalFor } from '../constraints/constraint.ts';
+import { refusalFromReason } from '../constraints/constraint.ts';
 import {
   candidateHostsFor,
   canTakeAllGroups,
@@ -18,7 +18,7 @@ import { failuresToStore, maxReasonsFor } from './plan-state.ts';
 import type { DesiredPlacements, PlanState } from './plan-state.ts';
 import type { UnplacedUnit } from './plan.ts';
 import { checkPreemption } from './preempt.ts';
-import type { HostAvailability } from './preempt.ts';
+import type { PreemptionOutlook } from './preempt.ts';
 import { isSchedulable } from '../hosts/host.ts';
 
 /** A unit without a machine, or whose machine is absent. */
@@ -32,7 +32,7 @@ export interface UnitToPlace {
 
 /** The result of `chooseHost`. If `best` is null, `refusals` says why no machine takes the unit. */
 interface Choice {
-  readonly best: { readonly host: Host; readonly availability: HostAvailability } | null;
+  readonly best: { readonly host: Host; readonly availability: PreemptionOutlook } | null;
   /** Other units that were chosen for the same machine. */
   readonly alsoPlaced?: readonly UnitSpec[];
   readonly refusals: UnplacedUnit['machines'];
@@ -60,7 +60,7 @@ export function chooseHost(
   const isLeft = (host: Host): boolean =>
     endingOn.includes(host.id) && (host.id === move?.from || wasOnlyPrepared(plan, unit, host));
   const blockReason: Refuse = (host) =>
-    refusalFor(endingElsewhereReason(plan, endingOn, host)) ??
+    refusalFromReason(endingElsewhereReason(plan, endingOn, host)) ??
     (isLeft(host) ? { reason: 'it ends there to go elsewhere' } : null) ??
     (justFailedOn.includes(host.id) ? { reason: 'it failed there and has still to end' } : null);
   const refuse: Refuse = (host) => blockReason(host) ?? unitOrGroupRejection(plan, together, host);

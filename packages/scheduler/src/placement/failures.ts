@@ -1,5 +1,5 @@
 import {
-  activityOf,
+  processActivityOf,
   conditionOf,
   formatUnitFailure,
   hasCurrentCounters,
@@ -10,13 +10,19 @@ import {
   rescheduleDelayMs,
   waitsForTurn,
 } from '@muster/core';
-import type { Assignment, PlacementFailures, Reschedule, Unit, UnitState } from '@muster/core';
+import type {
+  Assignment,
+  PlacementFailures,
+  ReschedulePolicy,
+  Unit,
+  UnitState,
+} from '@muster/core';
 import type { Model } from '../model/model.ts';
 import { upToDateState } from '../hosts/unit-status.ts';
 import type {
   DueReschedule,
-  ObservedCondition,
-  ObservedConditions,
+  RescheduleObservation,
+  RescheduleObservations,
   ReschedulePlan,
 } from './plan.ts';
 
@@ -28,9 +34,9 @@ const maxMachines = 64;
  */
 export function planReschedules(
   model: Model,
-  { now, before }: { readonly now: number; readonly before: ObservedConditions },
+  { now, before }: { readonly now: number; readonly before: RescheduleObservations },
 ): ReschedulePlan {
-  const observedConditions = new Map<string, ObservedCondition>();
+  const observedConditions = new Map<string, RescheduleObservation>();
   const moves = new Map<string, DueReschedule>();
   const recovered = new Set<string>();
   const exhausted: { unit: string; machine: string }[] = [];
@@ -77,8 +83,8 @@ export function storedFailuresOf({ snapshot }: Model, name: string): PlacementFa
 
 /** Returns when to reschedule the unit or reset its failures, in boot-clock ms. Null if never. */
 function dueAt(
-  reschedule: Reschedule,
-  { condition, since }: ObservedCondition,
+  reschedule: ReschedulePolicy,
+  { condition, since }: RescheduleObservation,
   failures: PlacementFailures | null,
 ): number | null {
   if (condition === 'up') return failures === null ? null : since + reschedule.resetMs;
@@ -120,7 +126,7 @@ function currentCopy(model: Model, name: string): Copy | null {
 const failedJobs = ['dependency', 'failed', 'timeout', 'assert', 'unsupported'];
 
 /** Classifies a state as up or failed. Null if it is neither, or not known yet. */
-function observedIn(state: UnitState): ObservedCondition['condition'] | null {
+function observedIn(state: UnitState): RescheduleObservation['condition'] | null {
   const { result, problem } = state;
   // An active copy never counts as failed. After a failed pull, another machine might not start it
   // at all, and the cause of a failing health check is rarely the machine.
@@ -128,7 +134,7 @@ function observedIn(state: UnitState): ObservedCondition['condition'] | null {
     const isUp = isServing(state) && conditionOf({ ...state, check: null }, 'launched') === 'up';
     return isUp ? 'up' : null;
   }
-  if (problem !== null || activityOf(state) === 'failed') return 'failed';
+  if (problem !== null || processActivityOf(state) === 'failed') return 'failed';
   if (!isDown(state) || result === null) return null;
   if (failedJobs.includes(result)) return 'failed';
   return result === 'success' ? 'up' : null;
@@ -136,7 +142,7 @@ function observedIn(state: UnitState): ObservedCondition['condition'] | null {
 
 function failedMoveOf(
   { unit, assignment: { machine }, state }: Copy,
-  reschedule: Reschedule,
+  reschedule: ReschedulePolicy,
   failures: PlacementFailures | null,
 ): DueReschedule {
   const attempts = (failures?.attempts ?? 0) + 1;

@@ -1,4 +1,4 @@
-import { dataPredecessorsOf } from '@muster/core';
+import { previousDataOwners } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { addUnit, markIncoming, removeUnit } from '../hosts/host.ts';
 import { findReplacerOnHost } from '../constraints/replaces.ts';
@@ -7,7 +7,7 @@ import type { Host } from '../hosts/host.ts';
 import { assignmentsOf, evict, failuresToStore, isMachineForgotten } from './plan-state.ts';
 import type { DesiredPlacements, PlanState, UnitOnHost } from './plan-state.ts';
 import { isMachineCertainlyGone, machinesStillStopping } from './leaving.ts';
-import type { EvictionMove, HostAvailability } from './preempt.ts';
+import type { EvictionMove, PreemptionOutlook } from './preempt.ts';
 import { scoreReason } from '../selection/score.ts';
 import { chooseHost } from './choose-host.ts';
 import type { UnitToPlace } from './choose-host.ts';
@@ -166,7 +166,7 @@ function mayReplaceHolder(plan: PlanState, unit: UnitSpec, holder: Assignment): 
 function waitForPreemption(
   plan: PlanState,
   { unit, host }: UnitOnHost,
-  availability: Exclude<HostAvailability, { type: 'free' }>,
+  availability: Exclude<PreemptionOutlook, { type: 'free' }>,
   absent: string | null,
 ): void {
   if (availability.type === 'occupied') preempt(plan, { unit, host }, availability.moves, absent);
@@ -218,7 +218,7 @@ function reserveHost(plan: PlanState, unit: UnitSpec, host: Host): void {
 /** Reserves the home of a renamed unit, so that no other unit takes the old unit's room. */
 function reserveInheritedHome(plan: PlanState, unit: UnitSpec): void {
   const { snapshot, hosts } = plan.model;
-  if (dataPredecessorsOf(snapshot, unit.name).length === 0) return;
+  if (previousDataOwners(snapshot, unit.name).length === 0) return;
   const host = hosts.get(stickyHomeOf(snapshot, unit) ?? '');
   if (host !== undefined) reserveHost(plan, unit, host);
 }

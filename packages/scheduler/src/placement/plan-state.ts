@@ -4,7 +4,7 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import type { Model } from '../model/model.ts';
 import { storedFailuresOf } from './failures.ts';
-import type { PlanOptions, Relocation, ReschedulePlan, UnplacedUnit } from './plan.ts';
+import type { PlanOptions, PendingRelocation, ReschedulePlan, UnplacedUnit } from './plan.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
 import type { UpTimer } from './up-timer.ts';
@@ -19,7 +19,7 @@ export interface PlanState {
   readonly changes: PlacementChange[];
   readonly unplaced: UnplacedUnit[];
   /** Units that have left their machine, or wait until others have left the new one. */
-  readonly relocations: Map<string, Relocation>;
+  readonly relocations: Map<string, PendingRelocation>;
   /** Why this plan withdraws each copy. */
   readonly withdrawalReasons: Map<CopyKey, string>;
   /**

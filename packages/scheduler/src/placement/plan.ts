@@ -12,7 +12,7 @@ import type { UpSinceTimes } from './up-timer.ts';
  * The machines that count as failed, so that their units may fail over. The value is when this
  * leader first saw the machine absent, in boot-clock ms. An absent machine may not be listed yet.
  */
-export type AbsenceTimes = ReadonlyMap<string, number>;
+export type FailedMachineTimes = ReadonlyMap<string, number>;
 
 /** A unit that could not be placed, with the reason and the refusals of the machines. */
 export interface UnplacedUnit {
@@ -27,7 +27,7 @@ export interface PlanOptions {
   /** The current time, in boot-clock ms. */
   readonly now: number;
   /** Machines that count as failed. Units of other absent machines stay where they are. */
-  readonly absentSince: AbsenceTimes;
+  readonly absentSince: FailedMachineTimes;
   /** After this long an absence, a machine has certainly stopped its `OnPartition=stop` units. */
   readonly certainAfterMs: number;
   /**
@@ -35,7 +35,7 @@ export interface PlanOptions {
    */
   readonly forgotten?: ReadonlySet<string>;
   /** `Plan.relocations` of the previous plan. A new leader decides correctly without it. */
-  readonly relocations?: ReadonlyMap<string, Relocation>;
+  readonly relocations?: ReadonlyMap<string, PendingRelocation>;
   /** The most machines to check when explaining why a unit is unplaced. Absent means all. */
   readonly maxReasons?: number;
   /** Units to which `maxReasons` does not apply. */
@@ -43,7 +43,7 @@ export interface PlanOptions {
   /** Once the plan has this many changes, further new units are left to the next plan. */
   readonly maxChanges?: number;
   /** `Plan.observedConditions` of the previous plan. Absent for a new leader. */
-  readonly observedConditions?: ObservedConditions;
+  readonly observedConditions?: RescheduleObservations;
   /** `Plan.arrivals` of the previous plan. Absent for a new leader. */
   readonly arrivals?: UpSinceTimes;
 }
@@ -52,7 +52,7 @@ export interface PlanOptions {
  * What the next plan has to know about a unit that has left its machine, or that waits until other
  * units have left its new one.
  */
-export interface Relocation {
+export interface PendingRelocation {
   /** Why the unit left its machine, as the reason for its next assignment. Null if it left none. */
   readonly reason: string | null;
   /** The machine from which other units are evicted to make room for this one, or null. */
@@ -71,26 +71,26 @@ export interface Plan {
   /** The units without a machine, sorted. These are not errors: the next plan tries again. */
   readonly unplaced: readonly UnplacedUnit[];
   /** Units that are between two machines, as input for the next plan. */
-  readonly relocations: ReadonlyMap<string, Relocation>;
+  readonly relocations: ReadonlyMap<string, PendingRelocation>;
   /** Groups of units that replace each other, so that `Replaces=` has no effect on them. Sorted. */
   readonly cycles: readonly (readonly string[])[];
   /** When to plan again even if no record changes, in boot-clock ms. Null if there is no need. */
   readonly wakeAt: number | null;
   /** Since when units with `Reschedule=` have been failed or up, as input for the next plan. */
-  readonly observedConditions: ObservedConditions;
+  readonly observedConditions: RescheduleObservations;
   /** Units that have failed as often as `RescheduleLimit=` allows; sorted. */
   readonly exhausted: ReschedulePlan['exhausted'];
   /** The progress of the moves in the rebalance record. */
   readonly moves: readonly MoveState[];
   /** The progress of the moves for drains, users and rolling changes. */
   readonly requestedMoves: readonly MoveState<RequestedMove>[];
-  readonly rolling: TurnOutcome;
+  readonly rolling: TurnsForMoves;
   /** Since when each copy has been up, as input for the next plan. */
   readonly arrivals: UpSinceTimes;
 }
 
 /** What the rolling changes of a plan mean for moves. */
-export interface TurnOutcome {
+export interface TurnsForMoves {
   /** Units that were just updated, and count as down until they have lasted `MinReadySec=`. */
   readonly settling: ReadonlySet<string>;
   /**
@@ -101,9 +101,9 @@ export interface TurnOutcome {
 }
 
 /** What this leader has observed of each unit with `Reschedule=on-failure`. It is not stored. */
-export type ObservedConditions = ReadonlyMap<string, ObservedCondition>;
+export type RescheduleObservations = ReadonlyMap<string, RescheduleObservation>;
 
-export interface ObservedCondition {
+export interface RescheduleObservation {
   /** `failed` if its machine will not start it again. `up` if it runs or has succeeded. */
   readonly condition: 'failed' | 'up';
   /** Identifies the observed assignment and invocation. When it changes, `since` is reset. */
@@ -122,7 +122,7 @@ export interface DueReschedule {
 }
 
 export interface ReschedulePlan {
-  readonly observedConditions: ObservedConditions;
+  readonly observedConditions: RescheduleObservations;
   readonly moves: ReadonlyMap<string, DueReschedule>;
   /** Units that have been up for so long that their failure history is reset. */
   readonly recovered: ReadonlySet<string>;

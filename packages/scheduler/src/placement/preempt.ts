@@ -22,14 +22,14 @@ export interface EvictionMove {
  *   now, and cannot be evicted before they have reported a state.
  * - `occupied`: these units have to be evicted first.
  */
-export type HostAvailability =
+export type PreemptionOutlook =
   | { readonly type: 'free' }
   | { readonly type: 'pending'; readonly units: readonly string[] }
   | { readonly type: 'occupied'; readonly moves: readonly EvictionMove[] };
 
 /** The result is `refused` if a replaced unit cannot leave, or if resources are lacking. */
 type PreemptionCheck =
-  HostAvailability | { readonly type: 'refused'; readonly refusal: PlacementRefusal };
+  PreemptionOutlook | { readonly type: 'refused'; readonly refusal: PlacementRefusal };
 
 /** Checks preemption on a machine that meets all other constraints. Changes nothing. */
 export function checkPreemption(plan: PlanState, unit: UnitSpec, host: Host): PreemptionCheck {
@@ -133,7 +133,7 @@ function tryMoves(
  * Finds other machines for a unit and the units that depend on it, without further evictions.
  * Returns null unless all of them can move. Changes nothing.
  */
-export function findMovesOffHost(
+export function findEvictionTargets(
   plan: PlanState,
   unit: UnitSpec,
   host: Host,

@@ -1,6 +1,6 @@
-import { isActive, isDown, isTrigger } from '@muster/core';
+import { isActive, isDown, isTriggerUnit } from '@muster/core';
 import type { Assignment } from '@muster/core';
-import { isAvailable } from './availability.ts';
+import { isUpForMinReady } from './availability.ts';
 import { isMachineForgotten } from './plan-state.ts';
 import type { DesiredPlacements, PlanState } from './plan-state.ts';
 import { addUnit, isSchedulable, removeUnit } from '../hosts/host.ts';
@@ -40,7 +40,7 @@ function mayBeTriggered(plan: PlanState, { unit, machine, desiredState }: Assign
   const { affinity, snapshot } = plan.model;
   return [...affinity.of(unit), ...(affinity.followers.get(unit) ?? [])].some(
     (peer) =>
-      isTrigger(peer) &&
+      isTriggerUnit(peer) &&
       snapshot.assignments.get(peer)?.get(machine)?.role === 'released' &&
       !isDown(reportedState(plan.model, peer, machine)),
   );
@@ -58,7 +58,7 @@ export function resolveReleasedCopies(
   const released = [...wanted.values()].filter(({ role }) => role === 'released');
   if (released.length === 0 || !isSchedulable(plan.model.hosts.get(holder))) return;
   if (plan.retainedCopies.has(unit.name)) return;
-  if (isAvailable(plan, unit.name, holder)) {
+  if (isUpForMinReady(plan, unit.name, holder)) {
     for (const { machine } of released) wanted.delete(machine);
     return;
   }

@@ -4,7 +4,7 @@ import { evict } from './plan-state.ts';
 import type { PlanState, UnitOnHost } from './plan-state.ts';
 import { isOlder } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { findMovesOffHost } from './preempt.ts';
+import { findEvictionTargets } from './preempt.ts';
 import { readResourceConsumer } from '../hosts/previous-content.ts';
 import { isUpWithPort } from '../constraints/ports.ts';
 import { relocate } from './place.ts';
@@ -35,7 +35,7 @@ export function relocateIfOutgrown(plan: PlanState, placed: UnitOnHost, stored: 
   const portConflict = newPortConflict(plan, { unit, host, before });
   const reason = portConflict ?? growthShortage(plan, { unit, host, before });
   if (reason === null) return;
-  const moves = findMovesOffHost(plan, unit, host);
+  const moves = findEvictionTargets(plan, unit, host);
   if (moves === null) {
     if (portConflict !== null) evict(plan, placed, reason);
     return;

@@ -13,8 +13,8 @@ import { keptSinceRestoreReason } from '../model/kept-units.ts';
 import { isSettled } from './is-settled.ts';
 import {
   hasCopyAwaitingTurn,
-  withAssignedFile,
-  withPendingSticky,
+  withAssignedFileHash,
+  withNewStickyOption,
 } from '../model/rolling-units.ts';
 import { readUnitSpec } from '../model/read-unit-spec.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
@@ -31,13 +31,13 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host, MutableHost } from '../hosts/host.ts';
 import { HostIndex } from '../model/host-index.ts';
 import type { Model } from '../model/model.ts';
-import { AffinityGraph } from '../constraints/affinity-graph.ts';
+import { MachineOfGraph } from '../constraints/affinity-graph.ts';
 import { ReplacementGraph } from '../constraints/replacement-graph.ts';
 import { unitsSharingPorts } from '../hosts/host-resources.ts';
 import { needsRescheduleDecision } from '../placement/failures.ts';
-import { loadScorer } from '../selection/score.ts';
+import { hostLoadScorer } from '../selection/score.ts';
 import { SetsByKey } from '../collections/sets-by-key.ts';
-import { GroupCounts } from '../model/group-counts.ts';
+import { UnitsPerHostByGroup } from '../model/group-counts.ts';
 import { CredentialIndex } from '../model/credential-index.ts';
 import { needsCheckRestartDecision } from '../turns/check-restarts.ts';
 import { allocateForOldUnitFiles } from '../hosts/previous-content.ts';
@@ -56,9 +56,9 @@ export class IncrementalModel {
   readonly #cache: UnitSpecCache;
   readonly #index = new HostIndex();
   readonly #hosts = new Map<string, MutableHost>();
-  readonly #groupCounts = new GroupCounts(this.#hosts, this.#index);
+  readonly #groupCounts = new UnitsPerHostByGroup(this.#hosts, this.#index);
   readonly #specs = new Map<string, UnitSpec>();
-  readonly #affinity = new AffinityGraph(this.#specs);
+  readonly #affinity = new MachineOfGraph(this.#specs);
   readonly #unreadableUnits = new Map<string, string>();
   /** Maps each unit whose file cannot be read to the error. */
   readonly #unreadableFiles = new Map<string, string>();
@@ -260,7 +260,7 @@ export class IncrementalModel {
     this.#affinity.setWanted(name, unit !== undefined && unit.desiredState !== 'inactive');
     const template = templateOf(name);
     if (template !== null) this.#instances.set(template, name, unit !== undefined);
-    const present = unit === undefined ? undefined : withAssignedFile(unit, snapshot);
+    const present = unit === undefined ? undefined : withAssignedFileHash(unit, snapshot);
     const read = present && readUnitSpec(present, snapshot, this.#cache);
     this.#readPending(snapshot, name);
     if (unit === undefined) this.#cache.delete(name);
@@ -269,7 +269,7 @@ export class IncrementalModel {
     this.#updateUnreadable(name);
     this.#markDirty(name);
     const spec =
-      typeof read === 'object' ? withPendingSticky(this.#pending.get(name), read) : undefined;
+      typeof read === 'object' ? withNewStickyOption(this.#pending.get(name), read) : undefined;
     // Skip a unit with an unchanged spec, unless its copies may differ in a rolling change.
     const isSame = spec !== undefined && spec === this.#specs.get(name);
     if (isSame && unit?.rolling === undefined) return;
@@ -351,7 +351,7 @@ export class IncrementalModel {
     for (const host of hosts) host.rank = -1;
     this.#index.setSchedulable(
       hosts.filter(hasAgent).sort((a, b) => (a.id < b.id ? -1 : 1)),
-      { hostCount: hosts.length, loadOf: loadScorer(snapshot) },
+      { hostCount: hosts.length, loadOf: hostLoadScorer(snapshot) },
     );
     this.#hasSchedulableChanged = false;
   }

@@ -1,10 +1,10 @@
-import { dataPredecessorsOf } from '@muster/core';
+import { previousDataOwners } from '@muster/core';
 import type { Assignment, PlacementRefusal, Unit } from '@muster/core';
 import { evaluateRollingChanges, planChangeRecordWrites } from '../changes/plan-changes.ts';
 import { addPlacementChange } from '../placement/changes.ts';
 import { assignmentsOf, isMachineForgotten } from '../placement/plan-state.ts';
 import type { DesiredPlacements, PlanState } from '../placement/plan-state.ts';
-import type { Plan, PlanOptions, Relocation } from '../placement/plan.ts';
+import type { Plan, PlanOptions, PendingRelocation } from '../placement/plan.ts';
 import { addUnit, startTermination } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
@@ -100,7 +100,7 @@ export function planPlacements(
 
 /** Whether the unit needs a machine while it still stops on its old one, or was renamed. */
 function isMoving({ snapshot }: Model, { name, desiredState }: Unit): boolean {
-  if (dataPredecessorsOf(snapshot, name).length > 0) return true;
+  if (previousDataOwners(snapshot, name).length > 0) return true;
   return desiredState !== 'inactive' && snapshot.states.has(name) && !holderOf(snapshot, name);
 }
 
@@ -113,8 +113,8 @@ function isAssigned({ snapshot, hosts }: Model, name: string): boolean {
 /** Keeps those relocations of the previous plan whose units are still between two machines. */
 function unfinishedRelocations(
   model: Model,
-  before: ReadonlyMap<string, Relocation>,
-): Map<string, Relocation> {
+  before: ReadonlyMap<string, PendingRelocation>,
+): Map<string, PendingRelocation> {
   return new Map(
     [...before].filter(([name]) => {
       const unit = model.snapshot.units.get(name);

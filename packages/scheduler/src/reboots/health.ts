@@ -24,7 +24,7 @@ export function healthProblemAfterReboot(context: RebootContext, reboot: Reboot)
 }
 
 /** Lists the units that have failed on a machine before its reboot. Null if not reported yet. */
-export function failedUnits(model: Model, id: string): readonly string[] | null {
+export function unitsFailedBeforeReboot(model: Model, id: string): readonly string[] | null {
   const ofHost = model.snapshot.machines.get(id)?.system?.failedUnits;
   if (ofHost === undefined) return null;
   return [...ofHost, ...unitsOn(model, id).filter((name) => isFailing(model, name, id))];

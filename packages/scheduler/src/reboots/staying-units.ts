@@ -1,4 +1,4 @@
-import { activityOf, movesUnderWay } from '@muster/core';
+import { processActivityOf, movesUnderWay } from '@muster/core';
 import type { StartedMove } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import { reportedState } from '../hosts/unit-status.ts';
@@ -50,7 +50,7 @@ export function unitRebootBlocker(model: Model, { id, task }: Reboot): string | 
     if (departure.type === 'goes') return `${group[0].name}: it has to move`;
     if (departure.type === 'waits') return `${group[0].name}: ${departure.reason}`;
     if (isForced) continue;
-    const starting = group.find(({ name }) => !jobs.has(name) && isStarting(model, name, id));
+    const starting = group.find(({ name }) => !jobs.has(name) && isUnitStarting(model, name, id));
     if (starting !== undefined) return `${starting.name}: it runs now`;
     const refusal = refusalOf(departure, { id, budget, jobs, leaving: new Set() });
     if (refusal !== null) return refusal;
@@ -80,9 +80,9 @@ function keptBlocker(model: Model, id: string): string | null {
 }
 
 /** Whether a unit is starting, which includes a running oneshot. */
-export function isStarting(model: Model, name: string, id: string): boolean {
+export function isUnitStarting(model: Model, name: string, id: string): boolean {
   const state = reportedState(model, name, id);
-  return state !== null && activityOf(state) === 'starting';
+  return state !== null && processActivityOf(state) === 'starting';
 }
 
 function jobsOn(model: Model, host: Host): ReadonlySet<string> {

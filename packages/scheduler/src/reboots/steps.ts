@@ -2,14 +2,14 @@ import {
   defaultUpdateSettings,
   formatTimeSpan,
   rebootLoopRemedy,
-  rebootMachineInfo,
+  rebootFactsOf,
   windowState,
 } from '@muster/core';
 import type { Machine, RebootTask } from '@muster/core';
 import type { JobPauseStep } from '../moves/triggered-jobs.ts';
 import type { Reboot, RebootContext, RebootDecision } from './context.ts';
 import { etcdRebootBlocker } from './etcd-rule.ts';
-import { failedUnits, healthProblemAfterReboot } from './health.ts';
+import { unitsFailedBeforeReboot, healthProblemAfterReboot } from './health.ts';
 import { osUpdateBlocker, rebootStartBlocker } from './may-begin.ts';
 import { pauseJobsForReboot } from './pause-jobs.ts';
 import { forecastDrain, unitRebootBlocker } from './staying-units.ts';
@@ -131,7 +131,7 @@ function prepare(
   const group = task.isUpdate === true ? model.snapshot.updateGroups.get(task.group) : undefined;
   const window = group === undefined ? null : windowState(group, at).period;
   // A newer update may have arrived meanwhile. The machine keeps its slot, and its old version.
-  const info = rebootMachineInfo(model.snapshot, machine);
+  const info = rebootFactsOf(model.snapshot, machine);
   const { group: _group, zone: _zone, version: _version, kernel: _kernel, ...facts } = info;
   if (task.state === 'rebooting') {
     const isOutdated =
@@ -187,7 +187,7 @@ function unpaused({ pausesJobs: _pausesJobs, ...task }: RebootTask): RebootTask 
 
 /** Records the failed units as early as possible, because anybody may reboot the machine. */
 function wait({ model }: RebootContext, { id, task }: Reboot, why: string): RebootDecision {
-  const failedBefore = task.failedBefore === undefined ? failedUnits(model, id) : null;
+  const failedBefore = task.failedBefore === undefined ? unitsFailedBeforeReboot(model, id) : null;
   return failedBefore === null ? { why } : { next: { ...task, failedBefore }, why };
 }
 

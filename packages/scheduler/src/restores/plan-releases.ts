@@ -6,13 +6,13 @@ import {
   templateOf,
   unitProgress,
   waitsForTurn,
-  wantedRevision,
+  currentProjectRevision,
 } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { isKeptCopyReleased, keptCopiesOf, keptCopyDifference } from '@muster/core/recovery';
 import type { KeptCopy, KeptCopyRelease } from '@muster/core/recovery';
 import { hasRunningAgent } from '../changes/members.ts';
-import { holderElsewhere, isKeptCopyOverruled } from '../model/kept-units.ts';
+import { holderOnOtherMachine, isKeptCopyOverruled } from '../model/kept-units.ts';
 import type { Model } from '../model/model.ts';
 import type { UpTimer } from '../placement/up-timer.ts';
 
@@ -73,7 +73,7 @@ export function planKeptCopyReleases(
 function mayBeCreated(snapshot: ClusterSnapshot, unit: string): boolean {
   if (snapshot.units.has(unit)) return false;
   return [...snapshot.projects.values()].some((project) => {
-    const since = wantedRevision(snapshot, project)?.units.get(unit)?.since ?? 0;
+    const since = currentProjectRevision(snapshot, project)?.units.get(unit)?.since ?? 0;
     return since > project.written || project.unwritten.includes(unit);
   });
 }
@@ -87,7 +87,7 @@ function hasSkippedTurn(snapshot: ClusterSnapshot, copy: KeptCopy): boolean {
   if (unit?.rolling === undefined || unit.desiredState !== 'launched') return false;
   if (unit.hash === copy.hash || !isServing(copy)) return false;
   const { isGlobal } = unitFactsIn(snapshot, unit.name, unit.hash);
-  if (!isGlobal && holderElsewhere(snapshot, copy) !== undefined) return false;
+  if (!isGlobal && holderOnOtherMachine(snapshot, copy) !== undefined) return false;
   const own = snapshot.assignments.get(copy.unit)?.get(copy.machine);
   return (own?.createRevision ?? Infinity) > copy.kept.acceptedAt;
 }
@@ -136,7 +136,7 @@ function isDue(snapshot: ClusterSnapshot, copy: KeptCopy, isChanged: boolean): b
 
 /** Whether the copy duplicates one on another machine, so that stopping it loses nothing. */
 function isLeftOver(snapshot: ClusterSnapshot, copy: KeptCopy, isChanged: boolean): boolean {
-  const holder = holderElsewhere(snapshot, copy);
+  const holder = holderOnOtherMachine(snapshot, copy);
   if (holder === undefined) return false;
   if (isChanged || holder.onPartition === 'stop') return true;
   if (holder.hash !== copy.hash) return false;

@@ -5,14 +5,14 @@ import {
   templateOrName,
   unitsWaitingForOrder,
   homesOfRenamedUnits,
-  isDropped,
+  isDroppedByRevision,
   isInUnfinishedChange,
   findRolloutBlockers,
   removalProgress,
   rolloutScope,
   unitFactsIn,
   unitProgress,
-  wantedRevision,
+  currentProjectRevision,
 } from '@muster/core';
 import type {
   ClusterSnapshot,
@@ -58,7 +58,7 @@ export function nextRolloutStep(
   project: Project,
   options: StepOptions,
 ): Readiness & { readonly step: RolloutStep | null } {
-  const revision = wantedRevision(snapshot, project);
+  const revision = currentProjectRevision(snapshot, project);
   if (revision === null) return { ...readinessOf(snapshot, [], [], options), step: null };
   const scope = rolloutScope(snapshot, project, revision);
   const { changed, toDestroy, destroyed } = scope;
@@ -131,7 +131,7 @@ function homeWrites(
 ): StickyHomeWrite[] {
   const dropped = [...revision.dropped.keys()]
     .flatMap((name) => snapshot.units.get(name) ?? [])
-    .filter((unit) => isDropped(revision, unit));
+    .filter((unit) => isDroppedByRevision(revision, unit));
   const change = { units: revision.units, files: snapshot.files, due, dropped };
   return [...homesOfRenamedUnits(snapshot, change)].flatMap(([unit, home]) => {
     const stored = snapshot.homes.get(unit);

@@ -1,10 +1,10 @@
 import {
-  dataPredecessorsOf,
+  previousDataOwners,
   isRolledOut,
   meetsMetadataTest,
   metadataValue,
   templateOf,
-  wantedRevision,
+  currentProjectRevision,
 } from '@muster/core';
 import type { ClusterSnapshot, Preferences, SpreadPreference } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -85,7 +85,7 @@ export function scorerFor(
   if (toReboot !== undefined && toReboot.size > 0) {
     terms.push({ name: 'reboot', on: ({ id }) => (toReboot.has(id) ? 1 : 0), optimum: () => 0 });
   }
-  const load = loadScorer(model.snapshot);
+  const load = hostLoadScorer(model.snapshot);
   const neutral: HostScorer['optimum'] = {
     failedOn: -1,
     existingCopy: 2,
@@ -157,7 +157,7 @@ function termsFor(
 }
 
 /** Returns the function that computes `HostScore.load`, by which `HostIndex` sorts the hosts. */
-export function loadScorer(snapshot: Model['snapshot']): (host: Host) => number {
+export function hostLoadScorer(snapshot: Model['snapshot']): (host: Host) => number {
   return isPackingPolicy(snapshot) ? (host) => -loadOf(host) : loadOf;
 }
 
@@ -230,7 +230,7 @@ export function scoreReason(
   unit: UnitSpec,
   host: Host,
 ): string {
-  const predecessors = dataPredecessorsOf(model.snapshot, unit.name);
+  const predecessors = previousDataOwners(model.snapshot, unit.name);
   if (predecessors.length > 0) return `the data of ${predecessors.join(', ')} are there`;
   const load = describeLoad(host);
   const byLoad = `${isPackingPolicy(model.snapshot) ? 'fullest' : 'least loaded'}${load === null ? '' : ` (${load})`}`;
@@ -284,7 +284,7 @@ function spreadScorer(
 export function rolloutPlannedMachine(snapshot: ClusterSnapshot, name: string): string | undefined {
   for (const project of snapshot.projects.values()) {
     if (isRolledOut(project)) continue;
-    const machine = wantedRevision(snapshot, project)?.planned?.get(name);
+    const machine = currentProjectRevision(snapshot, project)?.planned?.get(name);
     if (machine !== undefined) return machine;
   }
   return undefined;

@@ -20,7 +20,7 @@ import type {
   StickyHome,
   MachineLoss,
   Machine,
-  MachineSettings,
+  OperatorMetadata,
   Maintenance,
   Placement,
   PlacementChange,
@@ -34,7 +34,7 @@ import type {
 } from '@muster/core';
 import type { RouteHost } from '@muster/core/routes';
 import { updateAbsences } from '../liveness/absence.ts';
-import type { AbsenceTimes } from '../placement/plan.ts';
+import type { FailedMachineTimes } from '../placement/plan.ts';
 import { forgottenMachines } from '../liveness/brake.ts';
 import { findPlanDifference, planFromScratch } from '../planner/full-plan.ts';
 import type { PlanOptions } from '../placement/plan.ts';
@@ -68,7 +68,7 @@ export class PlannedCluster {
   readonly placements = new Map<string, Placement>();
   readonly assignments = new Map<string, Map<string, Assignment>>();
   readonly states = new Map<string, Map<string, UnitState>>();
-  readonly settings = new Map<string, MachineSettings>();
+  readonly settings = new Map<string, OperatorMetadata>();
   readonly addresses = new Map<string, Map<string, Address>>();
   readonly routes = new Map<string, RouteHost>();
   readonly homes = new Map<string, StickyHome>();
@@ -91,7 +91,7 @@ export class PlannedCluster {
   revision = 1;
   /** The leader's boot clock in ms. The store is always taken to have answered for long enough. */
   now = 0;
-  #absentSince: AbsenceTimes = new Map();
+  #absentSince: FailedMachineTimes = new Map();
   readonly #planner = new Planner(new ChangeFinder(() => this.snapshot()), new Map());
   readonly #boots = new Map<string, number>();
 
@@ -302,7 +302,7 @@ export class PlannedCluster {
   }
 
   /** Absent machines that count as failed. */
-  #absences(): AbsenceTimes {
+  #absences(): FailedMachineTimes {
     const { absent } = buildModel(this.snapshot(), new Map());
     const { now } = this;
     this.#absentSince = updateAbsences(this.#absentSince, {

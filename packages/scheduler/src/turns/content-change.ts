@@ -33,7 +33,7 @@ export function turnRestartsCopy({ snapshot }: Model, next: UnitSpec, copy: Assi
  * Whether the unit has to move to get its new file. If the file only needs more resources than are
  * left, and no other machine has enough, the unit stays, as it does in a non-rolling change.
  */
-export function needsOtherMachine(model: Model, next: UnitSpec, host: Host): boolean {
+export function updateNeedsMove(model: Model, next: UnitSpec, host: Host): boolean {
   if (unfitReason(model, next, host) !== null) return true;
   const before = host.placed.get(next.name)?.requirements.resources ?? null;
   if (shortageAfterGrowth({ unit: next, host, before }, new Set()) === null) return false;
@@ -56,7 +56,7 @@ export function mayCauseEviction(next: UnitSpec, host: Host): boolean {
     added('replaces').length > 0 ||
     added('machineOf').some((peer) => !host.placed.has(peer)) ||
     (added('conflicts').length > 0 && findUnitConflict(next, host) !== null) ||
-    (changesResources(next, host) && findPortConflict(host.hostResources, next, {}) !== null)
+    (updateChangesResources(next, host) && findPortConflict(host.hostResources, next, {}) !== null)
   );
 }
 
@@ -68,6 +68,6 @@ export function updateInterruptsUnit(model: Model, next: UnitSpec, host: Host): 
 }
 
 /** Whether the new file reserves other resources or ports than the current one. */
-export function changesResources(next: UnitSpec, host: Host): boolean {
+export function updateChangesResources(next: UnitSpec, host: Host): boolean {
   return next.resourceKey !== null && next.resourceKey !== host.placed.get(next.name)?.resourceKey;
 }

@@ -1,4 +1,4 @@
-import { activityOf } from '@muster/core';
+import { processActivityOf } from '@muster/core';
 import type { Assignment, Credential } from '@muster/core';
 import { hasFailedOn, isRunning, upToDateState } from '../hosts/unit-status.ts';
 import { credentialsOf, newerCredentials } from '../model/credential-index.ts';
@@ -59,6 +59,7 @@ function checkedCopies(model: Model, credential: string): Assignment[] {
 function hasFailed(model: Model, { unit, machine }: Assignment): boolean {
   const state = upToDateState(model, unit, machine);
   return (
-    state !== null && (activityOf(state) === 'restarting' || hasFailedOn(model, unit, machine))
+    state !== null &&
+    (processActivityOf(state) === 'restarting' || hasFailedOn(model, unit, machine))
   );
 }

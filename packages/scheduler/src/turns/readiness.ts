@@ -1,4 +1,4 @@
-import { activityOf } from '@muster/core';
+import { processActivityOf } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import {
@@ -31,7 +31,7 @@ export function restartReadinessOf(model: Model, { unit, machine }: Assignment):
   if (isRunning(model, unit, machine) && state.flapping === undefined)
     return isUpOn(model, unit, machine) ? 'up' : 'changing';
   if (isStartingOn(model, unit, machine) || hasFailedOn(model, unit, machine)) return 'troubled';
-  return activityOf(state) === 'starting' ? 'working' : 'changing';
+  return processActivityOf(state) === 'starting' ? 'working' : 'changing';
 }
 
 export function allowsDowntime(unit: UnitSpec | undefined): boolean {

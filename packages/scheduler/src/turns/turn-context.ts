@@ -1,4 +1,4 @@
-import { activityOf, blockingFailure, isHolder } from '@muster/core';
+import { processActivityOf, blockingFailure, isHolder } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { mayFailureClearSoon } from '../changes/failure-recovery.ts';
 import { healthStatusOn, upToDateState } from '../hosts/unit-status.ts';
@@ -44,7 +44,7 @@ export function holdersOf({ snapshot }: Model, name: string): Assignment[] {
 export function isStartingOn(model: Model, name: string, machine: string): boolean {
   if (healthStatusOn(model, name, machine) === 'pending') return true;
   const state = upToDateState(model, name, machine);
-  const activity = state && activityOf(state);
+  const activity = state && processActivityOf(state);
   return (
     (activity === 'starting' || activity === 'restarting') &&
     model.specs.get(name)?.isOneshot !== true

@@ -1,16 +1,16 @@
-import { isDropped, templateOf, wantedRevision } from '@muster/core';
+import { isDroppedByRevision, templateOf, currentProjectRevision } from '@muster/core';
 import type { Unit } from '@muster/core';
 import { addUnit, isSchedulable } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
-import { isAvailable } from '../placement/availability.ts';
-import type { TurnOutcome } from '../placement/plan.ts';
+import { isUpForMinReady } from '../placement/availability.ts';
+import type { TurnsForMoves } from '../placement/plan.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 import {
-  changesResources,
+  updateChangesResources,
   mayCauseEviction,
-  needsOtherMachine,
+  updateNeedsMove,
   turnRestartsCopy,
   updateInterruptsUnit,
 } from './content-change.ts';
@@ -65,7 +65,7 @@ interface Waiting {
  * updated copies are available, and halts when one has failed. A change that interrupts nothing
  * does not wait. Restarts for credentials get what is left of `MaxUnavailable=`.
  */
-export function decideTurns(plan: PlanState, steady: CredentialUserCache | null): TurnOutcome {
+export function decideTurns(plan: PlanState, steady: CredentialUserCache | null): TurnsForMoves {
   const { model, activeMoves, turns, canaries } = plan;
   if (model.pending.size + model.credentials.outdated.size === 0)
     return { settling: new Set(), toMove: [] };
@@ -74,7 +74,7 @@ export function decideTurns(plan: PlanState, steady: CredentialUserCache | null)
     activeMoves,
     turns,
     canaries,
-    isAvailable: (name, machine) => isAvailable(plan, name, machine),
+    isAvailable: (name, machine) => isUpForMinReady(plan, name, machine),
   };
   const rolling = new Turns(context).decide();
   // The sample checks only `MinReadySec=`, which is not enough while a canary is pending.
@@ -125,7 +125,7 @@ class Turns {
     this.#model = context.model;
   }
 
-  decide(): TurnOutcome & { readonly blockers: ReadonlyMap<string, TurnBlocker> } {
+  decide(): TurnsForMoves & { readonly blockers: ReadonlyMap<string, TurnBlocker> } {
     const { pending, specs, snapshot } = this.#model;
     const moved = movingUnits(snapshot);
     const superseded = new Set(
@@ -174,7 +174,7 @@ class Turns {
     const interrupts =
       turnRestartsCopy(model, next, holder) ||
       mayCauseEviction(next, host) ||
-      needsOtherMachine(model, next, host);
+      updateNeedsMove(model, next, host);
     if (interrupts) {
       group.waiting.push(unit);
       this.#waiting.set(name, unit);
@@ -275,7 +275,7 @@ class Turns {
     // A unit that hangs while starting must not block the change that fixes it.
     const isStarting = group.busy.size === 0 && isStartingOn(model, name, host.id);
     const refusal = isStarting || unhealthy === 'goes' ? null : budget.refusal(next);
-    if (refusal?.isFinal === true || needsOtherMachine(model, next, host)) {
+    if (refusal?.isFinal === true || updateNeedsMove(model, next, host)) {
       if (group.busy.size > 0) return unavailableBlocker(group.busy);
       const why = refusal?.isFinal === true ? 'MaxUnavailable=0' : 'its new content';
       return { type: 'move', unit: name, reason: `${name} has to move because of ${why}` };
@@ -305,7 +305,7 @@ class Turns {
   }
 
   #resizeBlocker({ next, host }: Waiting): TurnBlocker | null {
-    if (!this.#resized.has(host) || !changesResources(next, host)) return null;
+    if (!this.#resized.has(host) || !updateChangesResources(next, host)) return null;
     return { type: 'busy', reason: `another unit on ${host.id} is being changed` };
   }
 
@@ -314,7 +314,7 @@ class Turns {
     this.#waiting.delete(next.name);
     this.#blockers.delete(next.name);
     group.busy.add(next.name);
-    if (changesResources(next, host)) this.#resized.add(host);
+    if (updateChangesResources(next, host)) this.#resized.add(host);
   }
 }
 
@@ -329,7 +329,7 @@ function rankOf(model: Model, { next, host }: Waiting): number {
   if (healthStatusOn(model, name, host.id) === 'failing') return 1;
   if (hasFailedOn(model, name, host.id)) return 2;
   if (!isUpOn(model, name, host.id)) return 3;
-  return mayCauseEviction(next, host) && !needsOtherMachine(model, next, host) ? 5 : 4;
+  return mayCauseEviction(next, host) && !updateNeedsMove(model, next, host) ? 5 : 4;
 }
 
 function movingBlocker(name: string): TurnBlocker {
@@ -363,8 +363,9 @@ function spareInstances(model: Model, template: string): string[] {
     .filter(({ desiredState }) => desiredState === 'launched');
   const removalOf = (unit: Unit): string => {
     const project = snapshot.projects.get(unit.project?.name ?? '');
-    const revision = project === undefined ? null : wantedRevision(snapshot, project);
-    const removal = revision && isDropped(revision, unit) ? revision.dropped.get(unit.name) : null;
+    const revision = project === undefined ? null : currentProjectRevision(snapshot, project);
+    const removal =
+      revision && isDroppedByRevision(revision, unit) ? revision.dropped.get(unit.name) : null;
     return removal ?? 'never';
   };
   const surplus = launched.filter((unit) => removalOf(unit) === 'last');

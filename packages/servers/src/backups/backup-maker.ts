@@ -3,8 +3,8 @@ import { open, rm, statfs, writeFile } from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { HttpError } from '@muster/api';
-import type { BackupSource } from '@muster/api';
-import { backupFormat, verifySnapshotStream, packBackup } from '@muster/backup';
+import type { BackupStreamFactory } from '@muster/api';
+import { backupFormatVersion, verifySnapshotStream, packBackup } from '@muster/backup';
 import type { BackupManifest, MissingTree, TreeToPack } from '@muster/backup';
 import { messageOf, StoreUnavailableError, version } from '@muster/core';
 import type { Clock, Log, Revision } from '@muster/core';
@@ -98,7 +98,7 @@ export async function* packBackupWithoutTrees(
 export function createBackupStreamer(
   parts: BackupDependencies,
   trees: BackupTreeSource,
-): BackupSource {
+): BackupStreamFactory {
   return async function* (files, signal) {
     const origin = await openSnapshotSource(parts);
     let spool: FileHandle | null = null;
@@ -132,7 +132,7 @@ async function manifestOf(
   { data, status }: SnapshotSource,
 ): Promise<BackupManifest> {
   return {
-    format: backupFormat,
+    format: backupFormatVersion,
     parts: ['etcd'],
     cluster: await data.cluster(),
     prefix: parts.prefix,

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { abortable, backoffMs, MusterError, withTimeout } from '@muster/core';
 import type { Clock, Log } from '@muster/core';
 import { maxSocketPathBytes } from '@muster/host';
-import { clientSocketName, etcdSocketNames, isEtcdHealthy, spawnEtcd } from './etcd-child.ts';
+import { etcdClientSocketName, etcdSocketNames, isEtcdHealthy, spawnEtcd } from './etcd-child.ts';
 import type { EtcdChild } from './etcd-child.ts';
 import { stopOrphanedEtcd, writePidFile } from './orphan-process.ts';
 
@@ -40,7 +40,7 @@ interface DevEtcdOptions {
 export async function startDevEtcd(options: DevEtcdOptions): Promise<DevEtcd> {
   const { clock, log } = options;
   const directory = join(options.directory, 'etcd');
-  const socket = join(directory, clientSocketName);
+  const socket = join(directory, etcdClientSocketName);
   if (Buffer.byteLength(socket) > maxSocketPathBytes) {
     const limit = `a unix socket's path has at most ${maxSocketPathBytes} bytes`;
     throw new DevEtcdError(

@@ -9,9 +9,9 @@ import { startProgram } from '@muster/systemd';
  * The names of the sockets in etcd's directory. etcd requires a port and makes `:0` a part of the
  * file name.
  */
-export const clientSocketName = 'client.sock:0';
+export const etcdClientSocketName = 'client.sock:0';
 const peerSocket = 'peer.sock:0';
-export const etcdSocketNames = [clientSocketName, peerSocket];
+export const etcdSocketNames = [etcdClientSocketName, peerSocket];
 
 /** etcd has to advertise an http address. In a cluster of one machine nobody connects to it. */
 const unusedAddress = 'http://127.0.0.1:1';
@@ -20,7 +20,7 @@ const etcdArguments = [
   // etcd 3.5 has only this logger, but for etcd 3.4 it is not the default.
   ['--logger', 'zap'],
   ['--data-dir', 'data'],
-  ['--listen-client-urls', `unix://${clientSocketName}`],
+  ['--listen-client-urls', `unix://${etcdClientSocketName}`],
   ['--advertise-client-urls', unusedAddress],
   ['--listen-peer-urls', `unix://${peerSocket}`],
   ['--initial-advertise-peer-urls', unusedAddress],
@@ -93,7 +93,7 @@ function etcdEnvironment(): NodeJS.ProcessEnv {
 /** Tells whether the etcd in a directory answers and has a leader. */
 export function isEtcdHealthy(directory: string): Promise<boolean> {
   return new Promise((resolve) => {
-    const socketPath = join(directory, clientSocketName);
+    const socketPath = join(directory, etcdClientSocketName);
     const request = get({ socketPath, path: '/health', agent: false, timeout: 2000 });
     request.once('response', (response) => {
       response.resume();

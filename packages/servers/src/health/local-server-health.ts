@@ -1,15 +1,15 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Listeners } from '@muster/core';
 import type { Unsubscribe } from '@muster/core';
-import type { ServerHealthExtras, ServerHealth } from '@muster/core/recovery';
+import type { ExtraServerHealth, ServerHealth } from '@muster/core/recovery';
 
 /** The fields of a server's health that its periodic health check measures. */
-export type MeasuredHealth = Omit<ServerHealth, keyof ServerHealthExtras>;
+export type MeasuredHealth = Omit<ServerHealth, keyof ExtraServerHealth>;
 
 /** Collects what the loops of musterd know about the health of this server. */
 export class LocalServerHealth {
   readonly #changed = new Listeners();
-  #reported: ServerHealthExtras = {};
+  #reported: ExtraServerHealth = {};
   #measured: MeasuredHealth | null = null;
 
   /** Returns the latest health, unrounded. Null on a worker, and before the first health check. */
@@ -18,7 +18,7 @@ export class LocalServerHealth {
   }
 
   /** Merges these fields into the health. A field that is `undefined` is removed. */
-  report(parts: ServerHealthExtras): void {
+  report(parts: ExtraServerHealth): void {
     const merged = { ...this.#reported, ...parts };
     if (JSON.stringify(merged) === JSON.stringify(this.#reported)) return;
     this.#reported = merged;

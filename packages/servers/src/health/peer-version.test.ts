@@ -1,14 +1,14 @@
 import { once } from 'node:events';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { createAuthorities, createKey, issueFirstServer } from '@muster/trust';
+import { createAuthorities, createKey, issueFirstServerCerts } from '@muster/trust';
 import { fetchEtcdVersion } from './peer-version.ts';
 
 test("the version is read from a peer port that demands a server's certificate", async () => {
   const [key, now] = [createKey(), Date.now()];
   const machine = { id: 'm1', hostname: 'm1', address: '127.0.0.1' };
   const authorities = await createAuthorities('c', now);
-  const { ca, cert } = await issueFirstServer(authorities, { key, machine, now });
+  const { ca, cert } = await issueFirstServerCerts(authorities, { key, machine, now });
   const tls = { ca, cert, key };
   const server = createServer({ ...tls, requestCert: true }, ({ url }, response) => {
     if (url === '/version') response.end('{"etcdserver":"3.5.30"}');

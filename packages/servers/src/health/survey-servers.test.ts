@@ -3,7 +3,7 @@ import { MemoryStore } from '@muster/registry';
 import type { SurveyedMember } from '@muster/registry';
 import { healthOf, seenServer, silentMember } from '../../../core/src/testing/servers.ts';
 import { RosterStore } from '../../../registry/src/members/roster.ts';
-import { resetStaleReadiness } from '../members/plan-members.ts';
+import { resetStaleServerReadiness } from '../members/plan-members.ts';
 import { surveyExternalEtcd, surveyManagedServers } from './survey-servers.ts';
 import type { ServerSurveySources } from './survey-servers.ts';
 
@@ -97,7 +97,7 @@ test('a member that has never run joins, and one that is taken out leaves', asyn
 });
 
 test('a dead server without a member does not count as joining under a new leader', async () => {
-  await roster.changeServers(({ servers }) => resetStaleReadiness(servers, []));
+  await roster.changeServers(({ servers }) => resetStaleServerReadiness(servers, []));
   members = [member(1), member(2)];
   expect(await rows()).toContain('m3 undefined undefined');
 });

@@ -2,7 +2,7 @@
 import { StoreFullError } from '@muster/core';
 import type { Assignment, ClusterView } from '@muster/core';
 import { EtcdMaintenance } from '../../../registry/src/members/etcd-maintenance.ts';
-import { get, keysUnder, put, remove } from '../../../registry/src/store/store.ts';
+import { get, prefixRange, put, remove } from '../../../registry/src/store/store.ts';
 import { measureHealth } from '../health/measure-health.ts';
 import { MaintainedServers, until } from '../testing/maintained-servers.ts';
 
@@ -71,7 +71,7 @@ test('an etcd that is full of data says so, and recovers when some is removed', 
   await fill((i) => `/data/${i}`, 50_000);
   const maintainer = cluster.maintain(cluster.server(1), { defragmentTimeoutMs: 500 });
   await until('it gives up', async () => JSON.stringify(await maintainer.plan()).includes('80 %'));
-  const { gets } = await store.txn({ success: [get(keysUnder('/data/'))] });
+  const { gets } = await store.txn({ success: [get(prefixRange('/data/'))] });
   const keys = gets[0]?.keys ?? [];
   await store.txn({ success: keys.slice(keys.length / 2).map(({ key }) => remove(key)) });
   await untilWritable();

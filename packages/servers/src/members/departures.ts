@@ -1,4 +1,4 @@
-import { forgetMachine, revokeCertificates, writeDrain } from '@muster/api';
+import { forgetMachine, revokeCertificates, requestDrain } from '@muster/api';
 import type { DepartureStep, Roster } from '@muster/registry';
 import { etcdUserOf } from '@muster/trust';
 import type { MemberContext } from './member-context.ts';
@@ -29,7 +29,7 @@ async function serve(parts: DepartureParts, machine: string, step: DepartureStep
   const holder = await registry.access.holder(machine);
   const origin = { by: `root@${holder?.hostname ?? machine}`, at: clock.now() };
   const writer = { units: registry.units, clock, origin, signal };
-  if (step === 'drain') await writeDrain(writer, machine, {});
+  if (step === 'drain') await requestDrain(writer, machine, {});
   else {
     const { machines } = (await registry.units.cluster()).snapshot();
     // A machine that is still present loses its access all the same, and then its lease.

@@ -1,5 +1,5 @@
 import { HttpError } from '@muster/api';
-import type { MachineHooks } from '@muster/api';
+import type { EtcdAccessHooks } from '@muster/api';
 import { ConflictError } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
 import type { Membership } from '@muster/host';
@@ -12,7 +12,7 @@ export function createJoinAndRevokeHooks(
   { prefix, etcd, machine: self }: Membership,
   { roster, users }: EtcdAdmin,
   units: UnitRegistry,
-): MachineHooks {
+): EtcdAccessHooks {
   return {
     admit: async ({ id, hostname, address, role, etcdUser, details }) => {
       if (id === self && etcd === null) {

@@ -7,7 +7,7 @@ import {
   readStalledPeerStreams,
   untilNoWriteIsBlocked,
 } from './stalled-streams.ts';
-import { findEtcdMember, planMemberChange, resetStaleReadiness } from './plan-members.ts';
+import { findEtcdMember, planMemberChange, resetStaleServerReadiness } from './plan-members.ts';
 import type { ObservedMember } from './plan-members.ts';
 
 export interface MemberReconcilerOptions extends Omit<MemberContext, 'state'> {
@@ -42,7 +42,7 @@ export class EtcdMemberReconciler {
     // Start over if the list of servers has changed while the members were read.
     if (roster.modRevision !== before.modRevision) return false;
     if (!this.#hasAskedWhoIsReady) {
-      const servers = resetStaleReadiness(roster.servers, seen);
+      const servers = resetStaleServerReadiness(roster.servers, seen);
       if (servers !== roster.servers && !(await store.writeServers(roster, servers))) return false;
       this.#hasAskedWhoIsReady = true;
       if (servers !== roster.servers) return false;

@@ -1,6 +1,10 @@
 import type { Server } from '@muster/registry';
 import { serviceUrl } from '../../../host/src/config/membership.ts';
-import { etcdEndpointAddresses, planMemberChange, resetStaleReadiness } from './plan-members.ts';
+import {
+  etcdEndpointAddresses,
+  planMemberChange,
+  resetStaleServerReadiness,
+} from './plan-members.ts';
 import type { ObservedMember } from './plan-members.ts';
 
 /**
@@ -101,8 +105,8 @@ test('restored data gives no learner to a server that has not said again that it
   const members = [
     { id: '1', peerUrl, clientUrl: 'url', isLearner: false, answers: true, isOverdue: false },
   ];
-  const servers = resetStaleReadiness(restored, members);
+  const servers = resetStaleServerReadiness(restored, members);
   expect(servers.map(({ isReady }) => isReady)).toEqual([true, false, false]);
   expect(planMemberChange({ servers, departures: new Map() }, members)).toEqual({ type: 'rest' });
-  expect(resetStaleReadiness(servers, members)).toBe(servers);
+  expect(resetStaleServerReadiness(servers, members)).toBe(servers);
 });

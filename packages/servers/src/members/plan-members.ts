@@ -69,7 +69,7 @@ export function planMemberChange(
  * distrust it. A learner for such a server would never start, and would block the others.
  * @returns the same array if nothing changes
  */
-export function resetStaleReadiness(
+export function resetStaleServerReadiness(
   servers: readonly Server[],
   members: readonly RaftMember[],
 ): readonly Server[] {

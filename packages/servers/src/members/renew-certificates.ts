@@ -8,7 +8,7 @@ import type { Membership } from '@muster/host';
 import {
   backdateCertificate,
   certificateStartOf,
-  fingerprintOf,
+  caFingerprintOf,
   isBetterCertificate,
   isRenewalDue,
 } from '@muster/trust';
@@ -104,7 +104,7 @@ const overlap = 500;
  * @returns null if the file does not contain the key
  */
 async function findAuthority(database: string, cert: string): Promise<Authority | null> {
-  const fingerprint = fingerprintOf(cert);
+  const fingerprint = caFingerprintOf(cert);
   let text = '';
   for await (const chunk of createReadStream(database, 'latin1')) {
     text = text.slice(-overlap) + String(chunk);
@@ -119,7 +119,7 @@ async function findAuthority(database: string, cert: string): Promise<Authority 
 /** Returns null for an invalid key, as a stored unit file may contain text that looks like one. */
 function fingerprintOrNull(key: string): string | null {
   try {
-    return fingerprintOf(key);
+    return caFingerprintOf(key);
   } catch {
     return null;
   }

@@ -13,7 +13,7 @@ import {
   createAuthorities,
   certificateExpiryOf,
   storeClusterAuthorities,
-  issueFirstServer,
+  issueFirstServerCerts,
 } from '@muster/trust';
 import { MemoryIdentityStore, silentLog } from '../../../registry/src/fake-registry.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
@@ -43,7 +43,7 @@ let daemon: TestDaemon | null = null;
 const expiry = (): number => certificateExpiryOf(readFileSync(tlsPaths(state, 'api').cert, 'utf8'));
 
 async function issueAt(now: number): Promise<void> {
-  await saveCertificates(state, await issueFirstServer(authorities, { ...server, now }));
+  await saveCertificates(state, await issueFirstServerCerts(authorities, { ...server, now }));
 }
 
 async function startMusterd(aheadMs: number): Promise<TestDaemon> {
@@ -62,7 +62,7 @@ async function expectToWork(musterd: TestDaemon): Promise<void> {
   await musterd.says(({ msg }) => msg === 'leading: placing units');
   const root = createApiClient({ endpoint: `unix:${musterd.socket}` });
   expect(await root.units()).toEqual([]);
-  const { ca, cert } = await issueFirstServer(authorities, { ...server, now: Date.now() });
+  const { ca, cert } = await issueFirstServerCerts(authorities, { ...server, now: Date.now() });
   const tls = { ca, cert, key: server.key };
   const remote = createApiClient({ endpoint: serviceUrl(address, 'api'), tls });
   expect(await remote.version()).toHaveProperty('role', 'server');

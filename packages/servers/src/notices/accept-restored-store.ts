@@ -1,4 +1,4 @@
-import type { StoreIdentityRecord } from '@muster/core';
+import type { EtcdIdentityRecord } from '@muster/core';
 import type { RestoreIdentity } from '@muster/core/recovery';
 import { StoreIdentityFile } from '@muster/host';
 import { lastActedOnRevision } from '@muster/registry';
@@ -19,9 +19,9 @@ export async function acceptRestoredStore(state: string, store: RestoredStore): 
 
 /** Returns the content of `known-store.json` after a machine has accepted a restored store. */
 export function storeIdentityAfterRestore(
-  before: StoreIdentityRecord | null,
+  before: EtcdIdentityRecord | null,
   { clusterId, restore: { id, firstRevision } }: RestoredStore,
-): StoreIdentityRecord {
+): EtcdIdentityRecord {
   const same = before?.clusterId === clusterId ? before : null;
   return {
     clusterId,

@@ -7,9 +7,13 @@ import type { ApiClient } from '@muster/client';
 import { forEachLimited, generationFromSerial, linkSignals, parseRecord } from '@muster/core';
 import type { JsonFields, MachineRole } from '@muster/core';
 import { restoreNoticeOutcomes } from '@muster/core/recovery';
-import type { RestoreNoticeOutcome, SignedRestoreNotice, StoreReport } from '@muster/core/recovery';
-import { readHealth } from '@muster/registry';
-import { anyMachineDnsName, serverUrl } from '@muster/trust';
+import type {
+  RestoreNoticeOutcome,
+  SignedRestoreNotice,
+  LocalEtcdReport,
+} from '@muster/core/recovery';
+import { parseServerHealth } from '@muster/registry';
+import { sharedMachineTlsName, serverUrl } from '@muster/trust';
 import { readMachineAddresses } from './known-machines.ts';
 import type { VerifiedNotice } from './notice-files.ts';
 import { verifyRestoreNotice } from './signed-notice.ts';
@@ -21,7 +25,7 @@ interface Callee {
   readonly generation: number;
 }
 
-export interface MachineStoreReport extends Omit<StoreReport, 'notice'>, Callee {
+export interface MachineStoreReport extends Omit<LocalEtcdReport, 'notice'>, Callee {
   /** The machine's restore notice. Null if it has none, or if the signature is invalid. */
   readonly notice: VerifiedNotice | null;
 }
@@ -110,7 +114,7 @@ function clientFor(
   const check = (_: string, cert: PeerCertificate): Error | undefined => {
     const { CN, OU } = cert.subject;
     const role = OU === 'server' ? 'server' : 'worker';
-    const error = checkServerIdentity(anyMachineDnsName, cert);
+    const error = checkServerIdentity(sharedMachineTlsName, cert);
     const generation = generationFromSerial(cert.serialNumber);
     if (error === undefined) onCallee?.({ machine: String(CN), role, generation });
     return error;
@@ -118,7 +122,7 @@ function clientFor(
   return createApiClient({
     endpoint: serverUrl(address, port),
     user: 'musterd',
-    tls: { ...tls, servername: anyMachineDnsName, checkServerIdentity: check },
+    tls: { ...tls, servername: sharedMachineTlsName, checkServerIdentity: check },
   });
 }
 
@@ -141,7 +145,7 @@ function readReport(f: JsonFields, callee: Callee, ca: string): MachineStoreRepo
     isStoreWorking: f.flag('isStoreWorking'),
     servers: f.listOfTexts('servers').filter((address) => isIP(address) !== 0),
     machines: machines.filter(({ address }) => isIP(address) !== 0),
-    health: isServer ? part('health', readHealth) : null,
+    health: isServer ? part('health', parseServerHealth) : null,
     data: isServer
       ? part('data', (d) => ({
           revision: d.count('revision'),

@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Mutex } from '@muster/core';
-import type { StoreIdentityRecord } from '@muster/core';
+import type { EtcdIdentityRecord } from '@muster/core';
 import { isSameRestore, evaluateRestoreNotice } from '@muster/core/recovery';
 import type {
-  RestoreNoticeRecipient,
+  NoticeReceiverState,
   RestoreNoticeOutcome,
-  StoreState,
+  EtcdAvailability,
 } from '@muster/core/recovery';
 import { readMembership, writeMembership } from '@muster/host';
 import type { StoreIdentityFile } from '@muster/host';
@@ -17,7 +17,7 @@ import type { VerifiedNotice } from './notice-files.ts';
 
 interface FollowOptions extends MemberContext {
   readonly knownStore: Pick<StoreIdentityFile, 'handOver'>;
-  readonly known: () => Promise<StoreIdentityRecord | null>;
+  readonly known: () => Promise<EtcdIdentityRecord | null>;
   /** Makes this musterd use other servers of the same store. */
   readonly useServers: (servers: readonly string[]) => Promise<void>;
   /** Ends this musterd, so that the next one uses the restored store. */
@@ -36,7 +36,7 @@ export class RestoreNoticeHandler {
   #own: VerifiedNotice | null = null;
   #steppedDownFor: VerifiedNotice | null = null;
   /** The store identity that was saved for the next musterd. Null unless a restart is pending. */
-  #handedOver: StoreIdentityRecord | null = null;
+  #handedOver: EtcdIdentityRecord | null = null;
 
   constructor(options: FollowOptions) {
     this.#options = options;
@@ -49,7 +49,7 @@ export class RestoreNoticeHandler {
 
   /** Returns the facts that are needed to evaluate a notice, except for the store's liveness. */
   async facts(): Promise<
-    Omit<RestoreNoticeRecipient, 'store'> & { readonly notice: VerifiedNotice | null }
+    Omit<NoticeReceiverState, 'store'> & { readonly notice: VerifiedNotice | null }
   > {
     const { state, membership } = this.#options;
     if (!this.#isLoaded) {
@@ -77,11 +77,14 @@ export class RestoreNoticeHandler {
   }
 
   /** Queues a notice. `store` is called only when it is processed, so its result is current. */
-  take(notice: VerifiedNotice, store: () => StoreState): Promise<RestoreNoticeOutcome> {
+  take(notice: VerifiedNotice, store: () => EtcdAvailability): Promise<RestoreNoticeOutcome> {
     return this.#mutex.run(() => this.#take(notice, store));
   }
 
-  async #take(notice: VerifiedNotice, storeState: () => StoreState): Promise<RestoreNoticeOutcome> {
+  async #take(
+    notice: VerifiedNotice,
+    storeState: () => EtcdAvailability,
+  ): Promise<RestoreNoticeOutcome> {
     const facts = await this.facts();
     const store = storeState();
     const outcome =
@@ -126,7 +129,7 @@ export class RestoreNoticeHandler {
   async #update(
     notice: VerifiedNotice,
     before: VerifiedNotice | null,
-    store: StoreState,
+    store: EtcdAvailability,
   ): Promise<void> {
     const isNews = before === null || !isEquivalentNotice(notice, before);
     if (this.#steppedDownFor !== null) return isNews ? this.#stepDown(notice) : undefined;

@@ -3,10 +3,10 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { RestoreNotice } from '@muster/core/recovery';
-import { anyMachineDnsName, createKey, serverUrl } from '@muster/trust';
-import { encodeHolder } from '../../../registry/src/records/access-codec.ts';
+import { sharedMachineTlsName, createKey, serverUrl } from '@muster/trust';
+import { encodeIdentity } from '../../../registry/src/records/access-codec.ts';
 import { encodeRestore } from '../../../registry/src/records/restore-codec.ts';
-import { get, oneKey, put } from '../../../registry/src/store/store.ts';
+import { get, singleKeyRange, put } from '../../../registry/src/store/store.ts';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { writeFileAtomically } from '../../../host/src/state-files/atomic-file.ts';
 import { clusterId, LoopbackMembers } from '../testing/loopback-members.ts';
@@ -95,7 +95,7 @@ test('a worker follows a restore, and the old only server steps down when it boo
   });
 
   // The new cluster forgets the old server, and its own server is off, so only the worker can tell.
-  const revoked = encodeHolder({ ...old.holder, revoked: { by: 'test' } }, 'nonce');
+  const revoked = encodeIdentity({ ...old.holder, revoked: { by: 'test' } }, 'nonce');
   const records = [
     put(`/muster/certificate/${old.id}`, revoked),
     put('/muster/restore', encodeRestore({ ...restore, hold: 'over' })),
@@ -115,7 +115,8 @@ test('a worker follows a restore, and the old only server steps down when it boo
   await members.startEtcd(old);
   const leaderKey = (): Promise<number | undefined> =>
     members.atEtcd(old, async ({ store }) => {
-      return (await store.txn({ success: [get(oneKey('/muster/leader'))] })).gets[0]?.keys.length;
+      return (await store.txn({ success: [get(singleKeyRange('/muster/leader'))] })).gets[0]?.keys
+        .length;
     });
   for (const isWorkerOn of [true, false]) {
     if (!isWorkerOn) await worker.daemon.stop();
@@ -149,7 +150,7 @@ test('both sides show two clusters until one is gone, and no machine changes', a
 
 test('only a right signature and a server make a machine follow, with --force even if its store works', async () => {
   const send = (caller: Member, key: string): Promise<string> => {
-    const tls = { ...caller.tls, servername: anyMachineDnsName };
+    const tls = { ...caller.tls, servername: sharedMachineTlsName };
     const client = createApiClient({ endpoint: serverUrl(worker.address), tls });
     return client.sendNotice(signRestoreNotice(noticeOf(), key), new AbortController().signal);
   };

@@ -1,12 +1,12 @@
-import type { LocalStore } from '@muster/api';
+import type { LocalEtcdStatusApi } from '@muster/api';
 import { InvalidInputError, ReconcileLoop, warnOnce, withTimeout } from '@muster/core';
 import type { IdentityView } from '@muster/core';
 import type {
   EtcdLogPosition,
   RestoreNoticeOutcome,
   SignedRestoreNotice,
-  StoreReport,
-  StoreState,
+  LocalEtcdReport,
+  EtcdAvailability,
 } from '@muster/core/recovery';
 import { readApiTls, systemctl, tlsPaths, serviceUrl } from '@muster/host';
 import type { StoreIdentityFile } from '@muster/host';
@@ -50,7 +50,7 @@ const statusTimeoutMs = 1000;
  * servers. Every machine receives and follows them, and a server also polls for them and sends
  * them. With an external etcd there are no notices, and this class only reports the store's state.
  */
-export class RestoreNoticeService implements LocalStore {
+export class RestoreNoticeService implements LocalEtcdStatusApi {
   readonly #options: RestoreNoticeOptions;
   readonly #isServer: boolean;
   readonly #watch: StoreLivenessTracker;
@@ -133,7 +133,7 @@ export class RestoreNoticeService implements LocalStore {
     this.#rounds?.kick();
   }
 
-  async report(): Promise<StoreReport> {
+  async report(): Promise<LocalEtcdReport> {
     const { admin, health } = this.#options;
     const data = await this.#memberData();
     const { cluster, restore, notice, revision } = await this.#follower.facts();
@@ -164,13 +164,17 @@ export class RestoreNoticeService implements LocalStore {
   }
 
   /** While etcd is down, a newer certificate passes: a restore may have undone the revocation. */
-  isRevoked({ name, generation, expiresAt }: Parameters<LocalStore['isRevoked']>[0]): boolean {
+  isRevoked({
+    name,
+    generation,
+    expiresAt,
+  }: Parameters<LocalEtcdStatusApi['isRevoked']>[0]): boolean {
     const isLater = expiresAt > (this.#holders?.holders().get(name)?.expiresAt ?? Infinity);
     const isStale = this.#storeState() !== 'works';
     return this.#holders?.isRevoked(name, generation) === true && !(isLater && isStale);
   }
 
-  #storeState(): StoreState {
+  #storeState(): EtcdAvailability {
     const { registry } = this.#options;
     if (!registry.isTrusted() || this.refusal !== null) return 'lost';
     const state = this.#watch.state();

@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/core';
-import type { StoreState } from '@muster/core/recovery';
+import type { EtcdAvailability } from '@muster/core/recovery';
 
 /** How long etcd counts as working after its last response. Responses normally come every 2 s. */
 export const storeResponseTtlMs = 5000;
@@ -37,7 +37,7 @@ export class StoreLivenessTracker {
     this.#tickedAt = now;
   }
 
-  state(): StoreState {
+  state(): EtcdAvailability {
     this.tick();
     const now = this.#clock.monotonic();
     if (this.#hasAnswered && now - this.#answeredAt < storeResponseTtlMs) return 'works';

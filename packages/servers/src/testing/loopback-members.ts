@@ -14,9 +14,9 @@ import type { Restore } from '@muster/core/recovery';
 import { openEtcdAdmin } from '@muster/registry';
 import type { EtcdAdmin } from '@muster/registry';
 import { certificateLifeMs, createAuthorities, etcdUserOf, issueCertificates } from '@muster/trust';
-import { encodeHolder } from '../../../registry/src/records/access-codec.ts';
+import { encodeIdentity } from '../../../registry/src/records/access-codec.ts';
 import { encodeCluster } from '../../../registry/src/records/codec.ts';
-import { keysOf } from '../../../registry/src/records/keys.ts';
+import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import { encodeRestore } from '../../../registry/src/records/restore-codec.ts';
 import { put } from '../../../registry/src/store/store.ts';
 import { until } from '../../../registry/src/testing/fixture.ts';
@@ -33,7 +33,7 @@ import { writeMembership } from '../../../host/src/state-files/membership-file.t
 import { TestDaemon } from '../../../daemon/src/testing/test-daemon.ts';
 
 const prefix = '/muster';
-const keys = keysOf(prefix);
+const keys = createKeyBuilder(prefix);
 export const clusterId = 'loopback';
 
 /** A member at an address of its own. Its `systemctl` only notes what it is asked. */
@@ -252,7 +252,7 @@ export class LoopbackMembers {
         [keys.cluster, encodeCluster(clusterId, 1)],
         [keys.authorities, JSON.stringify(this.#authorities)],
         ...members.map(
-          ({ holder }) => [keys.holder(holder.name), encodeHolder(holder, 'nonce')] as const,
+          ({ holder }) => [keys.holder(holder.name), encodeIdentity(holder, 'nonce')] as const,
         ),
         ...more,
       ] as const;

@@ -17,7 +17,7 @@ import type {
   RaftMember,
   Registry,
 } from '@muster/registry';
-import { createAuthorities, issueFirstServer } from '@muster/trust';
+import { createAuthorities, issueFirstServerCerts } from '@muster/trust';
 import { MemoryIdentityStore, silentLog } from '../../../registry/src/fake-registry.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { packagedEtcd } from '../../../registry/src/testing/packaged-etcd.ts';
@@ -127,7 +127,7 @@ export class MaintainedServers {
       };
       await saveCertificates(
         state,
-        await issueFirstServer(authorities, { ...server, now: Date.now() }),
+        await issueFirstServerCerts(authorities, { ...server, now: Date.now() }),
       );
       const others = servers.slice(0, voters).filter((other) => other.name !== name);
       const peers = others.map((other) => serviceUrl(other.address, 'peers'));

@@ -22,7 +22,7 @@ import {
   ensureMachineKey,
   saveCertificates,
 } from '@muster/servers';
-import { fingerprintOf, parseToken } from '@muster/trust';
+import { caFingerprintOf, splitJoinToken } from '@muster/trust';
 import {
   checkCanRunEtcd,
   checkPortIsFree,
@@ -32,7 +32,7 @@ import {
 import { connectToEtcd } from '../setup/connection.ts';
 import {
   clusterIdOfLocalUnits,
-  forgetOtherClusters,
+  removeOtherClusterState,
   initStateFile,
   removeStateFiles,
 } from '../setup/local-state.ts';
@@ -58,7 +58,7 @@ interface Outcome {
 export async function join(setup: Setup, request: JoinRequest): Promise<void> {
   const { facts, say } = setup;
   const { token, waitMs } = request;
-  if (token !== null) await assertNoOtherCluster(setup, parseToken(token).fingerprint);
+  if (token !== null) await assertNoOtherCluster(setup, splitJoinToken(token).fingerprint);
   const { membership, when } = await retrying(setup, waitMs, () =>
     token === null ? byCertificate(setup, request) : byToken(setup, { ...request, token }),
   );
@@ -110,7 +110,7 @@ async function byToken(setup: Setup, request: TokenRequest): Promise<Outcome> {
 async function assertNoOtherCluster(setup: Setup, fingerprint: string): Promise<void> {
   const { state } = setup.config;
   if (setup.membership === null && (await new LocalEtcd(state).token()) === null) return;
-  if (fingerprintOf(await readFile(tlsPaths(state, 'api').ca, 'utf8')) === fingerprint) return;
+  if (caFingerprintOf(await readFile(tlsPaths(state, 'api').ca, 'utf8')) === fingerprint) return;
   const leave = setup.membership === null ? 'leave --force' : 'leave';
   throw new SetupError(`this machine belongs to another cluster; run "musterctl ${leave}" first`);
 }
@@ -193,7 +193,7 @@ async function enrol(setup: Setup, request: TokenRequest): Promise<Membership> {
     connection.roster.read().then(() => true),
   );
   await stopMusterd(setup);
-  await forgetOtherClusters(setup, String(details['clusterId']));
+  await removeOtherClusterState(setup, String(details['clusterId']));
   await removeStateFiles(setup, initStateFile);
   if (former?.etcd === null) await switchToStore(setup, membership, connection);
   else await writeMembership(state, membership);

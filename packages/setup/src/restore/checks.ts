@@ -4,9 +4,9 @@ import type { UnpackedBackup } from '@muster/backup';
 import { decodeLeniently, InvalidInputError } from '@muster/core';
 import { errorCode, currentListenAddress, readFileIfPresent, tlsPaths } from '@muster/host';
 import type { Membership } from '@muster/host';
-import type { BackedUpCluster } from '@muster/registry';
+import type { BackupClusterInfo } from '@muster/registry';
 import { LocalEtcd } from '@muster/servers';
-import { fingerprintOf } from '@muster/trust';
+import { caFingerprintOf } from '@muster/trust';
 import {
   checkCanRunEtcd,
   checkPortIsFree,
@@ -65,11 +65,12 @@ export function requireServerWithData({ config, membership }: Setup): Membership
 }
 
 /** @throws {SetupError} if this machine, its data or its units are another cluster's */
-export async function assertSameCluster(setup: Setup, saved: BackedUpCluster): Promise<void> {
+export async function assertSameCluster(setup: Setup, saved: BackupClusterInfo): Promise<void> {
   const { config, membership } = setup;
   const isSetUp = membership !== null || (await new LocalEtcd(config.state).token()) !== null;
   const ca = isSetUp ? await readFileIfPresent(tlsPaths(config.state, 'api').ca) : null;
-  const isOtherCa = ca !== null && fingerprintOf(ca) !== fingerprintOf(saved.authorities.api.cert);
+  const isOtherCa =
+    ca !== null && caFingerprintOf(ca) !== caFingerprintOf(saved.authorities.api.cert);
   if (!isOtherCa && ((await clusterIdOfLocalUnits(setup)) ?? saved.clusterId) === saved.clusterId)
     return;
   const leave = membership === null ? 'leave --force' : 'leave';
@@ -84,7 +85,7 @@ export async function assertSameCluster(setup: Setup, saved: BackedUpCluster): P
  * @throws {SetupError} if the clock is before that
  */
 export function assertClockAfterBackup(
-  { holders, machines }: BackedUpCluster,
+  { holders, machines }: BackupClusterInfo,
   { manifest }: Pick<UnpackedBackup, 'manifest'>,
   now: number,
 ): number {

@@ -7,7 +7,7 @@ import type { Setup } from '../setup/setup.ts';
 import { backupHeadline, formatHostnames, formatList, missingTreesWarning } from './describe.ts';
 import { evaluateRestore, highestSeenRevision } from './evaluate-restore.ts';
 import type { ClusterSurvey, RestoreAttempt, RestoreVerdict } from './evaluate-restore.ts';
-import type { RestoreTarget, StagedSnapshot } from './stage-snapshot.ts';
+import type { RestoreTarget, RestoredEtcdData } from './stage-snapshot.ts';
 
 /** If the operator takes longer than this to confirm, the machines are surveyed again. */
 const freshMs = 5000;
@@ -54,7 +54,7 @@ export async function confirmRestore(
 export async function printRestoreSummary(
   { config, facts, clock, say }: Setup,
   found: RestoreEvaluation & {
-    staged: StagedSnapshot;
+    staged: RestoredEtcdData;
     backup: UnpackedBackup;
     known: readonly MachineInBackup[];
   },

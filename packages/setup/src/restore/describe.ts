@@ -1,7 +1,7 @@
 import type { UnpackedBackup } from '@muster/backup';
 import { formatBytes, isMachineRole } from '@muster/core';
 import type { MachineInBackup } from '@muster/core/recovery';
-import type { BackedUpCluster } from '@muster/registry';
+import type { BackupClusterInfo } from '@muster/registry';
 
 const units = [
   ['day', 86_400_000],
@@ -26,7 +26,7 @@ export function formatHostnames(machines: readonly Pick<MachineInBackup, 'hostna
 
 /** Returns a line like `Cluster m1, saved 3 hours ago.` */
 export function backupHeadline(
-  { authorities }: BackedUpCluster,
+  { authorities }: BackupClusterInfo,
   { manifest }: Pick<UnpackedBackup, 'manifest'>,
   now: number,
 ): string {
@@ -38,7 +38,7 @@ export function backupHeadline(
 }
 
 /** Returns the lines with which `--dry-run` describes a backup. */
-export function describeBackupContents(saved: BackedUpCluster, backup: UnpackedBackup): string[] {
+export function describeBackupContents(saved: BackupClusterInfo, backup: UnpackedBackup): string[] {
   const { manifest, trees, snapshotBytes } = backup;
   const valid = saved.holders.filter(({ revoked }) => revoked === undefined);
   const machines = (role: string): string[] =>
@@ -64,7 +64,7 @@ export function describeBackupContents(saved: BackedUpCluster, backup: UnpackedB
 
 /** Returns a warning if units need trees that are not in `present`. */
 export function missingTreesWarning(
-  { trees }: BackedUpCluster,
+  { trees }: BackupClusterInfo,
   present: readonly string[],
 ): string[] {
   const have = new Set(present);

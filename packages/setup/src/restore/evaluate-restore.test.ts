@@ -1,6 +1,6 @@
 import type { Restore } from '@muster/core/recovery';
 import { evaluateRestore, highestSeenRevision, quotaForDatabase } from './evaluate-restore.ts';
-import type { ClusterSurvey, MachineReport, RestoreAttempt } from './evaluate-restore.ts';
+import type { ClusterSurvey, SurveyedStoreReport, RestoreAttempt } from './evaluate-restore.ts';
 
 const self = { id: 'new', address: '10.0.0.9' };
 const other = '10.0.0.1';
@@ -17,7 +17,7 @@ const held: Restore = {
   modRevision: 1001,
 };
 
-function saying(report: Partial<MachineReport>): Pick<ClusterSurvey, 'reports'> {
+function saying(report: Partial<SurveyedStoreReport>): Pick<ClusterSurvey, 'reports'> {
   const silent = { restore: null, revision: 0, isStoreWorking: false, data: null };
   return { reports: new Map([[other, { ...silent, servers: [], machines: [], ...report }]]) };
 }

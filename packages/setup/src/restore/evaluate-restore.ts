@@ -1,8 +1,8 @@
 import type { Revision } from '@muster/core';
 import { isDatabaseFull } from '@muster/core/recovery';
-import type { Restore, StoreReport } from '@muster/core/recovery';
+import type { Restore, LocalEtcdReport } from '@muster/core/recovery';
 
-export type MachineReport = Omit<StoreReport, 'notice' | 'health' | 'cluster'>;
+export type SurveyedStoreReport = Omit<LocalEtcdReport, 'notice' | 'health' | 'cluster'>;
 
 /** Reported revisions above this are ignored as bogus: no clock yields one before the year 2100. */
 const maxRevision = 2 ** 52;
@@ -10,7 +10,7 @@ const maxRevision = 2 ** 52;
 /** The state of a cluster as its machines report it before a restore. */
 export interface ClusterSurvey {
   /** The response of each machine's musterd, by address. */
-  readonly reports: ReadonlyMap<string, MachineReport>;
+  readonly reports: ReadonlyMap<string, SurveyedStoreReport>;
   /** The addresses of the other servers whose etcd has a majority. */
   readonly majorities: readonly string[];
   /** The state of this machine's own etcd. Null if it has none, or none with a quorum. */

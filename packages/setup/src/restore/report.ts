@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MachineInBackup } from '@muster/core/recovery';
 import { readMembership } from '@muster/host';
 import { listStoredTrees } from '@muster/provision';
-import { RestoredData } from '@muster/registry';
+import { RestoredEtcdEditor } from '@muster/registry';
 import { etcdUserOf } from '@muster/trust';
 import { localApiClient, startMusterd } from '../setup/services.ts';
 import { SetupError } from '../setup/setup.ts';
@@ -27,7 +27,7 @@ export async function reportRestore(setup: Setup): Promise<void> {
   await startMusterd(setup, membership);
   const lockedOut = new Set<string>();
   const saved = await withEtcdAdmin({ state, prefix, address }, async ({ store, users }) => {
-    const read = await new RestoredData(store, prefix).read();
+    const read = await new RestoredEtcdEditor(store, prefix).read();
     for (const holder of read?.holders ?? [])
       if (holder.role === 'worker' && !(await users.has(etcdUserOf(holder))))
         lockedOut.add(holder.name);

@@ -21,10 +21,10 @@ import { reportRestore } from './report.ts';
 import { stageSnapshot } from './stage-snapshot.ts';
 import { surveyCluster } from './survey.ts';
 import { readPendingRestore, switchToStagedFiles } from './switch-files.ts';
-import type { ServiceControl } from './switch-files.ts';
+import type { RestoreServiceControl } from './switch-files.ts';
 import { inWorkDirectory, restoreWorkDirectory } from './work-directory.ts';
 
-const services: ServiceControl = {
+const services: RestoreServiceControl = {
   stop: () => systemctl('stop', musterdService, etcdService),
   enable: () => systemctl('enable', musterdService, etcdService),
   start: () => systemctl('start', '--no-block', musterdService, etcdService),

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { unpackBackup } from '@muster/backup';
 import type { Authorities, Identity } from '@muster/core';
-import { openEtcdAdmin, RestoredData } from '@muster/registry';
+import { openEtcdAdmin, RestoredEtcdEditor } from '@muster/registry';
 import type { EtcdAdmin } from '@muster/registry';
 import {
   createAuthorities,
@@ -15,9 +15,9 @@ import {
   issueCertificates,
 } from '@muster/trust';
 import { publicKeyOf } from '@muster/trust';
-import { encodeHolder } from '../../../registry/src/records/access-codec.ts';
+import { encodeIdentity } from '../../../registry/src/records/access-codec.ts';
 import { encodeCluster, encodePresence } from '../../../registry/src/records/codec.ts';
-import { get, keysUnder, oneKey, put } from '../../../registry/src/store/store.ts';
+import { get, prefixRange, singleKeyRange, put } from '../../../registry/src/store/store.ts';
 import { freePort } from '../../../registry/src/testing/etcd.ts';
 import { facts } from '../../../registry/src/testing/fixture.ts';
 import { packagedEtcd } from '../../../registry/src/testing/packaged-etcd.ts';
@@ -25,7 +25,7 @@ import { tlsPaths } from '../../../host/src/config/membership.ts';
 import { isolatedEtcdFlags, startEtcdProgram, startPrivateEtcd } from './private-etcd.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
 import { stagedStateDirectory, stageSnapshot } from './stage-snapshot.ts';
-import type { StagedSnapshot, StageSnapshotOptions } from './stage-snapshot.ts';
+import type { RestoredEtcdData, StageSnapshotOptions } from './stage-snapshot.ts';
 import {
   issueServerCertificates,
   machinesInBackup,
@@ -75,7 +75,7 @@ async function fill({ store, users, roster }: EtcdAdmin): Promise<void> {
   await write('.ca/token/abc', {});
   await write('/unit/web.service', {});
   for (const holder of Object.values(holders)) {
-    await write(`/certificate/${holder.name}`, encodeHolder(holder, 'nonce'));
+    await write(`/certificate/${holder.name}`, encodeIdentity(holder, 'nonce'));
     if (holder.role === 'worker') await users.addWorker(etcdUserOf(holder), holder.name);
   }
   await users.addServer(etcdUserOf(holders.m1));
@@ -125,7 +125,7 @@ afterEach(async () => {
 });
 afterAll(() => rm(top, { recursive: true }));
 
-async function stage(more: Partial<StageSnapshotOptions> = {}): Promise<StagedSnapshot> {
+async function stage(more: Partial<StageSnapshotOptions> = {}): Promise<RestoredEtcdData> {
   const staged = await stageSnapshot(place, { snapshot, prefix, server, above: 0, now, ...more });
   endings.push(staged.close);
   return staged;
@@ -196,9 +196,9 @@ test('a snapshot becomes a cluster with one server, which the former machines ca
   const { servers, departures } = await roster.read();
   expect(servers).toMatchObject([{ machine: 'new', address: '127.0.0.1', isEndpoint: true }]);
   expect([...departures]).toEqual([['revoked', 'remove']]);
-  const after = await new RestoredData(store, prefix).read();
+  const after = await new RestoredEtcdEditor(store, prefix).read();
   expect(after).toMatchObject({ restore, machines: [], counts: { units: 1 } });
-  const { gets } = await store.txn({ success: [get(keysUnder(prefix))] });
+  const { gets } = await store.txn({ success: [get(prefixRange(prefix))] });
   const stored = new Map(gets[0]?.keys.map((each) => [each.key.slice(prefix.length), each]));
   expect(stored.get('/restore')?.modRevision).toBeGreaterThanOrEqual(firstRevision);
   expect(stored.get('/unit/web.service')?.modRevision).toBeLessThan(firstRevision);
@@ -210,7 +210,7 @@ test('a snapshot becomes a cluster with one server, which the former machines ca
   await (await connect(holders.present)).store.grantLease(5);
   await (await connect(holders.present)).roster.read();
   const worker = (await connect(holders.present)).store;
-  const readUrls = get(oneKey(`${prefix}.credentials/.notify`));
+  const readUrls = get(singleKeyRange(`${prefix}.credentials/.notify`));
   for (const op of [readUrls, ...notifyKeys.map((name) => put(prefix + name, '{}'))])
     await expect(worker.txn({ success: [op] })).rejects.toThrow('permission denied');
   for (const unaware of [holders.old, holders.absent])

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { formatBytes } from '@muster/core';
 import type { Revision } from '@muster/core';
 import { serviceUrl } from '@muster/host';
-import { openEtcdAdmin, RestoredData } from '@muster/registry';
-import type { EtcdAdmin, BackedUpCluster } from '@muster/registry';
+import { openEtcdAdmin, RestoredEtcdEditor } from '@muster/registry';
+import type { EtcdAdmin, BackupClusterInfo } from '@muster/registry';
 import { SetupError } from '../setup/setup.ts';
 import { startEtcdProgram, startPrivateEtcd } from './private-etcd.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
@@ -29,15 +29,15 @@ export interface StageSnapshotOptions {
 }
 
 /** Restored data, which is open in a private etcd. */
-export interface StagedSnapshot {
+export interface RestoredEtcdData {
   /** The random id of this restore. As etcd's cluster token, it also changes etcd's cluster id. */
   readonly id: string;
   readonly firstRevision: Revision;
   /** The revision of the snapshot. */
   readonly formerRevision: Revision;
-  readonly saved: BackedUpCluster;
+  readonly saved: BackupClusterInfo;
   readonly admin: EtcdAdmin;
-  readonly data: RestoredData;
+  readonly data: RestoredEtcdEditor;
   /** Stops the private etcd. The call is idempotent. */
   readonly close: () => Promise<void>;
 }
@@ -60,7 +60,7 @@ export function stagedStateDirectory({ directory }: Pick<RestoreWorkspace, 'dire
 export async function stageSnapshot(
   place: RestoreWorkspace,
   options: StageSnapshotOptions,
-): Promise<StagedSnapshot> {
+): Promise<RestoredEtcdData> {
   const { snapshot, prefix, server, above, now } = options;
   const directory = join(stagedStateDirectory(place), 'etcd/data');
   await rm(stagedStateDirectory(place), { recursive: true, force: true });
@@ -88,7 +88,7 @@ export async function stageSnapshot(
 
   const etcd = await startPrivateEtcd(place, { data: directory, name: server.id });
   const admin = openEtcdAdmin({ ...etcd.options, prefix });
-  const data = new RestoredData(admin.store, prefix);
+  const data = new RestoredEtcdEditor(admin.store, prefix);
   const close = async (): Promise<void> => {
     await admin.store.close();
     await etcd.child.end('SIGTERM');

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { readApiTls, tlsPaths } from '@muster/host';
 import type { Membership } from '@muster/host';
-import { isPermissionDenied, openEtcdAdmin, RestoredData } from '@muster/registry';
+import { isPermissionDenied, openEtcdAdmin, RestoredEtcdEditor } from '@muster/registry';
 import type { EtcdAdmin } from '@muster/registry';
 import { fetchStoreReports, readEtcdOptions, storeResponseTtlMs } from '@muster/servers';
-import type { ClusterSurvey, MachineReport } from './evaluate-restore.ts';
+import type { ClusterSurvey, SurveyedStoreReport } from './evaluate-restore.ts';
 
 interface SurveyOptions {
   /** A state directory with the certificates of a server of the cluster. */
@@ -37,7 +37,7 @@ async function surveyOnce(options: SurveyOptions): Promise<ClusterSurvey> {
   const { certificates, prefix, state, membership } = options;
   const ownAddress = membership?.role === 'server' ? membership.address : null;
   const tls = await readApiTls(tlsPaths(certificates, 'api'));
-  const reports = new Map<string, MachineReport>();
+  const reports = new Map<string, SurveyedStoreReport>();
   const majorities: string[] = [];
   const asked = new Set<string>();
   const probed = new Set([ownAddress]);
@@ -68,7 +68,7 @@ async function surveyOnce(options: SurveyOptions): Promise<ClusterSurvey> {
   );
   if (ownAddress === null) return { reports, majorities, ownStore: null };
   const own = withEtcdAdmin({ state, prefix, address: ownAddress }, ({ store }) =>
-    new RestoredData(store, prefix).read(),
+    new RestoredEtcdEditor(store, prefix).read(),
   );
   return { reports, majorities, ownStore: await own.catch(() => null) };
 }

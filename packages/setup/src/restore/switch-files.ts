@@ -20,7 +20,7 @@ export interface PendingRestore {
 }
 
 /** Stops, enables and starts musterd and etcd during the switch to the staged files. */
-export interface ServiceControl {
+export interface RestoreServiceControl {
   readonly stop: () => Promise<unknown>;
   readonly enable: () => Promise<unknown>;
   readonly start: () => Promise<unknown>;
@@ -42,7 +42,11 @@ function isPendingRestore(value: unknown): value is PendingRestore {
  */
 export async function switchToStagedFiles(
   { step, log }: Pick<Setup, 'step' | 'log'>,
-  { state, mark, services }: { state: string; mark: PendingRestore; services: ServiceControl },
+  {
+    state,
+    mark,
+    services,
+  }: { state: string; mark: PendingRestore; services: RestoreServiceControl },
 ): Promise<void> {
   step('stopping the services');
   await services.stop();

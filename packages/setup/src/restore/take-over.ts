@@ -4,7 +4,7 @@ import type { Identity } from '@muster/core';
 import type { MachineInBackup, Restore } from '@muster/core/recovery';
 import { certificateHostOfUrl } from '@muster/host';
 import type { IssuedCertificates } from '@muster/protocol';
-import type { BackedUpCluster } from '@muster/registry';
+import type { BackupClusterInfo } from '@muster/registry';
 import { ensureMachineKey, saveCertificates } from '@muster/servers';
 import {
   etcdUserOf,
@@ -13,7 +13,7 @@ import {
   publicKeyOf,
   serverUrl,
 } from '@muster/trust';
-import type { RestoreTarget, StagedSnapshot } from './stage-snapshot.ts';
+import type { RestoreTarget, RestoredEtcdData } from './stage-snapshot.ts';
 
 /** The certificates of the new server, and their record. */
 interface ServerIdentity {
@@ -25,7 +25,7 @@ interface ServerIdentity {
 /** Writes a new key and its certificates, which supersede the old ones, to a state directory. */
 export async function issueServerCertificates(
   state: string,
-  { authorities, holders }: BackedUpCluster,
+  { authorities, holders }: BackupClusterInfo,
   { server, now }: { readonly server: RestoreTarget; readonly now: number },
 ): Promise<ServerIdentity> {
   const key = await ensureMachineKey(state);
@@ -40,7 +40,7 @@ export async function issueServerCertificates(
 }
 
 /** Returns the other machines whose certificates are not revoked, sorted by host name. */
-export function machinesInBackup(saved: BackedUpCluster, self: string): MachineInBackup[] {
+export function machinesInBackup(saved: BackupClusterInfo, self: string): MachineInBackup[] {
   const present = new Map(saved.machines.map((machine) => [machine.id, machine]));
   // A backup taken just after an earlier restore may lack addresses, so use that restore's too.
   const earlier = new Map(saved.restore?.machines.map(({ id, address }) => [id, address]));
@@ -65,7 +65,7 @@ export function machinesInBackup(saved: BackedUpCluster, self: string): MachineI
  * @param answering - the addresses of the machines that have reported the state of their store
  */
 export function workersTooOldForRestore(
-  saved: BackedUpCluster,
+  saved: BackupClusterInfo,
   machines: readonly MachineInBackup[],
   answering: ReadonlySet<string | null>,
 ): MachineInBackup[] {
@@ -92,7 +92,7 @@ interface TakeOver {
  * their users, so that they can join again without a token.
  */
 export async function makeOnlyServer(
-  { saved, data, admin: { roster, users } }: StagedSnapshot,
+  { saved, data, admin: { roster, users } }: RestoredEtcdData,
   { restore, server, holder, lockedOut }: TakeOver,
 ): Promise<void> {
   const { id: machine, hostname, address } = server;

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { wouldKeepAfterRestore } from '@muster/agent';
-import type { Assignment, StoreIdentityRecord, UnitCheckpoint } from '@muster/core';
+import type { Assignment, EtcdIdentityRecord, UnitCheckpoint } from '@muster/core';
 import type { AcceptStoreRequest } from '@muster/core/recovery';
 import { readEtcdTls, StateFileDamagedError, StoreIdentityFile, systemctl } from '@muster/host';
 import { peekAtStore, MemoryIdentityStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
-import type { Store, StorePeek } from '@muster/registry';
+import type { Store, UnverifiedStoreRead } from '@muster/registry';
 import { stepDownMarkerFile, steppedDownMessage } from '@muster/servers';
 import { FileCheckpointStore } from '@muster/systemd';
 import { falseIfUntrusted } from './connection.ts';
@@ -64,7 +64,7 @@ export async function acceptStore(
   );
 }
 
-async function readStore(setup: Setup): Promise<StorePeek> {
+async function readStore(setup: Setup): Promise<UnverifiedStoreRead> {
   const store = await openStore(setup);
   return peekAtStore(store, setup.config.etcd.prefix, setup.facts.id).finally(() => store.close());
 }
@@ -82,8 +82,8 @@ async function openStore({ config: { etcd }, facts }: Setup): Promise<Store> {
  */
 async function checkStore(
   setup: Setup,
-  known: StoreIdentityRecord | null,
-): Promise<StoreIdentityRecord> {
+  known: EtcdIdentityRecord | null,
+): Promise<EtcdIdentityRecord> {
   const { config, facts, clock, log } = setup;
   const knownStore = new MemoryIdentityStore();
   knownStore.known = known;
@@ -101,14 +101,17 @@ async function checkStore(
  */
 async function markAsEarlier(
   checkpoints: FileCheckpointStore,
-  accepted: StoreIdentityRecord,
+  accepted: EtcdIdentityRecord,
 ): Promise<void> {
   for (const { acceptedAt, ...checkpoint } of (await checkpoints.load()).values()) {
     if (acceptedAt === accepted.acceptedAt) await checkpoints.save(checkpoint);
   }
 }
 
-function storeSentence(known: StoreIdentityRecord | null, { clusterId }: StorePeek): string {
+function storeSentence(
+  known: EtcdIdentityRecord | null,
+  { clusterId }: UnverifiedStoreRead,
+): string {
   if (clusterId === null)
     return 'The store is EMPTY: it was wiped, or is another etcd. If there is a backup, restore that first.';
   if (known === null)
@@ -118,7 +121,7 @@ function storeSentence(known: StoreIdentityRecord | null, { clusterId }: StorePe
   return `The store holds this machine's cluster, but not as the machine knew it: it was restored, or is a copy.`;
 }
 
-function question(known: StoreIdentityRecord | null, { clusterId }: StorePeek): string {
+function question(known: EtcdIdentityRecord | null, { clusterId }: UnverifiedStoreRead): string {
   if (clusterId === null)
     return 'Begin a new cluster in it, without the units, machines and logins of the old one?';
   return clusterId === known?.clusterId
@@ -126,7 +129,10 @@ function question(known: StoreIdentityRecord | null, { clusterId }: StorePeek): 
     : 'Make this machine a part of that cluster?';
 }
 
-function keptLines(units: readonly UnitCheckpoint[], { assignments }: StorePeek): string[] {
+function keptLines(
+  units: readonly UnitCheckpoint[],
+  { assignments }: UnverifiedStoreRead,
+): string[] {
   const kept = units
     .filter((each) => wouldKeepAfterRestore(each, assignments.get(each.unit) ?? null))
     .sort((a, b) => (a.unit < b.unit ? -1 : 1));

@@ -1,5 +1,5 @@
 import { messageOf, StoreUntrustedError } from '@muster/core';
-import type { StoreIdentityRecord } from '@muster/core';
+import type { EtcdIdentityRecord } from '@muster/core';
 import type { EtcdLocation } from '@muster/host';
 import { MemoryIdentityStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
 import type { EtcdAdmin, Registry } from '@muster/registry';
@@ -14,7 +14,7 @@ export interface EtcdConnection extends EtcdAdmin {
 
 interface ConnectOptions {
   /** The identity that the store must have. If absent, any store is trusted. */
-  readonly known?: StoreIdentityRecord | null;
+  readonly known?: EtcdIdentityRecord | null;
   /** Accepts the certificate of any server of the cluster, even one issued for another address. */
   readonly isByName?: boolean;
 }

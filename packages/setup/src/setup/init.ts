@@ -9,9 +9,9 @@ import type { EtcdMemberConfig } from '@muster/servers';
 import {
   createAuthorities,
   createToken,
-  fingerprintOf,
+  caFingerprintOf,
   storeClusterAuthorities,
-  issueFirstServer,
+  issueFirstServerCerts,
 } from '@muster/trust';
 import {
   checkCanRunEtcd,
@@ -24,7 +24,7 @@ import { connectToEtcd } from './connection.ts';
 import type { EtcdConnection } from './connection.ts';
 import {
   clusterIdOfLocalUnits,
-  forgetOtherClusters,
+  removeOtherClusterState,
   initStateFile,
   removeStateFiles,
 } from './local-state.ts';
@@ -72,11 +72,11 @@ async function found(
   const authorities = await ownAuthorities(setup, address);
   step('creating the certificates');
   const machine = { id: facts.id, hostname: facts.hostname, address };
-  const credentials = await issueFirstServer(authorities, { key, machine, now: clock.now() });
+  const credentials = await issueFirstServerCerts(authorities, { key, machine, now: clock.now() });
   await saveCertificates(state, credentials);
 
   const cluster = { prefix: config.etcd.prefix, servers: [address], etcd };
-  const token = fingerprintOf(authorities.etcd.cert);
+  const token = caFingerprintOf(authorities.etcd.cert);
   const member = { name: facts.id, address, peers: [], token };
   if (etcd === null) await startEtcd(setup, member);
   const connection = await connectToEtcd(setup, cluster);
@@ -102,7 +102,7 @@ async function found(
     );
   }
   await stopMusterd(setup);
-  await forgetOtherClusters(setup, clusterId);
+  await removeOtherClusterState(setup, clusterId);
   const own = { role: 'server', machine: facts.id, address, by: 'init' } as const;
   const membership = { ...own, ...cluster };
   await writeMembership(state, membership);

@@ -31,7 +31,7 @@ import { evaluateLeave } from './evaluate-leave.ts';
 import type { LeaveVerdict } from './evaluate-leave.ts';
 import {
   clusterIdOfLocalUnits,
-  forgetOtherClusters,
+  removeOtherClusterState,
   initStateFile,
   removeStateFiles,
   removeUnits,
@@ -71,7 +71,7 @@ export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<v
   if (leaving === 'released' && (await etcd.token()) !== null)
     await removeStateFiles(setup, 'etcd');
   else await etcd.setAside();
-  await forgetOtherClusters(setup, null);
+  await removeOtherClusterState(setup, null);
   await removeStateFiles(setup, initStateFile, 'restore/work', 'tls', 'membership.json');
   say(`${facts.hostname} has left the cluster. musterd is stopped.`);
   if (existsSync(etcd.aside)) {

@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { activityOf, isDown } from '@muster/core';
+import { processActivityOf, isDown } from '@muster/core';
 import { StoreIdentityFile } from '@muster/host';
 import { LocalHaproxy } from '@muster/ingress';
 import { openCredentialFiles } from '@muster/provision';
@@ -37,7 +37,10 @@ export async function clusterIdOfLocalUnits({ config, facts, log }: Setup): Prom
 }
 
 /** Removes musterd's local state unless it belongs to this cluster. musterd must not be running. */
-export async function forgetOtherClusters(setup: Setup, clusterId: string | null): Promise<void> {
+export async function removeOtherClusterState(
+  setup: Setup,
+  clusterId: string | null,
+): Promise<void> {
   const known = await new StoreIdentityFile(setup.config.state).load().catch(() => null);
   if (known?.clusterId === clusterId) return;
   await openCredentialFiles(setup.config, process.env)?.removeAll();
@@ -55,7 +58,7 @@ export async function removeUnits(setup: Setup): Promise<void> {
   const hint = 'see systemctl list-jobs, and run this command again';
   await waitFor(setup, { what: 'the units here to stop', hint, limitMs: 600_000 }, async () => {
     const up = (await systemd.listUnits()).filter((unit) => own.has(unit.name) && !isDown(unit));
-    const running = up.filter((unit) => activityOf(unit) !== 'stopping');
+    const running = up.filter((unit) => processActivityOf(unit) !== 'stopping');
     await Promise.all(running.map(({ name }) => systemd.stop(name)));
     return up.length === 0;
   });

@@ -1,4 +1,4 @@
-import type { ProjectRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol';
 import type { Operation } from '../plan.ts';
 import type { Family, Shop } from './shop.ts';
 
@@ -29,7 +29,7 @@ export class Directory {
   }
 
   /** Makes the edit that the operation stands for. @returns the request that applies the result */
-  edit({ type, unit, version, machine }: Operation): ProjectRequest {
+  edit({ type, unit, version, machine }: Operation): ProjectApplyRequest {
     const entry = this.#entryOf(unit);
     if (entry === undefined) throw new Error(`${unit} is not in the directory`);
     const { family } = entry;
@@ -46,7 +46,7 @@ export class Directory {
     return this.#entries.find(({ family }) => family.units.includes(unit));
   }
 
-  #unitsOf({ family, stem, version, count }: Entry): NonNullable<ProjectRequest['units']> {
+  #unitsOf({ family, stem, version, count }: Entry): NonNullable<ProjectApplyRequest['units']> {
     const names = family.units.slice(0, count).map((unit) => this.nameOf(unit));
     const file = this.#shop.specs.get(names[0] ?? '')?.[version]?.text;
     if (file === undefined) return [];

@@ -1,4 +1,4 @@
-import { applyProject, retryChange } from '@muster/api';
+import { applyProject, retryFailedChange } from '@muster/api';
 import type { Clock, UnitRegistry } from '@muster/core';
 import { createExplainer } from '@muster/scheduler';
 import type { Operation } from '../plan.ts';
@@ -20,7 +20,7 @@ export async function requestForProject(
   if (operation.type === 'retry') {
     const target =
       operation.version === 0 ? { unit: directory.nameOf(operation.unit) } : { project: 'shop' };
-    const { result } = await retryChange(
+    const { result } = await retryFailedChange(
       { ...writer, clock, signal: new AbortController().signal },
       target,
     );

@@ -1,5 +1,5 @@
 import { VirtualClock } from '@muster/core/testing';
-import { MemoryStore, NoAnswerError } from '@muster/registry';
+import { MemoryStore, MemberUnavailableError } from '@muster/registry';
 import type { MemberConnection, Txn } from '@muster/registry';
 import { SimEtcd } from './etcd.ts';
 import { linkTo } from './link.ts';
@@ -40,7 +40,7 @@ async function start() {
 function endOf(call: Promise<unknown>): Promise<string> {
   return call.then(
     () => 'answered',
-    (error: unknown) => (error instanceof NoAnswerError ? error.message : 'another error'),
+    (error: unknown) => (error instanceof MemberUnavailableError ? error.message : 'another error'),
   );
 }
 

@@ -1,6 +1,6 @@
 import type { Revision } from '@muster/core';
 import type { VirtualClock } from '@muster/core/testing';
-import { NoAnswerError } from '@muster/registry';
+import { MemberUnavailableError } from '@muster/registry';
 import type {
   MemberConnection,
   Store,
@@ -263,6 +263,6 @@ function pause(clock: VirtualClock, ms: number): Promise<void> {
   return new Promise((resolve) => clock.after(ms, resolve));
 }
 
-function unavailable(why: string): NoAnswerError {
-  return new NoAnswerError(`the simulated etcd does not answer: ${why}`);
+function unavailable(why: string): MemberUnavailableError {
+  return new MemberUnavailableError(`the simulated etcd does not answer: ${why}`);
 }

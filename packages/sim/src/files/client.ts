@@ -6,7 +6,7 @@ import {
 } from '@muster/api';
 import type { Manifest } from '@muster/core/files';
 import { MemoryTreeStore } from '@muster/files';
-import type { ProjectRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol';
 import type { Registry } from '@muster/registry';
 import { createExplainer } from '@muster/scheduler';
 import { request as writeUnit } from '../client.ts';
@@ -146,7 +146,7 @@ export class FilesClient {
     if (type === 'remove') return destroyUnits(units, [byHand], origin);
     if (type === 'start')
       return writeUnit(units, { name: byHand, file, desiredState, replace: true });
-    const wanted: NonNullable<ProjectRequest['units']> = [
+    const wanted: NonNullable<ProjectApplyRequest['units']> = [
       { name: 'web@.service', file, desiredState: 'inactive', isCounted: true },
       { name: 'web@1.service', desiredState },
       { name: 'web@2.service', desiredState },

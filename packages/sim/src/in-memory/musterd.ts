@@ -13,7 +13,7 @@ import type { CredentialFiles, LocalProxy, ShutdownWaitResult } from '@muster/ag
 import { DuplicateMachineError } from '@muster/core';
 import type {
   LeaderCampaign,
-  AssignmentStore,
+  AssignmentDiskStore,
   Clock,
   ContainerRuntime,
   LeaseStore,
@@ -27,7 +27,7 @@ import type { TreeProvider, TreeMountHost } from '@muster/core/files';
 import type { KeptFileStore } from '@muster/core/recovery';
 import type { AutoPortStore } from '@muster/core/routes';
 import { MemoryKeptFiles } from '@muster/registry';
-import type { MachineFacts, Registry } from '@muster/registry';
+import type { MachineSelfReport, Registry } from '@muster/registry';
 import { Scheduler } from '@muster/scheduler';
 import type { SchedulerObserver, SchedulerOptions } from '@muster/scheduler';
 
@@ -53,7 +53,7 @@ export interface MusterdParts {
   /** Absent: ports are chosen anew after a boot. */
   readonly portStore?: AutoPortStore;
   readonly leaseStore: LeaseStore;
-  readonly assignments: AssignmentStore;
+  readonly assignments: AssignmentDiskStore;
   /** Absent: the files of kept units do not outlive this musterd. */
   readonly keptFiles?: KeptFileStore;
   /** The boot in which another machine was alive with the same machine-id, as noted in /run. */
@@ -69,7 +69,7 @@ export interface MusterdParts {
   /** These three replace the defaults. */
   readonly offlineMs?: number;
   readonly scheduler?: Partial<SchedulerOptions>;
-  readonly facts?: Partial<MachineFacts>;
+  readonly facts?: Partial<MachineSelfReport>;
   readonly machine: {
     readonly id: string;
     readonly bootId: string;
@@ -230,7 +230,7 @@ function register(parts: MusterdParts): Promise<void> {
   return registry.presence.register(factsOf(parts), { ttlSeconds, leaseStore });
 }
 
-export function factsOf({ machine, containers, facts }: MusterdParts): MachineFacts {
+export function factsOf({ machine, containers, facts }: MusterdParts): MachineSelfReport {
   return {
     id: machine.id,
     bootId: machine.bootId,

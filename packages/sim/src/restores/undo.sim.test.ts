@@ -1,6 +1,6 @@
 import { applyProject } from '@muster/api';
 import { previewRestoreAcceptance } from '@muster/core/recovery';
-import type { ProjectRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { destroyUnits } from '../../../api/src/units/destroy-units.ts';
 import { RestoredCluster } from './restored-cluster.ts';
@@ -24,7 +24,7 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.stop());
 
-async function request(body: ProjectRequest): Promise<void> {
+async function request(body: ProjectApplyRequest): Promise<void> {
   const { units } = cluster.machine(1).registry;
   await applyProject({ units, explainer: createExplainer(), origin }, 'shop', body);
   await cluster.clock.advance(40_000);

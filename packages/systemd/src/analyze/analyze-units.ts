@@ -14,7 +14,7 @@ import {
   replaceQuadletNames,
 } from '@muster/core';
 import type { SystemdFinding } from '@muster/core';
-import { hostPaths } from '@muster/core/files';
+import { hostPathsInUnitFile } from '@muster/core/files';
 import { runProgram } from '../programs/run-program.ts';
 
 export interface AnalyzeOptions {
@@ -134,7 +134,7 @@ function withFullPaths(text: string): string {
   if (tryParseUnitFile(text) === null) return text;
   const lines = text.split('\n');
   for (const option of optionsWithLineNumbers(text)) {
-    const [found] = hostPaths({ options: [option] });
+    const [found] = hostPathsInUnitFile({ options: [option] });
     const { section, name, value, line } = option;
     if (found?.isRelative === true && section === 'Service' && !value.includes('\n'))
       lines[line - 1] = `${name}=${value.slice(0, found.start)}/files${value.slice(found.end)}`;

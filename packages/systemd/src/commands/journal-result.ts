@@ -1,4 +1,4 @@
-import { exitCodes, parseRecord } from '@muster/core';
+import { processExitKinds, parseRecord } from '@muster/core';
 import type { ProcessExit, UnitInvocation } from '@muster/core';
 import type { ManagerContext } from '../files/locations.ts';
 import { runProgram } from '../programs/run-program.ts';
@@ -49,7 +49,7 @@ function lastEndIn(output: string, idField: string): UnitInvocation | null {
     ({ id, COMMAND = '', EXIT_STATUS = '0' }) =>
       id === end.id && COMMAND.startsWith('ExecStart') && EXIT_STATUS !== '0',
   );
-  const code = exitCodes.find((known) => known === first?.EXIT_CODE);
+  const code = processExitKinds.find((known) => known === first?.EXIT_CODE);
   const option = first?.COMMAND ?? 'ExecStart';
   const exit: ProcessExit | null =
     code === undefined || result === 'success'

@@ -1,4 +1,4 @@
-import { conditionNotMet, factsOf, isJobDone } from '@muster/core';
+import { conditionNotMet, unitFactsOf, isOnceJobDone } from '@muster/core';
 import type { JobRunMark, JobRunStage } from '@muster/core';
 
 /** The marks of jobs with `Once=yes`, and what the lines in their unit files do with them. */
@@ -24,8 +24,8 @@ export class FakeMarks {
   /** Returns the result of a start job that does not run the unit. null: the unit may run. */
   refusal(name: string, text: string): string | null {
     const stage = this.get(name)?.stage;
-    if (stage === 'permitted' || !factsOf(name, text).isOnce) return null;
-    return isJobDone(stage) ? conditionNotMet : 'assert';
+    if (stage === 'permitted' || !unitFactsOf(name, text).isOnce) return null;
+    return isOnceJobDone(stage) ? conditionNotMet : 'assert';
   }
 
   /** Does nothing unless the mark is in the stage `from`. */

@@ -1,7 +1,7 @@
-import type { AutoPortStore, AssignedPorts } from '@muster/core/routes';
+import type { AutoPortStore, AutoPortFiles } from '@muster/core/routes';
 
 /** The ports of a fake systemd. An active unit listens on the port that it has. */
-export class FakePorts implements AssignedPorts {
+export class FakePorts implements AutoPortFiles {
   /** unit → its $PORT */
   readonly byUnit = new Map<string, number>();
   /** Ports on which processes of the host listen. */

@@ -1,6 +1,6 @@
 import type {
   Clock,
-  UnitFileWrite,
+  UnitFileWriteResult,
   InstallLink,
   JobEnd,
   LeaseDeadlines,
@@ -311,7 +311,7 @@ export class FakeSystemd implements Systemd {
   async writeFile(
     name: string,
     file: { readonly hash: string; readonly text: string; readonly epoch?: Revision },
-  ): Promise<UnitFileWrite> {
+  ): Promise<UnitFileWriteResult> {
     this.#answer();
     const links = this.#links.read(name, file.text);
     const reason = this.#hostUnits.reason(name) ?? this.#links.aliasReason(name);

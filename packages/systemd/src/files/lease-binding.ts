@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { factsOf } from '@muster/core';
+import { unitFactsOf } from '@muster/core';
 import { unitType } from '../dbus/unit-names.ts';
 
 /** The unit that stops lease-bound units when this machine has lost its lease. See `LeaseGuard`. */
@@ -10,7 +10,9 @@ export const leaseBindingHeader = '\n# Added by muster: it ends with the lease o
 /** Whether the unit has `OnPartition=stop`: it must not run when its machine has lost the lease. */
 export function isLeaseBound(name: string, text: string): boolean {
   // Most units do not have this option and need not be parsed.
-  return text.includes('OnPartition') && factsOf(name, text).requirements.onPartition === 'stop';
+  return (
+    text.includes('OnPartition') && unitFactsOf(name, text).requirements.onPartition === 'stop'
+  );
 }
 
 /** Adds the lines that bind a unit to the lease, if it has `OnPartition=stop`. */

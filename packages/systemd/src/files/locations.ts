@@ -43,7 +43,7 @@ export function timerStampDirectory(manager: ManagerKind, env: Environment): str
 }
 
 /** Returns the hostname and the machine-id. The machine-id is '' if the machine has none. */
-export function namesOfThisMachine(): MachineSpecifiers {
+export function readHostnameAndId(): MachineSpecifiers {
   let machineId = '';
   try {
     machineId = readFileSync('/etc/machine-id', 'utf8').trim();
@@ -58,7 +58,7 @@ export function machineSpecifiers({ manager, env }: ManagerContext): Record<stri
   const home = env['HOME'] ?? '/root';
   const isUser = manager === 'user';
   const state = env['XDG_STATE_HOME'] ?? `${home}/.local/state`;
-  const { hostname, machineId } = namesOfThisMachine();
+  const { hostname, machineId } = readHostnameAndId();
   return {
     '%h': home,
     '%t': defaultRuntimeDirectory(manager, env),

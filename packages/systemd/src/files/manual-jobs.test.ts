@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { UnitFiles } from './unit-files.ts';
+import { ManagedUnitFiles } from './unit-files.ts';
 
 const refuses = '[Unit]\nRefuseManualStop=yes\n[Service]\nExecStart=/bin/true\n';
 const sha1 = (text: string): string => createHash('sha1').update(text).digest('hex');
@@ -15,8 +15,8 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(join(own, '..'), { recursive: true, force: true }));
 
-const open = (): UnitFiles => {
-  const files = new UnitFiles(own, '/run/muster');
+const open = (): ManagedUnitFiles => {
+  const files = new ManagedUnitFiles(own, '/run/muster');
   files.prepare();
   return files;
 };

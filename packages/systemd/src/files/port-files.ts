@@ -2,8 +2,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:f
 import { readFile } from 'node:fs/promises';
 import { hash as digest } from 'node:crypto';
 import { dirname } from 'node:path';
-import { factsOf } from '@muster/core';
-import type { AssignedPorts } from '@muster/core/routes';
+import { unitFactsOf } from '@muster/core';
+import type { AutoPortFiles } from '@muster/core/routes';
 import { escapeSpecifiers } from './lease-binding.ts';
 import { replaceFile, withWriteErrorPath } from './replace-file.ts';
 
@@ -16,7 +16,7 @@ export const portFileHeader = '\n# Added by muster: it gets its port as $PORT.\n
 
 /** Adds the environment file for `Ports=auto`. It comes last, so that it overrides all others. */
 export function addPortFile(name: string, text: string, directory: string): string {
-  if (!factsOf(name, text).hasAutoPort) return text;
+  if (!unitFactsOf(name, text).hasAutoPort) return text;
   const path = escapeSpecifiers(portPath(directory, name));
   return `${text}${portFileHeader}[Service]\nEnvironmentFile=${path}\n`;
 }
@@ -47,7 +47,7 @@ function portPath(directory: string, name: string): string {
 }
 
 /** Manages the files for `Ports=auto` below `directory`, musterd's runtime directory. */
-export function openUnitPorts(directory: string): AssignedPorts {
+export function openUnitPorts(directory: string): AutoPortFiles {
   return {
     given: async () => readPorts(directory),
     set: async (name, port) => writePort(directory, name, port),

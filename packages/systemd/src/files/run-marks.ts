@@ -13,7 +13,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
-import { factsOf, optionValues, parseUnitFile, jobRunStages } from '@muster/core';
+import { unitFactsOf, optionValues, parseUnitFile, jobRunStages } from '@muster/core';
 import type { JobRunMark, JobRunStage } from '@muster/core';
 import { readConfinedMark } from '@muster/core/confinement';
 import { unlessMissing } from '../programs/system-errors.ts';
@@ -30,7 +30,7 @@ export const onceGuardHeader = '\n# Added by muster: it runs only once, whoever 
 
 /** Adds the lines that test and rename the mark, if the unit has `Once=yes`. */
 export function addOnceGuardLines(name: string, text: string, directory: string): string {
-  if (!factsOf(name, text).isOnce) return text;
+  if (!unitFactsOf(name, text).isOnce) return text;
   const path = escapeSpecifiers(markPath(directory, name));
   const gate = readConfinedMark(text) === null ? renamingGate(path) : sandboxedOnceGuard(path);
   const ownCommands = optionValues(parseUnitFile(text), 'Service', 'ExecStartPre');

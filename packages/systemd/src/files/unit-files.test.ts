@@ -15,7 +15,7 @@ import { createHash } from 'node:crypto';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { hostUnitDirectories } from './host-units.ts';
-import { UnitFiles } from './unit-files.ts';
+import { ManagedUnitFiles } from './unit-files.ts';
 
 const text = '[Service]\nExecStart=/bin/true\n';
 const file = (content: string) => ({
@@ -26,7 +26,7 @@ const file = (content: string) => ({
 const guard = '/run/muster';
 
 let root: string;
-let files: UnitFiles;
+let files: ManagedUnitFiles;
 let etc: string;
 let own: string;
 let usr: string;
@@ -37,7 +37,7 @@ beforeEach(() => {
   [etc, own, usr] = [join(root, 'etc'), join(root, 'run'), join(root, 'usr')];
   mkdirSync(etc);
   mkdirSync(usr);
-  files = new UnitFiles(own, guard);
+  files = new ManagedUnitFiles(own, guard);
   files.prepare();
   // systemd may know our directory by another path.
   symlinkSync(own, join(root, 'alias'));
@@ -69,7 +69,7 @@ test('the same content is not written again', () => {
   const before = statSync(join(own, 'a.service')).mtimeMs;
   files.write('a.service', file(text), hostDirectories);
   expect(statSync(join(own, 'a.service')).mtimeMs).toBe(before);
-  new UnitFiles(own, guard).write('a.service', file(text), hostDirectories);
+  new ManagedUnitFiles(own, guard).write('a.service', file(text), hostDirectories);
   expect(statSync(join(own, 'a.service')).mtimeMs).toBe(before);
 });
 
@@ -84,7 +84,7 @@ test('each change gives the directory a new time stamp, however fast the changes
 
 test('temporary files of a crash are removed at the start', () => {
   writeFileSync(join(own, '.muster-tmp-1-1'), 'half');
-  new UnitFiles(own, guard).prepare();
+  new ManagedUnitFiles(own, guard).prepare();
   expect(readdirSync(own)).toEqual([]);
 });
 
@@ -132,7 +132,7 @@ describe('links for [Install]', () => {
   const reload = (): void => files.reloadBegins()();
 
   beforeEach(() => {
-    files = new UnitFiles(own, guard, machine);
+    files = new ManagedUnitFiles(own, guard, machine);
   });
 
   test('are made with the file and change with its content', () => {
@@ -277,7 +277,7 @@ describe('links for [Install]', () => {
       files.write('a.service', first, hostDirectories);
       reload();
       disturb();
-      files = new UnitFiles(own, guard, machine);
+      files = new ManagedUnitFiles(own, guard, machine);
       files.prepare();
       expect(visible()).toEqual(
         left === null
@@ -293,11 +293,11 @@ describe('links for [Install]', () => {
 
     test('a reload that was needed is still needed', () => {
       files.write('a.service', first, hostDirectories);
-      files = new UnitFiles(own, guard, machine);
+      files = new ManagedUnitFiles(own, guard, machine);
       files.prepare();
       expect(files.needsReload).toBe(true);
       files.remove('a.service');
-      files = new UnitFiles(own, guard, machine);
+      files = new ManagedUnitFiles(own, guard, machine);
       files.prepare();
       expect(files.needsReload).toBe(true);
       reload();
@@ -329,7 +329,7 @@ describe('a unit with OnPartition=stop', () => {
     expect(content).toContain(fenced);
     expect(content).toContain('BindsTo=muster-lease.service\nAfter=muster-lease.service\n');
     expect(content).toMatch(/\nEnvironmentFile=\/run\/muster\/epoch\/[0-9a-f]{40}\n$/);
-    const other = new UnitFiles(own, guard);
+    const other = new ManagedUnitFiles(own, guard);
     expect([...other.list()]).toEqual([['a.service', file(fenced).hash]]);
     expect([...other.bound]).toEqual(['a.service']);
   });

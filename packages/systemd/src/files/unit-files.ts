@@ -14,11 +14,11 @@ import { join } from 'node:path';
 import {
   parseUnitFile,
   readInstallSection,
-  refuseManualOptions,
+  findRefuseManual,
   tryParseUnitFile,
   UnitFileSyntaxError,
 } from '@muster/core';
-import type { UnitFileWrite, InstallLink, MachineSpecifiers } from '@muster/core';
+import type { UnitFileWriteResult, InstallLink, MachineSpecifiers } from '@muster/core';
 import { runUnitPrefix } from '../dbus/unit-names.ts';
 import { matchesUnitFileHash } from './generated-text.ts';
 import { describeHostUnitConflict, hostUnitConflict } from './host-units.ts';
@@ -29,7 +29,7 @@ import {
   leaseBindingHeader,
   leaseGuardUnitName,
 } from './lease-binding.ts';
-import { namesOfThisMachine } from './locations.ts';
+import { readHostnameAndId } from './locations.ts';
 import { CannotWriteError, replaceFile } from './replace-file.ts';
 import { addPortFile, portFileHeader } from './port-files.ts';
 import { addOnceGuardLines, onceGuardHeader } from './run-marks.ts';
@@ -54,7 +54,7 @@ interface FileState {
  * muster adds. For a Quadlet file, the generated service takes the place of the text, and so
  * does the adapted text of a unit with files.
  */
-export class UnitFiles {
+export class ManagedUnitFiles {
   readonly directory: string;
   /** The cached state of each existing file, by name. */
   #known = new Map<string, FileState>();
@@ -73,7 +73,7 @@ export class UnitFiles {
   constructor(
     directory: string,
     guardDirectory: string,
-    machine: MachineSpecifiers = namesOfThisMachine(),
+    machine: MachineSpecifiers = readHostnameAndId(),
   ) {
     this.directory = directory;
     this.#guardDirectory = guardDirectory;
@@ -141,7 +141,7 @@ export class UnitFiles {
     name: string,
     file: { readonly hash: string; readonly text: string },
     hostDirectories: readonly string[],
-  ): UnitFileWrite {
+  ): UnitFileWriteResult {
     if (!matchesUnitFileHash(file.text, file.hash)) {
       const reason = `the text of ${name} does not match its hash ${file.hash}`;
       return { type: 'refused', reason };
@@ -369,7 +369,7 @@ export function stripMusterLines(composed: string): string {
 function allowManualJobs(text: string): string {
   // Most units do not have these options and need not be parsed.
   if (!text.includes('RefuseManual')) return text;
-  const refusals = refuseManualOptions(tryParseUnitFile(text) ?? { options: [] });
+  const refusals = findRefuseManual(tryParseUnitFile(text) ?? { options: [] });
   const lines = refusals.map((option) => `${option}=no\n`);
   return lines.length === 0 ? text : `${text}${manualJobsHeader}[Unit]\n${lines.join('')}`;
 }

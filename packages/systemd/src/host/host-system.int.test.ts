@@ -7,7 +7,7 @@ import type { MessageBus } from 'dbus-next';
 import { uptimeClock } from '../testing/uptime-clock.ts';
 import { noUserManagerReason, startUserManager } from '../testing/user-manager.ts';
 import type { UserManager } from '../testing/user-manager.ts';
-import { BusHostSystem } from './host-system.ts';
+import { BusOsRebootServices } from './host-system.ts';
 
 const ignore = (): void => undefined;
 const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
@@ -16,13 +16,13 @@ const describeHere = noUserManagerReason() === null ? describe : describe.skip;
 describeHere('fakes of update_engine and logind on a real message bus', () => {
   let manager: UserManager;
   let bus: MessageBus;
-  let host: BusHostSystem;
+  let host: BusOsRebootServices;
 
   beforeAll(async () => {
     manager = await startUserManager();
     bus = sessionBus({ busAddress: manager.busAddress });
     bus.on('error', ignore);
-    host = new BusHostSystem({
+    host = new BusOsRebootServices({
       env: { DBUS_SYSTEM_BUS_ADDRESS: manager.busAddress },
       clock: uptimeClock,
       log,

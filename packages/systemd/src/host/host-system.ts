@@ -9,7 +9,7 @@ import { defaultBusAddress } from '../files/locations.ts';
 import type { Environment } from '../files/locations.ts';
 
 /** A lock of logind, as `systemd-inhibit` takes it. */
-export interface Inhibitor {
+export interface LogindInhibitor {
   readonly who: string;
   readonly why: string;
 }
@@ -18,14 +18,14 @@ export interface Inhibitor {
  * The services of the operating system that take part in a reboot. All methods throw
  * {SystemdUnavailableError} if there is no answer, and {SystemdRefusedError} for a refusal.
  */
-export interface HostSystem {
+export interface OsRebootServices {
   /** In ms since the epoch. */
   bootedAt(): Promise<number>;
   /** The OS version that update_engine has staged. Null if there is none, or it does not run. */
   stagedVersion(): Promise<string | null>;
   failedUnits(): Promise<readonly string[]>;
   /** The locks that block a shutdown. Before systemd 257, logind lets root pass them. */
-  blockers(): Promise<readonly Inhibitor[]>;
+  blockers(): Promise<readonly LogindInhibitor[]>;
   /** Whether a shutdown has begun, or only waits for `delay` locks. */
   isGoingDown(): Promise<boolean>;
   /** Resolves when logind has accepted the request, or systemd where there is no logind. */
@@ -47,8 +47,8 @@ const logind = service('org.freedesktop.login1');
 const logindUnits = ['systemd-logind.service', 'dbus-org.freedesktop.login1.service'];
 const updateEngine = service('com.coreos.update1');
 
-/** Implements `HostSystem` with its own D-Bus connection, so a hang cannot affect the agent. */
-export class BusHostSystem implements HostSystem {
+/** Implements `OsRebootServices` with its own D-Bus connection, so a hang cannot affect the agent. */
+export class BusOsRebootServices implements OsRebootServices {
   readonly #bus: ReconnectingBus;
 
   constructor({ env, clock, log }: { env: Environment; clock: Clock; log: Log }) {
@@ -73,7 +73,7 @@ export class BusHostSystem implements HostSystem {
     );
   }
 
-  async blockers(): Promise<readonly Inhibitor[]> {
+  async blockers(): Promise<readonly LogindInhibitor[]> {
     if (!(await this.#hasLogind())) return [];
     return asArray(await this.#call(logind, 'ListInhibitors')).flatMap((lock) => {
       const [what = '', who = '', why = '', mode = ''] = asArray(lock).slice(0, 4).map(asString);

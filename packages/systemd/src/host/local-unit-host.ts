@@ -20,7 +20,7 @@ interface UnitHostOptions extends ManagerContext {
 }
 
 /** Creates the `TreeMountHost` through which units with `Files=` inspect this machine. It is lazy. */
-export function localUnitHost(options: UnitHostOptions): TreeMountHost {
+export function createTreeMountHost(options: UnitHostOptions): TreeMountHost {
   const { manager, env, ownDirectories, hostsFile, namesFile } = options;
   return {
     isUserManager: manager === 'user',

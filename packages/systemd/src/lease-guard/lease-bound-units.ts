@@ -1,8 +1,8 @@
-import type { UnitFileWrite, LoadedUnit, Revision, Systemd } from '@muster/core';
+import type { UnitFileWriteResult, LoadedUnit, Revision, Systemd } from '@muster/core';
 import { runUnitPrefix } from '../dbus/unit-names.ts';
 import { isLeaseBound, leaseGuardUnitName } from '../files/lease-binding.ts';
 import { CannotWriteError } from '../files/replace-file.ts';
-import { UnitFiles } from '../files/unit-files.ts';
+import { ManagedUnitFiles } from '../files/unit-files.ts';
 import { LeaseGuard } from './lease-guard.ts';
 import type { LeaseGuardOptions } from './lease-guard.ts';
 
@@ -18,7 +18,7 @@ interface WriteContext {
  * lease. These "lease-bound" units have `OnPartition=stop`.
  */
 export class LeaseBoundUnits {
-  readonly files: UnitFiles;
+  readonly files: ManagedUnitFiles;
   readonly guard: LeaseGuard;
   /** Units that systemd may have loaded as lease-bound, even if their files have changed since. */
   readonly #loaded = new Set<string>();
@@ -29,7 +29,7 @@ export class LeaseBoundUnits {
   #wasGuardNeeded = false;
 
   constructor(options: LeaseGuardOptions) {
-    this.files = new UnitFiles(options.unitDirectory, options.directory);
+    this.files = new ManagedUnitFiles(options.unitDirectory, options.directory);
     this.files.prepare();
     this.guard = new LeaseGuard(options);
     // Units of an earlier musterd process are still running and need the guard from the start.
@@ -40,7 +40,11 @@ export class LeaseBoundUnits {
    * Writes a unit file. Before it binds an existing unit to the lease, it starts the guard: systemd
    * stops a running unit as soon as it is bound to a unit that is not active.
    */
-  async write(name: string, file: FileToWrite, context: WriteContext): Promise<UnitFileWrite> {
+  async write(
+    name: string,
+    file: FileToWrite,
+    context: WriteContext,
+  ): Promise<UnitFileWriteResult> {
     if (isLeaseBound(name, file.text)) {
       this.#loaded.add(name);
       this.guard.install();

@@ -6,10 +6,10 @@ import type {
   InvocationNote,
   JsonFields,
   Log,
-  Parsed,
+  ParseResult,
   UnitCheckpoint,
 } from '@muster/core';
-import { parseRecord, readCheckState, readCrash } from '@muster/core';
+import { parseRecord, parseCheckState, parseCrashRecord } from '@muster/core';
 import { replaceFile } from '../files/replace-file.ts';
 
 export interface CheckpointStoreOptions {
@@ -115,7 +115,7 @@ export function checkpointFileName(unit: string): string {
   return `${escaped.replace(/^\.+/, '').slice(0, 150)}~${digest}${suffix}`;
 }
 
-export function parseCheckpoint(text: string): Parsed<UnitCheckpoint> {
+export function parseCheckpoint(text: string): ParseResult<UnitCheckpoint> {
   return parseRecord(text, (f) => ({
     unit: f.matching('unit', /./, 'a name'),
     bootId: f.text('bootId'),
@@ -149,11 +149,11 @@ function readNote(f: JsonFields): InvocationNote {
       ...active.optionalPart('destinations', () => active.texts('destinations')),
     })),
     ...f.optionalTexts('ended'),
-    ...f.optionalPart('crash', readCrash),
+    ...f.optionalPart('crash', parseCrashRecord),
     ...f.optionalPart('check', (check) => ({
       invocationId: check.text('invocationId'),
       key: check.text('key'),
-      state: readCheckState(check.object('state')),
+      state: parseCheckState(check.object('state')),
       since: check.amount('since'),
       holdMs: check.amount('holdMs'),
     })),

@@ -2,7 +2,7 @@ import { statSync } from 'node:fs';
 import { appendFile, mkdir, open, rename, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import { conditionNotMet, isDown, SystemdRefusedError } from '@muster/core';
-import type { TimerReading, TimerRun, SystemdTimers } from '@muster/core';
+import type { SystemdTimerStatus, TimerRun, SystemdTimers } from '@muster/core';
 import { asArray, asString } from '../dbus/dbus-values.ts';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
 import { readUnitRun, unitInterface } from '../dbus/unit-run.ts';
@@ -25,7 +25,7 @@ export class LocalTimers implements SystemdTimers {
     this.#directory = timerStampDirectory(options.manager, options.env);
   }
 
-  async read(name: string): Promise<TimerReading | null> {
+  async read(name: string): Promise<SystemdTimerStatus | null> {
     try {
       return await this.#read(name);
     } catch (err) {
@@ -68,7 +68,7 @@ export class LocalTimers implements SystemdTimers {
     return join(this.#directory, `stamp-${name}`);
   }
 
-  async #read(name: string): Promise<TimerReading | null> {
+  async #read(name: string): Promise<SystemdTimerStatus | null> {
     const get = (property: string) => this.#calls.property(name, timerInterface, property);
     // Read the stamp and the next time first, so that a trigger in between causes another read.
     const stamp = this.stamp(name);
@@ -134,7 +134,11 @@ export class LocalTimers implements SystemdTimers {
     this.#flushing.add(name);
     try {
       const file = await open(this.#path(name));
-      await file.sync().finally(() => file.close());
+      try {
+        await file.sync();
+      } finally {
+        await file.close();
+      }
     } catch (err) {
       this.#options.log.debug({ unit: name, err }, 'stamp file not flushed');
     }

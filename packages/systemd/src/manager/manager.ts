@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type {
-  UnitFileWrite,
+  UnitFileWriteResult,
   JobEnd,
   LeaseDeadlines,
   LoadedUnit,
@@ -223,7 +223,7 @@ class LocalSystemd implements Systemd {
     return (await this.#calls.managerProperty('SystemState')) === 'stopping';
   }
 
-  async writeFile(name: string, file: FileToWrite): Promise<UnitFileWrite> {
+  async writeFile(name: string, file: FileToWrite): Promise<UnitFileWriteResult> {
     this.#hostDirectories ??= this.#readHostDirectories();
     return this.#units.write(name, file, {
       hostDirectories: await this.#hostDirectories,

@@ -1,6 +1,6 @@
 import {
   expandSpecifiers,
-  factsOf,
+  unitFactsOf,
   optionValues,
   parseUnitFile,
   serializeUnitFile,
@@ -33,7 +33,7 @@ export function mergeGeneratedServices(
     .map((name) => ({ name, file: parseUnitFile(generated.get(name) ?? '') }));
   const absent = servicesWith(/^\[X-(?:Volume|Network|Image)\]$/m);
   const commands = [...parts.flatMap(commandsOf), ...optionValues(own, 'Service', 'ExecStartPre')];
-  const { isOnce } = factsOf(unit, generated.get(unit));
+  const { isOnce } = unitFactsOf(unit, generated.get(unit));
   const options = [
     // systemd asks for a daemon-reload if the file of `SourcePath=` is missing.
     ...own.options.filter(({ name }) => name !== 'SourcePath' && name !== 'ExecStartPre'),

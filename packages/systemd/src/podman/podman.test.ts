@@ -10,7 +10,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { optionValues, parseUnitFile } from '@muster/core';
-import { UnitFiles } from '../files/unit-files.ts';
+import { ManagedUnitFiles } from '../files/unit-files.ts';
 import { podmanVersionReader } from './generator.ts';
 import { Podman } from './podman.ts';
 
@@ -64,11 +64,11 @@ test('the service makes its volume and network itself, and needs no other file',
 test('its file has no links, and has the hash of the source until it is edited', async () => {
   fake('generator', recorded);
   const units = join(directory, 'units');
-  const files = new UnitFiles(units, directory);
+  const files = new ManagedUnitFiles(units, directory);
   files.prepare();
   files.write(source.unit, { hash: source.hash, text: await podman.generate(source) }, []);
   expect([readdirSync(units), [...files.bound]]).toEqual([[source.unit], [source.unit]]);
-  expect(new UnitFiles(units, directory).list().get(source.unit)).toBe(source.hash);
+  expect(new ManagedUnitFiles(units, directory).list().get(source.unit)).toBe(source.hash);
   appendFileSync(join(units, source.unit), 'Nice=1\n');
   expect(files.list().get(source.unit)).toBe('');
 });

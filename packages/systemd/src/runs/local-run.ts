@@ -10,16 +10,16 @@ import { readRunResultFromJournal } from '../commands/journal-result.ts';
 import { followRunJournal } from './run-journal.ts';
 import { saveRunState } from './run-notes.ts';
 import type { RunStopReason, SavedRunState } from './run-notes.ts';
-import { helperUnitName, withRunSupervision } from './run-services.ts';
+import { runHelperUnitName, withRunSupervision } from './run-services.ts';
 import type { RunServices } from './run-services.ts';
 import {
-  inputHolderScopeName,
+  stdinKeeperScopeName,
   keepInputSocketOpen,
   openTerminal,
   removeRunSockets,
   RunStreams,
 } from './run-streams.ts';
-import type { Terminal } from './run-streams.ts';
+import type { PseudoTerminal } from './run-streams.ts';
 import type { RunDependencies } from './run-units.ts';
 
 interface Start {
@@ -43,7 +43,7 @@ export class LocalRun {
   readonly #directory: string;
   #note: SavedRunState;
   #streams: RunStreams | undefined;
-  #terminal: Terminal | undefined;
+  #terminal: PseudoTerminal | undefined;
   #inputHeld: Promise<void> | undefined;
   #pause = new AbortController();
   #looks = 0;
@@ -138,9 +138,9 @@ export class LocalRun {
     const { units } = this.#parts;
     const { service } = this.#note;
     units.write(service, withRunSupervision(copy, request, await this.#openStreams(request)));
-    if (remove !== undefined) units.write(helperUnitName(service, 'remove'), remove);
+    if (remove !== undefined) units.write(runHelperUnitName(service, 'remove'), remove);
     if (prepare !== undefined) {
-      const name = helperUnitName(service, 'prepare');
+      const name = runHelperUnitName(service, 'prepare');
       units.write(name, prepare);
       await units.start(name);
       await units.untilEnded(name);
@@ -160,7 +160,7 @@ export class LocalRun {
         await (this.#inputHeld = keepInputSocketOpen(this.#parts, service, socket));
       });
     }
-    const holder = helperUnitName(this.#note.service, 'terminal');
+    const holder = runHelperUnitName(this.#note.service, 'terminal');
     this.#terminal = await openTerminal(this.#parts, holder, terminal, this.#streams);
     return this.#terminal.lines;
   }
@@ -234,9 +234,9 @@ export class LocalRun {
       await units.remove(service);
       await this.#removeContainer();
       for (const role of ['prepare', 'remove', 'terminal'] as const)
-        await units.remove(helperUnitName(service, role));
+        await units.remove(runHelperUnitName(service, role));
       await this.#inputHeld;
-      await units.remove(inputHolderScopeName(service));
+      await units.remove(stdinKeeperScopeName(service));
       removeRunSockets(this.#directory);
     }
     if (this.#isHeld) await units.release(service);
@@ -245,7 +245,7 @@ export class LocalRun {
 
   async #removeContainer(): Promise<void> {
     const { units, log } = this.#parts;
-    const name = helperUnitName(this.#note.service, 'remove');
+    const name = runHelperUnitName(this.#note.service, 'remove');
     if (this.#note.kind === 'job' || !units.has(name)) return;
     try {
       await units.start(name);

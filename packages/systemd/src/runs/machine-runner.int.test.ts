@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import type { ExecHandle, ExecRequest, ExecResult } from '@muster/core';
-import { UnitFiles } from '../files/unit-files.ts';
+import { ManagedUnitFiles } from '../files/unit-files.ts';
 import { Podman } from '../podman/podman.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
 import { eventually, memoryLog } from '../testing/fixture.ts';
@@ -39,7 +39,7 @@ function openRunner(): MachineRunner {
 
 function load(unit: string, ...lines: string[]): void {
   const text = ['[Service]', `WorkingDirectory=${manager.scratch}`, ...lines, ''].join('\n');
-  const files = new UnitFiles(manager.unitDirectory, manager.scratch);
+  const files = new ManagedUnitFiles(manager.unitDirectory, manager.scratch);
   files.prepare();
   files.write(unit, { hash: hash('sha1', text), text }, []);
 }

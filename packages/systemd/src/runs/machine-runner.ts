@@ -5,11 +5,11 @@ import { Listeners, messageOf, Mutex, ExecRefusedError } from '@muster/core';
 import type { ExecHandle, ExecRunner, ExecRequest, Unsubscribe } from '@muster/core';
 import type { CheckCommandOptions } from '../commands/check-commands.ts';
 import { templateOf } from '../dbus/unit-names.ts';
-import type { Inhibitor } from '../host/host-system.ts';
+import type { LogindInhibitor } from '../host/host-system.ts';
 import { LocalRun } from './local-run.ts';
 import { planRun, validateRunRequest } from './plan-run.ts';
 import type { RunPlanDependencies } from './plan-run.ts';
-import { loadRunState, saveRunState } from './run-notes.ts';
+import { readSavedRunState, saveRunState } from './run-notes.ts';
 import type { SavedRunState } from './run-notes.ts';
 import { runStopTimeoutMs } from './run-services.ts';
 import { RunUnitManager } from './run-units.ts';
@@ -45,7 +45,7 @@ export class MachineRunner implements ExecRunner {
     for (const id of existsSync(this.#directory) ? readdirSync(this.#directory) : []) {
       const directory = join(this.#directory, id);
       try {
-        const note = loadRunState(directory);
+        const note = readSavedRunState(directory);
         if (note === null) this.#forget(id);
         else void this.#keep(id, new LocalRun(this.#parts, directory, note));
       } catch (err) {
@@ -79,7 +79,7 @@ export class MachineRunner implements ExecRunner {
   }
 
   /** Returns the runs for which a planned reboot has to wait. */
-  blockers(): Inhibitor[] {
+  blockers(): LogindInhibitor[] {
     return this.#going().map(({ note }) => ({
       who: note.service,
       why: `musterctl run ${note.unit}`,
@@ -194,7 +194,7 @@ export async function removeRuns(options: CheckCommandOptions): Promise<void> {
   const all = join(options.directory, 'runs');
   const parts = { ...options, units: new RunUnitManager(options) };
   const ends = (existsSync(all) ? readdirSync(all) : []).map(async (id) => {
-    const note = loadRunState(join(all, id));
+    const note = readSavedRunState(join(all, id));
     if (note === null) return;
     await new LocalRun(parts, join(all, id), { ...note, stopped: 'request' }).result;
   });

@@ -1,5 +1,5 @@
 import {
-  factsOf,
+  unitFactsOf,
   lastOption,
   parseUnitFile,
   quadletTypeIn,
@@ -17,7 +17,7 @@ import { quadletFileForRun, splitContainerServices } from './run-container.ts';
 import type { SavedRunState } from './run-notes.ts';
 import {
   deriveRunService,
-  helperUnitName,
+  runHelperUnitName,
   leaseBindingOptions,
   runServiceName,
 } from './run-services.ts';
@@ -73,7 +73,7 @@ export async function planRun(
   const { units } = parts;
   const isTimer = unitType(request.unit) === 'timer';
   const named = ownFile(units, request.unit);
-  const unit = (isTimer ? factsOf(request.unit, named.text).triggered : null) ?? request.unit;
+  const unit = (isTimer ? unitFactsOf(request.unit, named.text).triggered : null) ?? request.unit;
   if (unitType(unit) !== 'service') refuse(`${unit} has no command: name a service or a timer`);
   const { hash, text: written } = isTimer ? ownFile(units, unit) : named;
   const project = readConfinedMark(written)?.project;
@@ -93,11 +93,11 @@ export async function planRun(
   }
   const text = isGenerated(written) ? await parts.quadletText(unit, hash) : written;
   const service = runServiceName(unit, tag);
-  if (helperUnitName(service, 'terminal').length > maxNameLength)
+  if (runHelperUnitName(service, 'terminal').length > maxNameLength)
     refuse(`the name of ${unit} leaves no room for that of a copy: choose a shorter instance`);
   const services = await derive(parts, request, { unit, hash, text, service });
   const lease = isLeaseBound(unit, text) ? leaseBindingOptions(unit, parts.directory) : [];
-  const credentials = factsOf(unit, text).credentials.map(({ name }) => name);
+  const credentials = unitFactsOf(unit, text).credentials.map(({ name }) => name);
   const kind = request.nohup ? 'nohup' : 'attached';
   return {
     note: { ...common, service, kind, credentials },
@@ -131,7 +131,7 @@ async function checkJob(
   unit: string,
   { text, isTimer }: { readonly text: string; readonly isTimer: boolean },
 ): Promise<void> {
-  const { isOnce, isOneshot } = factsOf(unit, text);
+  const { isOnce, isOneshot } = unitFactsOf(unit, text);
   if (isOnce) refuse(`${unit} has Once=yes: musterctl restart ${unit} runs it again`);
   const triggers = asArray(await units.ofUnit(unit, 'TriggeredBy')).map(asString);
   if (!isOneshot && !isTimer && !triggers.some((name) => unitType(name) === 'timer'))

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseRecord, readExit } from '@muster/core';
+import { parseRecord, parseProcessExit } from '@muster/core';
 import type { JsonFields, ExecResult } from '@muster/core';
 import { replaceFile } from '../files/replace-file.ts';
 
@@ -35,7 +35,7 @@ export function saveRunState(directory: string, note: SavedRunState): void {
 }
 
 /** Reads a run's note. Null means that nothing was started. @throws if it cannot be read */
-export function loadRunState(directory: string): SavedRunState | null {
+export function readSavedRunState(directory: string): SavedRunState | null {
   const path = join(directory, 'note');
   if (!existsSync(path)) return null;
   const parsed = parseRecord(readFileSync(path, 'utf8'), (f): SavedRunState => ({
@@ -60,5 +60,5 @@ function readStop(f: JsonFields): Pick<SavedRunState, 'stopped'> {
 function readResult(f: JsonFields): ExecResult {
   const type = f.oneOf('type', ['exited', 'not-started', 'unknown'] as const);
   if (type !== 'exited') return { type, reason: f.text('reason') };
-  return { type, exit: readExit(f.object('exit')), ...readStop(f) };
+  return { type, exit: parseProcessExit(f.object('exit')), ...readStop(f) };
 }

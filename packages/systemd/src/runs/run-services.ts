@@ -21,7 +21,7 @@ export function runServiceName(unit: string, id: string): string {
 }
 
 /** Returns the name of a helper unit of a run's service. It has the same instance. */
-export function helperUnitName(copy: string, role: 'prepare' | 'remove' | 'terminal'): string {
+export function runHelperUnitName(copy: string, role: 'prepare' | 'remove' | 'terminal'): string {
   return derivedServiceName(copy, `${parseUnitName(copy).prefix}-${role}`);
 }
 

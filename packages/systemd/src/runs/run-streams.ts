@@ -151,7 +151,7 @@ export class RunStreams {
   }
 }
 
-export function inputHolderScopeName(copy: string): string {
+export function stdinKeeperScopeName(copy: string): string {
   return `${parseUnitName(copy).prefix}-input.scope`;
 }
 
@@ -165,7 +165,7 @@ export function keepInputSocketOpen(
   copy: string,
   socket: Socket,
 ): Promise<void> {
-  const scope = inputHolderScopeName(copy);
+  const scope = stdinKeeperScopeName(copy);
   const args = [`--${manager}`, '--scope', '--quiet', '--collect', `--unit=${scope}`];
   const command = ['systemd-run', ...args, '/bin/sh', '-c', 'exec sleep infinity >&-'];
   const child = startProgram(command, { env, stdio: ['ignore', 'pipe', 'ignore', socket] });
@@ -180,7 +180,7 @@ export function keepInputSocketOpen(
   });
 }
 
-export interface Terminal {
+export interface PseudoTerminal {
   /** The unit-file lines that attach a service to the terminal. */
   readonly lines: readonly string[];
   readonly resize: (size: TerminalSize) => void;
@@ -198,7 +198,7 @@ export async function openTerminal(
   holder: string,
   first: NonNullable<ExecRequest['terminal']>,
   streams: RunStreams,
-): Promise<Terminal> {
+): Promise<PseudoTerminal> {
   const args = [`--${manager}`, '--pty', '--quiet', '--collect', `--unit=${holder}`];
   const command = ['--service-type=forking', '/bin/sh', '-c', 'trap "" HUP; sleep infinity &'];
   // In a dumb terminal, systemd-run adds no colours and no title to the output.

@@ -1,14 +1,14 @@
-import { ListCache, rowKeys } from '@muster/protocol';
+import { ListCache, listRowKeyFunctions } from '@muster/protocol';
 import type {
   ClusterBody,
-  DrainBody,
+  DrainProgressBody,
   MachineBody,
   MachinesBody,
   StatesBody,
   UnitBody,
   UnitsBody,
   UnitStateBody,
-  UpdatesBody,
+  OsUpdatesBody,
 } from '@muster/protocol';
 import type { ClusterResponses } from '../model/cluster.ts';
 import { hasHttpStatus, requestJson } from './requests.ts';
@@ -23,10 +23,10 @@ const othersMaxAgeMs = 15_000;
 
 /** Fetches all API data that the page shows. Long lists are fetched incrementally. */
 export class ClusterFetcher {
-  readonly #machines = new ListCache<MachineBody>(rowKeys.machines);
-  readonly #units = new ListCache<UnitBody>(rowKeys.units);
-  readonly #states = new ListCache<UnitStateBody>(rowKeys.states);
-  #updates: UpdatesBody = { revision: 0, groups: [], machines: [] };
+  readonly #machines = new ListCache<MachineBody>(listRowKeyFunctions.machines);
+  readonly #units = new ListCache<UnitBody>(listRowKeyFunctions.units);
+  readonly #states = new ListCache<UnitStateBody>(listRowKeyFunctions.states);
+  #updates: OsUpdatesBody = { revision: 0, groups: [], machines: [] };
   #updatesDueAt = 0;
   #others: Pick<ClusterResponses, 'units' | 'machines'> = { units: [], machines: [] };
   #othersDueAt = 0;
@@ -103,12 +103,14 @@ export class ClusterFetcher {
   }
 }
 
-function readDrains(machines: readonly MachineBody[]): Promise<DrainBody[]> {
+function readDrains(machines: readonly MachineBody[]): Promise<DrainProgressBody[]> {
   const draining = machines.filter(
     ({ task }) => task?.type === 'drain' && task.state === 'draining',
   );
   return Promise.all(
-    draining.slice(0, maxDrains).map(({ id }) => requestJson<DrainBody>(`v1/machines/${id}/drain`)),
+    draining
+      .slice(0, maxDrains)
+      .map(({ id }) => requestJson<DrainProgressBody>(`v1/machines/${id}/drain`)),
   );
 }
 

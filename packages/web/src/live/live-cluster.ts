@@ -5,8 +5,8 @@ import { ClusterFetcher } from './cluster-fetcher.ts';
 import { EventLog } from './event-log.ts';
 import { MachineCache } from './machine-cache.ts';
 import { hasHttpStatus, messageOf, openSession } from './requests.ts';
-import type { UserRights } from './requests.ts';
-import { sleep, whileVisible } from './waiting.ts';
+import type { UserPermissions } from './requests.ts';
+import { sleep, whileTabVisible } from './waiting.ts';
 
 /** These events change only the list of states. */
 const stateTypes = ['unit-state', 'requests-cut', 'unit-unhealthy', 'unit-healthy'];
@@ -19,8 +19,8 @@ const oldAfterMs = 40_000;
 const drawEventsMs = 250;
 
 /** Keeps the page's data current. Events only wake the loop, which then fetches the changes. */
-export class LiveCluster {
-  rights: UserRights | null = null;
+export class ClusterAutoRefresher {
+  rights: UserPermissions | null = null;
   /** The last complete snapshot of the cluster. A failed refresh leaves it unchanged. */
   cluster: Cluster | null = null;
   log: EventLog | null = null;
@@ -123,7 +123,7 @@ export class LiveCluster {
     this.#closeLog();
     const log = new EventLog(revision, (events) => this.#takeEvents(events));
     this.log = log;
-    this.#closeLog = whileVisible((signal) => log.follow(signal));
+    this.#closeLog = whileTabVisible((signal) => log.follow(signal));
   }
 
   #takeEvents(events: readonly EventBody[]): void {

@@ -4,7 +4,7 @@ import { sleep } from './waiting.ts';
 
 /* Requests to `musterctl web`. All addresses are relative, so that a proxy can use any path. */
 
-export interface UserRights {
+export interface UserPermissions {
   readonly canWrite: boolean;
   /** Whether the user may read unit files and journals. */
   readonly canInspect: boolean;
@@ -92,7 +92,7 @@ export async function* streamResponseLines(
 }
 
 /** Exchanges a login link in the URL for a token, and returns the rights. @throws {RequestError} */
-export async function openSession(): Promise<UserRights> {
+export async function openSession(): Promise<UserPermissions> {
   const link = /^#link=(.*)/.exec(location.hash)?.[1];
   if (link !== undefined) {
     history.replaceState(null, '', '#/');

@@ -10,7 +10,7 @@ export function sleep(ms: number, signal = new AbortController().signal): Promis
  * six connections to a host for all its tabs, so hidden ones must not keep streams open.
  * @returns a function that ends this
  */
-export function whileVisible(work: (signal: AbortSignal) => Promise<void>): () => void {
+export function whileTabVisible(work: (signal: AbortSignal) => Promise<void>): () => void {
   let running = new AbortController();
   const restart = (): void => {
     running.abort();

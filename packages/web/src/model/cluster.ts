@@ -1,16 +1,16 @@
 import type {
   CausesBody,
   ClusterBody,
-  DrainBody,
+  DrainProgressBody,
   MachineBody,
   ProjectsBody,
   StatesBody,
   UnitBody,
   UnitStateBody,
-  UpdatesBody,
+  OsUpdatesBody,
 } from '@muster/protocol';
 import { evaluateCopyStatus, worseStatus } from './status.ts';
-import type { Status } from './status.ts';
+import type { DisplayStatus } from './status.ts';
 import { naturalOrder } from './text.ts';
 
 /** The last known details of a machine, from the machine list or its `machine-left` event. */
@@ -24,15 +24,15 @@ export interface ClusterResponses
   readonly causes: CausesBody | null;
   readonly machines: readonly MachineBody[];
   readonly units: readonly UnitBody[];
-  readonly updates: Pick<UpdatesBody, 'groups' | 'machines'>;
-  readonly drains: readonly DrainBody[];
+  readonly updates: Pick<OsUpdatesBody, 'groups' | 'machines'>;
+  readonly drains: readonly DrainProgressBody[];
 }
 
 /** A unit on one machine, or a unit that waits for a machine. */
 export interface Copy {
   readonly unit: string;
   readonly machine: string | null;
-  readonly status: Status;
+  readonly status: DisplayStatus;
   /** Null if no machine has reported a state for this copy. */
   readonly state: UnitStateBody | null;
   /** Why the copy has failed or is pending. */
@@ -43,7 +43,7 @@ export interface Unit {
   readonly body: UnitBody;
   readonly copies: Copy[];
   /** The worst status of its copies. */
-  status: Status;
+  status: DisplayStatus;
 }
 
 export interface Machine {
@@ -54,7 +54,7 @@ export interface Machine {
   /** Null unless the machine is present. */
   readonly body: MachineBody | null;
   readonly known: LastKnownMachine | null;
-  readonly update: UpdatesBody['machines'][number] | null;
+  readonly update: OsUpdatesBody['machines'][number] | null;
   readonly copies: Copy[];
 }
 

@@ -94,14 +94,17 @@ export function fillMissingEventTimes(entries: readonly EventEntry[]): void {
   for (const entry of entries.toReversed()) next = entry.at ??= next;
 }
 
-export interface EventLine {
+export interface GroupedEventLine {
   /** The newest event of the line. */
   readonly entry: EventEntry;
   readonly text: string;
 }
 
 /** Groups events into lines, newest first. Similar events of instances in one minute are merged. */
-export function groupEventsIntoLines(entries: readonly EventEntry[], limit: number): EventLine[] {
+export function groupEventsIntoLines(
+  entries: readonly EventEntry[],
+  limit: number,
+): GroupedEventLine[] {
   const folds: { entry: EventEntry; units: Set<string | null>; copies: Set<string> }[] = [];
   const open = new Map<string, (typeof folds)[number]>();
   for (const entry of entries.toReversed()) {

@@ -18,26 +18,27 @@ export const statusesWorstFirst = [
   'up',
   'idle',
 ] as const;
-export type Status = (typeof statusesWorstFirst)[number];
+export type DisplayStatus = (typeof statusesWorstFirst)[number];
 
-export const statusLabel = (status: Status): string => (status === 'idle' ? 'not running' : status);
+export const statusLabel = (status: DisplayStatus): string =>
+  status === 'idle' ? 'not running' : status;
 
-export const isProblem = (status: Status): boolean =>
+export const isProblemStatus = (status: DisplayStatus): boolean =>
   statusesWorstFirst.indexOf(status) <= statusesWorstFirst.indexOf('pending');
 
-export function worseStatus(a: Status, b: Status): Status {
+export function worseStatus(a: DisplayStatus, b: DisplayStatus): DisplayStatus {
   return statusesWorstFirst.indexOf(a) < statusesWorstFirst.indexOf(b) ? a : b;
 }
 
 /** Sorts problems first. Other rows keep their order, so that a restart moves no row. */
 export function problemsFirst(
-  a: { readonly status: Status },
-  b: { readonly status: Status },
+  a: { readonly status: DisplayStatus },
+  b: { readonly status: DisplayStatus },
 ): number {
-  return Number(isProblem(b.status)) - Number(isProblem(a.status));
+  return Number(isProblemStatus(b.status)) - Number(isProblemStatus(a.status));
 }
 
-const statusByCondition: Readonly<Record<Condition, Status>> = {
+const statusByCondition: Readonly<Record<Condition, DisplayStatus>> = {
   failed: 'failed',
   flapping: 'flapping',
   unhealthy: 'failed',
@@ -56,7 +57,7 @@ const statusByCondition: Readonly<Record<Condition, Status>> = {
 export function evaluateCopyStatus(
   state: UnitStateBody,
   unit: UnitBody | undefined,
-): { readonly status: Status; readonly reason: string | null } {
+): { readonly status: DisplayStatus; readonly reason: string | null } {
   // Derive the condition if an older musterd sends none. A clean exit then counts as `finished`.
   const desiredState = unit?.desiredState === 'launched' ? 'launched' : 'loaded';
   const { condition = conditionOf(state, desiredState, { endsWhenDone: true }) } = state;
@@ -77,10 +78,10 @@ export const statusByProxyState = {
   down: 'failed',
   away: 'pending',
   absent: 'failed',
-} as const satisfies Record<RoutesBody['proxies'][number]['state'], Status>;
+} as const satisfies Record<RoutesBody['proxies'][number]['state'], DisplayStatus>;
 
 /** Returns a route's status. It is `failed` if requests fail and will not recover on their own. */
-export function statusOfRoute(route: Route, proxies: RoutesBody['proxies']): Status {
+export function statusOfRoute(route: Route, proxies: RoutesBody['proxies']): DisplayStatus {
   const { up, wanted, servedBy, certificate } = route;
   if (wanted === 0) return 'idle';
   const hasProxy = proxies.some(({ state }) => state === 'up' || state === 'away');

@@ -22,7 +22,7 @@ export function templateOrUnitName(unit: string): string {
   return at === -1 ? unit : unit.slice(0, at + 1) + unit.slice(unit.lastIndexOf('.'));
 }
 
-export function instanceOf(unit: string): string {
+export function instanceNameOf(unit: string): string {
   return unit.slice(unit.indexOf('@') + 1, unit.lastIndexOf('.'));
 }
 

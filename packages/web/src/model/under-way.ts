@@ -1,10 +1,10 @@
 import { groupBy, shortList } from '@muster/core/browser';
-import type { UpdatesBody } from '@muster/protocol';
+import type { OsUpdatesBody } from '@muster/protocol';
 import type { Cluster, ClusterResponses } from './cluster.ts';
 import { formatNumber, joinWithDots, pluralize } from './text.ts';
 
 /** One card in the "Under way" section: a machine or group of units in progress, or next. */
-export interface OperationStep {
+export interface InProgressItem {
   readonly subject: string;
   readonly state: string;
   readonly why?: string | null;
@@ -16,10 +16,10 @@ export interface OperationStep {
 interface Work {
   readonly title: string;
   readonly counts: string;
-  readonly steps: readonly OperationStep[];
+  readonly steps: readonly InProgressItem[];
 }
 
-type UpdateRow = UpdatesBody['machines'][number];
+type UpdateRow = OsUpdatesBody['machines'][number];
 
 const inHand = ['checking', 'rebooting', 'draining'] as const;
 
@@ -47,7 +47,7 @@ function* updates(cluster: Cluster): Generator<Work> {
     });
     const next = waiting
       .slice(0, 1)
-      .map((row) => ({ ...osUpdateStep(row), state: 'is next', since: null }));
+      .map((row) => ({ ...osUpdateCardItem(row), state: 'is next', since: null }));
     yield {
       title: `${group ? 'OS update' : 'Reboot'}${name === 'default' ? '' : ` of ${name}`}${version ? ` to ${version}` : ''}`,
       counts: joinWithDots(
@@ -55,7 +55,7 @@ function* updates(cluster: Cluster): Generator<Work> {
         group?.paused && `paused by ${group.paused.by}`,
         group?.window && group.windowState,
       ),
-      steps: [...busy.map(osUpdateStep), ...next],
+      steps: [...busy.map(osUpdateCardItem), ...next],
     };
   }
 }
@@ -67,14 +67,14 @@ function inTurn(rows: readonly UpdateRow[], zone: string, { machines }: Cluster)
   return rows.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
 }
 
-export function osUpdateStep(row: UpdateRow): OperationStep {
+export function osUpdateCardItem(row: UpdateRow): InProgressItem {
   const { machine, state, since, why, problem } = row;
   const isWaiting = state === 'waiting';
   const step = { subject: machine, state, since, why: problem ?? why, isWaiting };
   return state === 'draining' ? { ...step, progress: row } : step;
 }
 
-export function drainSteps(answers: ClusterResponses): OperationStep[] {
+export function drainCardItems(answers: ClusterResponses): InProgressItem[] {
   return answers.machines.flatMap(({ id, task }) => {
     if (task?.type !== 'drain' || task.state !== 'draining') return [];
     const drain = answers.drains.find(({ machine }) => machine === id);
@@ -88,7 +88,7 @@ export function drainSteps(answers: ClusterResponses): OperationStep[] {
 }
 
 function* drains(answers: ClusterResponses): Generator<Work> {
-  const steps = drainSteps(answers);
+  const steps = drainCardItems(answers);
   if (steps.length > 0) yield { title: 'Drain', counts: pluralize(steps.length, 'machine'), steps };
 }
 

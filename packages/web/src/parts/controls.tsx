@@ -1,7 +1,7 @@
 import type { ComponentChild } from 'preact';
 import { useState } from 'preact/hooks';
 import { formatNumber } from '../model/text.ts';
-import { getUrlParam, setParam } from './url-hash.ts';
+import { getUrlParam, setUrlParam } from './url-hash.ts';
 
 /** A search field whose text is stored in the URL parameter `name`. */
 export function SearchField({ name, label, hint }: { name: string; label: string; hint: string }) {
@@ -13,7 +13,7 @@ export function SearchField({ name, label, hint }: { name: string; label: string
         placeholder={hint}
         spellcheck={false}
         value={getUrlParam(name)}
-        onInput={(event) => setParam(name, event.currentTarget.value)}
+        onInput={(event) => setUrlParam(name, event.currentTarget.value)}
       />
     </label>
   );
@@ -29,7 +29,7 @@ export function FilterButtons({ lists }: { lists: ReadonlyMap<string, readonly u
       {[...lists].map(([name, { length }]) => (
         <button
           aria-pressed={selectedFilter() === name}
-          onClick={() => setParam('show', name === 'all' ? '' : name)}
+          onClick={() => setUrlParam('show', name === 'all' ? '' : name)}
         >
           {name} <small>{formatNumber(length)}</small>
         </button>

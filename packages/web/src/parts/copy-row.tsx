@@ -1,13 +1,13 @@
 import type { Copy } from '../model/cluster.ts';
-import { isProblem } from '../model/status.ts';
-import type { Status } from '../model/status.ts';
+import { isProblemStatus } from '../model/status.ts';
+import type { DisplayStatus } from '../model/status.ts';
 import { Age, LinkedText, StatusIcon, Text } from './text.tsx';
 
 /** Shows systemd's state of a copy, with its time and reason. */
 export function CopyState({ of: { state, status, reason } }: { of: Copy }) {
   if (state === null)
     return (
-      <span class={isProblem(status) ? 'problem' : 'quiet'}>
+      <span class={isProblemStatus(status) ? 'problem' : 'quiet'}>
         <LinkedText of={reason ?? 'its machine has not reported yet'} />
       </span>
     );
@@ -17,7 +17,7 @@ export function CopyState({ of: { state, status, reason } }: { of: Copy }) {
       <Text of={activeState === subState ? activeState : `${activeState} (${subState})`} /> for{' '}
       <Age since={since} />
       {reason && (
-        <span class={isProblem(status) ? 'why problem' : 'why'}>
+        <span class={isProblemStatus(status) ? 'why problem' : 'why'}>
           <LinkedText of={reason} />
         </span>
       )}
@@ -26,7 +26,7 @@ export function CopyState({ of: { state, status, reason } }: { of: Copy }) {
 }
 
 /** The status icon and the name at the start of a row, as a link. */
-export function RowLink(props: { status: Status; name: string; href: string | undefined }) {
+export function RowLink(props: { status: DisplayStatus; name: string; href: string | undefined }) {
   return (
     <a class="name" href={props.href}>
       <StatusIcon of={props.status} />

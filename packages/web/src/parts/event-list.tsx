@@ -1,12 +1,12 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { maxEventLogEntries } from '../live/event-log.ts';
 import { groupEventsIntoLines } from '../model/events.ts';
-import type { EventEntry, EventLine } from '../model/events.ts';
+import type { EventEntry, GroupedEventLine } from '../model/events.ts';
 import { formatNumber, formatTimeOfDay } from '../model/text.ts';
 import { usePage } from './hooks.ts';
 import { ErrorMessage, LinkedText } from './text.tsx';
 
-export function EventLines({ lines }: { lines: readonly EventLine[] }) {
+export function EventLines({ lines }: { lines: readonly GroupedEventLine[] }) {
   return (
     <ol class="events">
       {lines.map(({ entry: { id, time, kind }, text }) => (

@@ -1,7 +1,7 @@
 import { useLayoutEffect, useState } from 'preact/hooks';
 import { loadFromStorage, saveToStorage } from '../live/storage.ts';
 import { showShortcutsDialog } from './keys.tsx';
-import { getUrlParam, parseUrlHash, searchHref, setParam } from './url-hash.ts';
+import { getUrlParam, parseUrlHash, searchHref, setUrlParam } from './url-hash.ts';
 
 const tabs = [
   ['', 'Now'],
@@ -37,7 +37,7 @@ export function Header(props: { contact: keyof typeof marks; hasRoutes: boolean 
         onFocus={(event) => event.currentTarget.select()}
         onInput={({ currentTarget: { value } }) =>
           parseUrlHash().view === 'units'
-            ? setParam('q', value)
+            ? setUrlParam('q', value)
             : location.assign(searchHref(value))
         }
       />

@@ -2,14 +2,14 @@ import { createContext } from 'preact';
 import { useContext, useEffect, useState } from 'preact/hooks';
 import type { EventLog } from '../live/event-log.ts';
 import { messageOf, requestJson } from '../live/requests.ts';
-import type { UserRights } from '../live/requests.ts';
-import { sleep, whileVisible } from '../live/waiting.ts';
+import type { UserPermissions } from '../live/requests.ts';
+import { sleep, whileTabVisible } from '../live/waiting.ts';
 import type { Cluster } from '../model/cluster.ts';
 
 interface Page {
   readonly cluster: Cluster;
   readonly log: EventLog;
-  readonly rights: UserRights;
+  readonly rights: UserPermissions;
 }
 
 export const PageContext = createContext<Page | null>(null);
@@ -29,7 +29,7 @@ export function usePolling<T>(
   const [answer, setAnswer] = useState<{ value?: T; problem?: string }>({});
   useEffect(
     () =>
-      whileVisible(async (signal) => {
+      whileTabVisible(async (signal) => {
         while (!signal.aborted) {
           const next = await read(signal).then(
             (value) => ({ value }),
@@ -49,7 +49,7 @@ export function usePolledJson<T>(path: string, key: string, everyMs: number) {
   return usePolling(() => requestJson<T>(path), key, everyMs);
 }
 
-export function useRightsOnUnit(unit: string | undefined): UserRights {
+export function useRightsOnUnit(unit: string | undefined): UserPermissions {
   const { cluster, rights } = usePage();
   const owner = cluster.units.get(unit ?? '')?.body.project;
   const applies = rights.project === undefined || rights.project === owner;

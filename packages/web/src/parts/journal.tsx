@@ -2,7 +2,7 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { readJournal } from '../live/journal.ts';
 import type { JournalSource } from '../live/journal.ts';
 import { messageOf } from '../live/requests.ts';
-import { sleep, whileVisible } from '../live/waiting.ts';
+import { sleep, whileTabVisible } from '../live/waiting.ts';
 import type { JournalLine } from '../model/journal-line.ts';
 import { containsAllWords, formatTimeOfDay, splitSearchWords } from '../model/text.ts';
 import { ErrorMessage, Text } from './text.tsx';
@@ -16,7 +16,7 @@ const drawMs = 150;
 type NumberedLine = JournalLine & { readonly key: number };
 
 /** Follows a journal. It scrolls with new lines, unless somebody has scrolled up. */
-export function Journal({ source, filter }: { source: JournalSource; filter: string }) {
+export function JournalViewer({ source, filter }: { source: JournalSource; filter: string }) {
   const { lines, problem } = useJournal(source);
   const box = useRef<HTMLDivElement>(null);
   const isAtEnd = useRef(true);
@@ -75,7 +75,7 @@ function useJournal(source: JournalSource) {
   };
   useEffect(
     () =>
-      whileVisible(async (signal) => {
+      whileTabVisible(async (signal) => {
         while (!signal.aborted) {
           const why = await follow(signal).then(() => 'it has ended', messageOf);
           if (!signal.aborted) setProblem(`The journal cannot be followed: ${why}. Trying again.`);

@@ -3,10 +3,10 @@ import { useState } from 'preact/hooks';
 import { groupBy } from '@muster/core/browser';
 import { machineBadge } from '../model/cluster.ts';
 import type { Copy, Machine } from '../model/cluster.ts';
-import { isProblem, statusLabel } from '../model/status.ts';
-import type { Status } from '../model/status.ts';
+import { isProblemStatus, statusLabel } from '../model/status.ts';
+import type { DisplayStatus } from '../model/status.ts';
 import {
-  instanceOf,
+  instanceNameOf,
   isTemplate,
   joinWithDots,
   naturalOrder,
@@ -71,7 +71,7 @@ export function MachineUnitNames(props: Props) {
             <span class={members.some(({ unit }) => isLit(props, unit)) ? '' : 'dim'}>
               {shortUnitName(group)}
             </span>
-            {members.map((copy) => link(copy, instanceOf(copy.unit)))}
+            {members.map((copy) => link(copy, instanceNameOf(copy.unit)))}
           </p>
         ) : (
           <p key={group}>{link(members[0], shortUnitName(group))}</p>
@@ -82,7 +82,7 @@ export function MachineUnitNames(props: Props) {
 }
 
 /** SVG paths within a box of 10 by 10. The marks in base.css have the same shapes. */
-const shapes: Readonly<Record<Status, string>> = {
+const shapes: Readonly<Record<DisplayStatus, string>> = {
   up: 'm1 1h8v8h-8z',
   idle: 'm1 4h8v2h-8z',
   changing: 'm1 1h8v8h-8zm2 2v4h4v-4z',
@@ -93,7 +93,7 @@ const shapes: Readonly<Record<Status, string>> = {
 };
 
 /** Draws a machine's units as squares, with one SVG path per status to keep the DOM small. */
-export function MachineSquares({ columns, ...props }: Props & { columns: number }) {
+export function UnitStatusSquares({ columns, ...props }: Props & { columns: number }) {
   const { copies } = props.machine;
   const [pointed, setPointed] = useState<Copy>();
   const paths = new Map<string, string>();
@@ -136,7 +136,7 @@ export function MachineSquares({ columns, ...props }: Props & { columns: number 
 
 export function MachineCell(props: Props) {
   const { id, name, body, copies } = props.machine;
-  const wrong = copies.filter(({ status }) => isProblem(status)).length;
+  const wrong = copies.filter(({ status }) => isProblemStatus(status)).length;
   const share = body?.promised
     ? Math.round((100 * body.promised.memoryBytes) / (body.capacity.memoryBytes || 1))
     : 0;

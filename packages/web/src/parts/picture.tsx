@@ -5,7 +5,7 @@ import { statusesWorstFirst, statusLabel } from '../model/status.ts';
 import { formatNumber, splitSearchWords } from '../model/text.ts';
 import { operationsInProgress } from '../model/under-way.ts';
 import { usePage } from './hooks.ts';
-import { MachineCell, MachineSquares, MachineUnitNames } from './machine-tiles.tsx';
+import { MachineCell, UnitStatusSquares, MachineUnitNames } from './machine-tiles.tsx';
 import { StatusIcon, Text } from './text.tsx';
 
 /** The height of the legend, and the least space reserved above the picture, in pixels. */
@@ -41,7 +41,7 @@ export function ClusterMap({ light }: { light: string }) {
       const props = { machine, words };
       if (density === 'names') return <MachineUnitNames key={machine.id} {...props} />;
       if (density === 'cells') return <MachineCell key={machine.id} {...props} />;
-      return <MachineSquares key={machine.id} {...props} columns={columns} />;
+      return <UnitStatusSquares key={machine.id} {...props} columns={columns} />;
     };
     return (
       <div

@@ -1,7 +1,7 @@
-import type { OperationStep } from '../model/under-way.ts';
+import type { InProgressItem } from '../model/under-way.ts';
 import { Age, LinkedText } from './text.tsx';
 
-export function OperationStepCard({ step }: { step: OperationStep }) {
+export function InProgressCard({ step }: { step: InProgressItem }) {
   const { subject, state, since, why, progress, isWaiting } = step;
   return (
     <div class={isWaiting ? 'step waiting' : 'step'} data-row>

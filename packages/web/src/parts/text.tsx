@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
 import { statusLabel } from '../model/status.ts';
-import type { Status } from '../model/status.ts';
+import type { DisplayStatus } from '../model/status.ts';
 import { formatDuration, isTemplate, sanitizeText, shortUnitName } from '../model/text.ts';
 import { usePage } from './hooks.ts';
 import { machineHref, unitOrTemplateHref } from './url-hash.ts';
@@ -36,7 +36,7 @@ export function LinkedText({ of }: { of: string }) {
 }
 
 /** The icon of a status. Each has its own shape, so that it does not depend on colour. */
-export function StatusIcon({ of }: { of: Status }) {
+export function StatusIcon({ of }: { of: DisplayStatus }) {
   return <i class={`mark ${of}`} role="img" aria-label={statusLabel(of)} />;
 }
 

@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { UnitRequest, UnitsWrittenBody } from '@muster/protocol';
+import type { UnitWriteRequest, UnitsWrittenBody } from '@muster/protocol';
 import { messageOf, requestJson } from '../live/requests.ts';
 import type { Unit } from '../model/cluster.ts';
 import { formatTimeOfDay, pluralize } from '../model/text.ts';
@@ -7,7 +7,7 @@ import { ErrorMessage } from './text.tsx';
 
 type Verb = 'Restart' | 'Start' | 'Stop';
 
-const changes: Readonly<Record<Verb, Omit<UnitRequest, 'name'>>> = {
+const changes: Readonly<Record<Verb, Omit<UnitWriteRequest, 'name'>>> = {
   Restart: { restart: true },
   Start: { desiredState: 'launched', startFailed: true },
   Stop: { desiredState: 'loaded' },

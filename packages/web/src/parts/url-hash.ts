@@ -12,7 +12,7 @@ export function parseUrlHash(): { view: string; name: string; query: URLSearchPa
 export const getUrlParam = (name: string): string => parseUrlHash().query.get(name) ?? '';
 
 /** Changes a filter of this view, without a new entry in the browser's history. */
-export function setParam(name: string, value: string): void {
+export function setUrlParam(name: string, value: string): void {
   const { query } = parseUrlHash();
   if (value === '') query.delete(name);
   else query.set(name, value);

@@ -15,12 +15,12 @@ import {
   encodePlacement,
   encodeUnit,
 } from '../../../registry/src/records/codec.ts';
-import { keysOf } from '../../../registry/src/records/keys.ts';
+import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import { encodeLeader } from '../../../registry/src/records/leader-codec.ts';
 import { encodeMaintenance } from '../../../registry/src/records/maintenance-codec.ts';
 import { encodeUpdateGroup } from '../../../registry/src/records/update-codec.ts';
 
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 const regions = ['ams', 'dub', 'fra'];
 const services = ['api', 'cache', 'ledger', 'mailer', 'search', 'thumbs', 'web'];
 const digest = (text: string): string =>

@@ -8,7 +8,7 @@ import { FilterButtons, SearchField, selectedFilter } from '../parts/controls.ts
 import { EventList } from '../parts/event-list.tsx';
 import { usePage } from '../parts/hooks.ts';
 import { EventsPerMinuteChart, minuteLabel } from '../parts/minute-bars.tsx';
-import { getUrlParam, setParam } from '../parts/url-hash.ts';
+import { getUrlParam, setUrlParam } from '../parts/url-hash.ts';
 
 export function EventsView() {
   const { cluster, log } = usePage();
@@ -34,12 +34,12 @@ export function EventsView() {
       <EventsPerMinuteChart
         entries={ofHour.get(selectedFilter()) ?? []}
         chosen={minute}
-        onChoose={(next) => setParam('minute', next === minute ? '' : String(next))}
+        onChoose={(next) => setUrlParam('minute', next === minute ? '' : String(next))}
       />
       <div class="tools">
         <FilterButtons lists={lists} />
         {minute > 0 && (
-          <button aria-pressed title="Show all minutes" onClick={() => setParam('minute', '')}>
+          <button aria-pressed title="Show all minutes" onClick={() => setUrlParam('minute', '')}>
             {minuteLabel(minute)} ×
           </button>
         )}

@@ -11,12 +11,12 @@ import {
   pluralize,
   shortUnitName,
 } from '../model/text.ts';
-import { drainSteps, osUpdateStep } from '../model/under-way.ts';
+import { drainCardItems, osUpdateCardItem } from '../model/under-way.ts';
 import { ShowMoreList } from '../parts/controls.tsx';
 import { CopyRow } from '../parts/copy-row.tsx';
 import { EventList } from '../parts/event-list.tsx';
 import { usePage, usePolledJson } from '../parts/hooks.ts';
-import { OperationStepCard } from '../parts/step-card.tsx';
+import { InProgressCard } from '../parts/step-card.tsx';
 import { ErrorMessage, Text } from '../parts/text.tsx';
 import { unitHref } from '../parts/url-hash.ts';
 import { ResourceUsageTable } from '../parts/usage-table.tsx';
@@ -83,10 +83,10 @@ export function MachineView({ id }: { id: string }) {
 }
 
 function Maintenance({ machine: { id, body, update } }: { machine: Machine }) {
-  const steps = drainSteps(usePage().cluster.answers).filter(({ subject }) => subject === id);
+  const steps = drainCardItems(usePage().cluster.answers).filter(({ subject }) => subject === id);
   if (update?.state === 'waiting')
-    steps.push({ ...osUpdateStep(update), state: 'waits for a reboot' });
-  else if (update?.task === 'reboot') steps.push(osUpdateStep(update));
+    steps.push({ ...osUpdateCardItem(update), state: 'waits for a reboot' });
+  else if (update?.task === 'reboot') steps.push(osUpdateCardItem(update));
   const { task, cordon, awaySince } = body ?? {};
   if (task?.state === 'drained')
     steps.push({ subject: id, state: `was drained by ${task.origin.by}`, since: task.since });
@@ -101,7 +101,7 @@ function Maintenance({ machine: { id, body, update } }: { machine: Machine }) {
   return (
     <div class="steps">
       {steps.map((step) => (
-        <OperationStepCard step={step} />
+        <InProgressCard step={step} />
       ))}
     </div>
   );

@@ -4,7 +4,7 @@ import type { CausesBody } from '@muster/protocol';
 import { fetchLastLogLine } from '../live/journal.ts';
 import type { Cluster } from '../model/cluster.ts';
 import { epochMinuteOf, groupEventsIntoLines } from '../model/events.ts';
-import type { Status } from '../model/status.ts';
+import type { DisplayStatus } from '../model/status.ts';
 import { formatNumber, joinWithDots, pluralize } from '../model/text.ts';
 import { operationsInProgress } from '../model/under-way.ts';
 import { SearchField, ShowMoreList } from '../parts/controls.tsx';
@@ -12,7 +12,7 @@ import { EventLines } from '../parts/event-list.tsx';
 import { usePage, usePolling, useRightsOnUnit } from '../parts/hooks.ts';
 import { EventsPerMinuteChart } from '../parts/minute-bars.tsx';
 import { ClusterMap } from '../parts/picture.tsx';
-import { OperationStepCard } from '../parts/step-card.tsx';
+import { InProgressCard } from '../parts/step-card.tsx';
 import { Age, LinkedText, StatusIcon, Text } from '../parts/text.tsx';
 import { getUrlParam } from '../parts/url-hash.ts';
 
@@ -64,7 +64,7 @@ function summaryOf({ answers, copies, machines }: Cluster): string {
 }
 
 /** The icon for each cause code. All other causes get the `failed` icon. */
-const marks: Readonly<Record<string, Status>> = {
+const marks: Readonly<Record<string, DisplayStatus>> = {
   'unit-flapping': 'flapping',
   'unit-ended': 'ended',
   'unit-unknown': 'ended',
@@ -124,7 +124,7 @@ function UnderWay() {
           </h3>
           <div class="steps">
             <ShowMoreList items={steps} first={8}>
-              {(step) => <OperationStepCard key={step.subject} step={step} />}
+              {(step) => <InProgressCard key={step.subject} step={step} />}
             </ShowMoreList>
           </div>
         </div>

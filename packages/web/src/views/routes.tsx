@@ -2,8 +2,13 @@ import { useRef, useState } from 'preact/hooks';
 import { shortList } from '@muster/core/browser';
 import type { RoutesBody } from '@muster/protocol';
 import { machineName } from '../model/cluster.ts';
-import { isProblem, problemsFirst, statusByProxyState, statusOfRoute } from '../model/status.ts';
-import type { Route, Status } from '../model/status.ts';
+import {
+  isProblemStatus,
+  problemsFirst,
+  statusByProxyState,
+  statusOfRoute,
+} from '../model/status.ts';
+import type { Route, DisplayStatus } from '../model/status.ts';
 import {
   containsAllWords,
   joinWithDots,
@@ -67,7 +72,12 @@ function AllRoutes() {
   );
 }
 
-function RouteRow(props: { route: Route; status: Status; entries: number; startsOpen: boolean }) {
+function RouteRow(props: {
+  route: Route;
+  status: DisplayStatus;
+  entries: number;
+  startsOpen: boolean;
+}) {
   const { name, units, up, wanted, copies, servedBy, certificate } = props.route;
   const [isOpen, setOpen] = useState(props.startsOpen);
   return (
@@ -109,7 +119,7 @@ function RouteCopy({ of }: { of: Route['copies'][number] }) {
   const copies = usePage().cluster.units.get(unit)?.copies;
   const own = copies?.find((copy) => copy.machine === machine)?.status ?? 'changing';
   const mark = isUp ? 'up' : 'changing';
-  const status = isProblem(own) ? own : mark;
+  const status = isProblemStatus(own) ? own : mark;
   return (
     <div class="row" data-row>
       <RowLink status={status} name={shortUnitName(unit)} href={unitHref(unit, machine)} />

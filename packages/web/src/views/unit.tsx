@@ -6,7 +6,7 @@ import { machineName } from '../model/cluster.ts';
 import type { Copy, Unit } from '../model/cluster.ts';
 import { problemsFirst } from '../model/status.ts';
 import {
-  instanceOf,
+  instanceNameOf,
   isTemplate,
   joinWithDots,
   naturalOrder,
@@ -17,10 +17,10 @@ import { SearchField, ShowMoreList } from '../parts/controls.tsx';
 import { CopyRow } from '../parts/copy-row.tsx';
 import { EventList } from '../parts/event-list.tsx';
 import { usePage, usePolledJson, useRightsOnUnit } from '../parts/hooks.ts';
-import { Journal } from '../parts/journal.tsx';
+import { JournalViewer } from '../parts/journal.tsx';
 import { ErrorMessage, LinkedText, Text } from '../parts/text.tsx';
 import { UnitButtons } from '../parts/unit-buttons.tsx';
-import { getUrlParam, machineHref, setParam } from '../parts/url-hash.ts';
+import { getUrlParam, machineHref, setUrlParam } from '../parts/url-hash.ts';
 import { ResourceUsageTable } from '../parts/usage-table.tsx';
 
 const wishes = { launched: 'meant to run', loaded: 'loaded, not started', inactive: 'only stored' };
@@ -79,7 +79,7 @@ export function UnitView({ name }: { name: string }) {
 function summaryOf({ body }: Unit): string {
   const { name, description, desiredState, isGlobal, project, origin } = body;
   return joinWithDots(
-    description && sanitizeText(description, 200).replace(/%i/gi, instanceOf(name)),
+    description && sanitizeText(description, 200).replace(/%i/gi, instanceNameOf(name)),
     wishes[desiredState],
     isGlobal && 'global',
     project && `project ${project}`,
@@ -104,7 +104,7 @@ function JournalSection({ unit, copies }: { unit: string; copies: readonly Copy[
           <select
             aria-label="Machine"
             value={machine}
-            onChange={(event) => setParam('machine', event.currentTarget.value)}
+            onChange={(event) => setUrlParam('machine', event.currentTarget.value)}
           >
             {machines.map((id) => (
               <option key={id} value={id}>
@@ -115,7 +115,7 @@ function JournalSection({ unit, copies }: { unit: string; copies: readonly Copy[
         )}
         <SearchField name="filter" label="Filter" hint="words in a line" />
       </div>
-      <Journal key={machine} source={{ unit, machine }} filter={getUrlParam('filter')} />
+      <JournalViewer key={machine} source={{ unit, machine }} filter={getUrlParam('filter')} />
     </section>
   );
 }

@@ -4,17 +4,17 @@ import type { NonEmptyArray } from '@muster/core/browser';
 import { machineBadge, machineName } from '../model/cluster.ts';
 import type { Cluster, Unit } from '../model/cluster.ts';
 import {
-  isProblem,
+  isProblemStatus,
   problemsFirst,
   statusesWorstFirst,
   statusLabel,
   worseStatus,
 } from '../model/status.ts';
-import type { Status } from '../model/status.ts';
+import type { DisplayStatus } from '../model/status.ts';
 import {
   containsAllWords,
   formatNumber,
-  instanceOf,
+  instanceNameOf,
   isTemplate,
   joinWithDots,
   naturalOrder,
@@ -32,7 +32,7 @@ import { getUrlParam, machineHref, unitHref } from '../parts/url-hash.ts';
 interface Group {
   readonly name: string;
   readonly units: NonEmptyArray<Unit>;
-  readonly status: Status;
+  readonly status: DisplayStatus;
 }
 
 export function UnitsView() {
@@ -83,7 +83,7 @@ function search(cluster: Cluster, words: readonly string[]): Map<string, Unit[]>
       !inUse.has(unit.body.name) && (words.length === 0 || containsAllWords(textOf(unit), words)),
   );
   const byFilter = groupBy(found, ({ status }) =>
-    isProblem(status) ? 'wrong' : statusLabel(status),
+    isProblemStatus(status) ? 'wrong' : statusLabel(status),
   );
   const filters = ['wrong', 'changing', 'up', 'not running'];
   return new Map([
@@ -146,7 +146,7 @@ function UnitRow({ unit: { body, copies, status } }: { unit: Unit }) {
       <LinkedText
         of={copies.length > 1 ? pluralize(copies.length, 'machine') : (first?.machine ?? '')}
       />
-      <Text of={body.description?.replace(/%i/gi, instanceOf(body.name)) ?? ''} limit={120} />
+      <Text of={body.description?.replace(/%i/gi, instanceNameOf(body.name)) ?? ''} limit={120} />
     </div>
   );
 }
@@ -183,7 +183,7 @@ function GroupRow({ group, startsOpen }: { group: Group; startsOpen: boolean }) 
   );
 }
 
-function StatusBar({ of }: { of: readonly { readonly status: Status }[] }) {
+function StatusBar({ of }: { of: readonly { readonly status: DisplayStatus }[] }) {
   const groups = groupBy(of, ({ status }) => status);
   const parts = statusesWorstFirst
     .map((status) => ({ status, size: groups.get(status)?.length ?? 0 }))

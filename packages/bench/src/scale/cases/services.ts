@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { selectedFiles } from '@muster/core/files';
-import { packFiles } from '@muster/files';
+import { gzipFileStream } from '@muster/files';
 import { waitFor } from '@muster/lab/lab';
 import type { Row } from '../../row.ts';
 import { program, programTree } from '../member-parts.ts';
@@ -29,7 +29,7 @@ export async function servicesRows(cluster: SimulatedCluster, count: number): Pr
   const { api } = cluster.leader;
   await cluster.announceProgram();
   const selection = await api.missingFiles(programTree);
-  const chunks = packFiles(selectedFiles(programTree, selection), () => [program]);
+  const chunks = gzipFileStream(selectedFiles(programTree, selection), () => [program]);
   await api.putTree(programTree, { selection, chunks });
   const units = Array.from({ length: count }, (_, i) => {
     const service = Math.floor(i / instances);

@@ -2,23 +2,26 @@ import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import type { IdentityBody } from '@muster/protocol';
 import { describeRole } from '@muster/trust';
-import { OperationError } from '../../args/errors.ts';
+import { CommandFailedError } from '../../args/errors.ts';
 import { throwUpgradeHint } from '../../connection/api-errors.ts';
-import type { Context } from '../../connection/context.ts';
-import { machineArgHelp, machinesNamed, matchesMachine } from '../../connection/find-machine.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { machineArgHelp, machinesWithName, matchesMachine } from '../../connection/find-machine.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
-import { formatOption, printData } from '../../output/print-data.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 import { formatTable } from '../../output/table.ts';
 import { formatLocalDate } from '../../output/time-text.ts';
 
-export function addCertificateCommand(program: Command, { terminal, connect }: Context): void {
+export function addCertificateCommand(
+  program: Command,
+  { terminal, connect }: CommandContext,
+): void {
   const certificate = program.command('certificate').description('list or revoke certificates');
   certificate
     .command('list')
     .description('list the people, programs and machines that have certificates')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async ({ output }: OutputOptions) => {
       const { certificates } = await connect().certificates().catch(throwUpgradeHint);
       if (output !== 'text') return printData(terminal, output, certificates);
@@ -30,7 +33,7 @@ export function addCertificateCommand(program: Command, { terminal, connect }: C
     .description('revoke the access of a person, program or machine')
     .argument('<name>', `a name, or a machine: ${machineArgHelp}`)
     .addOption(yesOption())
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async (text: string, options: ConfirmOptions & OutputOptions) => {
       const client = connect();
       const { name, role, hostname } = await findHolder(client, text);
@@ -68,7 +71,7 @@ async function findHolder(client: ApiClient, text: string): Promise<IdentityBody
   const { certificates } = await client.certificates().catch(throwUpgradeHint);
   const named = certificates.find(({ name }) => name === text);
   if (named !== undefined) return named;
-  const ids = (await machinesNamed(client, text)).map(({ id }) => id);
+  const ids = (await machinesWithName(client, text)).map(({ id }) => id);
   const machines = certificates.filter(
     ({ name: id, hostname }) =>
       hostname !== null &&
@@ -76,7 +79,7 @@ async function findHolder(client: ApiClient, text: string): Promise<IdentityBody
   );
   const [only, ...others] = machines;
   if (only !== undefined && others.length === 0) return only;
-  throw new OperationError(
+  throw new CommandFailedError(
     only === undefined
       ? `${JSON.stringify(text)} has no certificate: see "musterctl certificate list", and "token list" for tokens`
       : `several machines are "${text}": ${machines.map(({ name }) => name).join(', ')}`,

@@ -1,16 +1,16 @@
 import type { Command } from 'commander';
 import { certificateExpiryOf } from '@muster/trust';
-import { OperationError, UsageError } from '../../args/errors.ts';
-import type { Context } from '../../connection/context.ts';
+import { CommandFailedError, UsageError } from '../../args/errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { localApiSocket } from '../../connection/endpoint-option.ts';
 import {
-  clusterNames,
+  savedClusterNames,
   readLogin,
   selectCluster,
   selectedCluster,
 } from '../../connection/logins.ts';
 import { escapeControls } from '../../output/plain-text.ts';
-import { formatOption, printData } from '../../output/print-data.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 import { formatTable } from '../../output/table.ts';
 import { formatLocalDate } from '../../output/time-text.ts';
@@ -24,17 +24,17 @@ interface Row {
   readonly servers: readonly string[];
 }
 
-export function addContextCommand(program: Command, context: Context): void {
+export function addClusterContextCommand(program: Command, context: CommandContext): void {
   program
     .command('context')
     .description('list the clusters that you are logged in to, or select one')
     .argument('[cluster]', 'name of a cluster')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async (cluster: string | undefined, { output }: OutputOptions) => {
       const { terminal, environment } = context;
-      const names = clusterNames(environment);
+      const names = savedClusterNames(environment);
       if (cluster !== undefined && !names.includes(cluster)) {
-        throw new OperationError(
+        throw new CommandFailedError(
           `you are not logged in to a cluster ${JSON.stringify(cluster)}: see "musterctl context"`,
         );
       }
@@ -51,7 +51,7 @@ export function addContextCommand(program: Command, context: Context): void {
 }
 
 /** Returns null after a warning if the login is damaged, so that the others are still listed. */
-function readRow(cluster: string, { environment, terminal }: Context): Row | null {
+function readRow(cluster: string, { environment, terminal }: CommandContext): Row | null {
   try {
     const { tls, servers } = readLogin(cluster, environment);
     const { subject } = new (process.getBuiltinModule('node:crypto').X509Certificate)(tls.cert);

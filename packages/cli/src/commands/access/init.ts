@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import type { InitRequest } from '@muster/core';
-import type { Context } from '../../connection/context.ts';
-import { runSetup } from '../../connection/run-setup.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { spawnMusterdSetup } from '../../connection/run-setup.ts';
 
-export function addInitCommand(program: Command, context: Context): void {
+export function addInitCommand(program: Command, context: CommandContext): void {
   program
     .command('init')
     .description('make this machine a cluster')
@@ -13,6 +13,6 @@ export function addInitCommand(program: Command, context: Context): void {
     .option('--etcd-cert <file>', "this machine's certificate for that etcd (PEM)")
     .option('--etcd-key <file>', 'the key of that certificate (PEM)')
     .action((options: Omit<InitRequest, 'verb'>, command: Command) =>
-      runSetup(context, command, { ...options, verb: 'init' }),
+      spawnMusterdSetup(context, command, { ...options, verb: 'init' }),
     );
 }

@@ -2,9 +2,9 @@ import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import { parseTimeSpan } from '@muster/core';
 import type { InitRequest } from '@muster/core';
-import { readToken } from '../../args/read-secret.ts';
-import type { Context } from '../../connection/context.ts';
-import { runSetup } from '../../connection/run-setup.ts';
+import { readTokenArgument } from '../../args/read-secret.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { spawnMusterdSetup } from '../../connection/run-setup.ts';
 import { yesOption } from '../../output/confirm.ts';
 
 interface Options extends Omit<InitRequest, 'verb' | 'etcd'> {
@@ -12,7 +12,7 @@ interface Options extends Omit<InitRequest, 'verb' | 'etcd'> {
   readonly wait?: number;
 }
 
-export function addJoinCommand(program: Command, context: Context): void {
+export function addJoinCommand(program: Command, context: CommandContext): void {
   program
     .command('join')
     .description('add this machine to a cluster, or bring it back')
@@ -30,11 +30,11 @@ export function addJoinCommand(program: Command, context: Context): void {
     .action(
       async (servers: string, token: string | undefined, options: Options, command: Command) => {
         const { wait = 0, ...rest } = options;
-        await runSetup(context, command, {
+        await spawnMusterdSetup(context, command, {
           ...rest,
           verb: 'join',
           servers: servers.split(','),
-          token: token === undefined ? null : await readToken(token),
+          token: token === undefined ? null : await readTokenArgument(token),
           waitMs: wait,
         });
       },

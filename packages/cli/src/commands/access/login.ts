@@ -8,16 +8,16 @@ import {
   WrongClusterError,
 } from '@muster/client';
 import { InvalidInputError } from '@muster/core';
-import { createKey, parseToken, describeRole } from '@muster/trust';
-import { OperationError, UsageError } from '../../args/errors.ts';
-import { readToken } from '../../args/read-secret.ts';
-import type { Context } from '../../connection/context.ts';
+import { createKey, splitJoinToken, describeRole } from '@muster/trust';
+import { CommandFailedError, UsageError } from '../../args/errors.ts';
+import { readTokenArgument } from '../../args/read-secret.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { localApiSocket } from '../../connection/endpoint-option.ts';
 import {
   assertLoginNotExpired,
   clusterNamePattern,
-  clusterNames,
-  holdsOtherLogin,
+  savedClusterNames,
+  hasOtherClusterKeys,
   loginDirectory,
   readLogin,
   selectCluster,
@@ -35,7 +35,7 @@ interface LoginOptions {
   readonly timeout?: number;
 }
 
-export function addLoginCommand(program: Command, context: Context): void {
+export function addLoginCommand(program: Command, context: CommandContext): void {
   program
     .command('login')
     .description('get a certificate for a cluster, to use it from this computer')
@@ -49,36 +49,39 @@ export function addLoginCommand(program: Command, context: Context): void {
       new Option('--directory <dir>', 'write the files there, for a program').conflicts('name'),
     )
     .action(async (address: string, word: string | undefined, _: unknown, command: Command) => {
-      const token = word === undefined ? null : await readToken(word);
+      const token = word === undefined ? null : await readTokenArgument(word);
       const addresses = address.split(',');
       try {
         if (token === null) await readdress(context, addresses, command.optsWithGlobals());
         else await login(context, { addresses, token }, command.optsWithGlobals());
       } catch (cause) {
         if (cause instanceof InvalidInputError) throw new UsageError(cause.message, { cause });
-        if (cause instanceof WrongClusterError) throw new OperationError(cause.message, { cause });
+        if (cause instanceof WrongClusterError)
+          throw new CommandFailedError(cause.message, { cause });
         throw cause;
       }
     });
 }
 
 async function login(
-  { terminal, environment }: Context,
+  { terminal, environment }: CommandContext,
   { addresses, token }: { readonly addresses: readonly string[]; readonly token: string },
   { directory, name, timeout = 30 }: LoginOptions,
 ): Promise<void> {
-  const { fingerprint } = parseToken(token);
+  const { fingerprint } = splitJoinToken(token);
   const urls = addresses.map(urlOfAddress);
   const place = (cluster: string): string => loginDirectory(cluster, environment);
   const wanted = directory ?? (name === undefined ? null : place(name));
-  if (wanted !== null && holdsOtherLogin(wanted, fingerprint)) {
-    throw new OperationError(`${wanted} has other certificates: remove them, or take another name`);
+  if (wanted !== null && hasOtherClusterKeys(wanted, fingerprint)) {
+    throw new CommandFailedError(
+      `${wanted} has other certificates: remove them, or take another name`,
+    );
   }
   const key = createKey();
   const credentials = await joinCluster({ addresses, token, key, timeoutMs: timeout * 1000 });
   // The server chooses the cluster name, so it may be invalid or clash with an existing login.
   const own = clusterNamePattern.test(credentials.cluster) ? credentials.cluster : 'cluster';
-  const isFree = wanted !== null || !holdsOtherLogin(place(own), fingerprint);
+  const isFree = wanted !== null || !hasOtherClusterKeys(place(own), fingerprint);
   const cluster = name ?? (isFree ? own : `${own}-${fingerprint.slice(0, 8)}`);
   writeLogin(wanted ?? place(cluster), credentials, { key, urls });
   if (directory === undefined) selectCluster(cluster, environment);
@@ -95,13 +98,16 @@ async function login(
 
 /** Updates the server addresses of the named login, or of the first login that they accept. */
 async function readdress(
-  { terminal, environment }: Context,
+  { terminal, environment }: CommandContext,
   addresses: readonly string[],
   { directory, name, cluster }: LoginOptions,
 ): Promise<void> {
   const named = directory === undefined ? (name ?? cluster) : path.resolve(directory);
   const selected = selectedCluster(environment);
-  const all = new Set([...(selected === null ? [] : [selected]), ...clusterNames(environment)]);
+  const all = new Set([
+    ...(selected === null ? [] : [selected]),
+    ...savedClusterNames(environment),
+  ]);
   const candidates = named === undefined ? [...all] : [named];
   if (candidates.length === 0) {
     throw new UsageError('the first login needs a token: "musterctl token create" makes one');

@@ -2,14 +2,14 @@ import { Argument, InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import { accessRoles, InvalidInputError, isMachineRole, parseTimeSpan } from '@muster/core';
 import type { AccessRole } from '@muster/core';
-import type { TokenBody } from '@muster/protocol';
+import type { TokenInfoBody } from '@muster/protocol';
 import { apiPort, idOfToken, describeRole } from '@muster/trust';
 import { UsageError } from '../../args/errors.ts';
 import { parseProjectName } from '../../args/option-values.ts';
 import { throwUpgradeHint } from '../../connection/api-errors.ts';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { shellQuote } from '../../connection/ssh-arguments.ts';
-import { formatOption, printData } from '../../output/print-data.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 import { formatTable } from '../../output/table.ts';
 import { formatLocalDateTime } from '../../output/time-text.ts';
@@ -20,7 +20,7 @@ interface CreateOptions extends OutputOptions {
   readonly valid?: number;
 }
 
-export function addTokenCommand(program: Command, context: Context): void {
+export function addTokenCommand(program: Command, context: CommandContext): void {
   const { terminal, connect } = context;
   const token = program.command('token').description('manage tokens for join and login');
   token
@@ -30,14 +30,14 @@ export function addTokenCommand(program: Command, context: Context): void {
     .argument('[name]', 'the name of the admin, deployer or reader')
     .option('--project <name>', 'the project of a deployer', parseProjectName)
     .option('--valid <time>', 'its lifetime, such as 30min or 7d (default: 24h)', parseValid)
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action((role: AccessRole, name: string | undefined, options: CreateOptions) =>
       create(context, options, { role, ...(name === undefined ? {} : { name }) }),
     );
   token
     .command('list')
     .description('list the valid tokens')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async ({ output }: OutputOptions) => {
       const { tokens } = await connect().tokens().catch(throwUpgradeHint);
       if (output !== 'text') return printData(terminal, output, tokens);
@@ -48,7 +48,7 @@ export function addTokenCommand(program: Command, context: Context): void {
     .command('revoke')
     .description('revoke a token')
     .argument('<token>', 'its id, or the whole token')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async (text: string, { output }: OutputOptions) => {
       const revoked = await connect().revokeToken(idIn(text)).catch(throwUpgradeHint);
       if (output !== 'text') return printData(terminal, output, revoked);
@@ -57,7 +57,7 @@ export function addTokenCommand(program: Command, context: Context): void {
 }
 
 async function create(
-  { terminal, connect }: Context,
+  { terminal, connect }: CommandContext,
   { valid, project, output }: CreateOptions,
   wanted: { readonly role: AccessRole; readonly name?: string },
 ): Promise<void> {
@@ -90,7 +90,7 @@ async function create(
   terminal.print(`  musterctl ${verb} ${shellQuote(hosts.join(','))} ${token}`);
 }
 
-function cellsOf({ id, name, expiresAt, createdBy, ...rights }: TokenBody): string[] {
+function cellsOf({ id, name, expiresAt, createdBy, ...rights }: TokenInfoBody): string[] {
   return [id, describeRole(rights), name ?? '-', formatLocalDateTime(expiresAt), createdBy];
 }
 

@@ -1,42 +1,42 @@
 import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
-import type { LossesAcceptedBody } from '@muster/protocol';
-import { OperationError } from '../../args/errors.ts';
-import { assertNotStale } from '../../connection/api-errors.ts';
-import type { Context } from '../../connection/context.ts';
+import type { MachinesDeclaredLostBody } from '@muster/protocol';
+import { CommandFailedError } from '../../args/errors.ts';
+import { assertFreshResponse } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { findAbsentMachines, machineArgHelp } from '../../connection/find-machine.ts';
 import { brakeStatusLines, lostMachineUnitLines } from '../../output/absent-lines.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
-import { formatOption, printData } from '../../output/print-data.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 
 type Options = ConfirmOptions & OutputOptions;
 
-export function addBrakeCommand(program: Command, context: Context): void {
+export function addBrakeCommand(program: Command, context: CommandContext): void {
   const brake = program
     .command('brake')
     .description('show or release the brake, which stops failover when many machines vanish');
   brake
     .command('show', { isDefault: true })
     .description('show whether the brake is on, and which units it holds back')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async ({ output }: OutputOptions) => {
       const body = await context.connect().brake();
       if (output !== 'text') await printData(context.terminal, output, body);
       else for (const line of brakeStatusLines(body, body.absent)) context.terminal.print(line);
-      assertNotStale(context);
+      assertFreshResponse(context);
     });
   brake
     .command('release')
     .description('declare absent machines lost, so that their units start elsewhere')
     .argument('[machine...]', `${machineArgHelp} (default: all that are held back)`)
     .addOption(yesOption())
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action((names: string[], options: Options) => release(context, names, options));
 }
 
-async function release(context: Context, names: string[], options: Options): Promise<void> {
+async function release(context: CommandContext, names: string[], options: Options): Promise<void> {
   const { terminal } = context;
   const client = context.connect();
   const { absent } = await client.brake();
@@ -59,18 +59,18 @@ async function release(context: Context, names: string[], options: Options): Pro
       else terminal.printError(refusalText(each));
     }
   if (refused.length > 0) {
-    throw new OperationError(`${refused.length} of ${results.length} machines are not lost`);
+    throw new CommandFailedError(`${refused.length} of ${results.length} machines are not lost`);
   }
 }
 
-function refusalText({ machine, result }: LossesAcceptedBody['machines'][number]): string {
+function refusalText({ machine, result }: MachinesDeclaredLostBody['machines'][number]): string {
   const why = result === 'present' ? 'it is there' : 'nothing is assigned to it';
   return `Machine ${machine} is not lost: ${why}.`;
 }
 
 /** Returns a printer for messages. They go to standard error if the output is JSON or YAML. */
 export function messagePrinter(
-  { terminal }: Context,
+  { terminal }: CommandContext,
   { output }: OutputOptions,
 ): (line: string) => void {
   return (line) => (output === 'text' ? terminal.print(line) : terminal.printError(line));

@@ -2,37 +2,37 @@ import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import type { CordonBody } from '@muster/protocol';
 import { throwUpgradeHint } from '../../connection/api-errors.ts';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { findMachines, hostnameResolver, machineArgHelp } from '../../connection/find-machine.ts';
-import { formatOption, printData } from '../../output/print-data.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 
-export function addCordonCommand(program: Command, context: Context): void {
+export function addCordonCommand(program: Command, context: CommandContext): void {
   program
     .command('cordon')
     .description('keep new units away from machines')
     .argument('<machine...>', machineArgHelp)
     .option('--reason <text>', 'a reason for others to see')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action((names: string[], options: OutputOptions & { reason?: string }) => {
       const request = options.reason === undefined ? {} : { reason: options.reason };
       return change(context, names, options, (client, machine) => client.cordon(machine, request));
     });
 }
 
-export function addUncordonCommand(program: Command, context: Context): void {
+export function addUncordonCommand(program: Command, context: CommandContext): void {
   program
     .command('uncordon')
     .description('give machines new units again')
     .argument('<machine...>', machineArgHelp)
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action((names: string[], options: OutputOptions) =>
       change(context, names, options, (client, machine) => client.uncordon(machine)),
     );
 }
 
 async function change(
-  { connect, terminal }: Context,
+  { connect, terminal }: CommandContext,
   names: readonly string[],
   { output }: OutputOptions,
   send: (client: ApiClient, machine: string) => Promise<CordonBody>,

@@ -1,18 +1,18 @@
 import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import { firstFewSentences, groupByReason, shortList } from '@muster/core';
-import type { DrainBody } from '@muster/protocol';
-import { OperationError, UsageError } from '../../args/errors.ts';
+import type { DrainProgressBody } from '@muster/protocol';
+import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import { throwUpgradeHint } from '../../connection/api-errors.ts';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { findMachine, hostnameResolver, machineArgHelp } from '../../connection/find-machine.ts';
 import { drainBlockerLines, drainPlanLines } from '../../output/drain-lines.ts';
 import { withMachineLabels } from '../../output/machine-label.ts';
-import { formatOption, printData } from '../../output/print-data.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 import {
   adaptivePollPauseMs,
-  messageIntervalMs,
+  waitMessageIntervalMs,
   pollOperationOrThrow,
 } from '../../progress/poll-operation.ts';
 import type { WaitContext, WaitOptions } from '../../progress/poll-operation.ts';
@@ -24,7 +24,7 @@ interface Options extends OutputOptions, WaitOptions {
   readonly strict?: boolean;
 }
 
-export function addDrainCommand(program: Command, context: Context): void {
+export function addDrainCommand(program: Command, context: CommandContext): void {
   program
     .command('drain')
     .description('move the units of a machine to others, and give it no new ones')
@@ -33,12 +33,12 @@ export function addDrainCommand(program: Command, context: Context): void {
     .option('--force', 'also stop running jobs, and ignore MaxUnavailable=')
     .option('--strict', 'fail if units that are not global keep running there')
     .option('--no-block', 'do not wait for the result')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action((name: string, options: Options) => drain(context, name, options));
 }
 
 async function drain(
-  { connect, terminal }: Context,
+  { connect, terminal }: CommandContext,
   name: string,
   options: Options,
 ): Promise<void> {
@@ -71,7 +71,7 @@ async function drain(
 
 type NameOf = (id: string) => string;
 
-function planLines(plan: DrainBody, nameOf: NameOf, hasColour: boolean): string[] {
+function planLines(plan: DrainProgressBody, nameOf: NameOf, hasColour: boolean): string[] {
   const isHeld = plan.units.some(({ type }) => type === 'held');
   return [
     ...drainPlanLines(plan, nameOf, hasColour),
@@ -81,7 +81,7 @@ function planLines(plan: DrainBody, nameOf: NameOf, hasColour: boolean): string[
 }
 
 /** Formats the result of a drain: how many units have moved, and why others have stayed. */
-function resultLines({ machine, moved, of, units }: DrainBody, nameOf: NameOf): string[] {
+function resultLines({ machine, moved, of, units }: DrainProgressBody, nameOf: NameOf): string[] {
   const name = nameOf(machine);
   const staying = units.flatMap(({ unit, type, reason }) =>
     type === 'stays' ? [{ unit, reason: withMachineLabels(reason ?? '', nameOf) }] : [],
@@ -100,29 +100,29 @@ function resultLines({ machine, moved, of, units }: DrainBody, nameOf: NameOf): 
 }
 
 /** @throws {OperationError} if the drain left movable units behind, as held or failed */
-function throwIfHeld({ machine, units }: DrainBody, nameOf: NameOf): void {
+function throwIfHeld({ machine, units }: DrainProgressBody, nameOf: NameOf): void {
   const left = units.filter(({ type }) => type === 'held' || type === 'failed');
   if (left.length === 0) return;
   const why = firstFewSentences(left, ({ unit, reason }) => `${unit}: ${reason ?? ''}`);
   const isHeld = left.some(({ type }) => type === 'held');
   const hint = isHeld ? `\n\`musterctl drain --force ${nameOf(machine)}\` stops them` : '';
   const text = `not every unit could leave ${nameOf(machine)}:\n  ${why.join('\n  ')}${hint}`;
-  throw new OperationError(withMachineLabels(text, nameOf));
+  throw new CommandFailedError(withMachineLabels(text, nameOf));
 }
 
-function leftRunning(units: DrainBody['units']): string[] {
+function leftRunning(units: DrainProgressBody['units']): string[] {
   return units.filter(({ isLeftRunning }) => isLeftRunning === true).map(({ unit }) => unit);
 }
 
 /** @throws {OperationError} unless it is certain that only global units keep running there */
-function throwIfLeftRunning({ machine, units }: DrainBody, nameOf: NameOf): void {
+function throwIfLeftRunning({ machine, units }: DrainProgressBody, nameOf: NameOf): void {
   if (units.some(({ isLeftRunning }) => isLeftRunning === undefined))
-    throw new OperationError(
+    throw new CommandFailedError(
       'the musterd that answers here is too old to say what keeps running: upgrade it',
     );
   const running = leftRunning(units);
   if (running.length === 0) return;
-  throw new OperationError(
+  throw new CommandFailedError(
     `the drain leaves ${shortList(running)} running on ${nameOf(machine)}: stop that, or make room for it elsewhere`,
   );
 }
@@ -146,7 +146,7 @@ interface Waiting extends WaitContext {
  * @throws {OperationError} if somebody cancels the drain, or on a timeout
  * @throws {InterruptedError}
  */
-function waitForDrain(client: ApiClient, waiting: Waiting): Promise<DrainBody> {
+function waitForDrain(client: ApiClient, waiting: Waiting): Promise<DrainProgressBody> {
   const { machine, revision, timeout, nameOf } = waiting;
   const show = waiting.isQuiet ? null : progressPrinter(waiting);
   const shortUntil = performance.now() + shortDrainMs;
@@ -164,7 +164,7 @@ function waitForDrain(client: ApiClient, waiting: Waiting): Promise<DrainBody> {
       toGo = drain.units.filter(({ type }) => type === 'goes').length;
       if (drain.state === 'drained' || drain.task === 'drain') return drain.state === 'drained';
       const verb = drain.task === null ? 'uncordon' : 'reboot';
-      throw new OperationError(`the drain of ${nameOf(machine)} was ended by \`${verb}\``);
+      throw new CommandFailedError(`the drain of ${nameOf(machine)} was ended by \`${verb}\``);
     },
     timedOut: (drain) => {
       const why = drain?.why == null ? '' : ` (${withMachineLabels(drain.why, nameOf)})`;
@@ -175,7 +175,11 @@ function waitForDrain(client: ApiClient, waiting: Waiting): Promise<DrainBody> {
 }
 
 /** Returns a function that prints a line for each unit that moves, and what the drain waits for. */
-function progressPrinter({ nameOf, terminal, machine }: Waiting): (drain: DrainBody) => void {
+function progressPrinter({
+  nameOf,
+  terminal,
+  machine,
+}: Waiting): (drain: DrainProgressBody) => void {
   const shown = new Set<string>();
   let saidAt = performance.now();
   return ({ units, moved, of, why }) => {
@@ -188,7 +192,7 @@ function progressPrinter({ nameOf, terminal, machine }: Waiting): (drain: DrainB
     const waits = why === null ? '' : `, waiting for ${withMachineLabels(why, nameOf)}`;
     const text = `${nameOf(machine)}: ${moved} of ${of} units have moved${waits}`;
     if (terminal.isLive) return terminal.progress(text);
-    if (why === null || performance.now() - saidAt < messageIntervalMs) return;
+    if (why === null || performance.now() - saidAt < waitMessageIntervalMs) return;
     saidAt = performance.now();
     terminal.printError(text);
   };

@@ -2,14 +2,17 @@ import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
 import type { Command } from 'commander';
-import { unreachable } from '@muster/client';
-import type { Context } from '../../connection/context.ts';
+import { unreachableError } from '@muster/client';
+import type { CommandContext } from '../../connection/context.ts';
 
 /** fleet's default socket path, which a remote fleetctl requests unless told otherwise. */
 const fleetSocket = /^(?:\/var)?\/run\/fleet\.sock$/;
 const musterSocket = '/run/muster/muster.sock';
 
-export function addFdForwardCommand(program: Command, { terminal, programName }: Context): void {
+export function addFdForwardCommand(
+  program: Command,
+  { terminal, programName }: CommandContext,
+): void {
   program
     .command('fd-forward')
     .description('connect standard input and output with a unix socket')
@@ -31,7 +34,7 @@ async function forward(
   write: (piece: Uint8Array) => Promise<void>,
 ): Promise<void> {
   const broken = (cause: unknown): Error =>
-    unreachable({ type: 'unix', shown: socketPath, socketPath }, cause);
+    unreachableError({ type: 'unix', shown: socketPath, socketPath }, cause);
   const socket = connect({ path: socketPath, allowHalfOpen: true });
   // The async iterator also catches socket errors that occur while `write` is awaited.
   const received = piecesOf(socket);

@@ -4,10 +4,10 @@ import type { ApiClient } from '@muster/client';
 import { forEachLimited, formatBytes } from '@muster/core';
 import type { AbsentMachineBody, MachineBody, MachineUsageBody } from '@muster/protocol';
 import { UsageError } from '../../args/errors.ts';
-import { collectValues } from '../../args/option-values.ts';
-import { assertNotStale } from '../../connection/api-errors.ts';
-import type { Context } from '../../connection/context.ts';
-import { parseStateFilter, withStateOption } from '../../lists/list-filters.ts';
+import { collectRepeatedOption } from '../../args/option-values.ts';
+import { assertFreshResponse } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { parseStateFilter, withStateFilterOption } from '../../lists/list-filters.ts';
 import type { FilterOptions } from '../../lists/list-filters.ts';
 import { chooseColumns, printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
@@ -17,13 +17,16 @@ interface Options extends ListOptions, FilterOptions {
   readonly metadata?: readonly string[];
 }
 
-export function addListMachinesCommand(program: Command, context: Context): void {
-  withStateOption(withListOptions(program.command('list-machines'), fields), states.join(' or '))
+export function addListMachinesCommand(program: Command, context: CommandContext): void {
+  withStateFilterOption(
+    withListOptions(program.command('list-machines'), fields),
+    states.join(' or '),
+  )
     .description('list the machines of the cluster')
     .option(
       '--metadata <key=value>',
       'only machines with this metadata; can be repeated',
-      collectValues,
+      collectRepeatedOption,
     )
     .action(async (options: Options) => {
       const shown = chooseColumns(columnsFor(options), options, context.programName);
@@ -51,7 +54,7 @@ export function addListMachinesCommand(program: Command, context: Context): void
       const showsState = chosen.some((machine) => shownStates.includes(stateOf(machine)));
       const normal = showsState ? [...columns.normal, 'state'] : columns.normal;
       await printList(context, { ...columns, normal }, options, chosen);
-      assertNotStale(context);
+      assertFreshResponse(context);
     });
 }
 

@@ -1,35 +1,39 @@
 import type { Command } from 'commander';
 import type { MachineForgottenBody, MachineBody } from '@muster/protocol';
-import { OperationError } from '../../args/errors.ts';
-import type { Context } from '../../connection/context.ts';
+import { CommandFailedError } from '../../args/errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { findAbsentMachines, machineArgHelp } from '../../connection/find-machine.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
 import { foldInstanceNames } from '../../output/fold-names.ts';
-import { formatOption, printData } from '../../output/print-data.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 import { messagePrinter, printUnitsOfLostMachines } from './brake.ts';
 
 type Options = ConfirmOptions & OutputOptions;
 
-export function addMachineCommand(program: Command, context: Context): void {
+export function addMachineCommand(program: Command, context: CommandContext): void {
   const machine = program.command('machine').description('manage the records of machines');
   machine
     .command('forget')
     .description('remove the records, certificates and votes of machines that are absent for good')
     .argument('<machine...>', machineArgHelp)
     .addOption(yesOption())
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action((names: string[], options: Options) => forget(context, names, options));
 }
 
-async function forget(context: Context, names: readonly string[], options: Options): Promise<void> {
+async function forget(
+  context: CommandContext,
+  names: readonly string[],
+  options: Options,
+): Promise<void> {
   const { terminal } = context;
   const client = context.connect();
   const machines = await findAbsentMachines(client, names);
   const [all, homes] = await Promise.all([client.allMachines(), client.homes()]);
   const present = all.machines.find(({ id }) => machines.includes(id));
-  if (present !== undefined) throw new OperationError(refusalText(present));
+  if (present !== undefined) throw new CommandFailedError(refusalText(present));
   const known = machines.filter((id) => all.absent.some((absent) => absent.id === id));
   await printUnitsOfLostMachines(client, known, messagePrinter(context, options));
   const sticky = homes.filter(({ machine }) => machines.includes(machine)).map(({ unit }) => unit);
@@ -48,7 +52,7 @@ async function forget(context: Context, names: readonly string[], options: Optio
   if (options.output !== 'text') await printData(terminal, options.output, results);
   const pending = results.filter(({ result }) => result === 'pending');
   if (pending.length > 0) {
-    throw new OperationError(
+    throw new CommandFailedError(
       `${pending.map(({ machine }) => machine).join(', ')} is not forgotten yet: the leader does it as soon as there is one, and nothing that must not run twice can be up there any more`,
     );
   }

@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
 import { UsageError } from '../../args/errors.ts';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { findMachine } from '../../connection/find-machine.ts';
 import { machineLabel } from '../../output/machine-label.ts';
 
-export function addMetadataCommand(program: Command, context: Context): void {
+export function addMetadataCommand(program: Command, context: CommandContext): void {
   const metadata = program
     .command('metadata')
     .description('set or remove metadata of a machine; changes last through reboots');
@@ -28,7 +28,7 @@ export function addMetadataCommand(program: Command, context: Context): void {
 }
 
 async function patch(
-  { connect, terminal }: Context,
+  { connect, terminal }: CommandContext,
   machine: string,
   change: Readonly<Record<string, string | null>>,
 ): Promise<void> {

@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import type { RebalanceBody, RebalancePlanBody } from '@muster/protocol';
-import { OperationError, UsageError } from '../../args/errors.ts';
+import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import { parseCount } from '../../args/option-values.ts';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { machineLabeler, withMachineLabels } from '../../output/machine-label.ts';
-import { formatOption, printData } from '../../output/print-data.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 import { moveStartedLine, moveTableLines } from '../../output/rebalance-lines.ts';
 import { pollOperationOrThrow } from '../../progress/poll-operation.ts';
@@ -17,7 +17,7 @@ interface Options extends OutputOptions, WaitOptions {
   readonly atOnce: number;
 }
 
-export function addRebalanceCommand(program: Command, context: Context): void {
+export function addRebalanceCommand(program: Command, context: CommandContext): void {
   const rebalance = program
     .command('rebalance')
     .description('move running units to machines that suit them better');
@@ -28,12 +28,12 @@ export function addRebalanceCommand(program: Command, context: Context): void {
     .option('--max <n>', 'make at most n moves', parseCount)
     .option('--at-once <n>', 'make up to n moves at the same time', parseCount, 1)
     .option('--no-block', 'do not wait for the moves')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action((options: Options) => run(context, options));
   rebalance
     .command('stop')
     .description('begin no more moves')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async ({ output }: OutputOptions) => {
       const body = await context.connect().stopRebalance();
       if (output !== 'text') return printData(context.terminal, output, body);
@@ -47,7 +47,7 @@ const stopped = {
   none: 'No rebalance is under way.',
 } as const;
 
-async function run(context: Context, options: Options): Promise<void> {
+async function run(context: CommandContext, options: Options): Promise<void> {
   const { terminal } = context;
   const { output, max = null, atOnce, timeout } = options;
   if (max === 0 || atOnce === 0) throw new UsageError('--max and --at-once must be 1 or more');
@@ -62,7 +62,7 @@ async function run(context: Context, options: Options): Promise<void> {
   };
   if (plan.obstacle !== null) {
     await printResult('hindered');
-    throw new OperationError(
+    throw new CommandFailedError(
       `nothing is moved now: ${withMachineLabels(plan.obstacle, machineOf)}`,
     );
   }
@@ -133,7 +133,7 @@ async function waitForRebalance(client: ApiClient, waiting: Waiting): Promise<vo
   });
   if (seen.end === null) return;
   const what = seen.end.type === 'failed' ? 'nothing more is moved' : 'it was stopped';
-  throw new OperationError(`${what}: ${seen.end.reason}`);
+  throw new CommandFailedError(`${what}: ${seen.end.reason}`);
 }
 
 /** Looks up how a rebalance ended in the events, in case its record vanished during an outage. */

@@ -1,19 +1,19 @@
 import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { DrainBody, RebootBegunBody, UpdatesBody } from '@muster/protocol';
-import { OperationError } from '../../args/errors.ts';
+import type { DrainProgressBody, RebootBegunBody, OsUpdatesBody } from '@muster/protocol';
+import { CommandFailedError } from '../../args/errors.ts';
 import { throwUpgradeHint } from '../../connection/api-errors.ts';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { findMachines, machineArgHelp } from '../../connection/find-machine.ts';
 import { drainBlockerLines, drainPlanLines } from '../../output/drain-lines.ts';
-import { formatOption, printData } from '../../output/print-data.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 import type { Terminal } from '../../output/terminal.ts';
-import { messageIntervalMs, pollOperationOrThrow } from '../../progress/poll-operation.ts';
+import { waitMessageIntervalMs, pollOperationOrThrow } from '../../progress/poll-operation.ts';
 import type { WaitContext, WaitOptions } from '../../progress/poll-operation.ts';
-import { hostnameLookup, updateReasonText } from '../../updates/update-lines.ts';
-import type { MachineUpdate } from '../../updates/update-lines.ts';
+import { hostnameLookup, osUpdateReasonText } from '../../updates/update-lines.ts';
+import type { MachineOsUpdateRow } from '../../updates/update-lines.ts';
 
 interface Options extends OutputOptions, WaitOptions {
   readonly dryRun?: boolean;
@@ -25,7 +25,7 @@ interface Request extends Options {
   readonly nameOf: (id: string) => string;
 }
 
-export function addRebootCommand(program: Command, { connect, terminal }: Context): void {
+export function addRebootCommand(program: Command, { connect, terminal }: CommandContext): void {
   program
     .command('reboot')
     .description('drain, reboot and check machines, one after the other')
@@ -33,7 +33,7 @@ export function addRebootCommand(program: Command, { connect, terminal }: Contex
     .option('--dry-run', 'only show what would become of their units')
     .option('--force', 'also stop running jobs, and ignore MaxUnavailable=')
     .option('--no-block', 'do not wait for the result')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async (names: string[], options: Options) => {
       const client = connect();
       const nameOf = hostnameLookup(await client.updates().catch(throwUpgradeHint));
@@ -58,7 +58,7 @@ async function reboot(client: ApiClient, terminal: Terminal, request: Request): 
 
 async function showPlans(client: ApiClient, terminal: Terminal, request: Request): Promise<void> {
   const { machines, nameOf, output, force: isForced = false } = request;
-  const plans: DrainBody[] = [];
+  const plans: DrainProgressBody[] = [];
   for (const machine of machines) {
     const plan = client.rebootPlan(machine, { isForced, all: machines }).catch((error: unknown) => {
       if (!(error instanceof ApiError) || error.status !== 405) throw error;
@@ -110,7 +110,7 @@ const outageTimeoutMs = 15 * 60_000;
 async function waitForReboots(
   client: ApiClient,
   waiting: Waiting,
-): Promise<readonly MachineUpdate[]> {
+): Promise<readonly MachineOsUpdateRow[]> {
   const { begun, timeout } = waiting;
   const revision = Math.max(...begun.map((each) => each.revision));
   const progress = new Progress(waiting);
@@ -132,7 +132,7 @@ async function waitForReboots(
 }
 
 class Progress {
-  readonly done = new Map<string, MachineUpdate>();
+  readonly done = new Map<string, MachineOsUpdateRow>();
   readonly #waiting: Waiting;
   /** The status that was last printed about each machine. */
   readonly #shown = new Map<
@@ -145,22 +145,22 @@ class Progress {
   }
 
   /** Prints each machine's progress. @throws {OperationError} if a reboot fails or is canceled */
-  show(body: UpdatesBody): void {
+  show(body: OsUpdatesBody): void {
     const nameOf = hostnameLookup(body);
     for (const { machine, bootId } of this.#waiting.begun) {
       if (this.done.has(machine)) continue;
       const now = body.machines.find((each) => each.machine === machine);
       const name = nameOf(machine);
       if (now === undefined || (now.task !== 'reboot' && now.bootId === bootId)) {
-        throw new OperationError(`the reboot of ${name} was called off`);
+        throw new CommandFailedError(`the reboot of ${name} was called off`);
       }
       if (now.problem !== null) {
-        throw new OperationError(
-          `${name}: ${updateReasonText(now, nameOf)}. Mend it and it goes on; \`musterctl uncordon ${name}\` takes it as it is`,
+        throw new CommandFailedError(
+          `${name}: ${osUpdateReasonText(now, nameOf)}. Mend it and it goes on; \`musterctl uncordon ${name}\` takes it as it is`,
         );
       }
       if (now.task === 'reboot')
-        this.#print(now, `${name}: ${now.state}, ${updateReasonText(now, nameOf)}`);
+        this.#print(now, `${name}: ${now.state}, ${osUpdateReasonText(now, nameOf)}`);
       else {
         this.done.set(machine, now);
         this.#print({ machine, state: 'updated' }, `${name} has rebooted.`);
@@ -169,9 +169,10 @@ class Progress {
   }
 
   /** Prints a new state at once, but rate-limits changed details within the same state. */
-  #print({ machine, state }: Pick<MachineUpdate, 'machine' | 'state'>, line: string): void {
+  #print({ machine, state }: Pick<MachineOsUpdateRow, 'machine' | 'state'>, line: string): void {
     const [last, at] = [this.#shown.get(machine), performance.now()];
-    if (last?.state === state && (last.line === line || at - last.at < messageIntervalMs)) return;
+    if (last?.state === state && (last.line === line || at - last.at < waitMessageIntervalMs))
+      return;
     this.#shown.set(machine, { state, line, at });
     if (!this.#waiting.isQuiet) this.#waiting.terminal.print(line);
   }

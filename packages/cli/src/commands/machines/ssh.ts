@@ -2,11 +2,11 @@ import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { MachineBody, UnitBody, UnitDetailBody } from '@muster/protocol';
-import { OperationError, UsageError } from '../../args/errors.ts';
-import type { Context } from '../../connection/context.ts';
-import { findMachine, machinesNamed, matchesMachine } from '../../connection/find-machine.ts';
+import { CommandFailedError, UsageError } from '../../args/errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { findMachine, machinesWithName, matchesMachine } from '../../connection/find-machine.ts';
 import { runSsh } from '../../connection/run-ssh.ts';
-import { parsePort, sshLoginArguments } from '../../connection/ssh-arguments.ts';
+import { parsePort, sshCommandArguments } from '../../connection/ssh-arguments.ts';
 import type { SshOptions } from '../../connection/ssh-arguments.ts';
 import { unitNameOf } from '../../directory/file-names.ts';
 import { shortId } from '../../output/machine-label.ts';
@@ -19,7 +19,7 @@ interface Options {
   readonly sshPort?: number;
 }
 
-export function addSshCommand(program: Command, context: Context): void {
+export function addSshCommand(program: Command, context: CommandContext): void {
   program
     .command('ssh')
     .description('log in to a machine, or to the one that has a unit, with ssh(1)')
@@ -39,7 +39,7 @@ export function addSshCommand(program: Command, context: Context): void {
         const { forwardAgent = false, tty = false, sshPort: port = null } = options;
         const flags = [...(forwardAgent ? ['-A'] : []), ...(tty ? ['-t'] : [])];
         const login = { host: addressOf(machine), port, flags, command: remote };
-        const args = sshLoginArguments(command.optsWithGlobals<SshOptions>(), login);
+        const args = sshCommandArguments(command.optsWithGlobals<SshOptions>(), login);
         process.exitCode = await runSsh(args);
       },
     );
@@ -70,12 +70,12 @@ async function findTarget(client: ApiClient, sshTarget: SshTarget): Promise<Mach
   if (as === 'unit' || unit !== null || machines.some((each) => matchesMachine(each, text))) {
     return chooseSshMachine(sshTarget, machines, unit);
   }
-  const named = await machinesNamed(client, text);
+  const named = await machinesWithName(client, text);
   if (named.length === 0) return chooseSshMachine(sshTarget, machines, null);
   const id = await findMachine(client, text);
   const machine = machines.find((each) => each.id === id);
   if (machine !== undefined) return machine;
-  throw new OperationError(
+  throw new CommandFailedError(
     `machine ${id} is absent, so muster has no address of it; use ssh itself`,
   );
 }
@@ -92,7 +92,7 @@ async function unitOf(client: ApiClient, text: string): Promise<UnitDetailBody |
 
 function addressOf({ id, address, hostname }: MachineBody): string {
   if (address !== null) return address;
-  throw new OperationError(
+  throw new CommandFailedError(
     `machine ${shortId(id)} (${hostname}) says no address of its own; machine.address in its configuration sets one`,
   );
 }
@@ -115,15 +115,15 @@ function chooseSshMachine(
 ): MachineBody {
   const found = as === 'unit' ? [] : machines.filter((machine) => matchesMachine(machine, text));
   if (found.length > 0 && unit !== null) {
-    throw new OperationError(
+    throw new CommandFailedError(
       `"${text}" is machine ${found.map(describeMachine).join(', ')} and unit ${unit.name}: choose with --machine or --unit`,
     );
   }
   if (unit !== null) return machineOfUnit(unit, machines);
   const [machine, ...others] = found;
-  if (machine === undefined) throw new OperationError(`no ${nouns[as]} is "${text}"`);
+  if (machine === undefined) throw new CommandFailedError(`no ${nouns[as]} is "${text}"`);
   if (others.length === 0) return machine;
-  throw new OperationError(
+  throw new CommandFailedError(
     `several machines are "${text}": ${found.map(describeMachine).join(', ')}`,
   );
 }
@@ -133,17 +133,17 @@ const nouns = { machine: 'machine', unit: 'unit', either: 'machine and no unit' 
 function machineOfUnit(unit: UnitBody, machines: readonly MachineBody[]): MachineBody {
   const { name, isGlobal } = unit;
   const ids = unit.machines.filter(({ role }) => role === 'holder').map(({ machine }) => machine);
-  if (ids.length === 0) throw new OperationError(`unit ${name} is not on any machine`);
+  if (ids.length === 0) throw new CommandFailedError(`unit ${name} is not on any machine`);
   const holders = ids.map((id) => machines.find((machine) => machine.id === id));
   if (ids.length > 1) {
     const list = holders.map((holder, i) => (holder ? describeMachine(holder) : ids[i])).join(', ');
     const kind = isGlobal ? 'global and ' : '';
-    throw new OperationError(
+    throw new CommandFailedError(
       `unit ${name} is ${kind}on ${ids.length} machines: ${list}; choose one with --machine`,
     );
   }
   if (holders[0] !== undefined) return holders[0];
-  throw new OperationError(`machine ${ids[0]}, which has unit ${name}, is not present`);
+  throw new CommandFailedError(`machine ${ids[0]}, which has unit ${name}, is not present`);
 }
 
 function describeMachine({ id, address, hostname }: MachineBody): string {

@@ -2,11 +2,11 @@ import type { Command } from 'commander';
 import { parseTimeSpan, parseUpdateWindow } from '@muster/core';
 import type { UpdateGroupPatch } from '@muster/protocol';
 import { UsageError } from '../../args/errors.ts';
-import { assertNotStale, throwUpgradeHint } from '../../connection/api-errors.ts';
-import type { Context } from '../../connection/context.ts';
-import { formatOption, printData } from '../../output/print-data.ts';
+import { assertFreshResponse, throwUpgradeHint } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
-import { updateSettingsLines, updateStatusLines } from '../../updates/update-lines.ts';
+import { updateGroupLines, osUpdateStatusLines } from '../../updates/update-lines.ts';
 
 const switches = [
   [
@@ -18,27 +18,27 @@ const switches = [
   ['off', 'turn automatic reboots off, and remove their settings', null],
 ] as const;
 
-export function addUpdatesCommand(program: Command, context: Context): void {
+export function addOsUpdatesCommand(program: Command, context: CommandContext): void {
   const updates = program
     .command('updates')
     .description('show or set how machines are rebooted for OS updates');
   updates
     .command('show', { isDefault: true })
     .description('show which machines need a reboot, and what they wait for')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async ({ output }: OutputOptions) => {
       const { terminal, connect } = context;
       const body = await connect().updates().catch(throwUpgradeHint);
       if (output !== 'text') await printData(terminal, output, body);
-      else terminal.print(updateStatusLines(body, Date.now(), terminal.hasColour).join('\n'));
-      assertNotStale(context);
+      else terminal.print(osUpdateStatusLines(body, Date.now(), terminal.hasColour).join('\n'));
+      assertFreshResponse(context);
     });
   updates
     .command('set')
     .description('turn automatic reboots on, or change their settings')
     .usage('[options] [group] <key=value...>')
     .argument('<key=value...>', 'slots=, zone=, window= or settle=; a group may come before them')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action((words: string[], options: OutputOptions) =>
       change(context, options, parseUpdateSettings(words)),
     );
@@ -47,7 +47,7 @@ export function addUpdatesCommand(program: Command, context: Context): void {
       .command(verb)
       .description(description)
       .argument('[group]', 'the machines with this value of the metadata update-group', 'default')
-      .addOption(formatOption())
+      .addOption(textFormatOption())
       .action((group: string, options: OutputOptions) =>
         change(context, options, { group, patch }),
       );
@@ -55,14 +55,14 @@ export function addUpdatesCommand(program: Command, context: Context): void {
 }
 
 async function change(
-  { connect, terminal }: Context,
+  { connect, terminal }: CommandContext,
   { output }: OutputOptions,
   { group, patch }: { readonly group: string; readonly patch: UpdateGroupPatch | null },
 ): Promise<void> {
   const client = connect();
   const body = await client.setUpdates(group, patch).catch(throwUpgradeHint);
   if (output !== 'text') await printData(terminal, output, body);
-  else terminal.print(updateSettingsLines(group, body.group).join('\n'));
+  else terminal.print(updateGroupLines(group, body.group).join('\n'));
   const { groups, machines } = await client.updates(body.revision);
   const running = groups.filter(({ paused }) => paused === null).map(({ name }) => name);
   if (patch === null || patch.isPaused === true) {

@@ -1,15 +1,15 @@
 import type { Command } from 'commander';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { applyProject } from '../../projects/apply-project.ts';
-import { readProjectChange } from '../../projects/project-change.ts';
+import { readDesiredProject } from '../../projects/project-change.ts';
 import { withApplyOptions, withDirectoryArguments } from '../../projects/project-options.ts';
 import type { ApplyOptions } from '../../projects/project-options.ts';
 
-export function addApplyCommand(program: Command, context: Context): void {
+export function addApplyCommand(program: Command, context: CommandContext): void {
   withApplyOptions(withDirectoryArguments(program.command('apply')))
     .description('make the cluster run what a directory says')
     .action(async (directories: string[], options: ApplyOptions) => {
-      const change = await readProjectChange(context, directories, options);
+      const change = await readDesiredProject(context, directories, options);
       await applyProject(context, change, options);
     });
 }

@@ -6,12 +6,12 @@ import type { PortSpan } from '@muster/core/confinement';
 import type { LimitsBody, LimitsRequest } from '@muster/protocol';
 import { UsageError } from '../../args/errors.ts';
 import { parseCount } from '../../args/option-values.ts';
-import { assertNotStale, throwUpgradeHint } from '../../connection/api-errors.ts';
-import type { Context } from '../../connection/context.ts';
+import { assertFreshResponse, throwUpgradeHint } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
 import { escapeControls } from '../../output/plain-text.ts';
-import { formatOption, printData } from '../../output/print-data.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 
 type Row = LimitsBody['limits'][number];
@@ -39,7 +39,7 @@ const columns: Columns<Row> = {
   nameOf: ({ project }) => project,
 };
 
-export function addLimitsCommand(program: Command, context: Context): void {
+export function addLimitsCommand(program: Command, context: CommandContext): void {
   const { terminal, connect } = context;
   const limits = program.command('limits').description('show or set the limits of projects');
   withListOptions(limits.command('list', { isDefault: true }), columns.wide)
@@ -48,7 +48,7 @@ export function addLimitsCommand(program: Command, context: Context): void {
       const body = await connect().limits().catch(throwUpgradeHint);
       await printList(context, columns, options, body.limits);
       warn(context, machineWarnings(body.limits));
-      assertNotStale(context);
+      assertFreshResponse(context);
     });
   limits
     .command('set')
@@ -62,13 +62,13 @@ export function addLimitsCommand(program: Command, context: Context): void {
     .option('--machines <condition>', 'as in MachineMetadata=; can be repeated', addCondition)
     .option('--deny-addresses <list>', 'what it cannot reach (at first: cloud metadata)', addWords)
     .option('--force', 'accept --machines that stops running units')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action((project: string, options: SetOptions) => set(context, project, options));
   limits
     .command('remove')
     .description('remove the limits of a project without units and deployers')
     .argument('<project>', 'its name')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async (project: string, { output }: OutputOptions) => {
       const body = await connect().removeLimits(project).catch(throwUpgradeHint);
       if (output === 'text') terminal.print(`Project ${project} has no limits any more.`);
@@ -76,7 +76,7 @@ export function addLimitsCommand(program: Command, context: Context): void {
     });
 }
 
-async function set(context: Context, project: string, options: SetOptions): Promise<void> {
+async function set(context: CommandContext, project: string, options: SetOptions): Promise<void> {
   const { terminal, connect } = context;
   const { output, memory, cpus, units, ports, hosts, machines, denyAddresses, force } = options;
   const lists = { ports, hosts, machines, denyAddresses };
@@ -93,7 +93,7 @@ async function set(context: Context, project: string, options: SetOptions): Prom
   warn(context, [...body.warnings, ...machineWarnings(body.limits === null ? [] : [body.limits])]);
 }
 
-function warn({ terminal }: Context, warnings: readonly string[]): void {
+function warn({ terminal }: CommandContext, warnings: readonly string[]): void {
   for (const warning of warnings) terminal.printError(escapeControls(`warning: ${warning}`));
 }
 

@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
-import { exitStatus, ExitStatusError, OperationError } from '../../args/errors.ts';
-import type { Context } from '../../connection/context.ts';
+import { exitStatus, ExitStatusError, CommandFailedError } from '../../args/errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { labelAndEscape } from '../../output/machine-label.ts';
 import { printData } from '../../output/print-data.ts';
-import { stuckMessage } from '../../projects/failure-logs.ts';
+import { stuckRolloutMessage } from '../../projects/failure-logs.ts';
 import { fetchPlan, printPlan, printPlanRefusals } from '../../projects/plan-project.ts';
-import { readProjectChange } from '../../projects/project-change.ts';
+import { readDesiredProject } from '../../projects/project-change.ts';
 import { withDirectoryArguments, withPlanOptions } from '../../projects/project-options.ts';
 import type { PlanOptions } from '../../projects/project-options.ts';
 
@@ -13,26 +13,26 @@ interface Options extends PlanOptions {
   readonly exitCode?: boolean;
 }
 
-export function addPlanCommand(program: Command, context: Context): void {
+export function addPlanCommand(program: Command, context: CommandContext): void {
   const { terminal, programName } = context;
   withPlanOptions(withDirectoryArguments(program.command('plan')))
     .description('show what apply would change')
     .option('--exit-code', 'end with status 4 if there is something to do, or the rollout is stuck')
     .action(async (directories: string[], options: Options) => {
-      const change = await readProjectChange(context, directories, options);
+      const change = await readDesiredProject(context, directories, options);
       const client = context.connect();
       const planned = await fetchPlan(terminal, client, change, options);
       const { refusals, hasChanges, base, revision } = planned.plan;
       if (options.output === 'text') printPlan(terminal, planned, options);
       else await printData(terminal, options.output, planned.plan);
       printPlanRefusals(terminal, planned);
-      if (refusals.length > 0) throw new OperationError('an apply would be refused');
+      if (refusals.length > 0) throw new CommandFailedError('an apply would be refused');
       // Even without changes the rollout may be stuck, with its units rolled back, so check it.
       const rollout =
         hasChanges || base === 0 ? null : await client.rollout(change.project, revision);
       const isStuck = rollout?.state === 'stuck';
       if (isStuck) {
-        const text = stuckMessage(rollout, programName, false);
+        const text = stuckRolloutMessage(rollout, programName, false);
         terminal.printError(`warning: ${labelAndEscape(text, planned.machineOf)}`);
       }
       if ((hasChanges || isStuck) && options.exitCode === true)

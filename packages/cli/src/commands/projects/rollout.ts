@@ -2,21 +2,21 @@ import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { nullOnErrorCode } from '@muster/client';
 import { projectNamePattern } from '@muster/core';
-import type { RetryBody } from '@muster/protocol';
-import { OperationError, UsageError } from '../../args/errors.ts';
+import type { ChangeRetryBody } from '@muster/protocol';
+import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import { parseProjectName } from '../../args/option-values.ts';
-import { assertNotStale, throwUpgradeHint } from '../../connection/api-errors.ts';
-import type { Context } from '../../connection/context.ts';
+import { assertFreshResponse, throwUpgradeHint } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { unitNameOf } from '../../directory/file-names.ts';
 import { machineLabeler } from '../../output/machine-label.ts';
-import { formatOption, printData } from '../../output/print-data.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 import type { Terminal } from '../../output/terminal.ts';
-import { openReporter, waitTimeoutMs } from '../../progress/change-options.ts';
+import { createUnitReporter, waitTimeoutMs } from '../../progress/change-options.ts';
 import type { WaitOptions } from '../../progress/poll-operation.ts';
 import { applyProject, followRollout } from '../../projects/apply-project.ts';
 import { FailureLogCache } from '../../projects/failure-logs.ts';
-import { nullLocator } from '../../projects/located-plan.ts';
+import { nullLineMapper } from '../../projects/located-plan.ts';
 import { projectRequestFlags, withApplyOptions } from '../../projects/project-options.ts';
 import type { ApplyOptions } from '../../projects/project-options.ts';
 import {
@@ -24,14 +24,14 @@ import {
   revisionHistoryLines,
   rolloutLines,
 } from '../../projects/rollout-lines.ts';
-import type { RolloutStyle } from '../../projects/rollout-lines.ts';
+import type { RolloutFormatOptions } from '../../projects/rollout-lines.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
 
 interface ShowOptions extends OutputOptions {
   readonly full?: boolean;
 }
 
-export function addRolloutCommand(program: Command, context: Context): void {
+export function addRolloutCommand(program: Command, context: CommandContext): void {
   const { terminal } = context;
   const rollout = program.command('rollout').description('show, undo or retry what was applied');
   rollout
@@ -39,23 +39,23 @@ export function addRolloutCommand(program: Command, context: Context): void {
     .description('show how far the projects are, or the units of one')
     .argument('[project]', 'name of a project', parseProjectName)
     .option('-l, --full', 'show each unit, also of a large rollout')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async (project: string | undefined, options: ShowOptions) => {
       if (project === undefined) await showProjects(context, options);
       else await showRollout(context, project, options);
-      assertNotStale(context);
+      assertFreshResponse(context);
     });
   rollout
     .command('history')
     .description('list the revisions of a project')
     .argument('<project>', 'name of a project', parseProjectName)
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async (project: string, { output }: OutputOptions) => {
       const body = await context.connect().revisions(project).catch(throwUpgradeHint);
       if (output === 'text')
         terminal.print(revisionHistoryLines(body, styleOf(terminal)).join('\n'));
       else await printData(terminal, output, body.revisions);
-      assertNotStale(context);
+      assertFreshResponse(context);
     });
   withApplyOptions(rollout.command('undo'))
     .description('bring back the units of an earlier revision')
@@ -63,7 +63,7 @@ export function addRolloutCommand(program: Command, context: Context): void {
     .argument('[revision]', 'default: the last completed one before the present', parseRevision)
     .action((project: string, revision: number | undefined, options: ApplyOptions) => {
       const request = { undo: revision ?? 0, ...projectRequestFlags(options) };
-      const change = { project, request, locator: nullLocator };
+      const change = { project, request, locator: nullLineMapper };
       return applyProject(context, change, options);
     });
   rollout
@@ -73,23 +73,23 @@ export function addRolloutCommand(program: Command, context: Context): void {
     .usage('[options] <name>')
     .addOption(new Option('-l, --full').hideHelp())
     .option('--no-block', 'do not wait for the rollout')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action((name: string | undefined, options: RetryOptions & ShowOptions) =>
       name === undefined ? showRetry(context, options) : retryRollout(context, name, options),
     );
 }
 
 /** Treats `rollout retry` without a name as `rollout show retry`, if such a project exists. */
-async function showRetry(context: Context, options: ShowOptions): Promise<void> {
+async function showRetry(context: CommandContext, options: ShowOptions): Promise<void> {
   const client = context.connect();
   const { projects } = await client.projects().catch(throwUpgradeHint);
   if (!projects.some(({ project }) => project === 'retry'))
     throw new UsageError("missing required argument 'name'");
   await showRollout(context, 'retry', options);
-  assertNotStale(context);
+  assertFreshResponse(context);
 }
 
-async function showProjects(context: Context, { output }: ShowOptions): Promise<void> {
+async function showProjects(context: CommandContext, { output }: ShowOptions): Promise<void> {
   const { terminal, programName, connect } = context;
   const { projects } = await connect().projects().catch(throwUpgradeHint);
   if (output !== 'text') return printData(terminal, output, projects);
@@ -99,7 +99,7 @@ async function showProjects(context: Context, { output }: ShowOptions): Promise<
 }
 
 async function showRollout(
-  { terminal, connect }: Context,
+  { terminal, connect }: CommandContext,
   project: string,
   { output, full = false }: ShowOptions,
 ): Promise<void> {
@@ -113,7 +113,7 @@ async function showRollout(
   if (failures.length > 0) terminal.print(['', ...failures].join('\n'));
 }
 
-function styleOf({ hasColour }: Terminal): RolloutStyle {
+function styleOf({ hasColour }: Terminal): RolloutFormatOptions {
   return { hasColour, now: Date.now() };
 }
 
@@ -127,20 +127,20 @@ type RetryOptions = OutputOptions & WaitOptions;
 
 /** Retries a failed change and waits for it. The name is tried as a project, then as a unit. */
 async function retryRollout(
-  context: Context,
+  context: CommandContext,
   target: string,
   options: RetryOptions,
 ): Promise<void> {
   const { terminal } = context;
   const client = context.connect();
   const mayBeProject = projectNamePattern.test(target);
-  const unless = (asked: Promise<RetryBody>) =>
+  const unless = (asked: Promise<ChangeRetryBody>) =>
     asked.catch(nullOnErrorCode('not-found')).catch(throwUpgradeHint);
   const ofProject = mayBeProject ? await unless(client.retryProject(target)) : null;
   const name = ofProject === null ? unitNameOf(target) : target;
   const retry = ofProject ?? (await unless(client.retryUnit(name)));
   if (retry === null)
-    throw new OperationError(
+    throw new CommandFailedError(
       `there is no ${mayBeProject ? `project ${target} and no ` : ''}unit ${name}`,
     );
   const { result, revision, number, units, runAgain } = retry;
@@ -154,7 +154,7 @@ async function retryRollout(
   } else if (!isFollowed) await printData(terminal, options.output, retry);
   if (!isFollowed) return;
   if (number === undefined) {
-    const reporter = await openReporter(context, options);
+    const reporter = await createUnitReporter(context, options);
     const wait = { units, afterRevision: revision, limitMs: waitTimeoutMs(options) };
     return waitForUnits(context, reporter, { ...wait, until: 'launched', rolling: true });
   }

@@ -1,12 +1,12 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { UsageError } from '../../args/errors.ts';
-import { collectValues, parseProjectName } from '../../args/option-values.ts';
-import type { Context } from '../../connection/context.ts';
+import { collectRepeatedOption, parseProjectName } from '../../args/option-values.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { withPlanOptions } from '../../projects/project-options.ts';
 import type { SyncOptions } from '../../sync/sync-project.ts';
 
-export function addSyncCommand(program: Command, context: Context): void {
+export function addGitSyncCommand(program: Command, context: CommandContext): void {
   const sync = program
     .command('sync')
     .description('apply the commit of a branch or tag, if its unit files are new')
@@ -29,15 +29,15 @@ export function addSyncCommand(program: Command, context: Context): void {
     .option(
       '--path <directory>',
       'the directory of the unit files (default: the top); repeat it for layers',
-      collectValues,
+      collectRepeatedOption,
     )
     .option('--signed', 'take only a commit that `git verify-commit` accepts')
     .option('--project <name>', 'the project (default: from muster.yaml)', parseProjectName);
   withPlanOptions(sync).action(async (url: string, _: unknown, command: Command) => {
     if (url === '') throw new UsageError('the URL is empty: name a repository');
     // Other verbs start faster without the modules that run git.
-    const { syncProject } = await import('../../sync/sync-project.ts');
-    await syncProject(context, { ...command.optsWithGlobals<SyncOptions>(), url });
+    const { syncProjectFromGit } = await import('../../sync/sync-project.ts');
+    await syncProjectFromGit(context, { ...command.optsWithGlobals<SyncOptions>(), url });
   });
 }
 

@@ -1,20 +1,20 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { ApiError, UnreachableError } from '@muster/client';
-import type { RestoreBody } from '@muster/protocol';
+import type { RestoreStatusBody } from '@muster/protocol';
 import { UsageError } from '../../args/errors.ts';
 import { throwUpgradeHint } from '../../connection/api-errors.ts';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { localApiSocket } from '../../connection/endpoint-option.ts';
 import type { EndpointOptions } from '../../connection/endpoint-option.ts';
 import { selectedCluster } from '../../connection/logins.ts';
-import { runSetup } from '../../connection/run-setup.ts';
+import { spawnMusterdSetup } from '../../connection/run-setup.ts';
 import { yesOption } from '../../output/confirm.ts';
-import { formatOption } from '../../output/print-data.ts';
+import { textFormatOption } from '../../output/print-data.ts';
 import { acceptRestore } from '../../servers/accept-restore.ts';
 import type { AcceptRestoreOptions } from '../../servers/accept-restore.ts';
 
-export function addAcceptCommand(program: Command, context: Context): void {
+export function addAcceptRestoreCommand(program: Command, context: CommandContext): void {
   program
     .command('accept')
     .description('let the cluster go on after a restore, and list the units that it keeps')
@@ -23,17 +23,21 @@ export function addAcceptCommand(program: Command, context: Context): void {
     .option('--replace', 'let the backup win over kept units')
     .addOption(new Option('--dry-run', 'only say what would happen').conflicts('save'))
     .addOption(yesOption())
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action((units: string[], _: unknown, command: Command) => accept(context, units, command));
 }
 
-async function accept(context: Context, units: readonly string[], command: Command): Promise<void> {
+async function accept(
+  context: CommandContext,
+  units: readonly string[],
+  command: Command,
+): Promise<void> {
   const options = { ...command.optsWithGlobals<AcceptRestoreOptions & EndpointOptions>(), units };
   const { save, replace, dryRun = false, output } = options;
   if (save === '') throw new UsageError('--save needs the name of a directory');
   if (units.length > 0 && replace === undefined)
     throw new UsageError('units can only be named with --replace');
-  let body: RestoreBody;
+  let body: RestoreStatusBody;
   try {
     body = await context.connect().restore();
   } catch (error) {
@@ -42,14 +46,14 @@ async function accept(context: Context, units: readonly string[], command: Comma
     const isPlain = save === undefined && replace === undefined && output === 'text';
     if (!(isUntrusted || isStopped) || !isPlain || !asksThisMachine(context, options))
       return throwUpgradeHint(error);
-    return runSetup(context, command, { verb: 'accept', isDryRun: dryRun });
+    return spawnMusterdSetup(context, command, { verb: 'accept', isDryRun: dryRun });
   }
   return acceptRestore(context, body, options);
 }
 
 /** Checks that the target is the local API, as a remote error must not trigger a local accept. */
 function asksThisMachine(
-  { environment }: Context,
+  { environment }: CommandContext,
   { endpoint, tunnel, cluster }: EndpointOptions,
 ): boolean {
   if (tunnel !== undefined || cluster !== undefined) return false;

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
-import { collectValues } from '../../args/option-values.ts';
+import { collectRepeatedOption } from '../../args/option-values.ts';
 import type { BackupOptions } from '../../backups/save-backup.ts';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 
-export function addBackupCommand(program: Command, context: Context): void {
+export function addBackupCommand(program: Command, context: CommandContext): void {
   program
     .command('backup')
     .description('save all data of the cluster to one file')
@@ -11,7 +11,7 @@ export function addBackupCommand(program: Command, context: Context): void {
     .option(
       '--recipient <key>',
       'encrypt for this public key of age; can be repeated',
-      collectValues,
+      collectRepeatedOption,
     )
     .option('--without-files', 'leave out the files that travel with units')
     .option('--force', 'replace the file if it exists')

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import type { Context } from '../../connection/context.ts';
-import { runSetup } from '../../connection/run-setup.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { spawnMusterdSetup } from '../../connection/run-setup.ts';
 import { yesOption } from '../../output/confirm.ts';
 
 interface Options {
@@ -13,7 +13,7 @@ interface Options {
 
 const addressHelp = 'the address at which other machines reach this one';
 
-export function addRestoreCommand(program: Command, context: Context): void {
+export function addRestoreCommand(program: Command, context: CommandContext): void {
   program
     .command('restore')
     .description('make this machine the only server, with the data of a backup')
@@ -28,7 +28,7 @@ export function addRestoreCommand(program: Command, context: Context): void {
     .option('--address <ip>', addressHelp)
     .addOption(yesOption())
     .action((file: string, options: Options, command: Command) =>
-      runSetup(context, command, {
+      spawnMusterdSetup(context, command, {
         ...shared(options),
         verb: 'restore',
         file: resolve(file),
@@ -38,7 +38,7 @@ export function addRestoreCommand(program: Command, context: Context): void {
     );
 }
 
-export function addRecoverCommand(program: Command, context: Context): void {
+export function addRecoverCommand(program: Command, context: CommandContext): void {
   program
     .command('recover')
     .description('make this server the only one, with its own data')
@@ -46,7 +46,7 @@ export function addRecoverCommand(program: Command, context: Context): void {
     .option('--address <ip>', addressHelp)
     .addOption(yesOption())
     .action((options: Options, command: Command) =>
-      runSetup(context, command, { ...shared(options), verb: 'recover' }),
+      spawnMusterdSetup(context, command, { ...shared(options), verb: 'recover' }),
     );
 }
 

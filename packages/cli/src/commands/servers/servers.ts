@@ -1,14 +1,14 @@
 import type { Command } from 'commander';
 import type { EtcdMaintenanceBody } from '@muster/protocol';
-import { OperationError } from '../../args/errors.ts';
+import { CommandFailedError } from '../../args/errors.ts';
 import { throwUpgradeHint } from '../../connection/api-errors.ts';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { printList, withListOptions } from '../../lists/list.ts';
 import type { ListOptions } from '../../lists/list.ts';
 import { pollOperationOrThrow } from '../../progress/poll-operation.ts';
 import { serverColumns, serverTableNotes } from '../../servers/server-table.ts';
 
-export function addServersCommand(program: Command, context: Context): void {
+export function addServersCommand(program: Command, context: CommandContext): void {
   const servers = program.command('servers').description('show the servers and their etcd');
   const list = servers
     .command('list', { isDefault: true })
@@ -21,7 +21,7 @@ export function addServersCommand(program: Command, context: Context): void {
     .action((_, command: Command) => maintainServers(context, command.optsWithGlobals()));
 }
 
-async function listServers(context: Context, options: ListOptions): Promise<void> {
+async function listServers(context: CommandContext, options: ListOptions): Promise<void> {
   const body = await context.connect().servers().catch(throwUpgradeHint);
   const columns = serverColumns(body, { now: Date.now(), isFull: options.full === true });
   await printList(context, columns, options, body.servers);
@@ -42,7 +42,7 @@ const outageTimeoutMs = 180_000;
  * @throws {OperationError} if one fails, or the next cannot begin
  */
 async function maintainServers(
-  { connect, terminal }: Context,
+  { connect, terminal }: CommandContext,
   { timeout }: { readonly timeout?: number },
 ): Promise<void> {
   const client = connect();
@@ -54,7 +54,7 @@ async function maintainServers(
     const { machine, work, state, why } = next;
     if (state === 'failed' || state === 'blocked') {
       const what = state === 'failed' ? 'has failed' : 'cannot go on';
-      throw new OperationError(`the maintenance of etcd on ${nameOf(machine)} ${what}: ${why}`);
+      throw new CommandFailedError(`the maintenance of etcd on ${nameOf(machine)} ${what}: ${why}`);
     }
     const line = `${doing[work]} etcd on ${nameOf(machine)}.`;
     if (state === 'working' && line !== last) terminal.print((last = line));

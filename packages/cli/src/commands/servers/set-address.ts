@@ -1,16 +1,16 @@
 import type { Command } from 'commander';
-import type { Context } from '../../connection/context.ts';
-import { runSetup } from '../../connection/run-setup.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { spawnMusterdSetup } from '../../connection/run-setup.ts';
 import { yesOption } from '../../output/confirm.ts';
 
-export function addSetAddressCommand(program: Command, context: Context): void {
+export function addSetAddressCommand(program: Command, context: CommandContext): void {
   program
     .command('set-address')
     .description('tell the cluster that this server has another IP address')
     .argument('[ip]', 'the new address (default: that of the default route)')
     .addOption(yesOption())
     .action((address: string | undefined, _: unknown, command: Command) =>
-      runSetup(context, command, {
+      spawnMusterdSetup(context, command, {
         verb: 'set-address',
         ...(address !== undefined && { address }),
       }),

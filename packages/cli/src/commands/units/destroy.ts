@@ -1,15 +1,19 @@
 import type { Command } from 'commander';
 import { alreadyReportedError, UsageError } from '../../args/errors.ts';
 import { parseProjectName } from '../../args/option-values.ts';
-import type { Context } from '../../connection/context.ts';
-import { isPattern } from '../../directory/file-names.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { isUnitGlob } from '../../directory/file-names.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
 import { shortNameList } from '../../output/fold-names.ts';
-import { openReporter, waitTimeoutMs, withUnitWaitOptions } from '../../progress/change-options.ts';
+import {
+  createUnitReporter,
+  waitTimeoutMs,
+  withUnitWaitOptions,
+} from '../../progress/change-options.ts';
 import type { UnitWaitOptions } from '../../progress/change-options.ts';
 import { applyProject } from '../../projects/apply-project.ts';
-import { nullLocator } from '../../projects/located-plan.ts';
+import { nullLineMapper } from '../../projects/located-plan.ts';
 import {
   resolveUnitArguments,
   restoreHoldNotice,
@@ -23,7 +27,7 @@ interface Options extends UnitWaitOptions, ConfirmOptions {
   readonly project?: string;
 }
 
-export function addDestroyCommand(program: Command, context: Context): void {
+export function addDestroyCommand(program: Command, context: CommandContext): void {
   withUnitWaitOptions(program.command('destroy'))
     .description('stop units and remove them from the cluster')
     .argument('[unit...]', 'names or patterns of units')
@@ -43,23 +47,27 @@ export function addDestroyCommand(program: Command, context: Context): void {
     });
 }
 
-function destroyProject(context: Context, project: string, options: Options): Promise<void> {
+function destroyProject(context: CommandContext, project: string, options: Options): Promise<void> {
   const { output } = options;
   if (output === 'name') throw new UsageError('with --project, -o must be text, json or yaml');
   const limitMs = waitTimeoutMs(options);
   const limit = limitMs === null ? {} : { timeout: limitMs / 1000 };
-  const change = { project, request: { destroy: true }, locator: nullLocator };
+  const change = { project, request: { destroy: true }, locator: nullLineMapper };
   return applyProject(context, change, { ...options, ...limit, output });
 }
 
-async function destroyUnits(context: Context, args: string[], options: Options): Promise<void> {
+async function destroyUnits(
+  context: CommandContext,
+  args: string[],
+  options: Options,
+): Promise<void> {
   const { terminal, programName } = context;
   const client = context.connect();
-  const reporter = await openReporter(context, options);
+  const reporter = await createUnitReporter(context, options);
   const { units, problems } = await resolveUnitArguments(context, reporter, args);
   const names = units.map(({ name }) => name);
   // Ask before a pattern destroys several units, but only on a terminal, so scripts still work.
-  if (terminal.canPrompt && units.length > 1 && args.some(isPattern))
+  if (terminal.canPrompt && units.length > 1 && args.some(isUnitGlob))
     await confirm(terminal, options, `Destroy ${shortNameList(names)}?`);
   const destroyed = names.length === 0 ? null : await client.destroyUnits(names);
   const { revision = 0, units: results = [], isHeld } = destroyed ?? {};

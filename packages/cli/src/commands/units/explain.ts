@@ -2,13 +2,13 @@ import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { ExplanationBody } from '@muster/protocol';
-import { OperationError } from '../../args/errors.ts';
+import { CommandFailedError } from '../../args/errors.ts';
 import { expandBraces } from '../../args/expand-braces.ts';
-import type { Context } from '../../connection/context.ts';
-import { isPattern, unitNameOf } from '../../directory/file-names.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { isUnitGlob, unitNameOf } from '../../directory/file-names.ts';
 import { explanationLines } from '../../output/explanation-lines.ts';
 import { machineLabeler } from '../../output/machine-label.ts';
-import { formatOption, printData } from '../../output/print-data.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 import { matchUnits } from '../../units/select-units.ts';
 
@@ -16,13 +16,13 @@ interface Options extends OutputOptions {
   readonly full?: boolean;
 }
 
-export function addExplainCommand(program: Command, context: Context): void {
+export function addExplainCommand(program: Command, context: CommandContext): void {
   program
     .command('explain')
     .description('say why units are where they are, or why no machine takes them')
     .argument('<unit...>', 'names or patterns of units')
     .option('-l, --full', 'show a line for each machine, with its whole id')
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async (args: string[], options: Options) => {
       const client = context.connect();
       const problems: string[] = [];
@@ -38,7 +38,7 @@ export function addExplainCommand(program: Command, context: Context): void {
       await print(context, found, options);
       for (const problem of problems) context.terminal.printError(problem);
       if (problems.length > 0) {
-        throw new OperationError(`${problems.length} of the arguments could not be explained`);
+        throw new CommandFailedError(`${problems.length} of the arguments could not be explained`);
       }
     });
 }
@@ -51,9 +51,9 @@ async function namesOf(
 ): Promise<ReadonlySet<string>> {
   const names = new Set<string>();
   const words = args.flatMap(expandBraces);
-  const units = words.some(isPattern) ? await client.units() : [];
+  const units = words.some(isUnitGlob) ? await client.units() : [];
   for (const word of words) {
-    if (!isPattern(word)) {
+    if (!isUnitGlob(word)) {
       names.add(unitNameOf(word));
       continue;
     }
@@ -65,7 +65,7 @@ async function namesOf(
 }
 
 async function print(
-  { terminal, connect }: Context,
+  { terminal, connect }: CommandContext,
   explanations: readonly ExplanationBody[],
   { output, full = false }: Options,
 ): Promise<void> {

@@ -5,15 +5,15 @@ import type { ApiClient, JournalOptions } from '@muster/client';
 import { realTimer } from '@muster/core';
 import { journalPositionAfter } from '@muster/protocol';
 import type { JournalLine, JournalPosition, JournalRequest } from '@muster/protocol';
-import { InterruptedError, OperationError, UsageError } from '../../args/errors.ts';
+import { InterruptedError, CommandFailedError, UsageError } from '../../args/errors.ts';
 import { expandBraces } from '../../args/expand-braces.ts';
 import { parseCount } from '../../args/option-values.ts';
 import { isUnavailableError } from '../../connection/api-errors.ts';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
 import { followJournal } from '../../connection/follow-journal.ts';
 import { hostNameRefresher } from '../../connection/host-names.ts';
-import { isPattern, unitNameOf } from '../../directory/file-names.ts';
+import { isUnitGlob, unitNameOf } from '../../directory/file-names.ts';
 import {
   formatJournalEntry,
   mergedJournalFormats,
@@ -34,7 +34,7 @@ type Query = JournalOptions & { readonly lines: number | null };
 /** The default number of lines without --grep. */
 const fewLines = 10;
 
-export function addJournalCommand(program: Command, context: Context): void {
+export function addJournalCommand(program: Command, context: CommandContext): void {
   const isFleet = context.programName === 'fleetctl';
   const command = program
     .command('journal')
@@ -66,18 +66,22 @@ export function addJournalCommand(program: Command, context: Context): void {
     .option('--merge', 'for one unit: add the lines from its earlier machines');
 }
 
-async function showJournal(context: Context, args: string[], options: Options): Promise<void> {
+async function showJournal(
+  context: CommandContext,
+  args: string[],
+  options: Options,
+): Promise<void> {
   const { machine, lines, project, merge = false, ...texts } = options;
   if (args.length === 0 && project === undefined)
     throw new UsageError('name a unit, a pattern or --project');
-  const units = args.map((argument) => (isPattern(argument) ? argument : unitNameOf(argument)));
+  const units = args.map((argument) => (isUnitGlob(argument) ? argument : unitNameOf(argument)));
   const client = context.connect();
   const query: Query = {
     ...texts,
     ...(machine === undefined ? {} : { machine: await findMachine(client, machine) }),
     lines: lines === 'all' ? null : (lines ?? (texts.grep === undefined ? fewLines : null)),
   };
-  const isMerged = merge || project !== undefined || args.length > 1 || args.some(isPattern);
+  const isMerged = merge || project !== undefined || args.length > 1 || args.some(isUnitGlob);
   if (!isMerged || context.programName === 'fleetctl')
     return showOne(context, units[0] ?? '', query);
   const selection = { units, ...(project === undefined ? {} : { project }) };
@@ -87,7 +91,7 @@ async function showJournal(context: Context, args: string[], options: Options): 
 
 /** Shows a merged journal and returns null, or returns the reason why merging is impossible. */
 async function showMerged(
-  context: Context,
+  context: CommandContext,
   selection: { readonly units: readonly string[]; readonly project?: string },
   { output: format = 'short', ...query }: Query,
 ): Promise<Error | null> {
@@ -105,13 +109,13 @@ async function showMerged(
     return null;
   } catch (error) {
     if (!(error instanceof ApiError) || error.code !== 'no-such-path') throw error;
-    return new OperationError(
+    return new CommandFailedError(
       'this musterd is too old to merge journals; upgrade it, or name one unit',
     );
   }
 }
 
-async function showOne(context: Context, unit: string, query: Query): Promise<void> {
+async function showOne(context: CommandContext, unit: string, query: Query): Promise<void> {
   const client = context.connect();
   const { terminal, programName } = context;
   try {
@@ -124,7 +128,7 @@ async function showOne(context: Context, unit: string, query: Query): Promise<vo
     if (error instanceof ApiError && error.code === 'several-machines') {
       const mayMerge = programName === 'musterctl';
       if (mayMerge && (await showMerged(context, { units: [unit] }, query)) === null) return;
-      throw new OperationError(await chooseOne(client, unit), { cause: error });
+      throw new CommandFailedError(await chooseOne(client, unit), { cause: error });
     }
     throw programName === 'fleetctl' ? inFleetsWords(error, unit) : error;
   }
@@ -134,7 +138,7 @@ function inFleetsWords(error: unknown, name: string): unknown {
   if (!(error instanceof ApiError)) return error;
   if (error.code !== 'not-found' && error.code !== 'not-placed') return error;
   const problem = error.code === 'not-found' ? 'does not exist' : 'does not appear to be running';
-  return new OperationError(`Unit ${name} ${problem}.`, { cause: error });
+  return new CommandFailedError(`Unit ${name} ${problem}.`, { cause: error });
 }
 
 /** Builds the error message that lists a unit's machines, so that the user can pick one. */
@@ -168,7 +172,7 @@ interface Plan {
 }
 
 /** Prints the merged journal. @throws {OperationError} at the end, if a machine was unreadable */
-async function showMergedJournal(context: Context, plan: Plan): Promise<void> {
+async function showMergedJournal(context: CommandContext, plan: Plan): Promise<void> {
   const { terminal } = context;
   const { request, format } = plan;
   const hostOf = hostFinder(context);
@@ -193,12 +197,13 @@ async function showMergedJournal(context: Context, plan: Plan): Promise<void> {
     if (limit !== null) continue;
     while (texts.length > 0) await terminal.write(Buffer.from(texts.splice(0, 10_000).join('')));
   }
-  if (!isComplete && request.follow !== true) throw new OperationError('the journal is incomplete');
+  if (!isComplete && request.follow !== true)
+    throw new CommandFailedError('the journal is incomplete');
 }
 
 /** Streams the merged journal. With --follow, it reconnects and resumes after the last line. */
 async function* resumedLines(
-  { terminal, connect }: Context,
+  { terminal, connect }: CommandContext,
   { request, signal }: Plan,
 ): AsyncGenerator<JournalLine[]> {
   const positions = new Map<string, JournalPosition>();
@@ -236,7 +241,7 @@ function notePosition(positions: Map<string, JournalPosition>, line: JournalLine
 }
 
 /** Returns a host name lookup, also for piped output. It refetches once per unknown machine. */
-function hostFinder({ environment, connect }: Context): (id: string) => Promise<string> {
+function hostFinder({ environment, connect }: CommandContext): (id: string) => Promise<string> {
   const seen = new Set<string>();
   return async (id) => {
     if (environment['MUSTER_HOSTNAMES'] === 'no') return shortId(id);

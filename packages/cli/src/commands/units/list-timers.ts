@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { TimersBody } from '@muster/protocol';
-import { assertNotStale, throwUpgradeHint } from '../../connection/api-errors.ts';
-import type { Context } from '../../connection/context.ts';
+import { assertFreshResponse, throwUpgradeHint } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
 import { machineLabel } from '../../output/machine-label.ts';
@@ -10,7 +10,7 @@ import { filterByUnit } from '../../units/select-units.ts';
 
 type Row = TimersBody['timers'][number];
 
-export function addListTimersCommand(program: Command, context: Context): void {
+export function addListTimersCommand(program: Command, context: CommandContext): void {
   withListOptions(program.command('list-timers'), columns(false, 0).wide)
     .description('list timers with their next and last runs')
     .argument('[unit...]', 'only these timers, or the timers of these services')
@@ -23,7 +23,7 @@ export function addListTimersCommand(program: Command, context: Context): void {
       ]);
       const rows = timers.filter((row) => chosen.has(row));
       await printList(context, columns(options.full === true, Date.now()), options, rows);
-      assertNotStale(context);
+      assertFreshResponse(context);
     });
 }
 

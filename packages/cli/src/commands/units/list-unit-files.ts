@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { desiredStates, expandSpecifiers, parseUnitName } from '@muster/core';
 import type { UnitBody } from '@muster/protocol';
-import { assertNotStale } from '../../connection/api-errors.ts';
-import type { Context } from '../../connection/context.ts';
+import { assertFreshResponse } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import {
   fetchMachinesForList,
   parseStateFilter,
@@ -14,7 +14,7 @@ import type { Columns, ListOptions } from '../../lists/list.ts';
 import { machineLabeler } from '../../output/machine-label.ts';
 import { filterByUnit } from '../../units/select-units.ts';
 
-export function addListUnitFilesCommand(program: Command, context: Context): void {
+export function addListUnitFilesCommand(program: Command, context: CommandContext): void {
   const command = withListOptions(program.command('list-unit-files'), fields);
   withUnitFilters(command, 'desired or current state')
     .description('list all stored units with their desired state')
@@ -41,7 +41,7 @@ export function addListUnitFilesCommand(program: Command, context: Context): voi
         (unit) => isIn(unit, states) && isOn(unit, chosenIds),
       );
       await printList(context, columns, options, chosen);
-      assertNotStale(context);
+      assertFreshResponse(context);
     });
 }
 

@@ -1,12 +1,12 @@
 import type { Command } from 'commander';
-import { assertNotStale } from '../../connection/api-errors.ts';
-import type { Context } from '../../connection/context.ts';
+import { assertFreshResponse } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { withUnitFilters } from '../../lists/list-filters.ts';
 import { printList, withListOptions } from '../../lists/list.ts';
 import {
   unitColumnNames,
-  unitGroupColumnNames,
-  unitGroupListSpec,
+  templateColumnNames,
+  templateListSpec,
   unitListSpec,
 } from '../../lists/unit-list.ts';
 import type { UnitListOptions, UnitListSpec } from '../../lists/unit-list.ts';
@@ -15,8 +15,8 @@ interface Options extends UnitListOptions {
   readonly group?: boolean;
 }
 
-export function addListUnitsCommand(program: Command, context: Context): void {
-  const fields = [...new Set([...unitColumnNames, ...unitGroupColumnNames])];
+export function addListUnitsCommand(program: Command, context: CommandContext): void {
+  const fields = [...new Set([...unitColumnNames, ...templateColumnNames])];
   withUnitFilters(
     withListOptions(program.command('list-units'), fields),
     'load, active or sub state, unhealthy, kept or pending',
@@ -28,21 +28,29 @@ export function addListUnitsCommand(program: Command, context: Context): void {
     .option('-w, --watch', 'keep showing changes, until Ctrl-C')
     .action((args: string[], options: Options) => {
       if (options.group === true)
-        return show(unitGroupListSpec(context, args, options), context, options);
+        return show(templateListSpec(context, args, options), context, options);
       return show(unitListSpec(context, args, options), context, options);
     });
 }
 
-async function show<T>(list: UnitListSpec<T>, context: Context, options: Options): Promise<void> {
+async function show<T>(
+  list: UnitListSpec<T>,
+  context: CommandContext,
+  options: Options,
+): Promise<void> {
   const client = context.connect();
   if (options.watch === true) return watch(list, context, options);
   const [states, others] = await Promise.all([client.statesAfter(0), list.others(client)]);
   const { columns, items } = list.select(states, others);
   await printList(context, columns, options, items);
-  assertNotStale(context);
+  assertFreshResponse(context);
 }
 
-async function watch<T>(list: UnitListSpec<T>, context: Context, options: Options): Promise<void> {
+async function watch<T>(
+  list: UnitListSpec<T>,
+  context: CommandContext,
+  options: Options,
+): Promise<void> {
   // The watch code is loaded on demand, because few calls need it.
   const { watchList } = await import('../../lists/watch-list.ts');
   const client = context.connect();

@@ -1,15 +1,15 @@
 import type { Command } from 'commander';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { withUnitWaitOptions } from '../../progress/change-options.ts';
-import { launchUnits } from '../../units/submit-units.ts';
-import type { LaunchOptions } from '../../units/submit-units.ts';
+import { loadOrStartUnits } from '../../units/submit-units.ts';
+import type { LoadOrStartOptions } from '../../units/submit-units.ts';
 
-export function addLoadCommand(program: Command, context: Context): void {
+export function addLoadCommand(program: Command, context: CommandContext): void {
   withUnitWaitOptions(program.command('load'))
     .description('give units to machines without starting them')
     .argument('<unit...>', 'unit files, directories of them, or names of units')
     .option('--replace', 'replace a different file of the same name in the cluster')
-    .action((args: string[], options: LaunchOptions) =>
-      launchUnits(context, { args, desiredState: 'loaded', options }),
+    .action((args: string[], options: LoadOrStartOptions) =>
+      loadOrStartUnits(context, { args, desiredState: 'loaded', options }),
     );
 }

@@ -1,18 +1,18 @@
 import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { OperationError } from '../../args/errors.ts';
+import { CommandFailedError } from '../../args/errors.ts';
 import { throwUpgradeHint } from '../../connection/api-errors.ts';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { findMachine, hostnameResolver, machineArgHelp } from '../../connection/find-machine.ts';
 import { unitNameOf } from '../../directory/file-names.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
 import { withMachineLabels } from '../../output/machine-label.ts';
 import { escapeControls } from '../../output/plain-text.ts';
-import { formatOption, printData } from '../../output/print-data.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
-import { openReporter, waitTimeoutMs } from '../../progress/change-options.ts';
+import { createUnitReporter, waitTimeoutMs } from '../../progress/change-options.ts';
 import { pollOperationOrThrow } from '../../progress/poll-operation.ts';
 import type { WaitOptions } from '../../progress/poll-operation.ts';
 import { printGoodFileFallbackNotice } from '../../units/notices.ts';
@@ -20,7 +20,7 @@ import { waitForUnits } from '../../units/wait-for-units.ts';
 
 type Options = OutputOptions & ConfirmOptions & WaitOptions;
 
-export function addMoveCommand(program: Command, context: Context): void {
+export function addMoveCommand(program: Command, context: CommandContext): void {
   program
     .command('move')
     .description('move a unit to another machine')
@@ -28,14 +28,14 @@ export function addMoveCommand(program: Command, context: Context): void {
     .argument('<machine>', machineArgHelp)
     .option('--no-block', 'do not wait for the move')
     .addOption(yesOption())
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action((unit: string, machine: string, options: Options) =>
       move(context, { ...options, unit, machine }),
     );
 }
 
 async function move(
-  context: Context,
+  context: CommandContext,
   request: Options & { readonly unit: string; readonly machine: string },
 ): Promise<void> {
   const { connect, terminal } = context;
@@ -68,7 +68,7 @@ async function move(
     if (unit === null || unit.desiredState === 'inactive') return;
     // With -o json or yaml, standard output already has the result, so text is suppressed.
     const lines = request.output === 'text' ? terminal : { ...terminal, print: () => {} };
-    const reporter = await openReporter({ ...context, terminal: lines }, { output: 'text' });
+    const reporter = await createUnitReporter({ ...context, terminal: lines }, { output: 'text' });
     const limitMs = waitTimeoutMs(request);
     const plan = { units, until: unit.desiredState, afterRevision: revision, limitMs };
     return waitForUnits(context, reporter, plan);
@@ -98,7 +98,7 @@ async function move(
   }
   const why =
     holder === null ? 'it is on no machine' : ((holder.isUp ? failure : null) ?? holder.reason);
-  throw new OperationError(withMachineLabels(`${name} has not moved: ${why}`, nameOf));
+  throw new CommandFailedError(withMachineLabels(`${name} has not moved: ${why}`, nameOf));
 }
 
 /** Returns the unit's holder with a failure or placement reason, or null if it has no holder. */

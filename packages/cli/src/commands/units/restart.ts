@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
 import { UsageError } from '../../args/errors.ts';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { findMachines, withMachineOption } from '../../connection/find-machine.ts';
 import { withUnitWaitOptions } from '../../progress/change-options.ts';
 import type { UnitWaitOptions } from '../../progress/change-options.ts';
-import { changeUnits } from '../../units/change-units.ts';
-import type { UnitDecision } from '../../units/change-units.ts';
+import { stopUnloadOrRestart } from '../../units/change-units.ts';
+import type { UnitRequestOrSkip } from '../../units/change-units.ts';
 import type { SelectableUnit } from '../../units/select-units.ts';
 
 interface RestartOptions extends UnitWaitOptions {
@@ -13,7 +13,7 @@ interface RestartOptions extends UnitWaitOptions {
   readonly rolling?: boolean;
 }
 
-export function addRestartCommand(program: Command, context: Context): void {
+export function addRestartCommand(program: Command, context: CommandContext): void {
   const command = withUnitWaitOptions(program.command('restart'));
   withMachineOption(command, 'only this machine (repeatable)')
     .description('restart units on their machines')
@@ -26,7 +26,7 @@ export function addRestartCommand(program: Command, context: Context): void {
       }
       const machines =
         machine === undefined ? null : await findMachines(context.connect(), machine);
-      await changeUnits(context, {
+      await stopUnloadOrRestart(context, {
         verb: 'restart',
         args,
         options,
@@ -38,7 +38,7 @@ export function addRestartCommand(program: Command, context: Context): void {
     });
 }
 
-function everywhere({ desiredState }: SelectableUnit, rolling: boolean): UnitDecision {
+function everywhere({ desiredState }: SelectableUnit, rolling: boolean): UnitRequestOrSkip {
   return desiredState === 'inactive'
     ? { type: 'inactive' }
     : { type: 'request', change: { restart: true, ...(rolling ? { rolling } : {}) } };
@@ -52,7 +52,7 @@ function onMachines(
   unit: SelectableUnit,
   machines: readonly string[],
   isMatched: boolean,
-): UnitDecision {
+): UnitRequestOrSkip {
   const { name, desiredState } = unit;
   if (desiredState === 'inactive') return { type: 'inactive' };
   if (desiredState === 'loaded') {

@@ -1,14 +1,14 @@
 import type { Command } from 'commander';
 import { ApiError, UnreachableError } from '@muster/client';
 import { escapeControls } from '@muster/core';
-import { ExitStatusError, OperationError, UsageError } from '../../args/errors.ts';
-import type { Context } from '../../connection/context.ts';
+import { ExitStatusError, CommandFailedError, UsageError } from '../../args/errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
 import { unitNameOf } from '../../directory/file-names.ts';
 import { startAndAttachRun } from '../../runs/attach-run.ts';
 import { localTerminalInfo } from '../../runs/local-streams.ts';
 import { exitOfRunResult } from '../../runs/run-exit.ts';
-import type { RunExit } from '../../runs/run-exit.ts';
+import type { RunExitStatus } from '../../runs/run-exit.ts';
 
 interface Options {
   readonly machine?: string;
@@ -18,7 +18,7 @@ interface Options {
   readonly timeout?: number;
 }
 
-export function addRunCommand(program: Command, context: Context): void {
+export function addRunCommand(program: Command, context: CommandContext): void {
   program
     .command('run')
     .description('run a command in a copy of a unit, or run a job now')
@@ -45,11 +45,11 @@ export function addRunCommand(program: Command, context: Context): void {
 }
 
 async function run(
-  context: Context,
+  context: CommandContext,
   name: string,
   words: readonly string[],
   options: Options,
-): Promise<RunExit> {
+): Promise<RunExitStatus> {
   const { machine, nohup = false, tty, timeout } = options;
   const client = context.connect();
   const only = machine === undefined ? undefined : await findMachine(client, machine);
@@ -68,7 +68,7 @@ async function run(
 }
 
 async function stop(
-  { connect, terminal }: Context,
+  { connect, terminal }: CommandContext,
   name: string,
   { machine }: Options,
 ): Promise<void> {
@@ -86,15 +86,15 @@ async function stop(
 
 function explainOlder(cause: unknown): never {
   if (!(cause instanceof ApiError && cause.code === 'no-such-path')) throw cause;
-  throw new OperationError('this musterd is too old for runs: upgrade it', { cause });
+  throw new CommandFailedError('this musterd is too old for runs: upgrade it', { cause });
 }
 
 /** Maps an error to exit status 125, because 1 or 3 could be mistaken for the command's own. */
-function notStarted(error: unknown): RunExit {
+function notStarted(error: unknown): RunExitStatus {
   if (
     error instanceof ApiError ||
     error instanceof UnreachableError ||
-    error instanceof OperationError
+    error instanceof CommandFailedError
   ) {
     return exitOfRunResult({ type: 'not-started', reason: error.message });
   }

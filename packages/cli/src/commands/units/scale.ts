@@ -3,30 +3,34 @@ import type { Command } from 'commander';
 import { parseUnitName } from '@muster/core';
 import { UsageError } from '../../args/errors.ts';
 import { parseCount } from '../../args/option-values.ts';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { unitNameOf } from '../../directory/file-names.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
-import { openReporter, waitTimeoutMs, withUnitWaitOptions } from '../../progress/change-options.ts';
+import {
+  createUnitReporter,
+  waitTimeoutMs,
+  withUnitWaitOptions,
+} from '../../progress/change-options.ts';
 import { splitWaitedAndTriggered, throwOnConflicts } from '../../units/change-units.ts';
 import {
   printLeftoverDataNotice,
   printManualChangeNotice,
-  rollingWait,
+  rollingWaitField,
 } from '../../units/notices.ts';
 import { printPlacementDryRun } from '../../units/placement-dry-run.ts';
 import { planScale } from '../../units/plan-scale.ts';
 import type { ScalePlan } from '../../units/plan-scale.ts';
 import { submitUnits } from '../../units/submit-units.ts';
-import type { LaunchOptions } from '../../units/submit-units.ts';
+import type { LoadOrStartOptions } from '../../units/submit-units.ts';
 import { shortInstanceArgument } from '../../units/template-hint.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
 
-interface Options extends LaunchOptions, ConfirmOptions {
+interface Options extends LoadOrStartOptions, ConfirmOptions {
   readonly dryRun?: boolean;
 }
 
-export function addScaleCommand(program: Command, context: Context): void {
+export function addScaleCommand(program: Command, context: CommandContext): void {
   withUnitWaitOptions(program.command('scale'))
     .description('set the number of instances of a template')
     .argument('<template>', 'its name, such as web@, or its file')
@@ -39,7 +43,7 @@ export function addScaleCommand(program: Command, context: Context): void {
 }
 
 async function scale(
-  context: Context,
+  context: CommandContext,
   template: string,
   count: number,
   options: Options,
@@ -73,13 +77,13 @@ async function scale(
 
 /** Sends both requests before it waits: a new instance may need the resources of an old one. */
 async function carryOut(
-  context: Context,
+  context: CommandContext,
   plan: ScalePlan,
   args: readonly string[],
   options: Options,
 ): Promise<void> {
   const client = context.connect();
-  const reporter = await openReporter(context, options);
+  const reporter = await createUnitReporter(context, options);
   const limitMs = waitTimeoutMs(options);
   const started =
     args.length === 0
@@ -99,6 +103,10 @@ async function carryOut(
   const removal = { units: down.waited, afterRevision: destroyed.revision, limitMs };
   await waitForUnits(context, reporter, { ...removal, until: 'absent' });
   const launch = { units: up.waited, afterRevision: started.revision, limitMs };
-  await waitForUnits(context, reporter, { ...launch, until: 'launched', ...rollingWait(named) });
+  await waitForUnits(context, reporter, {
+    ...launch,
+    until: 'launched',
+    ...rollingWaitField(named),
+  });
   throwOnConflicts([...started.results, ...destroyed.units]);
 }

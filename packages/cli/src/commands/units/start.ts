@@ -1,19 +1,19 @@
 import type { Command } from 'commander';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { withUnitWaitOptions } from '../../progress/change-options.ts';
 import { printPlacementDryRun } from '../../units/placement-dry-run.ts';
-import { launchUnits } from '../../units/submit-units.ts';
-import type { LaunchOptions } from '../../units/submit-units.ts';
+import { loadOrStartUnits } from '../../units/submit-units.ts';
+import type { LoadOrStartOptions } from '../../units/submit-units.ts';
 
-export function addStartCommand(program: Command, context: Context): void {
+export function addStartCommand(program: Command, context: CommandContext): void {
   withUnitWaitOptions(program.command('start'))
     .description('run units in the cluster')
     .argument('<unit...>', 'unit files, directories of them, or names of units')
     .option('--replace', 'replace a different file of the same name in the cluster')
     .option('--rolling', 'with --replace: restart running instances one after the other')
     .option('--dry-run', 'only show where the units would go')
-    .action((args: string[], options: LaunchOptions & { readonly dryRun?: boolean }) => {
+    .action((args: string[], options: LoadOrStartOptions & { readonly dryRun?: boolean }) => {
       const plan = { args, desiredState: 'launched', options } as const;
-      return (options.dryRun === true ? printPlacementDryRun : launchUnits)(context, plan);
+      return (options.dryRun === true ? printPlacementDryRun : loadOrStartUnits)(context, plan);
     });
 }

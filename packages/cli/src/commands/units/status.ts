@@ -5,7 +5,7 @@ import {
   healthCheckNote,
   describeCrash,
   explainFailure,
-  factsOf,
+  unitFactsOf,
   isActive,
   parseUnitName,
 } from '@muster/core';
@@ -13,16 +13,16 @@ import { describeDownload } from '@muster/core/files';
 import { keptCopyNote } from '@muster/core/recovery';
 import type { RescheduleFailuresBody, UnitDetailBody, UnitStateBody } from '@muster/protocol';
 import { exitStatus, ExitStatusError } from '../../args/errors.ts';
-import { behaviourByProgram } from '../../args/program-name.ts';
-import { assertNotStale, isUnavailableError } from '../../connection/api-errors.ts';
-import type { Context } from '../../connection/context.ts';
+import { behaviourByCliName } from '../../args/program-name.ts';
+import { assertFreshResponse, isUnavailableError } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
 import { templateSummaryLine } from '../../lists/unit-groups.ts';
 import { isServingAndHealthy } from '../../lists/unit-rows.ts';
-import { problemCauseLines } from '../../output/cause-lines.ts';
+import { clusterProblemLines } from '../../output/cause-lines.ts';
 import { clusterStatusLines } from '../../output/cluster-lines.ts';
 import { machineLabeler, withMachineLabels } from '../../output/machine-label.ts';
-import { formatOption, printData } from '../../output/print-data.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 import type { Terminal } from '../../output/terminal.ts';
 import { unfinishedRolloutLine } from '../../projects/rollout-lines.ts';
@@ -33,7 +33,7 @@ interface Options extends OutputOptions {
   readonly machine?: string;
 }
 
-export function addStatusCommand(program: Command, context: Context): void {
+export function addStatusCommand(program: Command, context: CommandContext): void {
   program
     .command('status')
     .description('show the state of units, or of the cluster')
@@ -42,13 +42,13 @@ export function addStatusCommand(program: Command, context: Context): void {
       '--machine <machine>',
       `ask this machine, even if another one has the unit: ${machineArgHelp}`,
     )
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action((args: string[], options: Options) =>
       args.length === 0 ? showCluster(context, options) : showUnits(context, args, options),
     );
 }
 
-async function showCluster(context: Context, { output }: Options): Promise<void> {
+async function showCluster(context: CommandContext, { output }: Options): Promise<void> {
   const client = context.connect();
   const { terminal } = context;
   const cluster = await client.cluster().catch(async (error: unknown) => {
@@ -74,12 +74,12 @@ async function showCluster(context: Context, { output }: Options): Promise<void>
       ...clusterStatusLines(cluster, causes?.votes),
       ...rollouts.map(unfinishedRolloutLine),
       ...(updates === null ? [] : rebootStatusLines(updates)),
-      ...(causes === null ? [] : problemCauseLines(causes)),
+      ...(causes === null ? [] : clusterProblemLines(causes)),
     ];
     terminal.print(lines.join('\n'));
   }
   try {
-    assertNotStale(context);
+    assertFreshResponse(context);
   } catch (error) {
     await showDaemonStatus(terminal, client);
     throw error;
@@ -95,7 +95,11 @@ async function showDaemonStatus(terminal: Terminal, client: ApiClient): Promise<
 }
 
 /** Prints what the cluster knows about each unit. It sends no request to the machines. */
-async function showData(context: Context, args: string[], output: 'json' | 'yaml'): Promise<void> {
+async function showData(
+  context: CommandContext,
+  args: string[],
+  output: 'json' | 'yaml',
+): Promise<void> {
   const client = context.connect();
   const { terminal } = context;
   const { units, missing } = selectUnits(args, await fetchUnitsIncludingKept(client, args));
@@ -110,7 +114,7 @@ async function showData(context: Context, args: string[], output: 'json' | 'yaml
 }
 
 /** @throws {ExitStatusError} if a unit is not active or, with -o json or yaml, does not exist */
-async function showUnits(context: Context, args: string[], options: Options): Promise<void> {
+async function showUnits(context: CommandContext, args: string[], options: Options): Promise<void> {
   try {
     if (options.output === 'text') await showStatus(context, args, options);
     else await showData(context, args, options.output);
@@ -120,7 +124,11 @@ async function showUnits(context: Context, args: string[], options: Options): Pr
   }
 }
 
-async function showStatus(context: Context, args: string[], { machine }: Options): Promise<void> {
+async function showStatus(
+  context: CommandContext,
+  args: string[],
+  { machine }: Options,
+): Promise<void> {
   const client = context.connect();
   const { terminal, programName } = context;
   const onlyMachine = machine === undefined ? null : await findMachine(client, machine);
@@ -154,7 +162,7 @@ async function showStatus(context: Context, args: string[], { machine }: Options
       await terminal.write(Buffer.from(withNotes(text, notes)));
       const status = exitStatusFromSystemctl(text) || checkStatusOf(detail, machineId);
       statuses.push(status);
-      if (status !== 0 && behaviourByProgram[programName].stopsAtFirstStatus)
+      if (status !== 0 && behaviourByCliName[programName].stopsAtFirstStatus)
         throw new ExitStatusError(status);
     }
   }
@@ -163,7 +171,7 @@ async function showStatus(context: Context, args: string[], { machine }: Options
 }
 
 /** Prints the state of a template's instances. @returns 0 if all wanted ones are active, or 3 */
-async function showGroup({ terminal, connect }: Context, template: string): Promise<number> {
+async function showGroup({ terminal, connect }: CommandContext, template: string): Promise<number> {
   const client = connect();
   const [units, states] = await Promise.all([client.units(), client.statesAfter(0)]);
   const { text, areAllActive } = templateSummaryLine(template, units, states);
@@ -211,7 +219,7 @@ function endNotes({ condition, ...state }: UnitStateBody): string[] {
 
 /** Lists the options by which a unit reserves resources, because systemctl shows only usage. */
 function reservationNotes(text: string | null, name: string): string[] {
-  const options = factsOf(name, text).needs.map(({ option }) => option);
+  const options = unitFactsOf(name, text).needs.map(({ option }) => option);
   return options.length === 0 ? [] : [`its machine keeps for it: ${options.join(', ')}`];
 }
 
@@ -239,7 +247,7 @@ const noSuchUnit = 4;
  * Returns the exit status for a unit that does not exist or whose state is unknown. fleetctl exits
  * with 1 here, because the original fails before it calls systemctl.
  */
-function unknownStatus({ programName }: Context): number {
+function unknownStatus({ programName }: CommandContext): number {
   return programName === 'fleetctl' ? exitStatus.failed : noSuchUnit;
 }
 
@@ -248,7 +256,7 @@ function unknownStatus({ programName }: Context): number {
  * and returns null, so that the other machines are still queried.
  */
 async function fetchStatus(
-  { terminal, connect }: Context,
+  { terminal, connect }: CommandContext,
   name: string,
   machine: string,
 ): Promise<string | null> {

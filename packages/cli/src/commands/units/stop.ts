@@ -1,24 +1,24 @@
 import type { Command } from 'commander';
 import { nullOnErrorCode } from '@muster/client';
-import type { UnitRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol';
 import type { ProgramName } from '../../args/program-name.ts';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
 import { withUnitWaitOptions } from '../../progress/change-options.ts';
 import type { UnitWaitOptions } from '../../progress/change-options.ts';
-import { changeUnits } from '../../units/change-units.ts';
-import type { UnitDecision } from '../../units/change-units.ts';
+import { stopUnloadOrRestart } from '../../units/change-units.ts';
+import type { UnitRequestOrSkip } from '../../units/change-units.ts';
 import { stopResumesChangeWarning } from '../../units/notices.ts';
 import type { SelectableUnit } from '../../units/select-units.ts';
 
-export function addStopCommand(program: Command, context: Context): void {
+export function addStopCommand(program: Command, context: CommandContext): void {
   withUnitWaitOptions(program.command('stop'))
     .description('stop units; they stay loaded on their machines')
     .argument('<unit...>', 'names or patterns of units')
     .addOption(yesOption())
     .action(async (args: string[], options: UnitWaitOptions & ConfirmOptions) => {
-      await changeUnits(context, {
+      await stopUnloadOrRestart(context, {
         verb: 'stop',
         args,
         options,
@@ -31,8 +31,8 @@ export function addStopCommand(program: Command, context: Context): void {
 
 /** On a terminal, asks before stopping a failed instance, as that resumes a rolling change. */
 async function askFirst(
-  { terminal, connect, programName }: Context,
-  requests: readonly UnitRequest[],
+  { terminal, connect, programName }: CommandContext,
+  requests: readonly UnitWriteRequest[],
   options: ConfirmOptions,
 ): Promise<void> {
   if (!terminal.canPrompt || options.yes === true || programName === 'fleetctl') return;
@@ -51,7 +51,7 @@ async function askFirst(
 function choose(
   { desiredState, machines, keptOn }: SelectableUnit,
   programName: ProgramName,
-): UnitDecision {
+): UnitRequestOrSkip {
   // Request a stop even for a loaded unit, which a timer, socket or other unit may have started.
   const change = { desiredState: 'loaded', stop: true } as const;
   if (keptOn !== undefined) return { type: 'request', change };

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import type { Context } from '../../connection/context.ts';
-import { openReporter, withReportFormatOption } from '../../progress/change-options.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { createUnitReporter, withReportFormatOption } from '../../progress/change-options.ts';
 import type { UnitReportOptions } from '../../progress/change-options.ts';
 import { throwOnConflicts } from '../../units/change-units.ts';
 import { submitUnits } from '../../units/submit-units.ts';
@@ -9,14 +9,14 @@ interface Options extends UnitReportOptions {
   readonly rolling?: boolean;
 }
 
-export function addSubmitCommand(program: Command, context: Context): void {
+export function addSubmitCommand(program: Command, context: CommandContext): void {
   withReportFormatOption(program.command('submit'))
     .description('store unit files in the cluster without starting them')
     .argument('<unit...>', 'unit files, or directories of them')
     .option('--replace', 'replace a different file of the same name in the cluster')
     .option('--rolling', 'with --replace: restart running instances one after the other')
     .action(async (args: string[], options: Options) => {
-      const reporter = await openReporter(context, options);
+      const reporter = await createUnitReporter(context, options);
       const { results } = await submitUnits(context, { ...options, args, desiredState: null });
       for (const unit of results) reporter.stored(unit, { isOnly: true });
       throwOnConflicts(results);

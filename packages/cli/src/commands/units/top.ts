@@ -12,12 +12,12 @@ import {
 } from '@muster/core';
 import type { CopyUsage } from '@muster/core';
 import type { UsageBody, UsageQuery } from '@muster/protocol';
-import { OperationError } from '../../args/errors.ts';
+import { CommandFailedError } from '../../args/errors.ts';
 import { expandBraces } from '../../args/expand-braces.ts';
 import { isUnavailableError, throwUpgradeHint } from '../../connection/api-errors.ts';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { withMachineOption } from '../../connection/find-machine.ts';
-import { isPattern, unitNameOf } from '../../directory/file-names.ts';
+import { isUnitGlob, unitNameOf } from '../../directory/file-names.ts';
 import { fetchMachinesForList } from '../../lists/list-filters.ts';
 import type { FilterOptions } from '../../lists/list-filters.ts';
 import { printList, tableLines, withListOptions } from '../../lists/list.ts';
@@ -40,7 +40,7 @@ const firstPauseMs = usageSampleCacheMs + 100;
 /** The most unit names that `GET /v1/use` accepts. With more, all units are requested. */
 const maxNames = 20;
 
-export function addTopCommand(program: Command, context: Context): void {
+export function addTopCommand(program: Command, context: CommandContext): void {
   const command = withListOptions(program.command('top'), usageColumns(false).normal);
   withMachineOption(command, 'only units on this machine (repeatable)')
     .description('show the CPU, memory and I/O that units use')
@@ -51,12 +51,16 @@ export function addTopCommand(program: Command, context: Context): void {
     .action((args: string[], options: Options) => top(context, args, options));
 }
 
-async function top(context: Context, args: readonly string[], options: Options): Promise<void> {
+async function top(
+  context: CommandContext,
+  args: readonly string[],
+  options: Options,
+): Promise<void> {
   const client = context.connect();
   // A template name is turned into a pattern that matches its instances.
   const names = args
     .flatMap(expandBraces)
-    .map((word) => (isPattern(word) ? word : unitNameOf(word).replace(/@(\.\w+)$/, '@*$1')));
+    .map((word) => (isUnitGlob(word) ? word : unitNameOf(word).replace(/@(\.\w+)$/, '@*$1')));
   const query = await queryOf(client, names, options);
   const read = (signal?: AbortSignal) => client.use(query, signal).catch(throwUpgradeHint);
   const columns = usageColumns(options.full === true);
@@ -86,14 +90,14 @@ async function top(context: Context, args: readonly string[], options: Options):
   for (const line of missingUsageWarnings(second)) context.terminal.printError(line);
   if (second.missing.length > 0) {
     const machines = pluralize(second.missing.length, 'machine');
-    throw new OperationError(`the units of ${machines} are missing`);
+    throw new CommandFailedError(`the units of ${machines} are missing`);
   }
 }
 
 async function queryOf(client: ApiClient, names: string[], options: Options): Promise<UsageQuery> {
   const { chosenIds } = await fetchMachinesForList(client, false, options);
   const units = names.flatMap((name) =>
-    isPattern(name) ? [name, quadletUnitName(name) ?? `${name}.service`] : [name],
+    isUnitGlob(name) ? [name, quadletUnitName(name) ?? `${name}.service`] : [name],
   );
   return {
     ...(units.length === 0 || units.length > maxNames ? {} : { unit: units.join() }),
@@ -108,7 +112,7 @@ async function assertKnown(client: ApiClient, names: string[], round: UsageBody)
   const unseen = selectUnits(names, seen).missing;
   if (unseen.length === 0) return;
   const [unknown] = selectUnits(unseen, await client.units()).missing;
-  if (unknown !== undefined) throw new OperationError(`no unit matches "${unknown}"`);
+  if (unknown !== undefined) throw new CommandFailedError(`no unit matches "${unknown}"`);
 }
 
 interface Rounds {

@@ -1,15 +1,15 @@
 import type { Command } from 'commander';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { withUnitWaitOptions } from '../../progress/change-options.ts';
 import type { UnitWaitOptions } from '../../progress/change-options.ts';
-import { changeUnits } from '../../units/change-units.ts';
+import { stopUnloadOrRestart } from '../../units/change-units.ts';
 
-export function addUnloadCommand(program: Command, context: Context): void {
+export function addUnloadCommand(program: Command, context: CommandContext): void {
   withUnitWaitOptions(program.command('unload'))
     .description('stop units and take them off their machines')
     .argument('<unit...>', 'names or patterns of units')
     .action(async (args: string[], options: UnitWaitOptions) => {
-      await changeUnits(context, {
+      await stopUnloadOrRestart(context, {
         verb: 'unload',
         args,
         options,

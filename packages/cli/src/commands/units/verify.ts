@@ -8,25 +8,25 @@ import {
   templateOf,
   TextEncodingError,
 } from '@muster/core';
-import type { KnownUnit } from '@muster/core';
+import type { CompanionUnit } from '@muster/core';
 import { analyzeUnits } from '@muster/systemd/analyze';
-import { OperationError, UsageError } from '../../args/errors.ts';
+import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import { parseProjectName } from '../../args/option-values.ts';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { hasUnitType, unitNameOf } from '../../directory/file-names.ts';
 import { locationOfMergedLine } from '../../directory/merge-options.ts';
 import { formatProblem } from '../../directory/problems.ts';
 import type { DirectoryProblem } from '../../directory/problems.ts';
 import type { DirectoryUnit } from '../../directory/read-directory.ts';
-import { FilesResolver } from '../../files/files-resolver.ts';
+import { XFilesDigestWriter } from '../../files/files-resolver.ts';
 import { pluralize } from '../../output/plain-text.ts';
-import { formatOption, printData } from '../../output/print-data.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 import { checkQuadlets } from '../../units/check-quadlets.ts';
-import { splitNetworkWarnings } from '../../units/network-warnings.ts';
+import { podmanNetworkWarnings } from '../../units/network-warnings.ts';
 import { readUnitFile } from '../../units/read-unit-file.ts';
 import { findUnitSources, ignoredDropInWarnings } from '../../units/unit-sources.ts';
-import type { UnitSource } from '../../units/unit-sources.ts';
+import type { UnitArgumentSource } from '../../units/unit-sources.ts';
 import { verifyUnit } from '../../units/verify-unit.ts';
 import type { LintFinding } from '../../units/verify-unit.ts';
 
@@ -44,7 +44,10 @@ interface VerifyOptions extends OutputOptions {
 
 type Check = (name: string, text: string) => LintFinding[];
 
-export function addVerifyCommand(program: Command, { terminal, environment }: Context): void {
+export function addVerifyCommand(
+  program: Command,
+  { terminal, environment }: CommandContext,
+): void {
   program
     .command('verify')
     .alias('lint')
@@ -52,7 +55,7 @@ export function addVerifyCommand(program: Command, { terminal, environment }: Co
     .argument('<file...>', 'unit files, directories of them, or instances of a template file')
     .option('--confined', 'also check the rules for a project with limits')
     .option('--project <name>', 'that project (default: from muster.yaml)', parseProjectName)
-    .addOption(formatOption())
+    .addOption(textFormatOption())
     .action(async (args: string[], { output, ...options }: VerifyOptions) => {
       const found = findUnitSources(args);
       const sources = found.sources.map(withFile);
@@ -62,7 +65,11 @@ export function addVerifyCommand(program: Command, { terminal, environment }: Co
       // If muster.yaml is broken, report that instead of the missing project name.
       const isConfined = options.confined && (project !== null || found.problems.length === 0);
       const check = isConfined ? await confinementCheck(project, sources) : () => [];
-      const binder = new FilesResolver({ terminal, connect: null, isProject: project !== null });
+      const binder = new XFilesDigestWriter({
+        terminal,
+        connect: null,
+        isProject: project !== null,
+      });
       const ofTexts = await verifySources(sources, binder, check, environment['PATH']);
       const findings = [
         ...[...found.problems, ...binder.problems].map((each) => findingOf(each, project)),
@@ -85,7 +92,7 @@ export function addVerifyCommand(program: Command, { terminal, environment }: Co
         findings.filter(({ severity }) => severity === 'error').map(({ file }) => file),
       );
       if (invalidFiles.size > 0) {
-        throw new OperationError(`problems in ${invalidFiles.size} of ${total}`);
+        throw new CommandFailedError(`problems in ${invalidFiles.size} of ${total}`);
       }
       if (options.confined && project === null) throw missingProject();
       const verdict = options.confined ? 'can be confined' : 'can be submitted';
@@ -152,7 +159,7 @@ function hasSystemdAnalyze(path = '/usr/bin:/bin'): boolean {
 }
 
 /** @throws {UsageError} if the argument is only the name of a unit */
-function withFile({ name, path, template, merged }: UnitSource): VerifiedSource {
+function withFile({ name, path, template, merged }: UnitArgumentSource): VerifiedSource {
   const file = path ?? template?.path ?? null;
   if (file !== null) return { name, file, merged };
   throw new UsageError(`there is no file ${name}`);
@@ -164,7 +171,7 @@ const analyzeTimeoutMs = 20_000;
 /** @param path - the environment variable PATH */
 async function verifySources(
   sources: readonly VerifiedSource[],
-  binder: FilesResolver,
+  binder: XFilesDigestWriter,
   check: Check,
   path: string | undefined,
 ): Promise<FileFinding[]> {
@@ -187,9 +194,9 @@ async function verifySources(
   const analysis = analyzeUnits(texts, { path, limitMs: analyzeTimeoutMs });
   const systemdFindings = await analysis.catch(() => null);
   const refusals = checkQuadlets(texts);
-  const parted = splitNetworkWarnings(texts);
+  const parted = podmanNetworkWarnings(texts);
   // For cross-unit checks, the other verified files are treated as if they were submitted.
-  const findUnit = (name: string): KnownUnit | null => {
+  const findUnit = (name: string): CompanionUnit | null => {
     const file = tryParseUnitFile(texts.get(name));
     return file && { file, isWanted: true };
   };
@@ -237,7 +244,7 @@ function withoutRepeats(): (findings: readonly FileFinding[]) => FileFinding[] {
 /** Returns the text of a file, or the reason why it cannot be read. */
 async function readContent(
   { name, file }: VerifiedSource,
-  binder: FilesResolver,
+  binder: XFilesDigestWriter,
 ): Promise<string | LintFinding> {
   try {
     return await binder.text(name, file, readUnitFile(file));
