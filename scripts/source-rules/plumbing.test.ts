@@ -11,8 +11,10 @@ test('musterd uses linkSignals, not AbortSignal.any', () => {
 
 test('musterd starts programs with runProgram and startProgram', () => {
   expect(filesWith(/^import (?!type)[^;]*'node:child_process'/m, musterd)).toEqual([
+    // systemd-notify is the one program that needs NOTIFY_SOCKET.
+    'daemon/service-manager/sd-notify.ts',
     'systemd/programs/run-program.ts',
-    // It needs the file descriptors of a pseudo terminal.
+    // A terminal is interactive, and has neither a timeout nor collected output.
     'systemd/runs/run-streams.ts',
   ]);
 });

@@ -18,7 +18,7 @@ export async function sendWithLegacyFallback<T>(
     const stops = units.filter(({ stop }) => stop !== undefined);
     const areValid = stops.every(({ desiredState }) => desiredState === 'loaded');
     if (!isInvalid || stops.length === 0 || !areValid) throw error;
-    return send(units.map(({ stop: _, ...withoutStop }) => withoutStop));
+    return send(units.map(({ stop: _stop, ...withoutStop }) => withoutStop));
   }
 }
 

@@ -370,7 +370,7 @@ function callerHeaders(user: string | null): Record<string, string> {
   return { 'User-Agent': 'musterctl', ...(user === null ? {} : { 'Muster-User': user }) };
 }
 
-export type UploadChunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+type UploadChunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
 /**
  * A failed write could hide the server's error response. So the body waits for `100 Continue`, and

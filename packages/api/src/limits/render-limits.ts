@@ -10,7 +10,7 @@ import { quotaUsageOfFiles } from './quota.ts';
 export function renderAllLimits(snapshot: ClusterSnapshot): LimitsBody {
   const limits = [...snapshot.limits.values()]
     .sort((a, b) => (a.project < b.project ? -1 : 1))
-    .map(({ modRevision: _, ...each }) => renderLimits(snapshot, each));
+    .map(({ modRevision: _modRevision, ...each }) => renderLimits(snapshot, each));
   return { revision: snapshot.revision, limits };
 }
 

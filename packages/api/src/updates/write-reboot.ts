@@ -35,7 +35,7 @@ export async function requestReboot(
 }
 
 /** Returns the machine, or the error with which a request to reboot it is refused. */
-export function machineToRebootOrError(snapshot: ClusterSnapshot, id: string): Machine | HttpError {
+function machineToRebootOrError(snapshot: ClusterSnapshot, id: string): Machine | HttpError {
   const older = olderVersionProblem(snapshot, 'reboots');
   if (older !== null) return new HttpError(409, 'older-version', older);
   const machine = snapshot.machines.get(id);
@@ -46,7 +46,7 @@ export function machineToRebootOrError(snapshot: ClusterSnapshot, id: string): M
 }
 
 /** The record of a machine after a request to reboot it. */
-export function withRebootRequested(
+function withRebootRequested(
   { origin, clock }: Pick<WriteContext, 'origin' | 'clock'>,
   snapshot: ClusterSnapshot,
   machine: Machine,

@@ -54,8 +54,11 @@ async function writeProblem(directory: string, bytes: number): Promise<string | 
     const freeInodes = files === 0 ? Infinity : ffree;
     if (bavail * bsize >= plentyBytes && freeInodes >= plentyInodes) return null;
     hasNoInodes = freeInodes === 0;
-    const remove = (): Promise<void> => rm(path, { force: true });
-    await writeFile(path, Buffer.alloc(bytes), { mode: 0o600 }).finally(remove);
+    try {
+      await writeFile(path, Buffer.alloc(bytes), { mode: 0o600 });
+    } finally {
+      await rm(path, { force: true });
+    }
     return null;
   } catch (error) {
     if (hasNoInodes) return `cannot write ${directory}: no inodes left`;

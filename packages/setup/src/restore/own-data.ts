@@ -89,7 +89,11 @@ async function runUntilApplied(
     'backend-batch-limit': 1,
   });
   const isApplied = async (): Promise<boolean> => (await appliedIndex(place)) >= index;
-  await child.until(isApplied).finally(() => child.end('SIGKILL'));
+  try {
+    await child.until(isApplied);
+  } finally {
+    await child.end('SIGKILL');
+  }
 }
 
 async function appliedIndex({ directory }: RestoreWorkspace): Promise<number> {

@@ -80,5 +80,9 @@ export async function withEtcdAdmin<T>(
 ): Promise<T> {
   const options = await readEtcdOptions({ prefix, servers: [address], etcd: null }, state);
   const admin = openEtcdAdmin({ ...options, prefix });
-  return use(admin).finally(() => admin.store.close());
+  try {
+    return await use(admin);
+  } finally {
+    await admin.store.close();
+  }
 }

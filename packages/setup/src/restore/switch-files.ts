@@ -55,7 +55,11 @@ export async function switchToStagedFiles(
     step('storing the files of units');
     const directory = treeStoreDirectory(state);
     const store = openTreeStore({ directory, reserveBytes: () => 0, log });
-    await restoreTrees(mark.unpacked, store).finally(() => store.close());
+    try {
+      await restoreTrees(mark.unpacked, store);
+    } finally {
+      await store.close();
+    }
   }
   const staged = stagedStateDirectory({ directory: restoreWorkDirectory(state) });
   for (const name of await readdir(staged)) {

@@ -66,7 +66,11 @@ export async function acceptStore(
 
 async function readStore(setup: Setup): Promise<UnverifiedStoreRead> {
   const store = await openStore(setup);
-  return peekAtStore(store, setup.config.etcd.prefix, setup.facts.id).finally(() => store.close());
+  try {
+    return await peekAtStore(store, setup.config.etcd.prefix, setup.facts.id);
+  } finally {
+    await store.close();
+  }
 }
 
 async function openStore({ config: { etcd }, facts }: Setup): Promise<Store> {
@@ -89,7 +93,11 @@ async function checkStore(
   knownStore.known = known;
   const options = { prefix: config.etcd.prefix, machineId: facts.id, clock, log, knownStore };
   const registry = openRegistryOn(await openStore(setup), options);
-  await registry.units.machine(facts.id).finally(() => registry.close());
+  try {
+    await registry.units.machine(facts.id);
+  } finally {
+    await registry.close();
+  }
   const after = await knownStore.load();
   if (after === null) throw new SetupError('the store has changed: run this command again');
   return after;
