@@ -30,7 +30,7 @@ const otherTexts: Exceptions = {
   ],
   'servers/members/member-changes.ts': [2, "etcd's errors"],
   'setup/setup/services.ts': [1, "systemctl's errors"],
-  'registry/etcd/etcd-errors.ts': [9, 'errors of etcd and gRPC'],
+  'registry/etcd/etcd-errors.ts': [10, 'errors of etcd and gRPC'],
   'registry/etcd/member-store.ts': [1, "etcd's errors"],
   'registry/members/etcd-users.ts': [6, "etcd's errors"],
   'registry/store/store.ts': [1, "etcd's errors"],
@@ -70,7 +70,7 @@ const kinds = [
   String.raw`\.(?:${methods})\(\s*${quoted}`,
   String.raw`(?:[!=]==|\bcase)\s+${quoted}`,
   // A regular expression has words in it.
-  String.raw`(?<=[(=,[!:>]\s*)/(?![/*\s>])[^/\n]*?${words}[^/\n]*/(?!>)`,
+  String.raw`(?<=(?:[(=,[!:>]|\breturn)\s*)/(?![/*\s>])[^/\n]*?${words}[^/\n]*/(?!>)`,
 ].map((kind) => new RegExp(kind, 'g'));
 
 /** Returns the lines of a source that parse text for people. */
