@@ -30,12 +30,12 @@ const otherTexts: Exceptions = {
   ],
   'servers/members/member-changes.ts': [2, "etcd's errors"],
   'setup/setup/services.ts': [1, "systemctl's errors"],
-  'registry/etcd/etcd-errors.ts': [9, 'errors of etcd and gRPC'],
+  'registry/etcd/etcd-errors.ts': [10, 'errors of etcd and gRPC'],
   'registry/etcd/member-store.ts': [1, "etcd's errors"],
   'registry/members/etcd-users.ts': [6, "etcd's errors"],
   'registry/store/store.ts': [1, "etcd's errors"],
   'systemd/files/unit-files.ts': [1, 'the first line of a unit file, which is a stored format'],
-  'systemd/manager/journal.ts': [3, "journalctl's errors"],
+  'systemd/manager/journal.ts': [4, "journalctl's errors"],
   'systemd/podman/adapt-service.ts': [1, 'a command that Quadlet has generated'],
   'systemd/podman/image-pulls.ts': [3, "podman's errors"],
   'systemd/dbus/bus-errors.ts': [1, "systemd's errors"],
@@ -70,7 +70,7 @@ const kinds = [
   String.raw`\.(?:${methods})\(\s*${quoted}`,
   String.raw`(?:[!=]==|\bcase)\s+${quoted}`,
   // A regular expression has words in it.
-  String.raw`(?<=[(=,[!:>]\s*)/(?![/*\s>])[^/\n]*?${words}[^/\n]*/(?!>)`,
+  String.raw`(?<=(?:[(=,[!:>]|\breturn)\s*)/(?![/*\s>])[^/\n]*?${words}[^/\n]*/(?!>)`,
 ].map((kind) => new RegExp(kind, 'g'));
 
 /** Returns the lines of a source that parse text for people. */

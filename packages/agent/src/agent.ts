@@ -1,34 +1,49 @@
-import { isHeld, ReconcileLoop } from '@muster/core';
-import type { AgentSnapshot, JobEnd } from '@muster/core';
+import { hasLease, isServing, ReconcileLoop } from '@muster/core';
+import type {
+  AgentRegistry,
+  AgentSnapshot,
+  CheckpointStore,
+  JobEnd,
+  LoadedUnit,
+  Prober,
+  Systemd,
+} from '@muster/core';
 import { Applier } from './act/applier.ts';
-import { AutoPorts } from './act/auto-ports.ts';
-import { Checkpoints } from './act/checkpoints.ts';
-import { FileComparison } from './act/file-comparison.ts';
-import { FirstStarts } from './act/first-starts.ts';
-import type { Known } from './act/first-starts.ts';
-import { JobEnds } from './act/job-ends.ts';
-import { Leaving } from './act/leaving.ts';
-import type { AgentOptions } from './agent-options.ts';
-import { UnitHealth } from './checks/unit-health.ts';
-import { Healing } from './decide/healing.ts';
-import { SelfFencing, clearFencedMarks } from './outages/self-fencing.ts';
-import { isUp } from './decide/is-up.ts';
+import { AutoPortAllocator } from './act/auto-ports.ts';
+import type { AutoPortOptions } from './act/auto-ports.ts';
+import { CheckpointCache } from './act/checkpoints.ts';
+import { ClientDrainController } from './act/drain-controller.ts';
+import type { ClientDrainOptions } from './act/drain-controller.ts';
+import { UnitFileComparer } from './act/file-comparison.ts';
+import { JobTracker } from './act/job-tracker.ts';
+import { NewUnitFastPath } from './act/new-unit-fast-path.ts';
+import type { AgentObserver } from './act/observer.ts';
+import {
+  indexUnitsByName,
+  isSamePassInputs,
+  refreshUnitsBeforeStart,
+  UnitFilePrefetcher,
+  UnitInputCollector,
+} from './act/pass-inputs.ts';
+import type { PassInputs } from './act/pass-inputs.ts';
+import { TaskPlanner } from './act/task-planner.ts';
+import { UnitHealthMonitor } from './checks/unit-health.ts';
+import { HealingPolicy } from './decide/healing.ts';
+import { isStartRequested, isRunningOrChanging } from './decide/predicates.ts';
 import { planUnit } from './decide/plan.ts';
-import type { UnitInput, UnitTask } from './decide/unit-task.ts';
-import { isStartRequested } from './decide/requested-start.ts';
+import type { MachineFacts, UnitFileReader, UnitInput, UnitTask } from './decide/unit-task.ts';
+import type { KeptUnitFileCollector } from './outages/kept-files.ts';
+import { planOffline } from './outages/offline-start.ts';
+import type { AssignmentReader, OfflineStart } from './outages/offline-start.ts';
+import { clearFencedMarks, SelfFencing } from './outages/self-fencing.ts';
+import { withFileAwareProber } from './prepare/placed-unit.ts';
+import { PrerequisiteFetcher } from './prepare/preparations.ts';
+import type { Provider } from './prepare/provider.ts';
+import { createProviders } from './prepare/providers.ts';
+import type { ProviderOptions } from './prepare/providers.ts';
+import { ObservedStates } from './report/observed-states.ts';
 import type { PassEvents } from './report/observed-states.ts';
 import { Publisher } from './report/publisher.ts';
-import { planOffline } from './outages/offline-start.ts';
-import type { AssignmentReader } from './outages/offline-start.ts';
-import { byName, isSame, UnitInputs } from './act/pass-inputs.ts';
-import type { PassInputs } from './act/pass-inputs.ts';
-import { probingWithFiles } from './prepare/placed-unit.ts';
-import { Preparations } from './prepare/preparations.ts';
-import type { Provider } from './prepare/provider.ts';
-import { providersOf } from './prepare/providers.ts';
-import { ReadAhead } from './act/read-ahead.ts';
-import { recheckStarts } from './act/recheck-starts.ts';
-import { TaskPlanner } from './act/task-planner.ts';
 
 /** How many units one pass changes. The states are published before the next pass changes more. */
 const tasksPerPass = 100;
@@ -37,14 +52,51 @@ const filesEveryMs = 30_000;
 
 const maxRestMs = 50;
 
-/**
- * The assignments that a pass carries out: those in etcd, or the cached ones of an offline start.
- */
+export interface AgentOptions extends AutoPortOptions, ProviderOptions, ClientDrainOptions {
+  readonly registry: AgentRegistry;
+  readonly systemd: Systemd;
+  readonly prober: Prober;
+  readonly checkpoints: CheckpointStore;
+  readonly bootId: string;
+  readonly pollMs: number;
+  /** Starts units if etcd is unreachable at boot. Without it, the units wait for etcd. */
+  readonly offlineStart?: OfflineStart;
+  /** Saves the files of units that are kept after a restore. Units are also kept without it. */
+  readonly keptFiles?: KeptUnitFileCollector;
+  readonly observer?: AgentObserver;
+}
+
+/** Where a pass gets its assignments: from etcd, or from the cache in an offline start. */
 interface AssignmentSource {
   readonly reader: AssignmentReader;
   readonly plan: typeof planUnit;
   /** Returns whether the assignments are still valid. */
   readonly isHeld: () => boolean;
+}
+
+/** What a pass has read before it lists the units. */
+interface Pass {
+  readonly source: AssignmentSource;
+  readonly signal: AbortSignal;
+  readonly snapshot: AgentSnapshot;
+  readonly checkpoints: CheckpointCache;
+  readonly endedBefore: readonly JobEnd[];
+  readonly texts: UnitFileReader;
+}
+
+interface Observation extends Pick<PassEvents, 'isBusy' | 'texts'> {
+  readonly passInputs: PassInputs;
+  readonly loaded: ReadonlyMap<string, LoadedUnit>;
+  readonly ended: readonly JobEnd[];
+  readonly inputs: readonly UnitInput[];
+}
+
+/** The tasks of a pass, and the data they were planned from, which may postdate the observation. */
+interface Plan {
+  readonly snapshot: AgentSnapshot;
+  readonly inputs: readonly UnitInput[];
+  readonly facts: MachineFacts;
+  readonly tasks: readonly UnitTask[];
 }
 
 /**
@@ -54,41 +106,42 @@ interface AssignmentSource {
  * Each pass compares a snapshot of the assignments with a list of systemd's units. `planUnit`
  * decides the next step of each unit, and `Applier` carries it out. If a read fails, the pass does
  * nothing. If musterd dies in between, the next one continues from the checkpoints in /run/muster.
- * `FirstStarts` lets a few new units go ahead of that comparison.
+ * `NewUnitFastPath` lets a few new units go ahead of that comparison.
  */
 export class Agent {
-  /** Lets clients leave before a stop, also before one of the whole machine. */
-  readonly leaving: Leaving;
+  /** Drains clients from a unit before it stops, and from all units before a shutdown. */
+  readonly leaving: ClientDrainController;
   readonly #options: AgentOptions;
   readonly #loop: ReconcileLoop;
   readonly #applier: Applier;
   readonly #providers: readonly Provider[];
-  readonly #preparations: Preparations;
-  readonly #ports: AutoPorts;
+  readonly #preparations: PrerequisiteFetcher;
+  readonly #ports: AutoPortAllocator;
+  readonly #states: ObservedStates;
   readonly #publisher: Publisher;
-  readonly #health: UnitHealth;
+  readonly #health: UnitHealthMonitor;
   readonly #fence: SelfFencing;
-  /** null: the checkpoints have not been read yet. */
-  #checkpoints: Checkpoints | null = null;
+  /** Null until the checkpoints have been loaded. */
+  #checkpoints: CheckpointCache | null = null;
   #files: Map<string, string> = new Map();
   #filesReadAt = -Infinity;
-  readonly #healing: Healing;
-  readonly #comparison: FileComparison;
+  readonly #healing: HealingPolicy;
+  readonly #comparison: UnitFileComparer;
   readonly #planner: TaskPlanner;
-  readonly #inputs = new UnitInputs((hash) => this.#options.keptFiles?.excerptOf(hash));
-  readonly #readAhead = new ReadAhead();
-  readonly #firstStarts: FirstStarts;
-  readonly #jobs: JobEnds;
-  /** Units that the previous pass started again without a request. */
+  readonly #inputs = new UnitInputCollector((hash) => this.#options.keptFiles?.excerptOf(hash));
+  readonly #readAhead = new UnitFilePrefetcher();
+  readonly #firstStarts: NewUnitFastPath;
+  readonly #jobs: JobTracker;
+  /** The units that the previous pass restarted because it found them down. */
   #healed: ReadonlySet<string> = new Set();
   #wasRegistered = false;
   /** systemd has reported a change since the last list of all units was requested. */
   #hasSystemdChanged = false;
-  /** A probe or a preparation has had a result since the present pass began. */
+  /** Whether a probe or a preparation has produced a result since the current pass began. */
   #hasNews = false;
-  /** The last pass served a request and left at most one job open, so few passes will follow. */
+  /** Whether the last pass served a request and is nearly done. The loop then pauses less. */
   #isForRequest = false;
-  /** The inputs of the last pass, if it left nothing to do or to publish. Else null. */
+  /** The inputs of the last pass, or null if that pass left something to do or to publish. */
   #settled: PassInputs | null = null;
 
   constructor(options: AgentOptions) {
@@ -112,22 +165,23 @@ export class Agent {
       },
     });
     this.#applier = new Applier(options);
-    this.#jobs = new JobEnds(options, this.#applier);
-    this.#providers = providersOf(options);
-    this.#firstStarts = new FirstStarts(options, this.#providers);
+    this.#jobs = new JobTracker(options, this.#applier);
+    this.#providers = createProviders(options);
+    this.#firstStarts = new NewUnitFastPath(options, this.#providers);
     const unsettle = (): void => {
       this.#settled = null;
       this.#hasNews = true;
       this.#loop.kick();
     };
-    this.#preparations = new Preparations(this.#providers, unsettle);
-    this.#ports = new AutoPorts(options, unsettle);
+    this.#preparations = new PrerequisiteFetcher(this.#providers, unsettle);
+    this.#ports = new AutoPortAllocator(options, unsettle);
     const prober = this.#ports.resolving(options.prober);
-    this.#health = new UnitHealth(probingWithFiles({ ...options, prober }), unsettle);
-    this.leaving = new Leaving(options, this.#health, unsettle);
-    this.#publisher = new Publisher(options, this.#health);
-    this.#healing = new Healing(log);
-    this.#comparison = new FileComparison(log);
+    this.#health = new UnitHealthMonitor(withFileAwareProber({ ...options, prober }), unsettle);
+    this.leaving = new ClientDrainController(options, this.#health, unsettle);
+    this.#states = new ObservedStates(options, this.#health);
+    this.#publisher = new Publisher(options, this.#states, this.#health);
+    this.#healing = new HealingPolicy(log);
+    this.#comparison = new UnitFileComparer(log);
     this.#planner = new TaskPlanner(this.#applier, this.#comparison);
     this.#fence = new SelfFencing(options);
   }
@@ -153,7 +207,8 @@ export class Agent {
         this.#loop.kick();
       }),
     ];
-    const parts = [this.#loop, this.#fence, offlineStart, ...this.#providers.map((p) => p.keeper)];
+    const controllers = this.#providers.map(({ controller }) => controller);
+    const parts = [this.#loop, this.#fence, offlineStart, ...controllers];
     await Promise.all(parts.flatMap((part) => part?.run(signal) ?? []));
     this.#health.close();
     for (const undo of unsubscribe) undo?.();
@@ -165,7 +220,7 @@ export class Agent {
     const checkpoints = this.#checkpoints;
     if (checkpoints === null) return;
     const snapshot = registry.snapshot();
-    const loaded = byName(await systemd.listUnits());
+    const loaded = indexUnitsByName(await systemd.listUnits());
     await this.#inputs.readMarks(snapshot, checkpoints, systemd);
     const inputs = this.#inputs.read(snapshot, loaded, checkpoints, this.#files);
     await this.#publisher.publish(inputs, {
@@ -177,7 +232,7 @@ export class Agent {
 
   /** Returns the units that were up in the last pass. */
   unitsUp(): readonly string[] {
-    return this.#publisher.unitsUp();
+    return this.#states.unitsWhere(isRunningOrChanging);
   }
 
   /** Changes `AgentOptions.pollMs`. */
@@ -187,140 +242,206 @@ export class Agent {
 
   /** Counts this machine's units by active state, as of the last pass. */
   activeStates(): ReadonlyMap<string, number> {
-    return this.#publisher.activeStates();
+    return this.#states.countByActiveState();
   }
 
   /** Returns the units of the last pass, also those that are kept or being removed. */
   unitNames(): readonly string[] {
-    return this.#publisher.unitNames();
+    return [...this.#states.states.keys()];
   }
 
   /** Returns the units that were flapping in the last pass. */
   flapping(): readonly string[] {
-    return this.#publisher.flapping();
+    return this.#states.flapping();
   }
 
   unhealthy(): number {
-    return this.#publisher.unhealthy();
+    return this.#states.unitsWhere(({ check }) => check?.status === 'failing').length;
   }
 
   async #pass(signal: AbortSignal): Promise<void> {
-    const { registry, systemd, bootId, keptFiles, unitHost } = this.#options;
-    const source = await this.#findSource();
+    const source = this.#etcdSource() ?? (await this.#offlineSource());
     if (source === null) return;
+    const pass = await this.#begin(source, signal);
+    const starts = await this.#planFirstStarts(pass);
+    if (starts.length > 0 && !signal.aborted) return this.#runTasks(starts, pass);
+    const observation = await this.#observe(pass);
+    if (observation === null) return;
+    const isAllReported = await this.#report(pass, observation);
+    const plan = await this.#plan(pass, observation);
+    if (plan === null) return;
+    await this.#act(pass, plan);
+    this.#finish(pass, observation, plan, isAllReported);
+  }
+
+  /** Reads the assignments and the checkpoints, and starts to prefetch new unit files. */
+  async #begin(source: AssignmentSource, signal: AbortSignal): Promise<Pass> {
+    const { keptFiles, unitHost } = this.#options;
     const snapshot = source.reader.snapshot();
     this.#checkpoints ??= await this.#loadCheckpoints();
     const checkpoints = this.#checkpoints;
     checkpoints.follow(snapshot);
     await checkpoints.retry();
     await keptFiles?.collect(snapshot, () => checkpoints.all(), unitHost);
-    // Copied before the units are listed, so that the list shows the effect of each of these jobs.
+    // Read the finished jobs before listing the units, so that the list shows their effects.
     const endedBefore = this.#jobs.list();
     const texts =
       this.#settled?.snapshot === snapshot
         ? source.reader
         : this.#readAhead.begin(snapshot.assignments, this.#files, source.reader);
+    return { source, signal, snapshot, checkpoints, endedBefore, texts };
+  }
+
+  /** Runs the fast path: reports the units that it started last time, and plans new starts. */
+  async #planFirstStarts(pass: Pass): Promise<readonly UnitTask[]> {
+    const { source, snapshot, checkpoints, endedBefore: ended, texts } = pass;
     const known = { checkpoints, files: this.#files, isHeld: source.isHeld };
-    await this.#reportFirstStarts(snapshot, endedBefore, known);
-    const hasNews = endedBefore.length > 0 || this.#hasSystemdChanged;
+    const finished = this.#firstStarts.takeFinished(snapshot, ended);
+    if (finished.length > 0) {
+      await this.#jobs.record(ended, checkpoints);
+      const inputs = await this.#firstStarts.read(finished, known);
+      const loaded = indexUnitsByName(inputs.flatMap((input) => input.loaded ?? []));
+      this.#healing.observeEnds(ended, loaded);
+      const events = this.#events(snapshot, ended, checkpoints);
+      await this.#publisher.publish(inputs, { ...events, isPartial: true });
+    }
+    const hasNews = ended.length > 0 || this.#hasSystemdChanged;
     const starts = hasNews ? [] : await this.#firstStarts.tasks(snapshot, texts, known);
     this.#isForRequest = starts.length > 0;
-    if (starts.length > 0 && !signal.aborted) return this.#act(starts, source, checkpoints);
+    return starts;
+  }
+
+  /** Reads the state of all units. Returns null if nothing has changed since an idle pass. */
+  async #observe(pass: Pass): Promise<Observation | null> {
+    const { source, snapshot, checkpoints, endedBefore } = pass;
+    const { registry, systemd, keptFiles } = this.#options;
     this.#hasSystemdChanged = false;
     const listed = await systemd.listUnits();
     const passInputs = { snapshot, listed, session: registry.session(), isHeld: this.#isHeld() };
-    if (endedBefore.length === 0 && !this.#areFilesDue() && isSame(this.#settled, passInputs))
-      return;
+    const hasWork = endedBefore.length > 0 || this.#areFilesDue();
+    if (!hasWork && isSamePassInputs(this.#settled, passInputs)) return null;
     this.#settled = null;
     this.#hasNews = false;
     this.#firstStarts.cancel();
-    const loaded = byName(listed);
+    const loaded = indexUnitsByName(listed);
     const ended = this.#jobs.shownIn(loaded, endedBefore);
     this.#healing.observe(ended, loaded);
     await this.#jobs.record(ended, checkpoints);
     await this.#jobs.recordLost(loaded, checkpoints);
-    this.#applier.forgetEnded((unit) => isUp(loaded.get(unit) ?? null));
+    this.#applier.forgetEnded((unit) => isRunningOrChanging(loaded.get(unit) ?? null));
     if (this.#areFilesDue()) await this.#readFiles();
     await this.#inputs.readMarks(snapshot, checkpoints, systemd);
     const inputs = this.#inputs.read(snapshot, loaded, checkpoints, this.#files);
     this.#applier.keepOnly(this.#inputs);
     await this.#healing.read(inputs, source.reader);
-    const readable = source.isHeld() ? (keptFiles?.addTo(source.reader) ?? source.reader) : null;
-    if (readable !== null) await this.#comparison.read(inputs, readable);
-    const isBusy = this.#inputs.hasNewAssignments;
-    const wasDownloading = this.#preparations.downloads().size > 0;
-    const events = { ...this.#events(snapshot, ended, checkpoints), isBusy, texts: readable };
+    const texts = source.isHeld() ? (keptFiles?.addTo(source.reader) ?? source.reader) : null;
+    if (texts !== null) await this.#comparison.read(inputs, texts);
+    return { passInputs, loaded, ended, inputs, texts, isBusy: this.#inputs.hasNewAssignments };
+  }
+
+  /** Publishes the states of the units. Returns false if a later pass has more to publish. */
+  async #report({ snapshot, checkpoints }: Pass, observation: Observation): Promise<boolean> {
+    const { inputs, ended, isBusy, texts } = observation;
+    const events = { ...this.#events(snapshot, ended, checkpoints), isBusy, texts };
     const isAllPublished = await this.#publisher.publish(inputs, events);
     this.#jobs.remove(ended);
     this.#healed = new Set();
-    const isStopping = await this.#isStopping(inputs);
-    if (signal.aborted) return;
+    // A download that was reported may have ended since.
+    return isAllPublished && events.downloads.size === 0;
+  }
+
+  /** Decides the next task of each unit. Returns null after an abort, or an accepted restore. */
+  async #plan(pass: Pass, { inputs, loaded }: Observation): Promise<Plan | null> {
+    const { registry, systemd, bootId } = this.#options;
+    const { source, snapshot, checkpoints } = pass;
+    const isStopping = inputs.some(mayNeedStart) && (await systemd.isStopping());
+    if (pass.signal.aborted) return null;
     const fenced = await systemd.fenced();
-    // Publishing can take seconds. The tasks have to follow from the present assignments.
+    // Publishing can take seconds, so the tasks have to be based on the current assignments.
     const latest = source.reader.snapshot();
     const { acceptedAt, isOnHold } = latest;
-    if (acceptedAt !== snapshot.acceptedAt) return this.#loop.kick();
+    if (acceptedAt !== snapshot.acceptedAt) {
+      this.#loop.kick();
+      return null;
+    }
     const facts = { isStopping, isHeld: this.#isHeld(), fenced: new Set(fenced.keys()) };
     if (facts.isHeld && fenced.size > 0) {
       // Units that were up at the start of the pass may have been fenced since, so list them again.
-      await clearFencedMarks(systemd, fenced, byName(await systemd.listUnits()));
+      await clearFencedMarks(systemd, fenced, indexUnitsByName(await systemd.listUnits()));
     }
-    const present = await recheckStarts(
+    const present = await refreshUnitsBeforeStart(
       latest === snapshot ? inputs : this.#inputs.read(latest, loaded, checkpoints, this.#files),
       systemd,
     );
-    if (source.reader === registry)
-      for (const { keeper } of this.#providers) keeper?.setUnits(present, acceptedAt);
-    else
-      for (const { keeper } of this.#providers) keeper?.setOfflineUnits?.(present, source.reader);
+    for (const { controller } of this.#providers) {
+      if (source.reader === registry) controller?.setUnits(present, acceptedAt);
+      else controller?.setOfflineUnits?.(present, source.reader);
+    }
     const mustStayUp = this.#healing.rule(present);
     const all = { ...facts, bootId, mustStayUp, acceptedAt, isOnHold };
     const tasks = this.#planner.tasks(present, all, source.plan);
-    const prepared = await this.#preparations.sort(tasks, present, texts);
-    const serving = this.#publisher.serving();
-    const pass = { inputs: present, serving, checkpoints, texts, health: this.#health };
-    const clear = await this.#ports.holdBackClashes(prepared, pass);
-    const sorted = await this.#ports.sort(await this.leaving.sort(clear, pass), pass);
+    return { snapshot: latest, inputs: present, facts: all, tasks };
+  }
+
+  /** Carries out the tasks that need not wait for a download, a credential, a port or clients. */
+  async #act(pass: Pass, { tasks, inputs }: Plan): Promise<void> {
+    const { checkpoints, texts } = pass;
+    const prepared = await this.#preparations.sort(tasks, inputs, texts);
+    const serving = new Set(this.#states.unitsWhere(isServing));
+    const context = { inputs, serving, checkpoints, texts, health: this.#health };
+    const clear = await this.#ports.holdBackClashes(prepared, context);
+    const sorted = await this.#ports.sort(await this.leaving.sort(clear, context), context);
     if (this.#applier.postpone(sorted)) this.#loop.kick();
-    await this.#act(sorted.ready, source, checkpoints);
+    await this.#runTasks(sorted.ready, pass);
+  }
+
+  async #runTasks(all: readonly UnitTask[], { source, checkpoints }: Pass): Promise<void> {
+    const tasks = all.slice(0, tasksPerPass);
+    if (tasks.length === 0 && !this.#options.systemd.needsReload()) return;
+    this.#health.beforeTasks(tasks);
+    const outcome = await this.#applier.apply(tasks, {
+      checkpoints,
+      files: this.#files,
+      awaited: this.#jobs.awaited,
+      marksAtRequest: this.#jobs.marksAtRequest,
+      isHeld: source.isHeld,
+      beforeStops: (units) => this.#publisher.announceStops(units, this.leaving.cut),
+    });
+    this.#healed = new Set(outcome.healed);
+    const more = all.length > tasks.length || outcome.doneWithoutJob > 0;
+    if (more) this.#loop.kick();
+    if (outcome.failed > 0) this.#filesReadAt = -Infinity;
+  }
+
+  /** Records whether the pass has left nothing to do, which lets later passes take shortcuts. */
+  #finish(pass: Pass, observation: Observation, plan: Plan, isAllReported: boolean): void {
+    const { passInputs, ended, isBusy } = observation;
     this.#isForRequest = (isBusy || ended.length > 0) && this.#jobs.awaited.size <= 1;
     const isIdle =
-      isAllPublished &&
-      tasks.length === 0 &&
-      !wasDownloading &&
+      isAllReported &&
+      plan.tasks.length === 0 &&
       this.leaving.isIdle() &&
-      present.every((input) => this.#comparison.compare(input) !== null) &&
+      plan.inputs.every((input) => this.#comparison.compare(input) !== null) &&
       this.#jobs.awaited.size === 0 &&
-      checkpoints.unwritten.size === 0 &&
+      pass.checkpoints.unwritten.size === 0 &&
       !this.#applier.hasDelays();
     if (!isIdle) return;
     if (!isBusy && !this.#hasNews) this.#settled = passInputs;
-    if (facts.isHeld && fenced.size === 0 && this.#preparations.isIdle())
-      this.#firstStarts.allow(latest);
+    if (plan.facts.isHeld && plan.facts.fenced.size === 0 && this.#preparations.isIdle())
+      this.#firstStarts.allow(plan.snapshot);
   }
 
-  async #loadCheckpoints(): Promise<Checkpoints> {
-    const checkpoints = await Checkpoints.load(this.#options.checkpoints, this.#options.log);
+  async #loadCheckpoints(): Promise<CheckpointCache> {
+    const checkpoints = await CheckpointCache.load(this.#options.checkpoints, this.#options.log);
     await this.#ports.resume(checkpoints);
     return checkpoints;
   }
 
-  /** Publishes the states of units from the fast path, before the pass reads all other units. */
-  async #reportFirstStarts(
+  #events(
     snapshot: AgentSnapshot,
     ended: readonly JobEnd[],
-    known: Known,
-  ): Promise<void> {
-    const finished = this.#firstStarts.takeFinished(snapshot, ended);
-    if (finished.length === 0) return;
-    await this.#jobs.record(ended, known.checkpoints);
-    const inputs = await this.#firstStarts.read(finished, known);
-    this.#healing.observeEnds(ended, byName(inputs.flatMap(({ loaded }) => loaded ?? [])));
-    const events = this.#events(snapshot, ended, known.checkpoints);
-    await this.#publisher.publish(inputs, { ...events, isPartial: true });
-  }
-
-  #events(snapshot: AgentSnapshot, ended: readonly JobEnd[], checkpoints: Checkpoints): PassEvents {
+    checkpoints: CheckpointCache,
+  ): PassEvents {
     return {
       ended: new Set(ended.map((end) => end.unit)),
       checkpoints,
@@ -330,52 +451,31 @@ export class Agent {
       isPartial: false,
       problems: this.#applier.problems,
       downloads: this.#preparations.downloads(),
-      unwritten: checkpoints.unwritten,
       awaited: this.#jobs.awaited,
       unreadable: new Set(snapshot.unreadable),
     };
   }
 
-  /** Returns null if there are no assignments that the agent may carry out now. */
-  async #findSource(): Promise<AssignmentSource | null> {
+  /** Returns null until the machine has registered, because it may be a clone of a live one. */
+  #etcdSource(): AssignmentSource | null {
     const { registry, offlineStart } = this.#options;
     if (!this.#wasRegistered && registry.session() !== null) {
       this.#wasRegistered = true;
       offlineStart?.forbid('it is registered');
     }
-    // Before the machine is registered, it may be a clone of another one that is alive.
-    if (this.#wasRegistered) {
-      return { reader: registry, plan: planUnit, isHeld: () => this.#isHeld() };
-    }
-    const reader = (await offlineStart?.reader()) ?? null;
+    if (!this.#wasRegistered) return null;
+    return { reader: registry, plan: planUnit, isHeld: () => this.#isHeld() };
+  }
+
+  /** Returns the cached assignments, or null if units may not be started without etcd now. */
+  async #offlineSource(): Promise<AssignmentSource | null> {
+    const reader = (await this.#options.offlineStart?.reader()) ?? null;
     return reader === null ? null : { reader, plan: planOffline, isHeld: () => true };
   }
 
   #isHeld(): boolean {
     const { registry, clock } = this.#options;
-    return isHeld(registry.lease(), clock.monotonic());
-  }
-
-  async #act(
-    all: readonly UnitTask[],
-    { isHeld }: AssignmentSource,
-    checkpoints: Checkpoints,
-  ): Promise<void> {
-    const tasks = all.slice(0, tasksPerPass);
-    if (tasks.length === 0 && !this.#options.systemd.needsReload()) return;
-    this.#health.beforeTasks(tasks);
-    const outcome = await this.#applier.apply(tasks, {
-      checkpoints,
-      files: this.#files,
-      awaited: this.#jobs.awaited,
-      marksAtRequest: this.#jobs.marksAtRequest,
-      isHeld,
-      beforeStops: (units) => this.#publisher.announceStops(units, this.leaving.cut),
-    });
-    this.#healed = new Set(outcome.healed);
-    const more = all.length > tasks.length || outcome.doneWithoutJob > 0;
-    if (more) this.#loop.kick();
-    if (outcome.failed > 0) this.#filesReadAt = -Infinity;
+    return hasLease(registry.lease(), clock.monotonic());
   }
 
   #areFilesDue(): boolean {
@@ -386,13 +486,9 @@ export class Agent {
     this.#files = new Map(await this.#options.systemd.files());
     this.#filesReadAt = this.#options.clock.monotonic();
   }
+}
 
-  async #isStopping(inputs: readonly UnitInput[]): Promise<boolean> {
-    const mayStart = inputs.some(
-      ({ assignment, checkpoint, loaded }) =>
-        assignment?.desiredState === 'launched' &&
-        (!isUp(loaded) || isStartRequested(assignment, checkpoint)),
-    );
-    return mayStart ? await this.#options.systemd.isStopping() : false;
-  }
+function mayNeedStart({ assignment, checkpoint, loaded }: UnitInput): boolean {
+  if (assignment?.desiredState !== 'launched') return false;
+  return !isRunningOrChanging(loaded) || isStartRequested(assignment, checkpoint);
 }

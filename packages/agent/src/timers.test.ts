@@ -1,8 +1,8 @@
-import type { TimerState, Timers } from '@muster/core';
+import type { TimerState, SystemdTimers } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
-import { recordOnly } from './decide/plan-ends.ts';
+import { noOpTask } from './decide/unit-task.ts';
 import type { UnitInput } from './decide/unit-task.ts';
-import { stampProvider } from './prepare/stamps.ts';
+import { timerStampProvider } from './prepare/stamps.ts';
 import { TimerStates } from './report/timer-states.ts';
 
 const unit = 'job.timer';
@@ -10,7 +10,7 @@ const unit = 'job.timer';
 function scene() {
   const clock = new VirtualClock();
   const host: { timer: TimerState; reads: number } = { timer: {}, reads: 0 };
-  const timers: Timers = {
+  const timers: SystemdTimers = {
     read: async () => {
       host.reads += 1;
       return { job: 'job.service', ...host.timer };
@@ -26,8 +26,8 @@ function scene() {
     return states.of(unit);
   };
   const provide = (stamp: number) =>
-    stampProvider(options).needForWritten?.({
-      ...recordOnly(unit, { modRevision: 1 }, ''),
+    timerStampProvider(options).needForWritten?.({
+      ...noOpTask(unit, { modRevision: 1 }, ''),
       stamp,
     })?.({
       hash: '',

@@ -1,18 +1,18 @@
 import { findCauses } from '@muster/api';
-import type { NotifyTest } from '@muster/api';
-import { machineNames, readableSnapshot } from '@muster/core';
+import type { TestWebhookSender } from '@muster/api';
+import { machineDisplayNames, snapshotOrNull } from '@muster/core';
 import type {
   AccessRegistry,
   Clock,
   ClusterView,
-  Explainer,
+  PlacementExplainer,
   Leadership,
   Log,
   UnitRegistry,
 } from '@muster/core';
-import { isHeld, rebootsAsPlanned } from '@muster/core/recovery';
+import { isRestorePending, rebootsAsPlanned } from '@muster/core/recovery';
 import { createExplainer } from '@muster/scheduler';
-import type { ServerWatch } from '@muster/servers';
+import type { ServerStatusCache } from '@muster/servers';
 import type { Metrics } from '@muster/telemetry';
 import { emptyNotifiedRecord } from './plan-changes.ts';
 import type { CauseObservation } from './plan-changes.ts';
@@ -25,7 +25,7 @@ interface AlertsOptions extends Pick<Parameters<typeof createAlertSender>[0], 'r
   readonly units: UnitRegistry;
   /** Null if the cluster was configured by hand, without `musterctl init`. */
   readonly access: AccessRegistry | null;
-  readonly servers: Pick<ServerWatch, 'isManaged' | 'last' | 'recent'>;
+  readonly servers: Pick<ServerStatusCache, 'isManaged' | 'last' | 'recent'>;
   readonly metrics: Pick<Metrics, 'setSources'>;
   readonly clock: Clock;
   readonly log: Log;
@@ -41,7 +41,7 @@ interface Leading {
 }
 
 export interface Alerts {
-  readonly test: NotifyTest;
+  readonly test: TestWebhookSender;
   /** Reports the causes, and exports them as a metric, until the signal aborts. Never rejects. */
   whileLeading(access: Leading, signal: AbortSignal): Promise<void>;
 }
@@ -57,7 +57,7 @@ export function createAlerts(options: AlertsOptions): Alerts {
     test: async (signal) => {
       const { hasWebhook, unit, hasHeartbeat } = (await units.notify.read())?.settings ?? {};
       const { open } = (await units.cluster()).snapshot().notified ?? emptyNotifiedRecord;
-      const calls: Awaited<ReturnType<NotifyTest>>[number][] = [];
+      const calls: Awaited<ReturnType<TestWebhookSender>>[number][] = [];
       if (hasWebhook || unit) {
         const failure = await sender.send({ ...emptyNotifiedRecord, open }, signal);
         calls.push({ target: hasWebhook ? 'webhook' : 'unit', failure });
@@ -69,19 +69,16 @@ export function createAlerts(options: AlertsOptions): Alerts {
       const full = createExplainer();
       // `pending` computes a full plan, which during a large launch can block the leader until it
       // loses its lease. So skip it if the scheduler has found a machine for every unit.
-      const explainer: Explainer = {
+      const explainer: PlacementExplainer = {
         ...full,
         pending: (snapshot) => (placesAll() ? [] : full.pending(snapshot)),
       };
       metrics.setSources({
         causes: () => {
-          const snapshot = readableSnapshot(view);
-          const known = {
-            now: clock.now(),
-            silentSince: view.silentSince(),
-            survey: servers.last ?? undefined,
-          };
-          return snapshot && findCauses({ ...known, snapshot }, explainer);
+          const snapshot = snapshotOrNull(view);
+          const known = { now: clock.now(), silentSince: view.silentSince() };
+          const survey = servers.last ?? undefined;
+          return snapshot && findCauses({ ...known, survey, snapshot }, explainer);
         },
       });
       const observe = (): Promise<CauseObservation> => observeCauses(view, explainer, options);
@@ -93,22 +90,23 @@ export function createAlerts(options: AlertsOptions): Alerts {
 
 async function observeCauses(
   view: View,
-  explainer: Explainer,
+  explainer: PlacementExplainer,
   { access, servers, clock }: AlertsOptions,
 ): Promise<CauseObservation> {
   const seen = await servers.recent(surveyTimeoutMs);
   const holders = [...((await access?.follow())?.holders().values() ?? [])];
   const snapshot = view.snapshot();
-  const names = machineNames([
+  const names = machineDisplayNames([
     ...snapshot.machines.values(),
     ...[...(snapshot.hostnames ?? [])].map(([id, hostname]) => ({ id, hostname })),
     ...holders.flatMap(({ name: id, hostname, revoked }) => (revoked ? [] : { id, hostname })),
   ]);
   const survey = seen === null ? undefined : replaceServerNamesWithIds(seen);
   const causes = findCauses({ snapshot, now: clock.now(), silentSince: null, survey }, explainer);
-  if (!isHeld(snapshot.restore)) causes.push(...absentMachineCauses(snapshot, access && holders));
+  if (!isRestorePending(snapshot.restore))
+    causes.push(...absentMachineCauses(snapshot, access && holders));
   return {
     subjects: groupCausesBySubject(causes, names, (machine) => rebootsAsPlanned(snapshot, machine)),
-    isPartial: isHeld(snapshot.restore) || (servers.isManaged && seen === null),
+    isPartial: isRestorePending(snapshot.restore) || (servers.isManaged && seen === null),
   };
 }

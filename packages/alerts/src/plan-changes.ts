@@ -1,4 +1,4 @@
-import type { CauseChange, Notified, OpenCause, Revision } from '@muster/core';
+import type { AlertEvent, AlertState, OngoingAlert, Revision } from '@muster/core';
 import type { AlertSubject } from './subjects.ts';
 
 /** The problems of the cluster at one moment, by subject key. */
@@ -12,18 +12,18 @@ export interface CauseObservation {
  * For each subject key: the total time for which the problem has been present, and the time since
  * it disappeared. `goneMs` is null while the problem is present.
  */
-export type CauseTimes = ReadonlyMap<
+export type ProblemDurations = ReadonlyMap<
   string,
   { readonly heldMs: number; readonly goneMs: number | null }
 >;
 
 /** The outcome of sending a notification. `failure` is null if it was delivered. */
 export interface DeliveryResult {
-  readonly sent: Notified;
+  readonly sent: AlertState;
   readonly failure: string | null;
 }
 
-export const emptyNotifiedRecord: Notified = { open: [], unsent: [], dropped: 0, modRevision: 0 };
+export const emptyNotifiedRecord: AlertState = { open: [], unsent: [], dropped: 0, modRevision: 0 };
 
 const endAfterMs = 120_000;
 const maxUnsent = 200;
@@ -35,21 +35,19 @@ const maxChangesAtOnce = 25;
 const maxOpen = { units: 500, all: 1000 };
 
 /** Advances each problem's timers by `ms`, assuming no change since the previous observation. */
-export function updateCauseTimes(
-  times: CauseTimes,
+export function advanceProblemTimes(
+  times: ProblemDurations,
   observation: CauseObservation,
-  open: readonly OpenCause[],
+  open: readonly OngoingAlert[],
   ms: number,
-): CauseTimes {
+): ProblemDurations {
   const openKeys = new Set(open.map(({ key }) => key));
   const keys = new Set([...times.keys(), ...openKeys, ...observation.subjects.keys()]);
   return new Map(
     [...keys].flatMap((key) => {
-      const [last, subject, isOpen] = [
-        times.get(key),
-        observation.subjects.get(key),
-        openKeys.has(key),
-      ];
+      const last = times.get(key);
+      const subject = observation.subjects.get(key);
+      const isOpen = openKeys.has(key);
       const holds = isOpen
         ? subject !== undefined || observation.isPartial
         : subject?.isExcused === false;
@@ -63,7 +61,7 @@ export function updateCauseTimes(
 
 interface Moment {
   readonly observation: CauseObservation;
-  readonly times: CauseTimes;
+  readonly times: ProblemDurations;
   readonly afterMs: number;
   /** The snapshot's revision. It prefixes the ids of changes, and is higher for each write. */
   readonly revision: Revision;
@@ -71,11 +69,11 @@ interface Moment {
 }
 
 /** Queues the `began` and `ended` changes that are due. Returns `record` itself if none is. */
-export function addDueChanges(record: Notified, moment: Moment): Notified {
+export function queueDueAlerts(record: AlertState, moment: Moment): AlertState {
   const { observation, times, afterMs, revision, now } = moment;
   const open = new Map(record.open.map((cause) => [cause.key, cause]));
-  const changes: CauseChange[] = [];
-  const add = (state: CauseChange['state'], cause: OpenCause, why: string): void => {
+  const changes: AlertEvent[] = [];
+  const add = (state: AlertEvent['state'], cause: OngoingAlert, why: string): void => {
     if (changes.length === maxChangesAtOnce) return;
     changes.push({ id: `${revision}.${changes.length + 1}`, state, ...cause, why, at: now });
     if (state === 'began') open.set(cause.key, cause);
@@ -97,10 +95,10 @@ export function addDueChanges(record: Notified, moment: Moment): Notified {
 
 /** Removes delivered changes or stores the failure. Returns `record` itself if nothing changes. */
 export function applyDeliveryResult(
-  record: Notified,
+  record: AlertState,
   { sent, failure }: DeliveryResult,
   now: number,
-): Notified {
+): AlertState {
   if (record.unsent.length === 0 || failure === record.failure?.why) return record;
   if (failure !== null)
     return { ...record, failure: { why: failure, since: record.failure?.since ?? now } };

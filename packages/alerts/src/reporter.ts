@@ -1,13 +1,20 @@
 import { backoffMs, ConflictError, linkSignals, untilSnapshot, warnOnce } from '@muster/core';
-import type { Clock, ClusterSnapshot, ClusterView, Leadership, Log, Notified } from '@muster/core';
-import { isHeld } from '@muster/core/recovery';
+import type {
+  Clock,
+  ClusterSnapshot,
+  ClusterView,
+  Leadership,
+  Log,
+  AlertState,
+} from '@muster/core';
+import { isRestorePending } from '@muster/core/recovery';
 import {
-  addDueChanges,
+  queueDueAlerts,
   applyDeliveryResult,
   emptyNotifiedRecord,
-  updateCauseTimes,
+  advanceProblemTimes,
 } from './plan-changes.ts';
-import type { CauseObservation, CauseTimes, DeliveryResult } from './plan-changes.ts';
+import type { CauseObservation, ProblemDurations, DeliveryResult } from './plan-changes.ts';
 import type { AlertSender } from './sender.ts';
 
 interface ReporterOptions {
@@ -49,7 +56,7 @@ class Reporter {
   readonly #options: ReporterOptions;
   readonly #signal: AbortSignal;
   #last: { observation: CauseObservation; snapshot: ClusterSnapshot; at: number } | null = null;
-  #times: CauseTimes = new Map();
+  #times: ProblemDurations = new Map();
   #countedAt = 0;
   #isSending = false;
   /** The result of the last delivery, until a pass has stored it in etcd. */
@@ -92,7 +99,7 @@ class Reporter {
       void this.#send(notified, notify.modRevision);
     // Send no heartbeat during the hold after a restore: lost units are not replaced then, and a
     // trial restore must not make the real cluster look alive.
-    if (isHeld(restore)) return;
+    if (isRestorePending(restore)) return;
     const failingMs = notified?.failure ? Math.abs(clock.now() - notified.failure.since) : 0;
     if (notify.hasHeartbeat && failingMs < beatWhileFailingMs) void this.#beat();
   }
@@ -113,12 +120,10 @@ class Reporter {
     // Cap the elapsed time, because nothing was observed while passes were failing.
     const ms = Math.min(clock.monotonic() - this.#countedAt, 3 * passMs);
     this.#countedAt = clock.monotonic();
-    this.#times = updateCauseTimes(this.#times, observation, stored.open, ms);
+    this.#times = advanceProblemTimes(this.#times, observation, stored.open, ms);
     const moment = { observation, times: this.#times, afterMs: notify.afterMs, revision, now };
-    const next = addDueChanges(
-      result === null ? stored : applyDeliveryResult(stored, result, now),
-      moment,
-    );
+    const delivered = result === null ? stored : applyDeliveryResult(stored, result, now);
+    const next = queueDueAlerts(delivered, moment);
     if (next !== stored) {
       const written = await leadership.writeNotified(next, notify.modRevision);
       if (written === null) throw new ConflictError('the notifications or the leader have changed');
@@ -128,7 +133,7 @@ class Reporter {
   }
 
   /** @param settings - the settings' mod revision. A change resets the retry backoff. */
-  async #send(sent: Notified, settings: number): Promise<void> {
+  async #send(sent: AlertState, settings: number): Promise<void> {
     const { sender, clock, log } = this.#options;
     const at = clock.monotonic();
     const failures = this.#lastSend.settings === settings ? this.#lastSend.failures : 0;

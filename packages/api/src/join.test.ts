@@ -4,12 +4,20 @@ import { createServer } from 'node:tls';
 import { ConflictError } from '@muster/core';
 import type { AccessRole } from '@muster/core';
 import { createKey } from '@muster/trust';
-import { greetServer, joinCluster, renewCertificate } from '../../client/src/join-cluster.ts';
+import {
+  findServerAcceptingCertificate,
+  joinCluster,
+  renewCertificate,
+} from '../../client/src/join-cluster.ts';
 import type { JoinOptions } from '../../client/src/join-cluster.ts';
-import { get, keysUnder } from '../../registry/src/store/store.ts';
-import { createAuthorities, foundCluster, issueFirstServer } from '../../trust/src/certificates.ts';
-import { parseToken, readAuthorities } from '../../trust/src/tokens.ts';
-import { beginningOf, expiryOf, isRenewalDue } from '../../trust/src/validity.ts';
+import { get, prefixRange } from '../../registry/src/store/store.ts';
+import {
+  createAuthorities,
+  storeClusterAuthorities,
+  issueFirstServerCerts,
+} from '../../trust/src/certificates.ts';
+import { splitJoinToken, readAuthorities } from '../../trust/src/tokens.ts';
+import { certificateStartOf, certificateExpiryOf, isRenewalDue } from '../../trust/src/validity.ts';
 import { createSigningRequest } from '../../trust/src/x509.ts';
 import type { TlsMaterial } from './http/peers.ts';
 import { firstId, statusAt, TrustedCluster } from './testing/trusted-cluster.ts';
@@ -46,7 +54,9 @@ test('tokens and logins are not sent to a server from before a restore', async (
   expect(await cluster.root.createToken({ role: 'worker' })).toMatchObject(only);
   expect(await join(await tokenFor('admin', 'ci'))).toMatchObject(only);
   const tls = await cluster.enrol('reader', 'board');
-  expect(await greetServer([cluster.first.url], { tls, owner: 'board' })).toMatchObject(only);
+  expect(
+    await findServerAcceptingCertificate([cluster.first.url], { tls, owner: 'board' }),
+  ).toMatchObject(only);
 });
 
 test('the role of the token decides what certificates say', async () => {
@@ -83,17 +93,21 @@ test('during the hold after a restore, only a server with an older musterd canno
 test('no secret is stored or logged, and no key is where workers read', async () => {
   const token = await tokenFor('worker');
   await join(token, { machine });
-  const success = [get(keysUnder('/')), get(keysUnder('/muster/'))];
+  const success = [get(prefixRange('/')), get(prefixRange('/muster/'))];
   const { gets } = await cluster.placed.store.connect('this test').txn({ success });
-  expect(JSON.stringify([gets, cluster.audit])).not.toContain(parseToken(token).secret);
+  expect(JSON.stringify([gets, cluster.audit])).not.toContain(splitJoinToken(token).secret);
   expect(gets.map((page) => JSON.stringify(page).includes('PRIVATE KEY'))).toEqual([true, false]);
 });
 
 test('a cluster is founded once', async () => {
   const { access } = cluster.registry;
   const server = { key: createKey(), machine, origin: { by: 'root', at: Date.now() } };
-  expect(await foundCluster(access, await readAuthorities(access), server)).toBe('founded');
-  expect(await foundCluster(access, await createAuthorities('m2', 1e12), server)).toBe('taken');
+  expect(await storeClusterAuthorities(access, await readAuthorities(access), server)).toBe(
+    'founded',
+  );
+  expect(await storeClusterAuthorities(access, await createAuthorities('m2', 1e12), server)).toBe(
+    'taken',
+  );
   expect(await access.holder(id)).toBeNull();
 });
 
@@ -101,7 +115,7 @@ describe('a wrong server gets no byte', () => {
   async function foreign(): Promise<TlsMaterial> {
     const [key, now] = [createKey(), Date.now()];
     const authorities = await createAuthorities('other', now);
-    const { ca, cert } = await issueFirstServer(authorities, { key, machine, now });
+    const { ca, cert } = await issueFirstServerCerts(authorities, { key, machine, now });
     return { ca, cert, key };
   }
   const withOurCa = async (): Promise<TlsMaterial> => {
@@ -182,7 +196,7 @@ describe('limits', () => {
   });
 
   test('a large body, and a request that its key has not signed', async () => {
-    const { secret } = parseToken(await tokenFor('admin', 'kim'));
+    const { secret } = splitJoinToken(await tokenFor('admin', 'kim'));
     const client = cluster.client({ ca: cluster.first.tls.ca });
     const send = (request: string): Promise<unknown> => client.join({ secret, request, time: 0 });
     await expect(send('x'.repeat(16_384))).rejects.toHaveProperty('status', 413);
@@ -266,7 +280,7 @@ describe('a machine', () => {
     for (const days of [185, 370]) {
       cluster.aheadMs = days * dayMs;
       ({ cert } = await renewCertificate({ servers: [cluster.first.url], tls: { ...tls, cert } }));
-      const middle = (beginningOf(cert) + expiryOf(cert)) / 2;
+      const middle = (certificateStartOf(cert) + certificateExpiryOf(cert)) / 2;
       expect(middle).toBeGreaterThan(Date.now() + cluster.aheadMs + 30 * dayMs);
     }
   });

@@ -1,38 +1,42 @@
-import { ApiError, BadEndpointError, UnreachableError } from '@muster/client';
 import { Command, CommanderError } from 'commander';
-import { createContext } from './connection/create-context.ts';
+import { ApiError, BadEndpointError, UnreachableError } from '@muster/client';
 import {
   exitStatus,
+  ExitStatusError,
   InterruptedError,
   NothingToDoError,
-  OperationError,
-  UnitStatusError,
+  CommandFailedError,
   UsageError,
 } from './args/errors.ts';
-import { fileProblem } from './args/file-problem.ts';
+import { describeFsError } from './args/file-problem.ts';
+import { normalizeArguments } from './args/normalize-arguments.ts';
 import { programNameOf } from './args/program-name.ts';
 import type { ProgramName } from './args/program-name.ts';
-import { defineProgram } from './program.ts';
-import { readArguments } from './args/read-arguments.ts';
+import { createCommandContext } from './connection/create-context.ts';
 import { openTerminal } from './output/terminal.ts';
 import type { Terminal } from './output/terminal.ts';
+import { defineProgram } from './program.ts';
 
 async function main(): Promise<void> {
   const terminal = openTerminal(process.stdout, process.stderr, process.env);
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    // The reader of a pipe has ended, as in `musterctl … | head`.
+    // The process reading our output has exited, as in `musterctl … | head`.
     if (error.code === 'EPIPE') process.exit(exitStatus.ok);
-    terminal.printError(`error: cannot write the output: ${fileProblem(error).text}`);
+    terminal.printError(`error: cannot write the output: ${describeFsError(error).text}`);
     process.exit(exitStatus.failed);
   });
   // If standard error is closed, messages are lost, but the exit status is still right.
   process.stderr.on('error', () => {});
   const programName = programNameOf(process.argv[1]);
   const program = new Command();
-  const context = createContext(program, { terminal, environment: process.env, programName });
+  const context = createCommandContext(program, {
+    terminal,
+    environment: process.env,
+    programName,
+  });
   try {
     await defineProgram(program, context, process.argv.slice(2));
-    const words = readArguments(program, process.argv.slice(2), programName);
+    const words = normalizeArguments(program, process.argv.slice(2), programName);
     if (words.length === 0) program.outputHelp();
     else await program.parseAsync(words, { from: 'user' });
   } catch (error) {
@@ -45,39 +49,33 @@ async function main(): Promise<void> {
 /** Prints an error. @returns the exit status for it */
 function reportError(error: unknown, terminal: Terminal, programName: ProgramName): number {
   const prefix = programName === 'fleetctl' ? '' : 'error: ';
+  const report = (line: string, status: number): number => {
+    terminal.printError(line);
+    return status;
+  };
   if (error instanceof CommanderError) {
-    // commander has already printed it. Status 0 means that the user asked for help or the version.
+    // commander has already printed the error. Status 0 means that help or the version was shown.
     return error.exitCode === 0 ? exitStatus.ok : exitStatus.usage;
   }
-  if (error instanceof UnitStatusError) {
-    if (error.message !== '') terminal.printError(`${prefix}${error.message}`);
-    return error.status;
+  if (error instanceof ExitStatusError) {
+    return error.message === '' ? error.status : report(`${prefix}${error.message}`, error.status);
   }
-  if (error instanceof NothingToDoError) {
-    terminal.printError(error.message);
-    return exitStatus.ok;
-  }
+  if (error instanceof NothingToDoError) return report(error.message, exitStatus.ok);
+  if (error instanceof InterruptedError) return report(error.message, exitStatus.interrupted);
   if (error instanceof UsageError || error instanceof BadEndpointError) {
-    terminal.printError(`error: ${error.message}`);
-    return exitStatus.usage;
+    return report(`error: ${error.message}`, exitStatus.usage);
   }
   if (error instanceof UnreachableError || (error instanceof ApiError && error.status === 503)) {
-    terminal.printError(`${prefix}${error.message}`);
     // fleetctl itself uses only 0 to 2. Higher numbers are exit statuses of systemctl.
-    return programName === 'fleetctl' ? exitStatus.failed : exitStatus.unreachable;
+    const status = programName === 'fleetctl' ? exitStatus.failed : exitStatus.unreachable;
+    return report(`${prefix}${error.message}`, status);
   }
-  if (error instanceof OperationError || error instanceof ApiError) {
-    terminal.printError(`${prefix}${error.message}`);
-    return exitStatus.failed;
-  }
-  if (error instanceof InterruptedError) {
-    terminal.printError(error.message);
-    return exitStatus.interrupted;
+  if (error instanceof CommandFailedError || error instanceof ApiError) {
+    return report(`${prefix}${error.message}`, exitStatus.failed);
   }
   // This is a bug in the program, so the stack trace is printed.
   const details = error instanceof Error ? error.stack : undefined;
-  terminal.printError(`${prefix}unexpected ${details ?? String(error)}`);
-  return exitStatus.failed;
+  return report(`${prefix}unexpected ${details ?? String(error)}`, exitStatus.failed);
 }
 
 void main();

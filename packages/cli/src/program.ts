@@ -1,16 +1,15 @@
 import { Command, Option } from 'commander';
-import { parseSeconds } from './args/number-values.ts';
-import { parseProject } from './args/project-value.ts';
-import type { Context } from './connection/context.ts';
+import { parseProjectName, parseSeconds } from './args/option-values.ts';
+import { versionLine } from './args/program-name.ts';
+import type { CommandContext } from './connection/context.ts';
 import { defaultEndpoints } from './connection/endpoint-option.ts';
+import { addSshOptions } from './connection/ssh-arguments.ts';
 import {
   addFleetctlOptions,
-  allowNoUnits,
+  allowEmptyUnitArguments,
   readFleetctlEnvironment,
 } from './help/fleetctl-options.ts';
-import { addSshOptions } from './connection/ssh-arguments.ts';
-import { preferDottedServices } from './units/dotted-names.ts';
-import { versionLine } from './args/version.ts';
+import { resolveDottedNames } from './units/dotted-names.ts';
 import { verbs } from './verbs.ts';
 
 const exitStatusHelp = {
@@ -29,11 +28,11 @@ Exit status:
 
 /**
  * Defines the whole command line. Parse errors are thrown, they do not end the process.
- * @param argv - the command line, if known. If it names a verb, only that one is loaded and defined.
+ * @param argv - the command line, if known. If it names a verb, only that verb is loaded.
  */
 export async function defineProgram(
   program: Command,
-  context: Context,
+  context: CommandContext,
   argv: readonly string[] = [],
 ): Promise<Command> {
   const { programName } = context;
@@ -55,7 +54,7 @@ export async function defineProgram(
       ).env('MUSTER_ENDPOINT'),
     )
     .option('--cluster <name>', 'a cluster that you are logged in to, or the directory of a login')
-    .option('--as-deployer <project>', 'use only the rights of its deployers', parseProject)
+    .option('--as-deployer <project>', 'use only the rights of its deployers', parseProjectName)
     .option('--timeout <seconds>', 'give up after this time', parseSeconds)
     .addOption(new Option('--ca-file <file>', 'CA certificate (PEM)').env('MUSTER_CA_FILE'))
     .addOption(new Option('--cert-file <file>', 'your certificate (PEM)').env('MUSTER_CERT_FILE'))
@@ -67,20 +66,21 @@ export async function defineProgram(
     if (only === null || verb === only) (await load())(program, context);
   }
   program.hook('preAction', (_, verb) => {
-    // A verb that waits finds the global --timeout among its own options, see `WaitOptions`.
+    // Copy the global --timeout into the options of verbs that wait, see `WaitOptions`.
     const waits = verb.getOptionValue('block') !== undefined;
     if (waits) verb.setOptionValue('timeout', program.getOptionValue('timeout'));
-    return preferDottedServices(context, verb);
+    return resolveDottedNames(context, verb);
   });
-  // A verb with verbs of its own shows its help if none follows. Other runs need not load the texts.
+  // Load the help texts only if they may be shown, as for a verb with a missing subcommand.
   const hasVerbs = program.commands.some(({ commands }) => commands.length > 0);
   if (only === null || hasVerbs || argv.some((word) => /^(?:-\w*h|--h)/.test(word))) {
-    helpVerb.helpGroup((await import('./help/help.ts')).otherVerbs);
-    (await import('./help/add-help.ts')).addHelp(program, context);
+    const { addHelp, otherVerbsHeading } = await import('./help/help.ts');
+    helpVerb.helpGroup(otherVerbsHeading);
+    addHelp(program, context);
   }
   if (programName === 'fleetctl') {
     addFleetctlOptions(program);
-    allowNoUnits(program);
+    allowEmptyUnitArguments(program);
     readFleetctlEnvironment(program, context);
   }
   return program;

@@ -3,26 +3,27 @@ import type {
   CredentialValueBody,
   CredentialWrittenBody,
   HomesBody,
-  NamesBody,
-  RestartsBody,
-  RouteAuthorityBody,
+  DnsNamesBody,
+  CredentialRestartsBody,
+  RouteCaBody,
   RoutesBody,
   TimersBody,
 } from '@muster/protocol';
-import { nullFor } from './api-error.ts';
+import { nullOnErrorCode } from './api-error.ts';
 import type { RequestFunctions } from './calls.ts';
 
 /** The part of `ApiClient` about names, routes, timers, credentials and the data of units. */
 export function discoveryClient({ json }: RequestFunctions) {
   const pathOf = (name: string): string => `/v1/credentials/${encodeURIComponent(name)}`;
   return {
-    names: () => json<NamesBody>('GET', '/v1/names'),
+    names: () => json<DnsNamesBody>('GET', '/v1/names'),
     routes: () => json<RoutesBody>('GET', '/v1/routes'),
-    routeAuthority: () => json<RouteAuthorityBody>('GET', '/v1/routes/ca'),
+    routeAuthority: () => json<RouteCaBody>('GET', '/v1/routes/ca'),
     timers: () => json<TimersBody>('GET', '/v1/timers'),
     /** Lists the machines to which sticky units are bound. Empty for an older musterd. */
     homes: async () =>
-      (await json<HomesBody>('GET', '/v1/homes').catch(nullFor('no-such-path')))?.homes ?? [],
+      (await json<HomesBody>('GET', '/v1/homes').catch(nullOnErrorCode('no-such-path')))?.homes ??
+      [],
     credentials: () => json<CredentialListBody>('GET', '/v1/credentials'),
     /** Stores a credential's value. Does not wait for the restarts of its units. */
     setCredential: (
@@ -40,14 +41,17 @@ export function discoveryClient({ json }: RequestFunctions) {
     removeCredential: (name: string) => json<CredentialWrittenBody>('DELETE', pathOf(name)),
     /** @param afterRevision - the response is at least as new as this revision */
     credentialRestarts: (name: string, afterRevision: number) =>
-      json<RestartsBody>('GET', `${pathOf(name)}/restarts?afterRevision=${afterRevision}`),
+      json<CredentialRestartsBody>(
+        'GET',
+        `${pathOf(name)}/restarts?afterRevision=${afterRevision}`,
+      ),
     /**
      * Needs the certificate of a machine. Returns null if the credential is not set.
      * @throws {ApiError} 403 when the server knows of no unit of the machine that names it
      */
     credentialValue: async (name: string, signal?: AbortSignal) => {
       const asked = json<CredentialValueBody>('GET', pathOf(name), undefined, signal);
-      const body = await asked.catch(nullFor('not-found'));
+      const body = await asked.catch(nullOnErrorCode('not-found'));
       return body && { revision: body.revision, value: Buffer.from(body.value, 'base64') };
     },
   };

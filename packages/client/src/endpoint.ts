@@ -48,7 +48,7 @@ export function parseEndpoint(text: string): Endpoint {
 }
 
 /** Creates an error that says in one sentence why musterd cannot be reached. */
-export function unreachable(endpoint: Endpoint, cause: unknown): UnreachableError {
+export function unreachableError(endpoint: Endpoint, cause: unknown): UnreachableError {
   const message = `cannot reach musterd at ${endpoint.shown}: ${explain(endpoint, cause)}`;
   return new UnreachableError(message, { cause });
 }
@@ -100,7 +100,7 @@ export interface ClientTls extends Pick<ConnectionOptions, 'checkServerIdentity'
 }
 
 /** Where a client sends its requests. */
-export interface Target {
+export interface ConnectionTarget {
   /**
    * `unix:/path`, `unix:///path`, `http://host:port` or `https://host:port`, or several of them with
    * commas. The next one is tried if no connection is made.

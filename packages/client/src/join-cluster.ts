@@ -1,19 +1,19 @@
 import type { DetailedPeerCertificate } from 'node:tls';
 import { InvalidInputError, MusterError } from '@muster/core';
-import type { Applicant, Credentials } from '@muster/protocol';
+import type { JoiningMachine, IssuedCertificates } from '@muster/protocol';
 import {
   apiPort,
   createSigningRequest,
-  fingerprintOf,
+  caFingerprintOf,
   nodeCrypto,
-  parseToken,
+  splitJoinToken,
   serverName,
   serverUrl,
 } from '@muster/trust';
 import { createApiClient } from './client.ts';
-import { nodeErrorCodeOf, parseEndpoint, unreachable, UnreachableError } from './endpoint.ts';
+import { nodeErrorCodeOf, parseEndpoint, unreachableError, UnreachableError } from './endpoint.ts';
 import type { ClientTls } from './endpoint.ts';
-import { timeAt } from './server-time.ts';
+import { fetchServerTime } from './server-time.ts';
 
 /** The host is no server of the token's cluster. The secret has not been sent to it. */
 export class WrongClusterError extends MusterError {
@@ -27,8 +27,8 @@ export interface JoinOptions {
   /** The private key for the certificates. It is not sent. */
   readonly key: string;
   /** The machine that joins. Absent if a person or program logs in. */
-  readonly machine?: Applicant;
-  /** Passed to `MachineHooks.admit` on the server. */
+  readonly machine?: JoiningMachine;
+  /** Passed to `EtcdAccessHooks.admit` on the server. */
   readonly details?: Readonly<Record<string, unknown>>;
   readonly timeoutMs?: number;
 }
@@ -40,9 +40,9 @@ const handshakeMs = { withOthersLeft: 2000, last: 10_000 };
  * the token. The secret goes over a second one, which trusts only servers of that CA.
  * @throws {WrongClusterError | UnreachableError | ApiError | InvalidInputError}
  */
-export async function joinCluster(options: JoinOptions): Promise<Credentials> {
+export async function joinCluster(options: JoinOptions): Promise<IssuedCertificates> {
   const { addresses, key, machine, details, timeoutMs = 60_000 } = options;
-  const { fingerprint, secret } = parseToken(options.token);
+  const { fingerprint, secret } = splitJoinToken(options.token);
   const { url, ca } = await findServer(addresses, { fingerprint, owner: 'this token' });
   const client = createApiClient({ endpoint: url, tls: { ca, servername: serverName }, timeoutMs });
   try {
@@ -56,7 +56,7 @@ export async function joinCluster(options: JoinOptions): Promise<Credentials> {
   } catch (error) {
     const code = error instanceof UnreachableError ? nodeErrorCodeOf(error.cause) : '';
     if (code !== 'CERT_NOT_YET_VALID' && code !== 'CERT_HAS_EXPIRED') throw error;
-    const time = await timeAt(url);
+    const time = await fetchServerTime(url);
     const there = time === null ? 'an unknown time' : new Date(time).toISOString();
     throw new InvalidInputError(
       `the certificate of ${url} is not valid now: it is ${new Date().toISOString()} here and ${there} there; set the clocks right`,
@@ -71,11 +71,11 @@ export async function joinCluster(options: JoinOptions): Promise<Credentials> {
  * @throws {ApiError} 403, if the cluster has revoked the certificate or does not know it
  * @throws {WrongClusterError | UnreachableError | InvalidInputError}
  */
-export async function greetServer(
+export async function findServerAcceptingCertificate(
   addresses: readonly string[],
   { tls, owner }: { readonly tls: ClientTls & { readonly ca: string }; readonly owner: string },
 ): Promise<{ url: string; servers: readonly string[] }> {
-  const { url } = await findServer(addresses, { fingerprint: fingerprintOf(tls.ca), owner });
+  const { url } = await findServer(addresses, { fingerprint: caFingerprintOf(tls.ca), owner });
   let servers: readonly string[] = [];
   await createApiClient({
     endpoint: url,
@@ -89,7 +89,7 @@ export async function greetServer(
 export function renewCertificate(options: {
   readonly servers: readonly string[];
   readonly tls: ClientTls;
-}): Promise<Credentials> {
+}): Promise<IssuedCertificates> {
   const tls = { ...options.tls, servername: serverName };
   return createApiClient({ endpoint: options.servers.join(','), tls }).renewCertificate();
 }
@@ -143,7 +143,7 @@ function findAuthority(
   address: string,
 ): string {
   const [own, ...issuers] = chain.map((der) => new (nodeCrypto().X509Certificate)(der));
-  const ca = issuers.find((cert) => fingerprintOf(cert.toString()) === fingerprint);
+  const ca = issuers.find((cert) => caFingerprintOf(cert.toString()) === fingerprint);
   if (own === undefined || ca === undefined || !own.verify(ca.publicKey)) {
     throw new WrongClusterError(`${address} does not belong to the cluster of ${owner}`);
   }
@@ -165,7 +165,7 @@ function fetchChain(url: string, limitMs: number): Promise<Buffer[]> {
       void socket.destroy(new Error(`no answer within ${limitMs / 1000} s`));
     const timer = setTimeout(giveUp, limitMs);
     socket.once('close', () => clearTimeout(timer));
-    socket.on('error', (cause) => reject(unreachable(endpoint, cause)));
+    socket.on('error', (cause) => reject(unreachableError(endpoint, cause)));
     socket.once('secureConnect', () => {
       const chain = new Set<Buffer>();
       let cert: Partial<DetailedPeerCertificate> | undefined = socket.getPeerCertificate(true);

@@ -3,14 +3,14 @@ import type {
   CordonBody,
   CordonRequest,
   DrainBegunBody,
-  DrainBody,
+  DrainProgressBody,
   DrainRequest,
-  ForgottenBody,
-  GroupPatch,
-  LossesAcceptedBody,
+  MachineForgottenBody,
+  UpdateGroupPatch,
+  MachinesDeclaredLostBody,
   MachineNamesBody,
   MachinesBody,
-  MachineUseBody,
+  MachineUsageBody,
   MetadataBody,
   MoveBegunBody,
   MoveRequest,
@@ -22,11 +22,11 @@ import type {
   RebalanceStoppedBody,
   RebootBegunBody,
   UpdateGroupWrittenBody,
-  UpdatesBody,
-  UseBody,
-  UseQuery,
+  OsUpdatesBody,
+  UsageBody,
+  UsageQuery,
 } from '@muster/protocol';
-import { nullFor } from './api-error.ts';
+import { nullOnErrorCode } from './api-error.ts';
 import type { RequestFunctions } from './calls.ts';
 
 /** The part of `ApiClient` that changes machines, and moves units between them. */
@@ -34,24 +34,24 @@ export function maintenanceClient({ json, longPoll }: RequestFunctions) {
   const path = (machine: string): string => `/v1/machines/${encodeURIComponent(machine)}`;
   return {
     /** Returns the current resource usage of a machine's units, as that machine measures it. */
-    machineUse: (machine: string) => json<MachineUseBody>('GET', `${path(machine)}/use`),
+    machineUse: (machine: string) => json<MachineUsageBody>('GET', `${path(machine)}/use`),
     /** Returns the resource counters of units, which the server collects from their machines. */
-    use: (query: UseQuery, signal?: AbortSignal) =>
-      json<UseBody>('GET', `/v1/use?${new URLSearchParams(query).toString()}`, undefined, signal),
+    use: (query: UsageQuery, signal?: AbortSignal) =>
+      json<UsageBody>('GET', `/v1/use?${new URLSearchParams(query).toString()}`, undefined, signal),
     patchMetadata: (machine: string, patch: Readonly<Record<string, string | null>>) =>
       json<MetadataBody>('PATCH', `${path(machine)}/metadata`, patch),
     /** Removes everything that is stored about an absent machine. Waits up to about 10 s for it. */
-    forgetMachine: (machine: string) => json<ForgottenBody>('DELETE', path(machine)),
+    forgetMachine: (machine: string) => json<MachineForgottenBody>('DELETE', path(machine)),
     /** Returns the names of all known machines, or null if musterd is too old for this route. */
     machineNames: (signal?: AbortSignal) =>
       json<MachineNamesBody>('GET', '/v1/machine-names', undefined, signal).catch(
-        nullFor('no-such-path'),
+        nullOnErrorCode('no-such-path'),
       ),
     /** Returns the absent machines, and whether the brake stops failover because they are many. */
     brake: () => json<BrakeBody & Pick<MachinesBody, 'absent'>>('GET', '/v1/brake'),
     /** Declares absent machines as lost: the brake no longer stops failover of their units. */
     acceptLosses: (machines: readonly string[]) =>
-      json<LossesAcceptedBody>('POST', '/v1/brake/release', { machines }),
+      json<MachinesDeclaredLostBody>('POST', '/v1/brake/release', { machines }),
     /** Makes a machine take no new units. */
     cordon: (machine: string, request: CordonRequest) =>
       json<CordonBody>('PUT', `${path(machine)}/cordon`, request),
@@ -66,7 +66,7 @@ export function maintenanceClient({ json, longPoll }: RequestFunctions) {
      */
     drainStatus: (machine: string, { isForced = false, afterRevision = 0 } = {}) => {
       const query = `force=${isForced}&afterRevision=${afterRevision}`;
-      return json<DrainBody>('GET', `${path(machine)}/drain?${query}`);
+      return json<DrainProgressBody>('GET', `${path(machine)}/drain?${query}`);
     },
     /** Asks the leader to drain, reboot and check a machine. Does not wait for it. */
     reboot: (machine: string, request: DrainRequest) =>
@@ -77,13 +77,16 @@ export function maintenanceClient({ json, longPoll }: RequestFunctions) {
       { isForced, all }: { isForced: boolean; all: readonly string[] },
     ) => {
       const query = `force=${isForced}&with=${encodeURIComponent(all.join(','))}`;
-      return json<DrainBody>('GET', `${path(machine)}/reboot?${query}`);
+      return json<DrainProgressBody>('GET', `${path(machine)}/reboot?${query}`);
     },
     /** @param afterRevision - the response is at least as new as this revision */
     updates: (afterRevision = 0) =>
-      json<UpdatesBody>('GET', `/v1/updates?afterRevision=${afterRevision}`),
+      json<OsUpdatesBody>('GET', `/v1/updates?afterRevision=${afterRevision}`),
     /** @param patch - null turns the updates of the group off */
-    setUpdates: (group: string, patch: GroupPatch | null): Promise<UpdateGroupWrittenBody> => {
+    setUpdates: (
+      group: string,
+      patch: UpdateGroupPatch | null,
+    ): Promise<UpdateGroupWrittenBody> => {
       const groupPath = `/v1/updates/${encodeURIComponent(group)}`;
       return patch === null ? json('DELETE', groupPath) : json('PATCH', groupPath, patch);
     },

@@ -1,5 +1,5 @@
 import { mayHaveTrees } from '@muster/core/files';
-import type { UnitRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol';
 import { ApiError } from './api-error.ts';
 
 /**
@@ -8,8 +8,8 @@ import { ApiError } from './api-error.ts';
  * own, so any invalid request is retried, which is harmless: it is refused again.
  */
 export async function sendWithLegacyFallback<T>(
-  units: readonly UnitRequest[],
-  send: (units: readonly UnitRequest[]) => Promise<T>,
+  units: readonly UnitWriteRequest[],
+  send: (units: readonly UnitWriteRequest[]) => Promise<T>,
 ): Promise<T> {
   try {
     return await send(units);
@@ -18,7 +18,7 @@ export async function sendWithLegacyFallback<T>(
     const stops = units.filter(({ stop }) => stop !== undefined);
     const areValid = stops.every(({ desiredState }) => desiredState === 'loaded');
     if (!isInvalid || stops.length === 0 || !areValid) throw error;
-    return send(units.map(withoutStop));
+    return send(units.map(({ stop: _stop, ...withoutStop }) => withoutStop));
   }
 }
 
@@ -39,9 +39,4 @@ export async function sendRequiringFilesSupport<T>(
     if (error instanceof ApiError && error.code === 'invalid-input') await assertKnowsFiles();
     throw error;
   }
-}
-
-function withoutStop(unit: UnitRequest): UnitRequest {
-  const { stop: _, ...known } = unit;
-  return known;
 }

@@ -1,7 +1,7 @@
-import type { SignedNotice } from '@muster/core/recovery';
+import type { SignedRestoreNotice } from '@muster/core/recovery';
 import { UnreachableError } from './endpoint.ts';
 import { collectBody, streamResponseBody } from './read-response.ts';
-import type { HttpCall, TransportOptions } from './transport.ts';
+import type { HttpRequestSpec, TransportOptions } from './transport.ts';
 
 /** This is enough for the addresses of 10,000 machines. */
 const maxAnswerBytes = 1 << 20;
@@ -10,19 +10,16 @@ const maxAnswerBytes = 1 << 20;
  * The part of `ApiClient` with which a server polls a machine and tells it of a restore, without
  * etcd. It returns JSON texts, which the caller must validate, because workers are not trusted.
  */
-export function storeClient(transport: TransportOptions) {
-  const textOf = async (call: Omit<HttpCall, 'path' | 'silenceMs'>): Promise<string> => {
-    const answer = streamResponseBody(transport, {
-      ...call,
-      path: '/v1/local/store',
-      silenceMs: null,
-    });
+export function restoreNoticeClient(transport: TransportOptions) {
+  const textOf = async (call: Omit<HttpRequestSpec, 'path' | 'silenceMs'>): Promise<string> => {
+    const path = '/v1/local/store';
+    const answer = streamResponseBody(transport, { ...call, path, silenceMs: null });
     const tooLong = (): Error => new UnreachableError('the answer is too long');
     return (await collectBody(answer, { maxBytes: maxAnswerBytes, tooLong })).toString();
   };
   return {
     localStore: (signal: AbortSignal) => textOf({ method: 'GET', signal }),
-    sendNotice: (body: SignedNotice, signal: AbortSignal) =>
+    sendNotice: (body: SignedRestoreNotice, signal: AbortSignal) =>
       textOf({ method: 'PUT', body, signal }),
   };
 }

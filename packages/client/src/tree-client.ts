@@ -1,20 +1,14 @@
-import type { Digest, FileStream, Manifest, Selection } from '@muster/core/files';
+import type { Digest, TreeContentStream, Manifest, FileSelection } from '@muster/core/files';
 import type { TreeBody, TreesBody, TreeStoredBody } from '@muster/protocol';
-import { ApiError, nullFor } from './api-error.ts';
+import { ApiError, nullOnErrorCode } from './api-error.ts';
 import type { RequestFunctions } from './calls.ts';
 import { parseJsonResponse, streamResponseBody } from './read-response.ts';
-import type { HttpCall, TransportOptions } from './transport.ts';
+import type { HttpRequestSpec, TransportOptions } from './transport.ts';
 
-export interface PutOptions {
+export interface TreeUploadOptions {
   /** The `downloadKey` of each URL from which the tree was downloaded. */
   readonly downloads?: readonly string[];
   readonly signal?: AbortSignal | undefined;
-}
-
-interface TreeClientOptions {
-  readonly transport: TransportOptions;
-  readonly timeoutMs: number;
-  readonly isPeer: boolean;
 }
 
 /** Loaded lazily, because most commands of musterctl do not need it and start sooner without. */
@@ -26,14 +20,15 @@ const bodies = () => import('./tree-bodies.ts');
  */
 export function treeClient(
   { json }: RequestFunctions,
-  { transport, timeoutMs, isPeer }: TreeClientOptions,
+  transport: TransportOptions,
+  { timeoutMs, isPeer }: { readonly timeoutMs: number; readonly isPeer: boolean },
 ) {
   const explainAge = (error: unknown): never => {
     if (!(error instanceof ApiError) || error.code !== 'no-such-path') throw error;
     const message = `the musterd at ${transport.endpoint.shown} is too old to keep files for units: upgrade it first`;
     throw new ApiError(409, { error: { code: 'older-version', message } });
   };
-  async function* stream(call: Omit<HttpCall, 'silenceMs'>): AsyncGenerator<Uint8Array> {
+  async function* stream(call: Omit<HttpRequestSpec, 'silenceMs'>): AsyncGenerator<Uint8Array> {
     try {
       yield* streamResponseBody(transport, { ...call, silenceMs: timeoutMs });
     } catch (error) {
@@ -52,7 +47,7 @@ export function treeClient(
     /** Returns the record of a tree and the machines that have it, or null if it is unknown. */
     tree: (digest: Digest, signal?: AbortSignal) =>
       json<TreeBody>('GET', `/v1/trees/${digest}`, undefined, signal)
-        .catch(nullFor('not-found'))
+        .catch(nullOnErrorCode('not-found'))
         .catch(explainAge),
     /**
      * @throws {ApiError} `not-found` if no machine that was asked has the tree
@@ -63,10 +58,10 @@ export function treeClient(
       return (await bodies()).readManifest(answer, digest);
     },
     /** Returns the files that the cluster lacks, which `putTree` must upload. Stores nothing. */
-    missingFiles: async (manifest: Manifest, signal?: AbortSignal): Promise<Selection> => {
+    missingFiles: async (manifest: Manifest, signal?: AbortSignal): Promise<FileSelection> => {
       const path = pathOf(manifest.digest, '/missing');
-      const { packManifest, readFileSelection } = await bodies();
-      const upload = [await packManifest(manifest)];
+      const { gzipManifest, readFileSelection } = await bodies();
+      const upload = [await gzipManifest(manifest)];
       return readFileSelection(stream({ method: 'POST', path, upload, signal }), manifest);
     },
     /**
@@ -74,19 +69,23 @@ export function treeClient(
      * @throws {ApiError} `tree-missing` if other files are missing by now: call `missingFiles`
      *   again
      */
-    putTree: async (manifest: Manifest, files: FileStream, options: PutOptions = {}) => {
+    putTree: async (
+      manifest: Manifest,
+      files: TreeContentStream,
+      options: TreeUploadOptions = {},
+    ) => {
       const { downloads, signal } = options;
       const path = pathOf(manifest.digest, '', downloads);
-      const { collectLimitedBody, packManifest, encodeTreeUpload } = await bodies();
-      const upload = encodeTreeUpload(await packManifest(manifest), files);
+      const { collectLimitedBody, gzipManifest, encodeTreeUpload } = await bodies();
+      const upload = encodeTreeUpload(await gzipManifest(manifest), files);
       const answer = await collectLimitedBody(stream({ method: 'PUT', path, upload, signal }));
       return parseJsonResponse<TreeStoredBody>(transport, answer.toString());
     },
     /**
-     * Yields the chunks of a `FileStream`, which the caller has to check. The first read sends the request.
+     * Yields the chunks of a `TreeContentStream`, which the caller has to check. The first read sends the request.
      * @throws {ApiError} `busy` if the machine sends enough streams already; `not-found`
      */
-    readTree: (digest: Digest, selection: Selection, signal?: AbortSignal) =>
+    readTree: (digest: Digest, selection: FileSelection, signal?: AbortSignal) =>
       stream({ method: 'POST', path: pathOf(digest, '/read'), upload: [selection], signal }),
   };
 }

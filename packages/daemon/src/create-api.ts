@@ -3,9 +3,9 @@ import type { Alerts } from '@muster/alerts';
 import { KeptUnitsFile } from '@muster/host';
 import type { TreeService } from '@muster/provision';
 import { createExplainer } from '@muster/scheduler';
-import type { MemberComponent, ServerHealthComponent } from '@muster/servers';
+import type { MembershipComponent, ServerHealthComponent } from '@muster/servers';
 import { openInspector, QueuedLinter } from '@muster/systemd';
-import type { MachineRunner, UseMeter } from '@muster/systemd';
+import type { MachineRunner, UsageMeter } from '@muster/systemd';
 import { etcdMemberIdsOn } from '@muster/updates';
 import { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext } from './daemon-context.ts';
@@ -14,21 +14,22 @@ import type { DaemonContext } from './daemon-context.ts';
 const lintTimeoutMs = 10_000;
 
 /** The components that the API serves. They are created before it. */
-export interface ApiBackends {
+export interface ApiComponents {
   readonly files: TreeService;
   readonly health: ServerHealthComponent;
-  readonly member: MemberComponent | null;
+  readonly member: MembershipComponent | null;
   readonly runner: MachineRunner;
-  readonly meter: UseMeter;
+  readonly meter: UsageMeter;
   readonly alerts: Alerts;
 }
 
 export function createApi(
   context: DaemonContext,
-  { files, health, member, runner, meter, alerts }: ApiBackends,
+  { files, health, member, runner, meter, alerts }: ApiComponents,
 ): DaemonApi {
   const { config, registry, metrics, admission, status, inherited, env, clock, log } = context;
   const { id, version } = context.running.machine;
+  const linterOptions = { path: env['PATH'], limitMs: lintTimeoutMs, directory: config.runtime };
   return new DaemonApi({
     ...member?.apiOptions,
     units: registry.units,
@@ -42,12 +43,7 @@ export function createApi(
     runner,
     explainer: createExplainer(),
     meter,
-    linter: new QueuedLinter({
-      path: env['PATH'],
-      limitMs: lintTimeoutMs,
-      directory: config.runtime,
-      log,
-    }),
+    linter: new QueuedLinter({ ...linterOptions, log }),
     self: {
       machineId: id,
       version,

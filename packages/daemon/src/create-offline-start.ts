@@ -1,13 +1,18 @@
-import { AssignmentCache, KeptFiles, OfflineStart, offlineStartBarrier } from '@muster/agent';
+import {
+  AssignmentCache,
+  KeptUnitFileCollector,
+  OfflineStart,
+  offlineStartBlocker,
+} from '@muster/agent';
 import { AssignmentFile, DuplicateMachineFile, KeptUnitsFile } from '@muster/host';
-import { expiryProblem } from '@muster/servers';
+import { checkCertificateExpiry } from '@muster/servers';
 import type { DaemonContext } from './daemon-context.ts';
 
 /** Starts the units of this machine if etcd is unreachable after a boot. */
 export interface OfflineStartComponent {
   readonly offlineStart: OfflineStart;
   readonly assignmentCache: AssignmentCache;
-  readonly keptFiles: KeptFiles;
+  readonly keptFiles: KeptUnitFileCollector;
   /** Records that another live machine has the same machine id. Never rejects. */
   readonly onDuplicate: () => Promise<void>;
   /** Undoes the record of `onDuplicate` once the cluster accepts this machine. Never rejects. */
@@ -28,31 +33,20 @@ export async function createOfflineStart(context: DaemonContext): Promise<Offlin
     clock,
     log,
     afterMs: config.agent.offlineMs,
-    barrier: offlineStartBarrier({ bootId, lease, refusedIn: await duplicateFile.load(bootId) }),
+    barrier: offlineStartBlocker({ bootId, lease, refusedIn: await duplicateFile.load(bootId) }),
   });
-  const expiry =
-    config.membership === undefined ? null : await expiryProblem(config.state, clock.now());
+  const expiry = config.membership ? await checkCertificateExpiry(config.state, clock.now()) : null;
   if (expiry !== null) offlineStart.forbid(expiry);
+  const shared = { registry: registry.agent, assignments, log };
   const store = new KeptUnitsFile(config.state);
-  const keptFiles = new KeptFiles({ registry: registry.agent, store, assignments, log });
-  const assignmentCache = new AssignmentCache({
-    registry: registry.agent,
-    assignments,
-    keptFiles,
-    clock,
-    log,
-  });
+  const keptFiles = new KeptUnitFileCollector({ ...shared, store });
+  const assignmentCache = new AssignmentCache({ ...shared, keptFiles, clock });
   const onDuplicate = async (): Promise<void> => {
     offlineStart.forbid('another machine with its id is alive');
     await duplicateFile.save(bootId);
   };
-  return {
-    offlineStart,
-    assignmentCache,
-    keptFiles,
-    onDuplicate,
-    onAccepted: () => duplicateFile.forget(),
-  };
+  const onAccepted = (): Promise<void> => duplicateFile.forget();
+  return { offlineStart, assignmentCache, keptFiles, onDuplicate, onAccepted };
 }
 
 export function openAssignmentFile(context: DaemonContext): AssignmentFile {

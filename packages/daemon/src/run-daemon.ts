@@ -1,12 +1,12 @@
 import { setMaxListeners } from 'node:events';
 import { createAlerts } from '@muster/alerts';
 import { linkSignals, untilAborted } from '@muster/core';
-import type { RunResult } from '@muster/core';
-import { readCapacity, readFacts, readMachineFeatures } from '@muster/host';
-import type { Facts, UpdateMachine } from '@muster/host';
+import type { ExecResult } from '@muster/core';
+import { readCapacity, readSystemFacts, readMachineFeatures } from '@muster/host';
+import type { SystemFacts, MachineRecordUpdater } from '@muster/host';
 import { createHostsController, createTreeService } from '@muster/provision';
-import { createMember, createServerHealth, startDevEtcd } from '@muster/servers';
-import { UseMeter } from '@muster/systemd';
+import { createMembershipComponent, createServerHealth, startDevEtcd } from '@muster/servers';
+import { UsageMeter } from '@muster/systemd';
 import { createMetrics, createProjectLookup } from '@muster/telemetry';
 import { assertOwnMembership, createAdmission } from './admission.ts';
 import {
@@ -16,7 +16,7 @@ import {
 } from './certificate-warnings.ts';
 import { createAgent } from './create-agent.ts';
 import { createApi } from './create-api.ts';
-import type { ApiBackends } from './create-api.ts';
+import type { ApiComponents } from './create-api.ts';
 import { createOfflineStart, openAssignmentFile } from './create-offline-start.ts';
 import { createRunner } from './create-runner.ts';
 import { createScheduler } from './create-scheduler.ts';
@@ -27,7 +27,7 @@ import { openStore } from './open-store.ts';
 import { serveReloads } from './serve-reloads.ts';
 import { watchMachineFacts, watchMachineProblems } from './watch-machine.ts';
 
-interface Services extends ApiBackends {
+interface Services extends ApiComponents {
   readonly api: DaemonApi;
 }
 
@@ -39,7 +39,7 @@ interface Services extends ApiBackends {
  */
 export async function runDaemon(options: DaemonOptions, signal: AbortSignal): Promise<void> {
   const { config, clock, log } = options;
-  const facts = await readFacts(config.machine.address);
+  const facts = await readSystemFacts(config.machine.address);
   const capacity = await readCapacity(config);
   assertOwnMembership(config, facts.id);
   const machine = { ...facts, apiUrl: null, metadata: config.machine.metadata, capacity };
@@ -66,11 +66,8 @@ export async function runDaemon(options: DaemonOptions, signal: AbortSignal): Pr
     logCertificateProblems(await checkConfiguredCertificates(config), log);
     const apiUrl = await api.listen(config.api, facts.address);
     log.info({ listen: api.bound }, 'the API listens');
-    context.running.machine = {
-      ...machine,
-      ...(await readMachineFeatures(config.agent.manager)),
-      apiUrl,
-    };
+    const features = await readMachineFeatures(config.agent.manager);
+    context.running.machine = { ...machine, ...features, apiUrl };
     await services.member?.notices.begin();
     await runLoops(context, services, signal);
   } finally {
@@ -83,7 +80,7 @@ export async function runDaemon(options: DaemonOptions, signal: AbortSignal): Pr
   }
 }
 
-function createServices(context: DaemonContext, facts: Facts, signal: AbortSignal): Services {
+function createServices(context: DaemonContext, facts: SystemFacts, signal: AbortSignal): Services {
   const { config, running, registry, metrics, env, clock, log } = context;
   const files = createTreeService(context, {
     architecture: facts.architecture,
@@ -91,20 +88,20 @@ function createServices(context: DaemonContext, facts: Facts, signal: AbortSigna
     peers: (machine, apiUrl) => api.peers(machine, apiUrl),
   });
   const health = createServerHealth(context);
-  const member = createMember(context, {
+  const member = createMembershipComponent(context, {
     health,
     files,
     reloadApi: () => api.listen(running.config.api, running.machine.address),
     requestReload: () => context.reloads.request(),
   });
   const runner = createRunner(context, files);
-  const meter = new UseMeter({ manager: config.agent.manager, env, clock, signal });
+  const meter = new UsageMeter({ manager: config.agent.manager, env, clock, signal });
   metrics.setSources({ use: { meter, projectsOf: createProjectLookup(registry.units, clock) } });
   const alerts = createAlerts({
     units: registry.units,
     access: member === null ? null : registry.access,
     servers: health.watch,
-    runUnit: (command): Promise<RunResult> => api.runOwnCommand(command),
+    runUnit: (command): Promise<ExecResult> => api.runOwnCommand(command),
     metrics,
     clock,
     log: log.child({ component: 'notify' }),
@@ -134,7 +131,7 @@ async function runLoops(
   meter.units = () => agent?.agent.unitNames() ?? [];
   const statusLine = createStatusLine(context, { api, offlineStart });
   // A machine without an agent has no record in etcd, so nothing is published there.
-  const updateMachine: UpdateMachine = (changes) => {
+  const updateMachine: MachineRecordUpdater = (changes) => {
     running.machine = { ...running.machine, ...changes };
     void agent?.publish(running.machine);
   };

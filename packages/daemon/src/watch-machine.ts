@@ -1,24 +1,24 @@
-import { timeAt } from '@muster/client';
+import { fetchServerTime } from '@muster/client';
 import { untilAborted } from '@muster/core';
 import {
-  lostAddressProblem,
+  lostAddressMessage,
   podmanVersionReaders,
   readApiTls,
   readHaproxyVersion,
 } from '@muster/host';
-import type { UpdateMachine } from '@muster/host';
-import type { MachineFacts } from '@muster/registry';
-import { spareAddress, watchAddress } from '@muster/setup';
+import type { MachineRecordUpdater } from '@muster/host';
+import type { MachineSelfReport } from '@muster/registry';
+import { fallbackAddress, watchForAddressLoss } from '@muster/setup';
 import { watchClock } from './presence/clock-watch.ts';
 import { watchDisks } from './presence/disk-watch.ts';
 import { watchFacts } from './presence/facts-watch.ts';
-import type { ApiBackends } from './create-api.ts';
+import type { ApiComponents } from './create-api.ts';
 import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext } from './daemon-context.ts';
 
-interface WatchOptions extends Pick<ApiBackends, 'member' | 'health'> {
+interface WatchOptions extends Pick<ApiComponents, 'member' | 'health'> {
   readonly api: DaemonApi;
-  readonly updateMachine: UpdateMachine;
+  readonly updateMachine: MachineRecordUpdater;
 }
 
 /** Publishes problems with this machine's disks, clock and address, until the signal aborts. */
@@ -27,53 +27,46 @@ export async function watchMachineProblems(
   { api, member, health, updateMachine }: WatchOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const disks = watchDisks(
-    {
-      directories: [running.config.state, running.config.runtime],
-      clock,
-      log,
-      onProblem: (diskProblem) => updateMachine({ diskProblem }),
-      catchUp: async () => {
-        await Promise.all([
-          knownStore.catchUp(),
-          leaseStore.catchUp(),
-          api.lacksSockets && api.listen(running.config.api, running.machine.address),
-        ]);
-      },
+  const disks = {
+    directories: [running.config.state, running.config.runtime],
+    onProblem: (diskProblem: string | undefined) => updateMachine({ diskProblem }),
+    catchUp: async () => {
+      await Promise.all([
+        knownStore.catchUp(),
+        leaseStore.catchUp(),
+        api.lacksSockets && api.listen(running.config.api, running.machine.address),
+      ]);
     },
-    signal,
-  );
-  const time = watchClock(
-    {
-      machine: running.machine.id,
-      clock,
-      log,
-      leader: () => registry.leader(),
-      timeAt: async (url) => {
-        const { tls } = running.config.api;
-        return timeAt(url, { signal, ...(tls !== null && { tls: await readApiTls(tls) }) });
-      },
-      onStep: () => member?.checkCertificates(),
-      onSkew: (clockSkew) => updateMachine({ clockSkew }),
+  };
+  const time = {
+    machine: running.machine.id,
+    leader: () => registry.leader(),
+    fetchServerTime: async (url: string) => {
+      const { tls } = running.config.api;
+      return fetchServerTime(url, { signal, ...(tls !== null && { tls: await readApiTls(tls) }) });
     },
-    signal,
-  );
-  const watches = [disks, time];
+    onStep: () => member?.checkCertificates(),
+    onSkew: (clockSkew: MachineSelfReport['clockSkew']) => updateMachine({ clockSkew }),
+  };
+  const watches = [
+    watchDisks({ ...disks, clock, log }, signal),
+    watchClock({ ...time, clock, log }, signal),
+  ];
   const { membership } = running.config;
   if (membership !== undefined && membership.address !== null) {
     const { address } = membership;
     const onChange = async (isLost: boolean): Promise<void> => {
-      const spare = await spareAddress(membership);
+      const spare = await fallbackAddress(membership);
       const configured = running.config.machine.address;
       updateMachine({
         lostAddress: isLost ? address : undefined,
         address: isLost && configured === address ? spare : configured,
       });
       health.own.report({ lacksAddress: isLost || undefined });
-      api.outageReason = isLost ? lostAddressProblem(address) : null;
+      api.outageReason = isLost ? lostAddressMessage(address) : null;
       status.changed();
     };
-    watches.push(watchAddress({ address, clock, log, onChange }, signal));
+    watches.push(watchForAddressLoss({ address, clock, log, onChange }, signal));
   }
   // A hanging disk or etcd must not delay musterd's stop.
   await Promise.race([...watches, untilAborted(signal)]);
@@ -82,13 +75,11 @@ export async function watchMachineProblems(
 /** Publishes changes of this machine's address, host name and programs, until the signal aborts. */
 export function watchMachineFacts(
   { config, running, clock, log }: DaemonContext,
-  { api, publish }: { api: DaemonApi; publish: (machine: MachineFacts) => Promise<void> },
+  { api, publish }: { api: DaemonApi; publish: (machine: MachineSelfReport) => Promise<void> },
   signal: AbortSignal,
 ): Promise<void> {
   const urlAt = (address: string | null): string | null => api.urlAt(address);
-  const programs = {
-    podman: podmanVersionReaders[config.agent.manager],
-    haproxy: readHaproxyVersion,
-  };
-  return watchFacts({ running, clock, log, urlAt, ...programs, publish }, signal);
+  const podman = podmanVersionReaders[config.agent.manager];
+  const haproxy = readHaproxyVersion;
+  return watchFacts({ running, clock, log, urlAt, podman, haproxy, publish }, signal);
 }

@@ -4,7 +4,7 @@
 export const longPollTimeoutMs = 20_000;
 
 /** The key of a row in each long list. The lists are sorted by it. */
-export const rowKeys = {
+export const listRowKeyFunctions = {
   machines: ({ id }: { readonly id: string }): string => id,
   units: ({ name }: { readonly name: string }): string => name,
   states: (row: { readonly unit: string; readonly machine: string }): string =>
@@ -19,7 +19,7 @@ interface Changes {
 }
 
 /** A client's cached list. It is kept up to date with the responses to `?since=`. */
-export class ListCopy<Row> {
+export class ListCache<Row> {
   readonly #keyOf: (row: Row) => string;
   #rows: readonly Row[] = [];
   /** The value of `since` for the next request. */

@@ -1,36 +1,32 @@
-import { isHeld, Listeners, StoreUnavailableError } from '@muster/core';
+import { hasLease, Listeners, StoreUnavailableError } from '@muster/core';
 import type {
   AgentRegistry,
   AgentSnapshot,
   Assignment,
   LeaseTerm,
-  MachineSettings,
+  OperatorMetadata,
   Maintenance,
   Revision,
   StateReport,
   Unsubscribe,
 } from '@muster/core';
-import { isHeld as isOnHold } from '@muster/core/recovery';
+import { isRestorePending as isOnHold } from '@muster/core/recovery';
 import type { Restore } from '@muster/core/recovery';
 import { parseAssignment, parseSettings } from './records/codec.ts';
 import { parseMaintenance } from './records/maintenance-codec.ts';
 import { parseRestore } from './records/restore-codec.ts';
-import type { ConnectivityTracker } from './store/connectivity.ts';
 import { Informer } from './view/informer.ts';
+import type { WatchContext } from './view/informer.ts';
 import { UnitFileCache } from './view/unit-file-cache.ts';
 import type { KeyChange } from './view/diff.ts';
-import type { Presence } from './presence/presence.ts';
-import { StateWriter } from './presence/state-writer.ts';
-import { get, inChunks, oneKey } from './store/store.ts';
+import type { PresenceHeartbeat } from './presence/presence.ts';
+import { UnitStateWriter } from './presence/state-writer.ts';
+import { get, inChunks, singleKeyRange } from './store/store.ts';
 import type { StoredKey } from './store/store.ts';
-import type { StoreContext } from './view/store-context.ts';
 
-interface AgentRegistryOptions extends StoreContext {
+interface AgentRegistryOptions extends WatchContext {
   readonly machineId: string;
-  readonly presence: Presence;
-  readonly contact: Pick<ConnectivityTracker, 'onRevision'>;
-  /** Called after all assignments and settings were read again. */
-  readonly onRead?: () => void;
+  readonly presence: PresenceHeartbeat;
 }
 
 const filesPerTxn = 50;
@@ -42,14 +38,14 @@ const filesPerTxn = 50;
 export class StoreAgentRegistry implements AgentRegistry {
   readonly #options: AgentRegistryOptions;
   readonly #informer: Informer;
-  readonly #states: StateWriter;
+  readonly #states: UnitStateWriter;
   readonly #recentFiles = new UnitFileCache();
   readonly #changed = new Listeners();
   readonly #assignments = new Map<string, Assignment>();
   readonly #unreadable = new Set<string>();
   /** The assigned units with `OnPartition=stop`. */
   readonly #leaseBound = new Set<string>();
-  #settings: MachineSettings | null = null;
+  #settings: OperatorMetadata | null = null;
   #maintenance: Maintenance | null = null;
   #restore: Restore | null = null;
   /** Maps each unit to the mod revision of its `Release` record. */
@@ -61,16 +57,16 @@ export class StoreAgentRegistry implements AgentRegistry {
 
   constructor(options: AgentRegistryOptions) {
     this.#options = options;
-    this.#states = new StateWriter(options);
+    this.#states = new UnitStateWriter(options);
     const { keys, machineId, identity, presence } = options;
     this.#informer = new Informer({
       ...options,
       ranges: [
-        oneKey(keys.cluster),
+        singleKeyRange(keys.cluster),
         keys.range('assignment', machineId),
-        oneKey(keys.settings(machineId)),
-        oneKey(keys.maintenance(machineId)),
-        oneKey(keys.restore),
+        singleKeyRange(keys.settings(machineId)),
+        singleKeyRange(keys.maintenance(machineId)),
+        singleKeyRange(keys.restore),
         keys.range('release', machineId),
       ],
       clusterKey: keys.cluster,
@@ -155,7 +151,7 @@ export class StoreAgentRegistry implements AgentRegistry {
     }
     for (const chunk of inChunks(missing, filesPerTxn)) {
       const { gets } = await store.txn({
-        success: chunk.map((hash) => get(oneKey(keys.file(hash)))),
+        success: chunk.map((hash) => get(singleKeyRange(keys.file(hash)))),
       });
       for (const [n, hash] of chunk.entries()) {
         const stored = gets[n]?.keys[0];
@@ -200,7 +196,7 @@ export class StoreAgentRegistry implements AgentRegistry {
   #onTerm(term: LeaseTerm): void {
     const before = this.#term;
     this.#term = term;
-    if (before !== null && !isHeld(before, term.sentAt))
+    if (before !== null && !hasLease(before, term.sentAt))
       this.#requiredRead = this.#informer.resync();
   }
 

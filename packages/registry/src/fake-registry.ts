@@ -1,16 +1,16 @@
 import type {
-  AssignmentStore,
+  AssignmentDiskStore,
   CachedAssignments,
   Clock,
   LeaseRecord,
   LeaseStore,
   Log,
-  StoreIdentityRecord,
-  StoreIdentityStore,
+  EtcdIdentityRecord,
+  EtcdIdentityStore,
 } from '@muster/core';
 import type { KeptFile, KeptFileStore } from '@muster/core/recovery';
 import type { MemoryStore } from './memory/memory-store.ts';
-import type { RegistryObserver } from './store/observed-store.ts';
+import type { StoreMetricsObserver } from './store/observed-store.ts';
 import { realClock } from './store/real-clock.ts';
 import { openRegistryOn } from './registry.ts';
 import type { Registry } from './registry.ts';
@@ -23,74 +23,69 @@ interface FakeRegistryOptions {
   readonly log?: Log;
   readonly prefix?: string;
   /** Defaults to the state of a machine that has never belonged to a cluster. */
-  readonly knownStore?: StoreIdentityStore;
-  readonly observer?: RegistryObserver;
+  readonly knownStore?: EtcdIdentityStore;
+  readonly observer?: StoreMetricsObserver;
 }
 
 /** Opens the registry of one machine on a store in memory. Several machines can share the store. */
 export function openFakeRegistry(store: MemoryStore, options: FakeRegistryOptions): Registry {
   return openRegistryOn(store.connect(options.machineId), {
+    ...options,
     prefix: options.prefix ?? '/muster',
-    machineId: options.machineId,
     clock: options.clock ?? realClock(),
     log: options.log ?? silentLog(),
-    knownStore: options.knownStore ?? new MemoryKnownStore(),
-    ...(options.observer === undefined ? {} : { observer: options.observer }),
+    knownStore: options.knownStore ?? new MemoryIdentityStore(),
   });
 }
 
-export class MemoryKnownStore implements StoreIdentityStore {
-  known: StoreIdentityRecord | null = null;
+export class MemoryIdentityStore implements EtcdIdentityStore {
+  known: EtcdIdentityRecord | null = null;
 
-  load(): Promise<StoreIdentityRecord | null> {
-    return Promise.resolve(this.known);
+  async load(): Promise<EtcdIdentityRecord | null> {
+    return this.known;
   }
 
-  save(known: StoreIdentityRecord): Promise<void> {
+  async save(known: EtcdIdentityRecord): Promise<void> {
     this.known = known;
-    return Promise.resolve();
   }
 }
 
 export class MemoryLeaseStore implements LeaseStore {
   record: LeaseRecord | null = null;
 
-  load(): Promise<LeaseRecord | null> {
-    return Promise.resolve(this.record);
+  async load(): Promise<LeaseRecord | null> {
+    return this.record;
   }
 
-  save(record: LeaseRecord): Promise<void> {
+  async save(record: LeaseRecord): Promise<void> {
     this.record = record;
-    return Promise.resolve();
   }
 }
 
-export class MemoryAssignmentStore implements AssignmentStore {
+export class MemoryAssignmentStore implements AssignmentDiskStore {
   noted: CachedAssignments | null = null;
   /** The number of calls of `save`. */
   saves = 0;
 
-  load(): Promise<CachedAssignments | null> {
-    return Promise.resolve(this.noted);
+  async load(): Promise<CachedAssignments | null> {
+    return this.noted;
   }
 
-  save(noted: CachedAssignments): Promise<void> {
+  async save(noted: CachedAssignments): Promise<void> {
     this.saves += 1;
     this.noted = noted;
-    return Promise.resolve();
   }
 }
 
 export class MemoryKeptFiles implements KeptFileStore {
   files: ReadonlyMap<string, KeptFile> = new Map();
 
-  load(): Promise<ReadonlyMap<string, KeptFile>> {
-    return Promise.resolve(this.files);
+  async load(): Promise<ReadonlyMap<string, KeptFile>> {
+    return this.files;
   }
 
-  save(files: ReadonlyMap<string, KeptFile>): Promise<void> {
+  async save(files: ReadonlyMap<string, KeptFile>): Promise<void> {
     this.files = new Map(files);
-    return Promise.resolve();
   }
 }
 

@@ -1,21 +1,21 @@
 import type {
-  AuditEntry,
-  Change,
+  RemovalAuditEntry,
+  RollingChange,
   ChangeWrite,
   ClusterView,
   History,
-  HomeWrite,
-  LossWrite,
+  StickyHomeWrite,
+  MachineLossWrite,
   Machine,
-  MachineSettings,
+  OperatorMetadata,
   Maintenance,
-  Parsed,
+  ParseResult,
   Policy,
   ProjectRegistry,
   Rebalance,
   RequestedMove,
   Unit,
-  UnitDetail,
+  StoredUnitDetail,
   UnitRegistry,
   UnitWrite,
   UnitWriteResult,
@@ -23,11 +23,15 @@ import type {
 } from '@muster/core';
 import { StoreUnavailableError, templateOf } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
-import type { KeptCopy, ReleaseWrite, Restore } from '@muster/core/recovery';
-import type { HostClaim } from '@muster/core/routes';
-import { writeWithHostClaim } from './records/claim-writes.ts';
-import { encodeChange, parseChange } from './records/change-codec.ts';
-import { recordWrite, writeChanges } from './records/conditional-writes.ts';
+import type { KeptCopy, KeptReleaseWrite, Restore } from '@muster/core/recovery';
+import type { RouteClaimWrite } from '@muster/core/routes';
+import { writeWithDomainClaim } from './records/claim-writes.ts';
+import { encodeRollingChange, parseRollingChange } from './records/change-codec.ts';
+import {
+  recordWrite,
+  unconditionalWrite,
+  commitWritesInBatches,
+} from './records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from './records/conditional-writes.ts';
 import type { SharedClusterView } from './view/cluster-view.ts';
 import {
@@ -42,16 +46,16 @@ import { encodeAudit } from './records/audit-codec.ts';
 import { StoreCredentialRegistry } from './discovery/credential-registry.ts';
 import { notifyRegistry } from './discovery/notify-registry.ts';
 import { StoreTreeRegistry } from './discovery/tree-registry.ts';
-import { readRouteAuthority } from './records/route-codec.ts';
-import { parseState } from './records/state-codec.ts';
+import { parseRouteCa } from './records/route-codec.ts';
+import { parseUnitState } from './records/state-codec.ts';
 import { encodeMaintenance } from './records/maintenance-codec.ts';
 import { encodeMoves, encodeRebalance } from './records/move-codec.ts';
 import { projectRegistry } from './project-registry.ts';
-import { encodeRestore, releaseWrite } from './records/restore-codec.ts';
+import { encodeRestore, keptCopyReleaseWrite } from './records/restore-codec.ts';
 import { homesWrite, machineLossWrite, unitRecordWrite } from './records/unit-writes.ts';
 import { encodeUpdateGroup } from './records/update-codec.ts';
-import { CompactedError, get, inChunks, oneKey, put } from './store/store.ts';
-import type { RangePage, StoredKey } from './store/store.ts';
+import { CompactedError, get, inChunks, singleKeyRange, put } from './store/store.ts';
+import type { StoredKey } from './store/store.ts';
 import { RestoreHoldGuard } from './view/hold-guard.ts';
 import type { StoreContext } from './view/store-context.ts';
 
@@ -103,33 +107,30 @@ export class StoreUnitRegistry implements UnitRegistry {
     const { keys } = this.#options;
     const unique = [...new Set(names)];
     const found = await this.#read(unique.map((name) => keys.unit(name)));
-    const units = unique.flatMap((name) => {
-      const unit = this.#parse(found.get(keys.unit(name)), (stored) => parseUnit(name, stored));
-      return unit === null ? [] : [unit];
-    });
+    const units = unique.flatMap(
+      (name) => this.#parse(found.get(keys.unit(name)), (stored) => parseUnit(name, stored)) ?? [],
+    );
     const hashes = [...new Set(units.map((unit) => unit.hash))];
     const files = await this.#read(hashes.map((hash) => keys.file(hash)));
-    return new Map(
-      units.map((unit) => {
-        const file = files.get(keys.file(unit.hash))?.value ?? null;
-        return [unit.name, { unit, file }];
-      }),
-    );
+    const fileOf = ({ hash }: Unit) => files.get(keys.file(hash))?.value ?? null;
+    return new Map(units.map((unit) => [unit.name, { unit, file: fileOf(unit) }]));
   }
 
   async routeCaCertificate(): Promise<string | null> {
     const { identity, keys } = this.#options;
-    const stored = (await identity.read([get(oneKey(keys.routeAuthority))])).gets[0]?.keys[0];
-    return stored === undefined ? null : readRouteAuthority(stored).cert;
+    const stored = (await identity.read([get(singleKeyRange(keys.routeAuthority))])).gets[0]
+      ?.keys[0];
+    return stored === undefined ? null : parseRouteCa(stored).cert;
   }
 
-  async changes(units: readonly string[]): Promise<ReadonlyMap<string, Change>> {
+  async changes(units: readonly string[]): Promise<ReadonlyMap<string, RollingChange>> {
     await this.#options.identity.ensure();
     const { keys } = this.#options;
     const names = [...new Set(units.map((unit) => templateOf(unit) ?? unit))];
     const found = await this.#read(names.map((name) => keys.change(name)));
     const changes = names.flatMap(
-      (name) => this.#parse(found.get(keys.change(name)), (each) => parseChange(name, each)) ?? [],
+      (name) =>
+        this.#parse(found.get(keys.change(name)), (each) => parseRollingChange(name, each)) ?? [],
     );
     return new Map(changes.map((change) => [change.name, change]));
   }
@@ -138,7 +139,7 @@ export class StoreUnitRegistry implements UnitRegistry {
     return this.#options.view.lacksUnit(name);
   }
 
-  async detail(name: string): Promise<UnitDetail | null> {
+  async detail(name: string): Promise<StoredUnitDetail | null> {
     await this.#options.identity.ensure();
     for (let attempt = 1; ; attempt += 1) {
       try {
@@ -151,7 +152,7 @@ export class StoreUnitRegistry implements UnitRegistry {
 
   async write(
     writes: readonly UnitWrite[],
-    claim?: HostClaim,
+    claim?: RouteClaimWrite,
   ): Promise<readonly UnitWriteResult[]> {
     const { keys } = this.#options;
     const texts = writes.map(
@@ -184,7 +185,7 @@ export class StoreUnitRegistry implements UnitRegistry {
   }
 
   async writeSettings(
-    settings: Omit<MachineSettings, 'modRevision'>,
+    settings: Omit<OperatorMetadata, 'modRevision'>,
     expect: number,
   ): Promise<UnitWriteResult> {
     const key = this.#options.keys.settings(settings.machine);
@@ -204,7 +205,7 @@ export class StoreUnitRegistry implements UnitRegistry {
     return this.#one({ ...write, ops: [...ops, lastCordon] }, maintenance?.task != null);
   }
 
-  async writeLosses(losses: readonly LossWrite[]): Promise<readonly UnitWriteResult[]> {
+  async writeLosses(losses: readonly MachineLossWrite[]): Promise<readonly UnitWriteResult[]> {
     const { keys } = this.#options;
     const outcomes = await this.#write(losses.map((write) => machineLossWrite(keys, write)));
     return outcomes.map(toResult);
@@ -219,7 +220,7 @@ export class StoreUnitRegistry implements UnitRegistry {
     return this.#one(recordWrite(key, expect, group, encodeUpdateGroup));
   }
 
-  async writeHomes(homes: readonly HomeWrite[]): Promise<UnitWriteResult> {
+  async writeHomes(homes: readonly StickyHomeWrite[]): Promise<UnitWriteResult> {
     const result = await this.#one(homesWrite(this.#options.keys, homes.slice(0, homesPerTxn)));
     const rest = homes.slice(homesPerTxn);
     return result.type === 'written' && rest.length > 0 ? this.writeHomes(rest) : result;
@@ -237,9 +238,8 @@ export class StoreUnitRegistry implements UnitRegistry {
     return this.#one(write, expect === 0);
   }
 
-  async noteRun(entry: AuditEntry): Promise<void> {
-    const ops = [put(this.#options.keys.audit, encodeAudit([entry]))];
-    await this.#one({ expect: new Map(), ops, nonce: null });
+  async noteRun(entry: RemovalAuditEntry): Promise<void> {
+    await this.#one(unconditionalWrite([put(this.#options.keys.audit, encodeAudit([entry]))]));
   }
 
   async writeMoves(moves: readonly RequestedMove[], expect: number): Promise<UnitWriteResult> {
@@ -248,10 +248,8 @@ export class StoreUnitRegistry implements UnitRegistry {
   }
 
   async writeChange({ name, expect, record }: ChangeWrite): Promise<UnitWriteResult> {
-    return this.#one(
-      recordWrite(this.#options.keys.change(name), expect, record, encodeChange),
-      true,
-    );
+    const key = this.#options.keys.change(name);
+    return this.#one(recordWrite(key, expect, record, encodeRollingChange), true);
   }
 
   async kept(names: readonly string[]): Promise<ReadonlyMap<string, readonly KeptCopy[]>> {
@@ -274,8 +272,10 @@ export class StoreUnitRegistry implements UnitRegistry {
     return this.#one(recordWrite(key, restore.modRevision, restore, encodeRestore));
   }
 
-  async releaseKept(releases: readonly ReleaseWrite[]): Promise<void> {
-    const outcomes = await this.#write(releases.map((r) => releaseWrite(this.#options.keys, r)));
+  async releaseKept(releases: readonly KeptReleaseWrite[]): Promise<void> {
+    const outcomes = await this.#write(
+      releases.map((r) => keptCopyReleaseWrite(this.#options.keys, r)),
+    );
     if (outcomes.some(({ type }) => type !== 'written')) throw storeReplaced();
   }
 
@@ -283,12 +283,11 @@ export class StoreUnitRegistry implements UnitRegistry {
     return this.#options.view.open();
   }
 
-  async #changeUnits(changes: ConditionalWrite[], claim?: HostClaim, onlyStops = false) {
+  async #changeUnits(changes: ConditionalWrite[], claim?: RouteClaimWrite, onlyStops = false) {
     const write = (some: readonly ConditionalWrite[]) => this.#write(some, true, onlyStops);
     const access = { keys: this.#options.keys, read: this.#read.bind(this), write };
-    return (await (claim ? writeWithHostClaim(access, changes, claim) : write(changes))).map(
-      toResult,
-    );
+    const outcomes = await (claim ? writeWithDomainClaim(access, changes, claim) : write(changes));
+    return outcomes.map(toResult);
   }
 
   async #one(change: ConditionalWrite, changesUnits = false): Promise<UnitWriteResult> {
@@ -306,7 +305,13 @@ export class StoreUnitRegistry implements UnitRegistry {
     await identity.ensure();
     const fence = identity.fence();
     const guard = changesUnits ? await this.#hold.compare(onlyStops) : undefined;
-    const outcomes = await writeChanges({ store, fence, guard, auditKey: keys.audit, changes });
+    const outcomes = await commitWritesInBatches({
+      store,
+      fence,
+      guard,
+      auditKey: keys.audit,
+      changes,
+    });
     if (outcomes.every(({ type }) => type !== 'fenced')) return outcomes;
     // `verify` and `read` throw an error that says what is wrong with the store.
     if (guard === undefined) await identity.verify();
@@ -315,10 +320,10 @@ export class StoreUnitRegistry implements UnitRegistry {
     return outcomes;
   }
 
-  async #detail(name: string): Promise<UnitDetail | null> {
+  async #detail(name: string): Promise<StoredUnitDetail | null> {
     const { store, keys } = this.#options;
     const head = await store.txn({
-      success: [get(oneKey(keys.unit(name))), get(oneKey(keys.placement(name)))],
+      success: [get(singleKeyRange(keys.unit(name))), get(singleKeyRange(keys.placement(name)))],
     });
     const unit = this.#parse(head.gets[0]?.keys[0], (stored) => parseUnit(name, stored));
     if (unit === null) return null;
@@ -337,21 +342,22 @@ export class StoreUnitRegistry implements UnitRegistry {
     );
     const each = <T>(
       key: (machine: string, unit: string) => string,
-      parse: (at: { machine: string; unit: string }, stored: StoredKey) => Parsed<T>,
+      parse: (at: { machine: string; unit: string }, stored: StoredKey) => ParseResult<T>,
     ): T[] =>
       machines.flatMap((machine) => {
         const at = { machine, unit: name };
-        const record = this.#parse(found.get(key(machine, name)), (stored) => parse(at, stored));
-        return record === null ? [] : [record];
+        return this.#parse(found.get(key(machine, name)), (stored) => parse(at, stored)) ?? [];
       });
     return {
       revision,
       unit,
       file: found.get(keys.file(unit.hash))?.value ?? null,
       failures: placement?.failures ?? null,
-      change: this.#parse(found.get(keys.change(group)), (stored) => parseChange(group, stored)),
+      change: this.#parse(found.get(keys.change(group)), (stored) =>
+        parseRollingChange(group, stored),
+      ),
       assignments: each(keys.assignment, parseAssignment),
-      states: each(keys.state, parseState),
+      states: each(keys.state, parseUnitState),
     };
   }
 
@@ -361,15 +367,17 @@ export class StoreUnitRegistry implements UnitRegistry {
   async #read(keys: readonly string[], revision?: number): Promise<Map<string, StoredKey>> {
     const { store } = this.#options;
     const at = revision === undefined ? {} : { revision };
-    const pages: RangePage[] = [];
+    const found = new Map<string, StoredKey>();
     for (const chunk of inChunks(keys, getsPerTxn)) {
-      const { gets } = await store.txn({ success: chunk.map((key) => get(oneKey(key), at)) });
-      pages.push(...gets);
+      const { gets } = await store.txn({
+        success: chunk.map((key) => get(singleKeyRange(key), at)),
+      });
+      for (const stored of gets.flatMap((page) => page.keys)) found.set(stored.key, stored);
     }
-    return new Map(pages.flatMap((page) => page.keys.map((stored) => [stored.key, stored])));
+    return found;
   }
 
-  #parse<T>(stored: StoredKey | undefined, parse: (stored: StoredKey) => Parsed<T>): T | null {
+  #parse<T>(stored: StoredKey | undefined, parse: (stored: StoredKey) => ParseResult<T>): T | null {
     if (stored === undefined) return null;
     const parsed = parse(stored);
     if (parsed.type === 'parsed') return parsed.record;

@@ -1,15 +1,15 @@
 import { HttpError } from '@muster/api';
-import type { BackupSource } from '@muster/api';
+import type { BackupStreamFactory } from '@muster/api';
 import { ReconcileLoop } from '@muster/core';
-import type { TreeStore, TreeSupply } from '@muster/core/files';
+import type { TreeStore, TreeProvider } from '@muster/core/files';
 import type { ComponentContext, Config } from '@muster/host';
-import { urlOf } from '@muster/host';
+import { serviceUrl } from '@muster/host';
 import type { EtcdAdmin, Registry } from '@muster/registry';
 import { createBackupStreamer } from './backups/backup-maker.ts';
 import type { BackupDependencies } from './backups/backup-maker.ts';
 import { HourlyBackups } from './backups/hourly-backups.ts';
 import type { LocalServerHealth } from './health/local-server-health.ts';
-import type { Admission } from './notices/admission.ts';
+import type { MachineAdmission } from './notices/admission.ts';
 
 /** The poll interval of the backup loop. A pass costs nothing unless a backup is due. */
 const pollMs = 5000;
@@ -24,14 +24,16 @@ interface StoreOptions {
 }
 
 export interface BackupApiDependencies extends StoreOptions {
-  readonly files: { readonly trees: Pick<TreeSupply, 'provide'> & { readonly served: TreeStore } };
+  readonly files: {
+    readonly trees: Pick<TreeProvider, 'provide'> & { readonly served: TreeStore };
+  };
 }
 
 /** Returns the API option for downloading backups. It is absent unless muster manages etcd. */
 export function backupApiOptions(
   context: BackupContext,
   { files: { trees }, ...store }: BackupApiDependencies,
-): { backups?: BackupSource } {
+): { backups?: BackupStreamFactory } {
   if (context.config.membership?.etcd !== null) return {};
   const parts = backupParts(context, store);
   if (parts === null) return { backups: () => refuseOnWorker(store.admin) };
@@ -44,20 +46,17 @@ export function backupApiOptions(
 
 /** Returns the loop that saves hourly backups, or null unless this machine runs muster's etcd. */
 export function createBackupLoop(
-  context: ComponentContext,
-  {
-    health,
-    admission,
-    ...store
-  }: StoreOptions & { health: LocalServerHealth; admission: Admission },
+  context: ComponentContext & StoreOptions & { readonly admission: MachineAdmission },
+  health: LocalServerHealth,
 ): ReconcileLoop | null {
-  const parts = backupParts(context, store);
+  const { running, registry, admin, admission } = context;
+  const parts = backupParts(context, { registry, admin });
   if (parts === null) return null;
   const hourly = new HourlyBackups({
     ...parts,
     // A refused machine may have the data of a cluster that was restored elsewhere.
     knownRevision: () => (admission.refusal === null ? parts.knownRevision() : null),
-    isEnabled: () => context.running.config.backups.enabled,
+    isEnabled: () => running.config.backups.enabled,
     report: (backup) => health.report({ backup }),
   });
   return new ReconcileLoop({
@@ -76,7 +75,7 @@ function backupParts(
   if (membership.address === null) return null;
   return {
     admin,
-    ownEndpoint: urlOf(membership.address, 'etcd'),
+    ownEndpoint: serviceUrl(membership.address, 'etcd'),
     knownRevision: () => registry.revision(),
     prefix: membership.prefix,
     state,

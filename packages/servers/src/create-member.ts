@@ -1,13 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { ApiServerOptions, ClusterAccess } from '@muster/api';
+import type { ApiServerOptions, ClusterAuthServices } from '@muster/api';
 import { ReconcileLoop, untilAborted } from '@muster/core';
-import { memberAddress, urlOf, writeMembership } from '@muster/host';
+import { currentListenAddress, serviceUrl, writeMembership } from '@muster/host';
 import type { ComponentContext, Membership } from '@muster/host';
 import { backupApiOptions, createBackupLoop } from './create-backups.ts';
 import type { BackupApiDependencies } from './create-backups.ts';
 import type { ServerHealthComponent } from './create-server-health.ts';
 import { readEtcdOptions } from './members/etcd-options.ts';
 import { createJoinAndRevokeHooks } from './members/machine-hooks.ts';
+import type { MemberContext } from './members/member-context.ts';
 import { renewCertificatesIfDue } from './members/renew-certificates.ts';
 import { ServerListController } from './members/server-list-controller.ts';
 import { RestoreNoticeService } from './notices/restore-notice-service.ts';
@@ -22,7 +23,7 @@ const deniedReason =
   'the cluster has revoked or forgotten this machine, or was restored from a backup that lacks it; run musterctl join again with a new token, or leave --force';
 
 /** The background loops and API hooks of a machine that `musterctl init` or `join` has set up. */
-export interface MemberComponent {
+export interface MembershipComponent {
   readonly apiOptions: Pick<ApiServerOptions, 'access' | 'backups' | 'localStore'>;
   readonly notices: Pick<RestoreNoticeService, 'begin' | 'objection'>;
   /** Returns the servers' machine ids, as `SchedulerOptions.servers`. Absent with external etcd. */
@@ -52,7 +53,10 @@ interface MemberOptions extends Pick<BackupApiDependencies, 'files'> {
  * Keeps this machine's list of servers, certificates and address up to date, and runs health
  * checks, backups and restore notices. Returns null if the machine was configured by hand.
  */
-export function createMember(context: Context, options: MemberOptions): MemberComponent | null {
+export function createMembershipComponent(
+  context: Context,
+  options: MemberOptions,
+): MembershipComponent | null {
   const { running, registry, admin, admission, knownStore, restart, clock } = context;
   const { state, runtime, membership } = context.config;
   const { health, files } = options;
@@ -76,7 +80,7 @@ export function createMember(context: Context, options: MemberOptions): MemberCo
     log.error({}, deniedReason);
   };
   const roster = new ServerListController({ ...shared, onServers, onDenied, isLeading });
-  const backups = createBackupLoop(context, { registry, admin, admission, health: health.own });
+  const backups = createBackupLoop(context, health.own);
   return {
     apiOptions: {
       access: clusterAccess(context, membership),
@@ -89,10 +93,8 @@ export function createMember(context: Context, options: MemberOptions): MemberCo
       offlineStart = start;
       const noticeLoops = notices.loops({ useServers: onServers, isLeading, forbidOfflineStart });
       const all = [...health.loops, backups, roster, ...loops, ...noticeLoops];
-      return Promise.race([
-        ...all.flatMap((loop) => loop?.run(signal) ?? []),
-        untilAborted(signal),
-      ]);
+      const runs = all.flatMap((loop) => loop?.run(signal) ?? []);
+      return Promise.race([...runs, untilAborted(signal)]);
     },
     setLeading: (isNowLeading) => {
       leads = isNowLeading;
@@ -105,7 +107,7 @@ export function createMember(context: Context, options: MemberOptions): MemberCo
 }
 
 /** Returns what the API needs to check the roles of callers, and to admit and revoke machines. */
-function clusterAccess({ registry, admin }: Context, membership: Membership): ClusterAccess {
+function clusterAccess({ registry, admin }: Context, membership: Membership): ClusterAuthServices {
   return {
     role: membership.role,
     registry: registry.access,
@@ -120,8 +122,7 @@ function clusterAccess({ registry, admin }: Context, membership: Membership): Cl
 
 /** Creates the loops that save the list of servers, renew certificates and follow the address. */
 function createMembershipLoops(
-  context: Pick<Context, 'running' | 'registry' | 'admin' | 'clock'> &
-    Pick<RestoreNoticeOptions, 'membership' | 'state' | 'log'>,
+  context: MemberContext & Pick<Context, 'running'>,
   { reloadApi, requestReload }: MemberOptions,
 ) {
   const { running, registry, admin, state, clock, log } = context;
@@ -143,7 +144,7 @@ function createMembershipLoops(
   };
   let hasUnusedCertificates = false;
   const renew = async (): Promise<void> => {
-    const servers = membership.servers.map((address) => urlOf(address, 'api'));
+    const servers = membership.servers.map((address) => serviceUrl(address, 'api'));
     const request = { state, membership, servers, access: registry.access, now: clock.now() };
     hasUnusedCertificates ||= await renewCertificatesIfDue(request);
     if (!hasUnusedCertificates) return;
@@ -153,7 +154,7 @@ function createMembershipLoops(
     log.info({}, 'the certificates of this machine were renewed');
   };
   const followAddress = async (): Promise<void> => {
-    const address = await memberAddress(membership);
+    const address = await currentListenAddress(membership);
     const listener = running.config.api.listen.find((each) => each.type === 'tcp');
     if (address !== null && address !== listener?.host) requestReload();
   };

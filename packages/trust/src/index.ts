@@ -1,39 +1,39 @@
 export {
-  backdate,
+  backdateCertificate,
   createAuthorities,
-  firstHolder,
-  foundCluster,
-  issue,
-  issueFirstServer,
-  issueThrowawayRoot,
+  firstServerIdentity,
+  storeClusterAuthorities,
+  issueCertificates,
+  issueFirstServerCerts,
+  issueTemporaryRootCertificate,
 } from './certificates.ts';
-export type { TimedOrigin } from './certificates.ts';
-export { createHostRequest, createRouteAuthority, issueForHost } from './host-certificates.ts';
-export { createKey, fingerprintOf, nodeCrypto, publicKeyOf, sha256 } from './keys.ts';
+export type { RequesterAndTime } from './certificates.ts';
+export { createDomainCsr, createRouteCa, issueDomainCertificate } from './host-certificates.ts';
+export { createKey, caFingerprintOf, nodeCrypto, publicKeyOf, sha256 } from './keys.ts';
 export {
-  anyMachineName,
+  sharedMachineTlsName,
   apiPort,
   etcdUserOf,
-  machineName,
+  machineDnsName,
   serverName,
   serverUrl,
 } from './names.ts';
 export {
-  assertSameRole,
+  assertOneRolePerName,
   createToken,
   idOfToken,
-  parseToken,
+  splitJoinToken,
   readAuthorities,
   renderToken,
-  rightsOf,
-  rolePhrase,
-  tokenId,
+  roleAndProjectOf,
+  describeRole,
+  shortTokenId,
 } from './tokens.ts';
 export {
-  beginningOf,
+  certificateStartOf,
   certificateLifeMs,
-  expiryOf,
-  isImprovement,
+  certificateExpiryOf,
+  isBetterCertificate,
   isRenewalDue,
 } from './validity.ts';
 export { createSigningRequest, readSigningRequest } from './x509.ts';

@@ -1,5 +1,5 @@
 import type * as Crypto from 'node:crypto';
-import { serialOf } from '@muster/core';
+import { makeCertificateSerial } from '@muster/core';
 
 /** Loads `node:crypto` on demand, because it would slow down the start of every command. */
 export function nodeCrypto(): typeof Crypto {
@@ -22,10 +22,10 @@ export function sha256(data: Buffer | string): string {
 }
 
 /** Returns the SHA-256 of a CA's public key, which each join token contains. */
-export function fingerprintOf(cert: string): string {
+export function caFingerprintOf(cert: string): string {
   return sha256(publicKeyOf(cert));
 }
 
 export function createSerialNumber(generation: number): string {
-  return serialOf(generation, nodeCrypto().randomBytes(12).toString('hex'));
+  return makeCertificateSerial(generation, nodeCrypto().randomBytes(12).toString('hex'));
 }

@@ -3,17 +3,15 @@ import { release } from 'node:os';
 import { untilAborted } from '@muster/core';
 import type { ComponentContext } from '@muster/host';
 import type { Registry } from '@muster/registry';
-import { BusHostSystem } from '@muster/systemd';
+import { BusOsRebootServices } from '@muster/systemd';
 import type { MachineRunner } from '@muster/systemd';
-import { openBootStateFile } from './boot-state.ts';
+import { openBootStateFile, OsStateReporter, readOsVersion } from './os-state-reporter.ts';
 import { localEtcdMemberIds } from './local-members.ts';
-import { readOsVersion } from './os-version.ts';
 import { rebootRequiredFile } from './reboot-need.ts';
 import { runShellCommand } from './shell-command.ts';
 import type { ShellCommandResult } from './shell-command.ts';
-import { SystemLoop } from './reboot-controller.ts';
+import { RebootController } from './reboot-controller.ts';
 import type { RebootControllerOptions } from './reboot-controller.ts';
-import { SystemState } from './os-state-reporter.ts';
 
 const commandTimeoutMs = { needed: 30_000, reboot: 10 * 60_000 };
 
@@ -33,7 +31,7 @@ export async function createOsUpdates(
   const { config, running, registry, clock, env } = context;
   if (config.agent.manager === 'user') return null;
   const log = context.log.child({ component: 'updates' });
-  const state = new SystemState({
+  const state = new OsStateReporter({
     bootId: running.machine.bootId,
     kernel: release(),
     file: openBootStateFile(config.runtime),
@@ -48,8 +46,8 @@ export async function createOsUpdates(
     return command === null ? null : runShellCommand(command, commandTimeoutMs[key], env);
   };
   const run = async (signal: AbortSignal): Promise<void> => {
-    const host = new BusHostSystem({ env, clock, log });
-    const loop = new SystemLoop({
+    const host = new BusOsRebootServices({ env, clock, log });
+    const loop = new RebootController({
       state,
       host,
       systemd,

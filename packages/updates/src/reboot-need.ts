@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
-import { anyOtherVersion } from '@muster/core';
-import type { Clock, MachineSystem } from '@muster/core';
-import type { HostSystem } from '@muster/systemd';
+import { unknownNextOsVersion } from '@muster/core';
+import type { Clock, MachineOsStatus } from '@muster/core';
+import type { OsRebootServices } from '@muster/systemd';
 import { toShortLine } from './short-line.ts';
 import type { ShellCommandResult } from './shell-command.ts';
 
-export type RebootNeedReport = Pick<MachineSystem, 'rebootNeed' | 'source' | 'nextVersion'>;
+export type RebootNeedReport = Pick<MachineOsStatus, 'rebootNeed' | 'source' | 'nextVersion'>;
 
 /** `cause` identifies a failure of a source. Unlike the message, it is stable across polls. */
 type Finding = RebootNeedReport & { readonly cause?: string };
@@ -13,7 +13,7 @@ type Finding = RebootNeedReport & { readonly cause?: string };
 export const rebootRequiredFile = '/run/reboot-required';
 
 export interface RebootNeedSources {
-  readonly host: Pick<HostSystem, 'stagedVersion'>;
+  readonly host: Pick<OsRebootServices, 'stagedVersion'>;
   /** Whether `rebootRequiredFile` exists. */
   readonly hasFile: () => boolean;
   /** Runs the command `updates.needed`. Returns null if none is configured. */
@@ -76,7 +76,7 @@ async function askEngine({ host }: RebootNeedSources): Promise<Finding> {
     if (staged === null) return no;
     // Strip the build id, so that the version can be compared with VERSION_ID of os-release.
     const version = toShortLine(staged).replace(/\+.*/, '');
-    const nextVersion = /^[0.]*$/.test(version) ? anyOtherVersion : version;
+    const nextVersion = /^[0.]*$/.test(version) ? unknownNextOsVersion : version;
     return { rebootNeed: 'yes', source: 'update_engine', nextVersion };
   } catch (error) {
     const source = `update_engine cannot be asked: ${toShortLine(error)}`;
@@ -87,9 +87,6 @@ async function askEngine({ host }: RebootNeedSources): Promise<Finding> {
 function needOfCommand(end: ShellCommandResult | null): Finding {
   if (end === null || end.status === 1) return no;
   if (end.status === 0) return { rebootNeed: 'yes', source: 'updates.needed' };
-  return {
-    rebootNeed: 'unknown',
-    source: `updates.needed ${end.text}`,
-    cause: `exit ${end.status}`,
-  };
+  const source = `updates.needed ${end.text}`;
+  return { rebootNeed: 'unknown', source, cause: `exit ${end.status}` };
 }

@@ -1,19 +1,19 @@
 import { useLayoutEffect } from 'preact/hooks';
-import type { LiveCluster } from './live/live-cluster.ts';
-import { clock, number } from './model/text.ts';
-import { address } from './parts/address.ts';
+import type { ClusterAutoRefresher } from './live/live-cluster.ts';
+import { formatNumber, formatTimeOfDay } from './model/text.ts';
 import { Header } from './parts/header.tsx';
 import { PageContext } from './parts/hooks.ts';
-import { KeyHelp } from './parts/keys.tsx';
+import { ShortcutsDialog } from './parts/keys.tsx';
 import { Age, Text } from './parts/text.tsx';
+import { parseUrlHash } from './parts/url-hash.ts';
 import { EventsView } from './views/events.tsx';
 import { MachineView } from './views/machine.tsx';
-import { NowView } from './views/now.tsx';
+import { OverviewView } from './views/now.tsx';
 import { RoutesView } from './views/routes.tsx';
 import { UnitView } from './views/unit.tsx';
 import { UnitsView } from './views/units.tsx';
 
-export function App({ live }: { live: LiveCluster }) {
+export function App({ live }: { live: ClusterAutoRefresher }) {
   const { cluster, log, rights, problem, isLockedOut } = live;
   const page = cluster && log && rights && !isLockedOut ? { cluster, log, rights } : null;
   const wrong = cluster?.answers.causes?.total;
@@ -24,9 +24,9 @@ export function App({ live }: { live: LiveCluster }) {
     page ? `${verdict} · muster` : 'muster',
     page ? wrong === 0 && oldSince === null : problem === null,
   );
-  const { view, name } = address();
+  const { view, name } = parseUrlHash();
   useLayoutEffect(() => {
-    // Tab goes on at the top of a new view, unless somebody is typing in the header.
+    // Move the keyboard focus to the new view, unless another element, like the search, has it.
     if (document.activeElement === document.body) document.querySelector('main')?.focus();
     scrollTo(0, 0);
   }, [view, name]);
@@ -40,7 +40,7 @@ export function App({ live }: { live: LiveCluster }) {
       />
       {oldSince !== null && (
         <p class="old" role="alert">
-          This picture is from {clock(oldSince)}, <Age since={oldSince} /> ago:{' '}
+          This picture is from {formatTimeOfDay(oldSince)}, <Age since={oldSince} /> ago:{' '}
           <Text of={problem ?? (silentSince ? 'etcd does not answer' : 'there is no answer')} />.
         </p>
       )}
@@ -51,16 +51,16 @@ export function App({ live }: { live: LiveCluster }) {
           <NoPicture live={live} />
         )}
       </main>
-      <KeyHelp hasRoutes={hasRoutes} />
+      <ShortcutsDialog hasRoutes={hasRoutes} />
     </>
   );
 }
 
-/** @param wrong - the number of causes; undefined: musterd does not list them */
+/** Returns the headline for the number of problems. The number is undefined for an old musterd. */
 function verdictOf(wrong: number | undefined): string {
   if (wrong === undefined) return 'This musterd is too old to say if all is well.';
   if (wrong === 0) return 'All is well.';
-  return wrong === 1 ? 'One thing is wrong.' : `${number(wrong)} things are wrong.`;
+  return wrong === 1 ? 'One thing is wrong.' : `${formatNumber(wrong)} things are wrong.`;
 }
 
 function viewOf(view: string, name: string, verdict: string) {
@@ -76,11 +76,11 @@ function viewOf(view: string, name: string, verdict: string) {
     case 'machine':
       return <MachineView id={name} />;
     default:
-      return <NowView verdict={verdict} />;
+      return <OverviewView verdict={verdict} />;
   }
 }
 
-function NoPicture({ live: { problem, isLockedOut } }: { live: LiveCluster }) {
+function NoPicture({ live: { problem, isLockedOut } }: { live: ClusterAutoRefresher }) {
   if (problem === null) return <p class="lead">Reading the cluster …</p>;
   return (
     <>

@@ -1,18 +1,18 @@
 import { render } from 'preact';
 import { App } from './app.tsx';
-import { LiveCluster } from './live/live-cluster.ts';
-import { onKey } from './parts/keys.tsx';
+import { ClusterAutoRefresher } from './live/live-cluster.ts';
+import { handleShortcutKey } from './parts/keys.tsx';
 
-const live = new LiveCluster(draw);
+const live = new ClusterAutoRefresher(draw);
 
 function draw(): void {
   render(<App live={live} />, document.body);
 }
 
-// A link that is pasted into an open tab differs only behind the #, which loads nothing by itself.
+// Reload when a login link is pasted into an open tab, as a new hash alone loads nothing.
 addEventListener('hashchange', () =>
   location.hash.startsWith('#link=') ? location.reload() : draw(),
 );
-addEventListener('keydown', onKey);
+addEventListener('keydown', handleShortcutKey);
 void live.run();
 draw();

@@ -1,20 +1,20 @@
 import {
   backoffMs,
+  groupBy,
   HostUnitError,
-  isJobDone,
+  isOnceJobDone,
   MusterError,
   StoreUnavailableError,
   SystemdUnavailableError,
 } from '@muster/core';
 import type { Clock, Log, Systemd } from '@muster/core';
-import type { Checkpoints } from './checkpoints.ts';
-import { logTasks } from './log-tasks.ts';
-import type { AgentObserver } from './observer.ts';
-import { checkpointBefore } from '../decide/checkpoint-before.ts';
+import type { TasksByReadiness } from '../decide/hold-back.ts';
+import { checkpointBeforeJob } from '../decide/plan.ts';
+import { problemFromError } from '../decide/states.ts';
+import type { AssignmentProblem } from '../decide/states.ts';
 import type { JobType, UnitTask } from '../decide/unit-task.ts';
-import { problemOf } from '../decide/states.ts';
-import type { Problem } from '../decide/states.ts';
-import type { SortedTasks } from '../decide/hold-back.ts';
+import type { CheckpointCache } from './checkpoints.ts';
+import type { AgentObserver } from './observer.ts';
 
 export interface ApplierOptions {
   readonly systemd: Systemd;
@@ -26,50 +26,47 @@ export interface ApplierOptions {
 /** A job that this process has requested and that has not ended yet, as far as it knows. */
 export interface AwaitedJob {
   readonly type: JobType;
-  /** Boot-clock ms of the request. */
+  /** The time of the request, in ms on the boot clock. */
   readonly since: number;
-  /** Mod revision of the assignment that the job follows from. 0: there was none. */
+  /** The mod revision of the assignment that caused the job, or 0 if there was none. */
   readonly revision: number;
 }
 
-/** The agent's knowledge. The applier updates it while it carries out tasks. */
-export interface AgentState {
-  readonly checkpoints: Checkpoints;
-  /** unit → hash of muster's unit file on disk */
+/** The agent's mutable state, which the applier updates while it carries out tasks. */
+export interface ApplierState {
+  readonly checkpoints: CheckpointCache;
+  /** The hash of each unit file that muster has on disk, by unit name. */
   readonly files: Map<string, string>;
   /** Returns whether the assignments behind the tasks are still valid. */
   readonly isHeld: () => boolean;
   /** Called with the units that are about to be stopped or restarted. Never rejects. */
   readonly beforeStops?: (units: readonly string[]) => Promise<void>;
-  /** unit → its latest job, until that has ended */
+  /** The latest job of each unit, until that job has ended. */
   readonly awaited: Map<string, AwaitedJob>;
   /**
-   * unit → its mark in `Systemd.fenced` when its latest job was requested. null: it had none. It
-   * outlives a request that got no answer, because systemd may have accepted that job.
+   * Each unit's value in `Systemd.fenced` when its latest job was requested, or null if it had
+   * none. The entry is kept if the request gets no response, because systemd may have accepted it.
    */
   readonly marksAtRequest: Map<string, number | null>;
 }
 
-export interface Outcome {
+export interface ApplyResult {
   /** The number of tasks that were done without a job. No event will report their effect. */
   readonly doneWithoutJob: number;
   readonly failed: number;
-  /** Units that the agent started again without a request. */
+  /** The units that were started again because they were found down. */
   readonly healed: readonly string[];
 }
 
-/** If nothing has failed for this long, delays begin with the shortest again. */
+/** The retry backoff is reset after this time without a failure. */
 const forgetMs = 10 * 60_000;
 
-/** Keeps the agent from repeating a failed task at once. */
+/** The backoff of a unit, which keeps the agent from retrying a failed task at once. */
 interface Delay {
   readonly failures: number;
-  /** Boot-clock ms. */
+  /** The earliest time for the retry, in ms on the boot clock. */
   readonly until: number;
-  /**
-   * Mod revision of the assignment that could not be carried out. 0: there was none. A newer
-   * assignment is tried at once.
-   */
+  /** The mod revision of the failed assignment, or 0 if none. A newer one is tried at once. */
   readonly revision: number;
 }
 
@@ -83,14 +80,14 @@ class RefusedHere extends MusterError {
  * then it requests all jobs.
  *
  * If a step of a task fails, the rest of that task waits for the next attempt. Other units are not
- * affected. A stop is requested even if other steps have failed, because the unit to stop may be the
- * one that has filled the disk.
+ * affected. A stop is requested even if other steps have failed, because the unit to stop may be
+ * the one that has filled the disk.
  */
 export class Applier {
   readonly #options: ApplierOptions;
   readonly #delays = new Map<string, Delay>();
-  readonly #problems = new Map<string, Problem>();
-  /** Units that systemd could not stop. Their problem is solved when they are down. */
+  readonly #problems = new Map<string, AssignmentProblem>();
+  /** The units that systemd could not stop. Their problem is cleared once they are down. */
   readonly #unstopped = new Set<string>();
 
   constructor(options: ApplierOptions) {
@@ -98,7 +95,7 @@ export class Applier {
   }
 
   /** Returns the units for which an assignment could not be carried out, and why. */
-  get problems(): ReadonlyMap<string, Problem> {
+  get problems(): ReadonlyMap<string, AssignmentProblem> {
     return this.#problems;
   }
 
@@ -108,12 +105,12 @@ export class Applier {
     return delay?.revision === revision && this.#options.clock.monotonic() < delay.until;
   }
 
-  /** Ends the delays of the units that have a problem, because its cause may be gone. */
+  /** Cancels the backoff of all units that have a problem, because its cause may be gone. */
   retryNow(): void {
     for (const unit of this.#problems.keys()) this.#delays.delete(unit);
   }
 
-  /** Forgets the failures of all other units, because they have left this machine. */
+  /** Forgets the failures of all but the given units. The others have left this machine. */
   keepOnly(units: Pick<ReadonlySet<string>, 'has'>): void {
     for (const unit of this.#delays.keys()) if (!units.has(unit)) this.#delays.delete(unit);
     for (const unit of this.#problems.keys()) if (!units.has(unit)) this.#problems.delete(unit);
@@ -146,10 +143,10 @@ export class Applier {
   }
 
   /**
-   * Records why tasks are not carried out now. A unit that waits loses the problem of an earlier
-   * assignment. @returns whether there is something new to publish
+   * Records the errors of blocked tasks, and clears a waiting unit's problem if it belongs to an
+   * earlier assignment. Returns whether there is something new to publish.
    */
-  postpone({ waiting, failed }: SortedTasks): boolean {
+  postpone({ waiting, failed }: TasksByReadiness): boolean {
     const outdated = waiting.filter(
       ({ unit, revision }) => (this.#problems.get(unit)?.revision ?? revision) !== revision,
     );
@@ -161,7 +158,7 @@ export class Applier {
     return outdated.length + failed.length > 0;
   }
 
-  async apply(tasks: readonly UnitTask[], state: AgentState): Promise<Outcome> {
+  async apply(tasks: readonly UnitTask[], state: ApplierState): Promise<ApplyResult> {
     const failed = new Set<string>();
     const attempt = async (task: UnitTask, step: () => Promise<void>): Promise<void> => {
       try {
@@ -180,7 +177,7 @@ export class Applier {
       );
     await each((task) => this.#write(task, state));
     await each((task) => this.#remove(task, state));
-    await this.#reload(tasks, { state, failed, attempt });
+    await this.#reload(tasks, state, failed, attempt);
     await each((task) => this.#mark(task));
     const isIncomplete = new Set(failed);
     const ending = tasks.filter(
@@ -188,16 +185,13 @@ export class Applier {
     );
     if (ending.length > 0) await state.beforeStops?.(ending.map(({ unit }) => unit));
     const runs = await this.#runsBefore(ending.filter(({ job }) => job === 'restart'));
-    // Read only now, because the lease may have been lost and regained during the steps before.
+    // Read the fenced units only now: the lease may have been lost and regained in the meantime.
     const fenced = await this.#options.systemd.fenced();
     await each((task) => this.#job(task, state, fenced, runs.get(task.unit)));
     const stops = tasks.filter(({ job, unit }) => job === 'stop' && isIncomplete.has(unit));
-    // Without the checkpoint of the task, because its other steps are not done yet.
-    await Promise.all(
-      stops.map((task) =>
-        attempt(task, () => this.#job({ ...task, checkpoint: null }, state, fenced)),
-      ),
-    );
+    // These stops do not save the task's checkpoint, because its other steps have failed.
+    const stop = (task: UnitTask) => this.#job({ ...task, checkpoint: null }, state, fenced);
+    await Promise.all(stops.map((task) => attempt(task, () => stop(task))));
     for (const task of tasks) {
       const isFailed = failed.has(task.unit);
       if (!isFailed) this.#succeed(task);
@@ -210,7 +204,7 @@ export class Applier {
     return { doneWithoutJob, failed: failed.size, healed };
   }
 
-  async #write(task: UnitTask, state: AgentState): Promise<void> {
+  async #write(task: UnitTask, state: ApplierState): Promise<void> {
     if (task.write === null) return;
     const { text } = task;
     if (text === undefined) throw new RefusedHere(`its unit file ${task.write} is missing in etcd`);
@@ -223,22 +217,22 @@ export class Applier {
     state.files.set(task.unit, task.write);
   }
 
-  /** This follows the reload, so that a permission is never used with the file of another content. */
+  /** Sets a `Once=yes` job's mark. This follows the reload, so no old file can use the permit. */
   async #mark({ unit, mark }: UnitTask): Promise<void> {
     if (mark === undefined) return;
     const { systemd } = this.#options;
-    // After an undo, systemd still has the failure of another content.
-    if (isJobDone(mark?.stage)) await systemd.resetFailed(unit);
+    // After an undo, systemd still remembers the failure of the other version of the job.
+    if (isOnceJobDone(mark?.stage)) await systemd.resetFailed(unit);
     await systemd.setRunMark(unit, mark);
   }
 
-  async #remove(task: UnitTask, state: AgentState): Promise<void> {
+  async #remove(task: UnitTask, state: ApplierState): Promise<void> {
     if (!task.remove) return;
     await this.#options.systemd.resetFailed(task.unit);
     await this.#forget(task.unit, state);
   }
 
-  async #forget(unit: string, state: AgentState): Promise<void> {
+  async #forget(unit: string, state: ApplierState): Promise<void> {
     await this.#options.systemd.removeFile(unit);
     state.files.delete(unit);
     await state.checkpoints.remove(unit);
@@ -252,15 +246,9 @@ export class Applier {
    */
   async #reload(
     tasks: readonly UnitTask[],
-    {
-      state,
-      failed,
-      attempt,
-    }: {
-      state: AgentState;
-      failed: ReadonlySet<string>;
-      attempt: (task: UnitTask, step: () => Promise<void>) => Promise<void>;
-    },
+    state: ApplierState,
+    failed: ReadonlySet<string>,
+    attempt: (task: UnitTask, step: () => Promise<void>) => Promise<void>,
   ): Promise<void> {
     const { systemd } = this.#options;
     const concerned = tasks.filter((task) => task.reload && state.files.has(task.unit));
@@ -279,7 +267,7 @@ export class Applier {
     await Promise.all(toReload.map((task) => attempt(task, () => reloading)));
   }
 
-  /** Returns unit → `after` of its checkpoint. Without it, a crash can only repeat the restart. */
+  /** Returns each unit's invocation id before its restart. Without it, a crash may repeat that. */
   async #runsBefore(restarts: readonly UnitTask[]): Promise<ReadonlyMap<string, string>> {
     const { systemd, log } = this.#options;
     const units = restarts.map(({ unit }) => unit);
@@ -295,7 +283,7 @@ export class Applier {
 
   async #job(
     task: UnitTask,
-    state: AgentState,
+    state: ApplierState,
     fenced: ReadonlyMap<string, number>,
     runBefore?: string,
   ): Promise<void> {
@@ -303,21 +291,19 @@ export class Applier {
     const { checkpoints } = state;
     if (task.job !== null) {
       if (!task.isHealing) checkpoints.noteOrder(task.unit, task.job);
-      const before = checkpointBefore(checkpoints.get(task.unit), task, runBefore);
+      const before = checkpointBeforeJob(checkpoints.get(task.unit), task, runBefore);
       if (before !== null)
         await (task.job === 'stop' ? checkpoints.keep(before) : checkpoints.save(before));
-      state.awaited.set(task.unit, {
-        type: task.job,
-        since: this.#options.clock.monotonic(),
-        revision: task.revision,
-      });
+      const since = this.#options.clock.monotonic();
+      state.awaited.set(task.unit, { type: task.job, since, revision: task.revision });
       state.marksAtRequest.set(task.unit, fenced.get(task.unit) ?? null);
       try {
         assertHeld(task, state);
         await this.#requestJob(task);
       } catch (error) {
         state.awaited.delete(task.unit);
-        // The unit with this name belongs to the host now. Only muster's own data is removed.
+        // The host now has its own unit of this name, so remove only muster's data and stop
+        // nothing.
         if (error instanceof HostUnitError && task.revision === 0)
           return this.#forget(task.unit, state);
         throw error;
@@ -326,11 +312,10 @@ export class Applier {
     if (task.setsEpoch && task.epoch !== null)
       await this.#options.systemd.setEpoch(task.unit, task.epoch);
     if (task.checkpoint === null) return;
-    // A task without a job does not end the wait for clients.
+    // A task without a job keeps the deadline of a drain that is in progress.
     const leavesUntil = task.job === null ? checkpoints.get(task.unit)?.leavesUntil : undefined;
-    await checkpoints.keep(
-      leavesUntil === undefined ? task.checkpoint : { ...task.checkpoint, leavesUntil },
-    );
+    const next = leavesUntil === undefined ? task.checkpoint : { ...task.checkpoint, leavesUntil };
+    await checkpoints.keep(next);
   }
 
   async #requestJob({ job, unit, epoch, resetsFailed, stopsAlone }: UnitTask): Promise<void> {
@@ -344,7 +329,7 @@ export class Applier {
   #succeed(task: UnitTask): void {
     const { unit, job, write, remove } = task;
     if (task.isHealing) this.#delay(task, 1_000, 60_000);
-    // A stop keeps its delay until it is known whether the unit has ended.
+    // A stop keeps its backoff until it is known whether the unit has really ended.
     else if ((job !== null && job !== 'stop') || write !== null || remove) {
       this.#delays.delete(unit);
     }
@@ -352,7 +337,7 @@ export class Applier {
     this.#unstopped.delete(unit);
   }
 
-  /** Doubles the delay after each failure in a row. @returns milliseconds */
+  /** Sets the unit's backoff, which doubles with each failure in a row. Returns it in ms. */
   #delay(
     { unit, revision }: Pick<UnitTask, 'unit' | 'revision'>,
     firstMs: number,
@@ -372,10 +357,8 @@ export class Applier {
     const delayMs = this.#delay(task, 500, 30_000);
     const isOutage =
       error instanceof SystemdUnavailableError || error instanceof StoreUnavailableError;
-    // An outage is not a problem of the unit.
-    if (!isOutage) {
-      this.#problems.set(task.unit, problemOf(error, task.revision));
-    }
+    // An outage of systemd or etcd is not published as a problem of the unit.
+    if (!isOutage) this.#problems.set(task.unit, problemFromError(error, task.revision));
     log.warn(
       { err: error, unit: task.unit, reason: task.reason, delayMs },
       'cannot carry out a task for a unit now',
@@ -387,7 +370,22 @@ export class Applier {
  * Throws if the lease has ended since the task was decided, as after a suspend. Another machine may
  * have the unit by now.
  */
-function assertHeld({ isHealing, hasBegun }: UnitTask, { isHeld }: AgentState): void {
+function assertHeld({ isHealing, hasBegun }: UnitTask, { isHeld }: ApplierState): void {
   if (isHealing || hasBegun === true || isHeld()) return;
   throw new StoreUnavailableError('the lease of this machine has ended since the task was decided');
+}
+
+/** If more tasks than this are alike, they share one log line, which makes big launches cheaper. */
+const maxLines = 20;
+
+/** Logs the tasks that were carried out. */
+export function logTasks(log: Pick<Log, 'info'>, tasks: readonly UnitTask[]): void {
+  const kinds = groupBy(tasks, (t) => `${t.job} ${t.reason} ${t.write !== null} ${t.remove}`);
+  for (const alike of kinds.values()) {
+    const [{ job, reason, write, remove }] = alike;
+    const details = { job, reason, wrote: write !== null, removed: remove };
+    const units = alike.map(({ unit }) => unit);
+    if (units.length > maxLines) log.info({ units, ...details }, 'carried out a task for units');
+    else for (const unit of units) log.info({ unit, ...details }, 'carried out a task for a unit');
+  }
 }

@@ -1,41 +1,41 @@
 import { isDeepStrictEqual } from 'node:util';
-import { factsOf, StoreUnavailableError, waitsForRestart } from '@muster/core';
-import type { AgentRegistry, Clock, LoadedUnit, Log, Prober, Systemd } from '@muster/core';
+import { unitFactsOf, StoreUnavailableError, waitsForRestart } from '@muster/core';
+import type { Clock, LoadedUnit, Log, Prober, Systemd } from '@muster/core';
 import { formatPortSpan } from '@muster/core/confinement';
 import type { PortSpan } from '@muster/core/confinement';
-import { autoPort, autoPorts } from '@muster/core/routes';
-import type { PortStore } from '@muster/core/routes';
+import { autoPort, autoPortRange } from '@muster/core/routes';
+import type { AutoPortStore } from '@muster/core/routes';
 import {
-  choosePort,
+  chooseAutoPort,
   chooseProjectPort,
-  isAmong,
-  namedInRange,
+  fixedPortsInAutoRange,
+  isPortInRanges,
   portsToRemember,
-  projectPorts,
+  projectPortRanges,
 } from '../decide/choose-port.ts';
-import { holdBack } from '../decide/hold-back.ts';
-import type { Obstacle, SortedTasks } from '../decide/hold-back.ts';
-import { isUp } from '../decide/is-up.ts';
-import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
-import type { Checkpoints } from './checkpoints.ts';
+import { holdBackBlockedTasks } from '../decide/hold-back.ts';
+import type { TaskBlocker, TasksByReadiness } from '../decide/hold-back.ts';
+import { isRunningOrChanging } from '../decide/predicates.ts';
+import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
+import type { CheckpointCache } from './checkpoints.ts';
 
 export interface AutoPortOptions {
   readonly systemd: Pick<Systemd, 'ports' | 'findUnits' | 'runs'>;
-  /** Absent: ports are chosen anew after a boot. */
-  readonly portStore?: PortStore | undefined;
+  /** Remembers the ports across reboots. Without it, they are chosen anew after each boot. */
+  readonly portStore?: AutoPortStore | undefined;
   readonly clock: Clock;
   readonly log: Log;
 }
 
 interface Pass {
   readonly inputs: readonly UnitInput[];
-  readonly checkpoints: Checkpoints;
-  readonly texts: Pick<AgentRegistry, 'unitFiles'>;
-  /** Knows the file with which a service runs. */
+  readonly checkpoints: CheckpointCache;
+  readonly texts: UnitFileReader;
+  /** Provides the text of the unit file that a service is running with. */
   readonly health: { textOf(input: UnitInput): string | null };
 }
 
-/** This limits the looks at the ports of units that crash again and again, and failing writes. */
+/** The minimum interval between port scans for crash-looping units, and between failed saves. */
 const repeatMs = 5_000;
 
 /**
@@ -45,30 +45,29 @@ const repeatMs = 5_000;
  *
  * systemd gets a port first, so after a crash the checkpoints follow systemd.
  */
-export class AutoPorts {
+export class AutoPortAllocator {
   readonly #options: AutoPortOptions;
   readonly #onChange: () => void;
   readonly #given = new Map<string, number>();
-  /** The content of the store. null: it has not been read. */
+  /** The ports in `portStore`, or null until they have been loaded. */
   #stored: ReadonlyMap<string, number> | null = null;
   #saveAt = Infinity;
   #hasWarned = false;
   #lookedAt = -Infinity;
-  /** unit → the hash of a file that is known to have `Ports=auto` */
+  /** For each unit, the hash of a file that is already known to have `Ports=auto`. */
   readonly #neededFor = new Map<string, string>();
-  /** Another unit names the port of each of these, so they give it up as soon as they are down. */
+  /** Units whose port another unit names. They get a new one as soon as they are down. */
   readonly #yielding = new Set<string>();
 
-  /** @param onChange - called when a checkpoint has got another port */
+  /** @param onChange - called when the port in a checkpoint has changed */
   constructor(options: AutoPortOptions, onChange: () => void) {
     this.#options = options;
     this.#onChange = onChange;
   }
 
   /** Takes over the ports of an earlier musterd. Call it before the checkpoints are used. */
-  async resume(checkpoints: Checkpoints): Promise<void> {
-    const noted = checkpoints.all().flatMap(({ unit, port }) => (port ? { unit, port } : []));
-    for (const { unit, port } of noted) this.#given.set(unit, port);
+  async resume(checkpoints: CheckpointCache): Promise<void> {
+    for (const { unit, port } of checkpoints.all()) if (port) this.#given.set(unit, port);
     for (const [unit, port] of await this.#options.systemd.ports.given()) {
       this.#given.set(unit, port);
       await checkpoints.setPort(unit, port);
@@ -76,7 +75,7 @@ export class AutoPorts {
     }
   }
 
-  /** Returns a prober that puts the port of each copy in the place of `autoPort`. */
+  /** Wraps a prober so that the placeholder `autoPort` is replaced by the unit's actual port. */
   resolving(prober: Prober): Prober {
     return {
       probe: (request, signal) => {
@@ -90,10 +89,10 @@ export class AutoPorts {
   }
 
   /**
-   * Holds back the units that name the port of a running copy, which would answer their checks and
-   * get their requests. Call it before any copy begins to leave for these tasks.
+   * Blocks units whose fixed port is the automatic port of a running unit, which would receive
+   * their health checks and requests. Call it before any drain begins for these tasks.
    */
-  async holdBackClashes(sorted: SortedTasks, pass: Pass): Promise<SortedTasks> {
+  async holdBackClashes(sorted: TasksByReadiness, pass: Pass): Promise<TasksByReadiness> {
     if (this.#given.size === 0) return sorted;
     const tasks = sorted.ready.filter(({ text, job }) => text !== undefined && job !== 'stop');
     if (tasks.length === 0) return sorted;
@@ -104,7 +103,7 @@ export class AutoPorts {
     const files = await pass.texts.unitFiles(hashes).catch(() => new Map<string, string>());
     const holders = new Map([...this.#given].map(([unit, port]) => [port, unit]));
     const clashes = tasks.flatMap((task) =>
-      namedInRange(task.unit, files.get(hashOf(task)) ?? task.text).flatMap((port) => {
+      fixedPortsInAutoRange(task.unit, files.get(hashOf(task)) ?? task.text).flatMap((port) => {
         const holder = holders.get(port) ?? task.unit;
         return holder === task.unit ? [] : { unit: task.unit, port, holder };
       }),
@@ -114,15 +113,15 @@ export class AutoPorts {
     await this.#give([], pass).catch((err: unknown) => {
       this.#options.log.debug({ err }, 'cannot change the ports of units now');
     });
-    const obstacles = new Map<string, Obstacle>();
+    const blockers = new Map<string, TaskBlocker>();
     for (const { unit, port, holder } of clashes) {
       if (this.#given.get(holder) !== port) continue;
       const error = new Error(
         `${holder} has port ${port} through Ports=auto: stop and start ${holder}, which gives it another`,
       );
-      obstacles.set(unit, { error, isNew: true });
+      blockers.set(unit, { error, isNew: true });
     }
-    const { ready, waiting, failed } = holdBack(sorted.ready, obstacles, inputs, files);
+    const { ready, waiting, failed } = holdBackBlockedTasks(sorted.ready, blockers, inputs, files);
     return {
       ready,
       waiting: [...sorted.waiting, ...waiting],
@@ -131,7 +130,7 @@ export class AutoPorts {
   }
 
   /** Gives ports to the units of the ready tasks. A task fails if its unit is left without one. */
-  async sort(sorted: SortedTasks, pass: Pass): Promise<SortedTasks> {
+  async sort(sorted: TasksByReadiness, pass: Pass): Promise<TasksByReadiness> {
     const needing = sorted.ready.filter((task) => this.#needsPort(task));
     if (needing.length === 0 && this.#given.size === 0) return sorted;
     let cause: unknown;
@@ -146,7 +145,7 @@ export class AutoPorts {
     const lacking = needing.filter((task) => task.job !== 'stop' && !this.#hasUsable(task));
     if (lacking.length === 0) return sorted;
     const errorOf = ({ text = '' }: UnitTask): Error =>
-      cause instanceof Error ? cause : noFreePort(projectPorts(text));
+      cause instanceof Error ? cause : noFreePort(projectPortRanges(text));
     return {
       ready: sorted.ready.filter((task) => !lacking.includes(task)),
       waiting: sorted.waiting,
@@ -156,27 +155,26 @@ export class AutoPorts {
 
   #hasUsable({ unit, text }: UnitTask): boolean {
     const port = this.#given.get(unit);
-    const spans = projectPorts(text ?? '');
-    return port !== undefined && (spans === null || isAmong(spans, port));
+    const spans = projectPortRanges(text ?? '');
+    return port !== undefined && (spans === null || isPortInRanges(spans, port));
   }
 
-  /** Healing starts a unit without reading its text. */
+  /** A healing task has no text, so it needs a port if its unit already has one. */
   #needsPort({ unit, text, job }: UnitTask): boolean {
-    return text ? factsOf(unit, text).hasAutoPort : job === 'start' && this.#given.has(unit);
+    return text ? unitFactsOf(unit, text).hasAutoPort : job === 'start' && this.#given.has(unit);
   }
 
   async #give(tasks: readonly UnitTask[], pass: Pass): Promise<void> {
     const { systemd, log } = this.#options;
     const yielding = pass.inputs.filter(
-      ({ unit, loaded }) => this.#yielding.has(unit) && !isUp(loaded),
+      ({ unit, loaded }) => this.#yielding.has(unit) && !isRunningOrChanging(loaded),
     );
-    const units = [
-      ...new Set([...[...tasks, ...yielding].map(({ unit }) => unit), ...this.#crashing(pass)]),
-    ];
+    const due = [...tasks, ...yielding].map(({ unit }) => unit);
+    const units = [...new Set([...due, ...this.#crashing(pass)])];
     if (units.length === 0) return;
     const lacking = new Set(tasks.filter((task) => !this.#hasUsable(task)).map(({ unit }) => unit));
     const holding = units.filter((unit) => this.#given.has(unit) && !lacking.has(unit));
-    // A unit that runs at any time during the look may be the listener itself.
+    // A unit that runs at any time during the port scan may itself be the listener on its port.
     const before = await this.#lastRuns(holding);
     const isLookNeeded = before.size > 0 || holding.length < units.length;
     const listening = isLookNeeded ? await systemd.ports.listening() : new Set<number>();
@@ -193,10 +191,10 @@ export class AutoPorts {
     const busy = new Set([...listening, ...fixedPorts(pass, texts)]);
     const remembered = portsToRemember(await this.#load(), this.#given);
     for (const unit of choosing) {
-      const spans = projectPorts(texts.get(unit) ?? '');
+      const spans = projectPortRanges(texts.get(unit) ?? '');
       const port =
         spans === null
-          ? choosePort(unit, remembered, busy)
+          ? chooseAutoPort(unit, remembered, busy)
           : chooseProjectPort(unit, remembered, new Set([...busy, ...this.#given.values()]), spans);
       // A project that has used up its ports must not keep other units from getting theirs.
       if (port === null) continue;
@@ -209,7 +207,7 @@ export class AutoPorts {
     }
   }
 
-  /** systemd starts these units again without a task, and a taken port may be why they crash. */
+  /** Returns the units awaiting an automatic restart, since a taken port may be why they crash. */
   #crashing({ inputs }: Pass): string[] {
     const now = this.#options.clock.monotonic();
     if (now - this.#lookedAt < repeatMs) return [];
@@ -220,7 +218,7 @@ export class AutoPorts {
     return waiting.map(({ unit }) => unit);
   }
 
-  /** Returns those of the units that have no process now, each with the id of its last run. */
+  /** Returns those of the units that have no process now, each with its last invocation id. */
   async #lastRuns(units: readonly string[]): Promise<Map<string, string | null>> {
     if (units.length === 0) return new Map();
     const { systemd } = this.#options;
@@ -247,7 +245,7 @@ export class AutoPorts {
     if (fileHash === null || this.#neededFor.get(unit) === fileHash) return false;
     const text = hasOneFile(input) ? health.textOf(input) : null;
     if (text === null) return false;
-    if (!factsOf(unit, text).hasAutoPort) return true;
+    if (!unitFactsOf(unit, text).hasAutoPort) return true;
     this.#neededFor.set(unit, fileHash);
     return false;
   }
@@ -267,7 +265,7 @@ export class AutoPorts {
     return this.#stored;
   }
 
-  /** A full disk keeps no unit from starting. Later passes try again. */
+  /** Saves the ports. A failure, such as a full disk, blocks no start and is retried later. */
   async #save(): Promise<void> {
     const { portStore, clock, log } = this.#options;
     if (clock.monotonic() < this.#saveAt) return;
@@ -285,21 +283,20 @@ export class AutoPorts {
 }
 
 function mayListen(loaded: LoadedUnit): boolean {
-  return isUp(loaded) && !waitsForRestart(loaded.subState);
+  return isRunningOrChanging(loaded) && !waitsForRestart(loaded.subState);
 }
 
-/** Whether the assigned file is on disk, and no run with another one is left. */
+/** Returns whether the assigned file is on disk, and no process of an older file can be running. */
 function hasOneFile({ assignment, checkpoint, fileHash, loaded }: UnitInput): boolean {
   if (checkpoint?.hash !== fileHash || assignment?.hash !== fileHash) return false;
   return checkpoint.pending === null && checkpoint.runsWith === undefined && loaded?.job == null;
 }
 
 function noFreePort(spans: readonly PortSpan[] | null): Error {
-  return new Error(
-    spans === null
-      ? `no port from ${autoPorts.first} to ${autoPorts.last} is free`
-      : `none of its project's ports (${spans.map(formatPortSpan).join(', ')}) is free: ask an admin for more`,
-  );
+  const { first, last } = autoPortRange;
+  if (spans === null) return new Error(`no port from ${first} to ${last} is free`);
+  const ports = spans.map(formatPortSpan).join(', ');
+  return new Error(`none of its project's ports (${ports}) is free: ask an admin for more`);
 }
 
 async function assignedTexts({ inputs, texts }: Pass): Promise<Map<string, string>> {
@@ -313,6 +310,6 @@ async function assignedTexts({ inputs, texts }: Pass): Promise<Map<string, strin
 /** Returns the ports that the files of this machine's units name, whether these run or not. */
 function fixedPorts({ inputs }: Pass, texts: ReadonlyMap<string, string>): number[] {
   return inputs.flatMap(({ unit, kept }) =>
-    [texts.get(unit), kept?.excerpt].flatMap((text) => namedInRange(unit, text)),
+    [texts.get(unit), kept?.excerpt].flatMap((text) => fixedPortsInAutoRange(unit, text)),
   );
 }

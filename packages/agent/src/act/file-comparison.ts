@@ -1,14 +1,14 @@
-import { parseIfValid, runtimeHash } from '@muster/core';
-import type { AgentRegistry, Log } from '@muster/core';
-import type { UnitInput } from '../decide/unit-task.ts';
+import { tryParseUnitFile, runtimeOptionsHash } from '@muster/core';
+import type { Log } from '@muster/core';
+import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 
 /**
  * Finds out which changed unit files need no restart. Both versions are read from etcd by their
  * hashes, because the file on disk may have been replaced already by a musterd that died.
  */
-export class FileComparison {
+export class UnitFileComparer {
   readonly #log: Pick<Log, 'warn'>;
-  /** hash → its `runtimeHash`, for units whose file changes. null: etcd has no readable text. */
+  /** The `runtimeOptionsHash` of each compared file, by its hash. Null if etcd has no valid text. */
   readonly #known = new Map<string, string | null>();
 
   constructor(log: Pick<Log, 'warn'>) {
@@ -16,10 +16,7 @@ export class FileComparison {
   }
 
   /** Reads the files that `compare` needs. If that fails, the next call tries again. */
-  async read(
-    inputs: readonly UnitInput[],
-    source: Pick<AgentRegistry, 'unitFiles'>,
-  ): Promise<void> {
+  async read(inputs: readonly UnitInput[], source: UnitFileReader): Promise<void> {
     const wanted = new Set(inputs.flatMap(versionsOf));
     for (const hash of this.#known.keys()) if (!wanted.has(hash)) this.#known.delete(hash);
     const missing = [...wanted].filter((hash) => !this.#known.has(hash));
@@ -32,7 +29,7 @@ export class FileComparison {
     }
   }
 
-  /** Returns the input with its `equivalentHashes`. null: its files have not been read yet. */
+  /** Adds `equivalentHashes` to the input. Returns null if its files have not been read yet. */
   compare(input: UnitInput): UnitInput | null {
     const versions = versionsOf(input);
     const assigned = versions[0];
@@ -54,13 +51,12 @@ function versionsOf({ assignment, checkpoint }: UnitInput): string[] {
   if (assignment.role === 'released' || assignment.isLeaving === true) return [];
   const hasOneFile = checkpoint.runsWith === undefined && checkpoint.begins === undefined;
   if (hasOneFile && checkpoint.hash === assignment.hash) return [];
-  const older = [checkpoint.hash, checkpoint.runsWith ?? '', checkpoint.begins?.hash ?? ''].filter(
-    (hash) => hash !== '' && hash !== assignment.hash,
-  );
+  const hashes = [checkpoint.hash, checkpoint.runsWith ?? '', checkpoint.begins?.hash ?? ''];
+  const older = hashes.filter((hash) => hash !== '' && hash !== assignment.hash);
   return older.length === 0 ? [] : [assignment.hash, ...older];
 }
 
 function runtimeHashOf(text: string | undefined): string | null {
-  const file = parseIfValid(text);
-  return file && runtimeHash(file);
+  const file = tryParseUnitFile(text);
+  return file && runtimeOptionsHash(file);
 }

@@ -1,22 +1,22 @@
-import { MusterError, networkNames } from '@muster/core';
+import { groupBy, MusterError, unitDnsNames } from '@muster/core';
 import type { Address, Clock, Revision, Unsubscribe, WatchedRecords } from '@muster/core';
-import { copiesByRoute, routeKey, tableOf } from '@muster/core/routes';
-import type { Route, RouteCopy } from '@muster/core/routes';
-import { unknownStanding } from '../decide/leave.ts';
-import type { Standing } from '../decide/leave.ts';
+import { backendsByRoute, routeKey, activeBackends } from '@muster/core/routes';
+import type { Route, RouteBackend } from '@muster/core/routes';
+import { unknownDnsVisibility } from '../decide/drain.ts';
+import type { DnsVisibility } from '../decide/drain.ts';
 
 type Records = ReadonlyMap<string, Address>;
 
-/** Tells from the watch of `address/` whether names lead to the copies of this machine. */
-export class OwnAddresses {
+/** Watches the `address/` records to tell whether cluster names resolve to this machine's units. */
+export class LocalAddressWatcher {
   readonly #machine: string;
   readonly #watched: WatchedRecords<Address>;
   readonly #clock: Clock;
-  /** unit → `Standing.outSince`. For a unit that is missing, the time counts from the question. */
+  /** When each unit's address was withdrawn. For a unit not in here, the first query sets it. */
   readonly #outSince = new Map<string, number | null>();
-  /** For each state of the records: `sharedName` → the copies that are up. */
+  /** Caches the addresses that are up for each `sharedName`, per version of the records. */
   readonly #upByName = new WeakMap<Records, ReadonlyMap<string, readonly Address[]>>();
-  readonly #byRoute = new WeakMap<Records, ReadonlyMap<string, readonly RouteCopy[]>>();
+  readonly #byRoute = new WeakMap<Records, ReadonlyMap<string, readonly RouteBackend[]>>();
 
   constructor(machine: string, watched: WatchedRecords<Address>, clock: Clock) {
     this.#machine = machine;
@@ -24,7 +24,7 @@ export class OwnAddresses {
     this.#clock = clock;
   }
 
-  /** Starts the watch. From then on it is noted when a copy leaves its name. */
+  /** Starts the watch, which also records the time at which each unit's address is withdrawn. */
   onChange(listener: () => void): Unsubscribe {
     return this.#watched.onChange(() => {
       for (const unit of this.#outSince.keys()) this.#note(unit);
@@ -32,32 +32,32 @@ export class OwnAddresses {
     });
   }
 
-  /** Returns whether a name leads to the copy because it is up. false if that is not known. */
+  /** Returns whether the unit's address is published as up. False if that is not known. */
   isListed(unit: string): boolean {
     return this.#records()?.get(`${unit}/${this.#machine}`)?.isUp === true;
   }
 
-  /** Returns whether the copy has an address, up or not. false if that is not known. */
+  /** Returns whether the unit has an address record, up or not. False if that is not known. */
   hasAddress(unit: string): boolean {
     return this.#records()?.has(`${unit}/${this.#machine}`) === true;
   }
 
-  /** Returns whether no proxy that follows the addresses takes the copy. false if that is not known. */
+  /** Returns whether up-to-date proxies no longer route to the unit. False if that is not known. */
   isOutOfTables(unit: string): boolean {
     const records = this.#records();
     const address = records?.get(`${unit}/${this.#machine}`);
     return records !== null && address?.isUp !== true && address?.isFailing !== true;
   }
 
-  /** Returns whether proxies hold the requests of one of these routes. false if that is not known. */
+  /** Returns whether one of the routes has no backend, so that proxies queue its requests. */
   holdsRequests(routes: readonly Route[]): boolean {
     const records = this.#records();
     if (records === null) return false;
-    const byRoute = this.#byRoute.get(records) ?? copiesByRoute(records.values());
+    const byRoute = this.#byRoute.get(records) ?? backendsByRoute(records.values());
     this.#byRoute.set(records, byRoute);
     return routes.some((route) => {
       const copies = byRoute.get(routeKey(route));
-      return copies !== undefined && tableOf(copies).length === 0;
+      return copies !== undefined && activeBackends(copies).length === 0;
     });
   }
 
@@ -71,17 +71,17 @@ export class OwnAddresses {
     }
   }
 
-  /** Follows the listed ones of these units from now on, and forgets all units that are not given. */
+  /** Tracks those of the serving units whose address is published, and forgets all other units. */
   follow(serving: ReadonlySet<string>): void {
     for (const unit of this.#outSince.keys()) if (!serving.has(unit)) this.#outSince.delete(unit);
     if (this.#records()?.size === 0) return;
     for (const unit of serving) if (this.isListed(unit)) this.#note(unit);
   }
 
-  /** The answer is as old as the records: see `isAsNewAs`. */
-  standing(unit: string): Omit<Standing, 'isServing'> {
+  /** Returns whether names still resolve to the unit. The records may be stale: see `isAsNewAs`. */
+  visibility(unit: string): Omit<DnsVisibility, 'isServing'> {
     const records = this.#records();
-    if (records === null) return unknownStanding;
+    if (records === null) return unknownDnsVisibility;
     const up = records.size === 0 ? [] : (this.#up(records).get(sharedName(unit)) ?? []);
     const isOtherUp = up.some((other) => other.unit !== unit || other.machine !== this.#machine);
     return { outSince: isOtherUp ? this.#note(unit) : null, isOtherUp };
@@ -96,16 +96,12 @@ export class OwnAddresses {
   }
 
   #up(records: Records): ReadonlyMap<string, readonly Address[]> {
-    const known = this.#upByName.get(records);
-    if (known !== undefined) return known;
-    const byName = new Map<string, Address[]>();
-    for (const address of records.values()) {
-      if (!address.isUp) continue;
-      const name = sharedName(address.unit);
-      // Of two copies, at least one is not the copy in question.
-      byName.set(name, [address, ...(byName.get(name) ?? []).slice(0, 1)]);
+    let byName = this.#upByName.get(records);
+    if (byName === undefined) {
+      const up = [...records.values()].filter(({ isUp }) => isUp);
+      byName = groupBy(up, ({ unit }) => sharedName(unit));
+      this.#upByName.set(records, byName);
     }
-    this.#upByName.set(records, byName);
     return byName;
   }
 
@@ -119,7 +115,7 @@ export class OwnAddresses {
   }
 }
 
-/** Returns a key that is the same for all copies that stand in for each other. */
+/** Returns a key that is equal for interchangeable copies, such as a template's instances. */
 function sharedName(unit: string): string {
-  return networkNames(unit)?.group ?? unit;
+  return unitDnsNames(unit)?.group ?? unit;
 }

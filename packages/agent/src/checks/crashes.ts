@@ -1,64 +1,76 @@
-import { activityOf, isActive } from '@muster/core';
-import type { Crash, LoadedUnit, RunNote, RunTimes, UnitRun } from '@muster/core';
+import { processActivityOf, isActive } from '@muster/core';
+import type {
+  Crash,
+  LoadedUnit,
+  InvocationNote,
+  InvocationTimes,
+  UnitInvocation,
+} from '@muster/core';
 
-/** The facts that a pass has about a launched service that may have crashed. Times are boot-clock ms. */
-export interface Look {
+/** What a pass has observed of a service that may have crashed. Times are ms on the boot clock. */
+export interface ServiceObservation {
   readonly loaded: LoadedUnit | null;
-  /** null: systemd was not asked, because the unit has not changed. */
-  readonly run: UnitRun | null;
-  /** The result of a start job that has failed since the last look. Else null. */
+  /** The unit's current run. Null if systemd was not asked, because the unit has not changed. */
+  readonly run: UnitInvocation | null;
+  /** The result of a start job that has failed since the last observation, or null. */
   readonly failedStart: string | null;
-  /** When muster last requested a start. null: it is not known. */
+  /** When muster last requested a start, or null if that is not known. */
   readonly requestedAt: number | null;
   readonly now: number;
 }
 
 /** Returns whether the run that was seen active has ended or is ending. */
-export function isGone({ active }: RunNote, { loaded, run }: Look): boolean {
+export function hasActiveRunEnded(
+  { active }: InvocationNote,
+  { loaded, run }: ServiceObservation,
+): boolean {
   if (active === undefined) return false;
   return !isActive(loaded) || (run?.invocationId ?? active.invocationId) !== active.invocationId;
 }
 
-/** Returns the run whose end systemd still shows, unless that end is known already. */
-export function shownEnd(note: RunNote, { loaded, run }: Look): UnitRun | null {
+/** Returns the ended run that systemd still shows, or null if its end is already recorded. */
+export function findNewlyEndedRun(
+  note: InvocationNote,
+  { loaded, run }: ServiceObservation,
+): UnitInvocation | null {
   if (loaded === null || run === null || run.invocationId === (note.ended ?? null)) return null;
-  const activity = activityOf(loaded);
+  const activity = processActivityOf(loaded);
   // A service whose main process has ended is stopped without a job.
   const isEnding = activity === 'stopping' && loaded.job === null;
   if (!isEnding && activity !== 'restarting' && activity !== 'failed') return null;
-  // Otherwise systemd may have begun the next run since the units were listed.
+  // A different run with the result `success` may just have begun since the units were listed.
   const isOver = run.result !== 'success' || run.invocationId === note.active?.invocationId;
   return isOver ? run : null;
 }
 
 /**
- * Returns the crashes since the last look, the earliest first. Pure.
- * @param times - null: systemd has unloaded the service
+ * Returns the crashes since the last observation, the earliest first. Pure.
+ * @param times - null if systemd has unloaded the service
  * @param mayEndQuietly - whether the service can become inactive by itself, without a restart
  */
-export function crashesIn(
-  note: RunNote,
-  look: Look,
-  { times, mayEndQuietly }: { times: RunTimes | null; mayEndQuietly: boolean },
+export function detectCrashes(
+  note: InvocationNote,
+  look: ServiceObservation,
+  { times, mayEndQuietly }: { times: InvocationTimes | null; mayEndQuietly: boolean },
 ): Crash[] {
   const { loaded, failedStart, requestedAt, now } = look;
   const { active } = note;
-  const shown = shownEnd(note, look);
+  const shown = findNewlyEndedRun(note, look);
   const crashes: Crash[] = [];
-  if (active !== undefined && isGone(note, look) && shown?.invocationId !== active.invocationId) {
+  const isActiveRunShown = shown?.invocationId === active?.invocationId;
+  if (active !== undefined && hasActiveRunEnded(note, look) && !isActiveRunShown) {
     // systemd has forgotten how that run ended. A restart on request sets its counter to 0.
     const wasReplaced = (times?.restarts ?? 0) > 0;
-    const isDown = loaded === null || (activityOf(loaded) === 'stopped' && loaded.job === null);
+    const isDown =
+      loaded === null || (processActivityOf(loaded) === 'stopped' && loaded.job === null);
     const upMs = span(active.since, times?.activeUntil ?? now);
     const result = wasReplaced ? 'unknown' : 'success';
     if (wasReplaced || (isDown && mayEndQuietly))
       crashes.push({ invocationId: active.invocationId, result, ranMs: upMs, upMs });
   }
   const isFirst = (times?.restarts ?? 0) === 0;
-  // A run that began before the last order may have had another file.
-  const isOlder =
-    shown?.invocationId !== active?.invocationId &&
-    (times?.mainStartedAt ?? Infinity) < (requestedAt ?? 0);
+  // A run that began before the last requested start may have used another unit file.
+  const isOlder = !isActiveRunShown && (times?.mainStartedAt ?? Infinity) < (requestedAt ?? 0);
   if (shown !== null && times !== null && !isOlder) {
     crashes.push(crashOf(shown, times, { requestedAt: isFirst ? requestedAt : null, now }));
   } else if (failedStart !== null && !isFirst && note.crash === undefined) {
@@ -69,9 +81,9 @@ export function crashesIn(
 }
 
 function crashOf(
-  { invocationId, result, exit }: UnitRun,
-  { mainStartedAt, activeAt, activeUntil }: RunTimes,
-  { requestedAt, now }: Pick<Look, 'requestedAt' | 'now'>,
+  { invocationId, result, exit }: UnitInvocation,
+  { mainStartedAt, activeAt, activeUntil }: InvocationTimes,
+  { requestedAt, now }: Pick<ServiceObservation, 'requestedAt' | 'now'>,
 ): Crash {
   const how = { invocationId, result: result ?? 'unknown', ...(exit === null ? {} : { exit }) };
   // systemd keeps the times of an earlier run if this one has never become active.
@@ -81,17 +93,17 @@ function crashOf(
   return { ...how, ranMs: span(mainStartedAt, end), upMs: span(activeAt, end) };
 }
 
-/** It is at least 1, because an `upMs` of 0 says that the start has failed. */
+/** Returns a duration of at least 1 ms, because an `upMs` of 0 means that the start has failed. */
 function span(from: number, to: number): number {
   return Math.max(1, Math.round(to - from));
 }
 
-/** Returns whether a later crash tells the leader as much as an earlier one. */
-export function isAsTelling(later: Crash, earlier: Crash): boolean {
+/** Returns whether a later crash came after at least as much run time as an earlier one. */
+export function ranAtLeastAsLong(later: Crash, earlier: Crash): boolean {
   return (later.upMs || later.ranMs) >= (earlier.upMs || earlier.ranMs);
 }
 
-/** Returns whether the result or its exit status is missing, as when systemd has begun the next run. */
-export function lacksCause({ result, exit }: Crash): boolean {
+/** Returns whether the result or exit status is missing, as when the next run has begun. */
+export function isCrashCauseUnknown({ result, exit }: Crash): boolean {
   return exit === undefined && ['unknown', 'exit-code', 'signal', 'core-dump'].includes(result);
 }

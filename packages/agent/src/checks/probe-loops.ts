@@ -1,10 +1,15 @@
 import type { Clock, Log, ProbeResult, Prober } from '@muster/core';
 import type { AgentObserver } from '../act/observer.ts';
-import { afterFailure, afterPass, afterVoid, nextProbeAt, timeoutOf } from './counting.ts';
-import type { Count } from './counting.ts';
-import { advisoryKey } from './service-files.ts';
-import type { Checked } from './service-files.ts';
-import { Slots } from './slots.ts';
+import {
+  nextProbeAt,
+  probeTimeoutMs,
+  tallyAfterFailedProbe,
+  tallyAfterPassedProbe,
+  tallyAfterUnusableProbe,
+} from './probe-tally.ts';
+import type { ProbeTally } from './probe-tally.ts';
+import { podmanHealthCheckKey } from './service-files.ts';
+import type { ServiceHealthCheck } from './service-files.ts';
 
 export interface ProbeOptions {
   readonly prober: Prober;
@@ -13,29 +18,29 @@ export interface ProbeOptions {
   readonly observer?: Pick<AgentObserver, 'probed'>;
 }
 
-/** The check of one run. The loop that probes the run keeps `count` up to date. */
-export interface ProbedRun {
+/** The health check of one run of a service. Its probe loop keeps `count` up to date. */
+export interface ProbedServiceRun {
   readonly unit: string;
-  checked: Checked;
-  count: Count;
+  checked: ServiceHealthCheck;
+  count: ProbeTally;
 }
 
 const maxProbes = 64;
 const maxCommands = 4;
 
-/** During a probe, a timer is set this often. If it is late by `stallMs`, musterd has stalled. */
+/** A timer ticks this often during a probe. If it is `stallMs` late, musterd itself has stalled. */
 const beatMs = 250;
 const stallMs = 500;
 
 const warnEveryMs = 10 * 60_000;
 
-/** Probes runs, each in a loop of its own, which needs neither etcd nor a pass of the agent. */
+/** Runs one probe loop for each checked service, independently of etcd and the agent's passes. */
 export class ProbeLoops {
   readonly #options: ProbeOptions;
   readonly #onChange: () => void;
-  readonly #loops = new Map<string, { run: ProbedRun; stop: AbortController }>();
-  readonly #probes = new Slots(maxProbes);
-  readonly #commands = new Slots(maxCommands);
+  readonly #loops = new Map<string, { run: ProbedServiceRun; stop: AbortController }>();
+  readonly #probes = new ConcurrencyLimiter(maxProbes);
+  readonly #commands = new ConcurrencyLimiter(maxCommands);
   #warnedAt = -Infinity;
   #isClosed = false;
 
@@ -46,7 +51,7 @@ export class ProbeLoops {
   }
 
   /** Probes this run from now on, in place of any other run of its unit. */
-  start(run: ProbedRun): void {
+  start(run: ProbedServiceRun): void {
     if (this.#isClosed || this.#loops.get(run.unit)?.run === run) return;
     this.stop(run.unit);
     const stop = new AbortController();
@@ -64,7 +69,7 @@ export class ProbeLoops {
     for (const unit of this.#loops.keys()) this.stop(unit);
   }
 
-  async #loop(run: ProbedRun, signal: AbortSignal): Promise<void> {
+  async #loop(run: ProbedServiceRun, signal: AbortSignal): Promise<void> {
     const { clock, observer } = this.#options;
     const { type } = run.checked.check.probe;
     let voidSince: number | null = null;
@@ -85,23 +90,22 @@ export class ProbeLoops {
         this.#count(run, result, ended);
       }
       const span = { began: result.type === 'void' ? ended : began, ended };
-      await clock.sleep(
-        Math.max(1, nextProbeAt(run.count, run.checked.check, span) - ended),
-        signal,
-      );
+      const dueAt = nextProbeAt(run.count, run.checked.check, span);
+      await clock.sleep(Math.max(1, dueAt - ended), signal);
     }
   }
 
-  /** Containers need no slot, because they share one question to podman. */
+  /** Limits concurrent probes. Container probes are exempt, because they share one `podman ps`. */
   #inTurn<T>(type: string, work: () => Promise<T>): Promise<T> {
     if (type === 'container') return work();
     if (type === 'exec') return this.#commands.run(() => this.#probes.run(work));
     return this.#probes.run(work);
   }
 
-  /** After a stall, the time limit may run out before an answer that has long arrived is read. */
-  async #probe({ unit, checked, count }: ProbedRun, signal: AbortSignal): Promise<ProbeResult> {
+  /** Makes one probe. It discards a timeout if musterd stalled, as the response may be unread. */
+  async #probe(run: ProbedServiceRun, signal: AbortSignal): Promise<ProbeResult> {
     const { prober, clock } = this.#options;
+    const { unit, checked, count } = run;
     const { check, text, route } = checked;
     let beatAt = clock.monotonic();
     let hasStalled = false;
@@ -114,7 +118,7 @@ export class ProbeLoops {
     void (async () => {
       while (!over.signal.aborted) await clock.sleep(beatMs, over.signal).then(beat);
     })();
-    const timeoutMs = timeoutOf(count, check, beatAt);
+    const timeoutMs = probeTimeoutMs(count, check, beatAt);
     const result = await prober.probe({ unit, text, probe: check.probe, timeoutMs, route }, signal);
     over.abort('over');
     beat();
@@ -122,10 +126,10 @@ export class ProbeLoops {
     return isSpoilt ? { type: 'void', reason: 'musterd has stalled' } : result;
   }
 
-  #countVoid(run: ProbedRun, reason: string, voidMs: number, now: number): void {
+  #countVoid(run: ProbedServiceRun, reason: string, voidMs: number, now: number): void {
     const { log } = this.#options;
     const { unit, checked, count: before } = run;
-    run.count = afterVoid(before, checked.check, voidMs, now);
+    run.count = tallyAfterUnusableProbe(before, checked.check, voidMs, now);
     if (run.count !== before) {
       log.warn({ unit, reason }, 'a unit fails its check, because no probe can be made');
       this.#onChange();
@@ -135,12 +139,12 @@ export class ProbeLoops {
     }
   }
 
-  #count(run: ProbedRun, result: Exclude<ProbeResult, { type: 'void' }>, now: number): void {
+  #count(run: ProbedServiceRun, result: Exclude<ProbeResult, { type: 'void' }>, now: number): void {
     const { log } = this.#options;
     const { unit, checked, count: before } = run;
-    if (result.type === 'passed') run.count = afterPass(before, now);
-    else if (checked.key !== advisoryKey || result.fault.code === 'container')
-      run.count = afterFailure(before, checked.check, result.fault, now);
+    if (result.type === 'passed') run.count = tallyAfterPassedProbe(before, now);
+    else if (checked.key !== podmanHealthCheckKey || result.fault.code === 'container')
+      run.count = tallyAfterFailedProbe(before, checked.check, result.fault, now);
     const { state } = run.count;
     if (state === before.state) return;
     if (result.type === 'failed' && state.status === 'failing') {
@@ -148,5 +152,27 @@ export class ProbeLoops {
       log.warn({ unit, question, answer, excerpt: result.excerpt }, 'a unit fails its check');
     } else if (before.state.status === 'failing') log.info({ unit }, 'a unit passes its check now');
     this.#onChange();
+  }
+}
+
+/** Limits how many tasks run at once. The others wait in the order of their arrival. */
+class ConcurrencyLimiter {
+  #free: number;
+  readonly #waiting: (() => void)[] = [];
+
+  constructor(count: number) {
+    this.#free = count;
+  }
+
+  async run<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#free > 0) this.#free -= 1;
+    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    try {
+      return await work();
+    } finally {
+      const next = this.#waiting.shift();
+      if (next === undefined) this.#free += 1;
+      else next();
+    }
   }
 }

@@ -1,20 +1,20 @@
-import { factsOf, lastOption, parseIfValid, quadletTypeIn } from '@muster/core';
-import type { AgentRegistry, Check, Log, ProbeRequest } from '@muster/core';
-import { checkMarkedText, readMark } from '@muster/core/confinement';
-import type { UnitInput } from '../decide/unit-task.ts';
+import { unitFactsOf, lastOption, tryParseUnitFile, quadletTypeIn } from '@muster/core';
+import type { HealthCheck, Log, ProbeRequest } from '@muster/core';
+import { verifyConfinedText, readConfinedMark } from '@muster/core/confinement';
+import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 
-/** A check, with the text of the file that has it. */
-export interface Checked extends Pick<ProbeRequest, 'route'> {
-  readonly check: Check;
+/** A service's health check, with the text of the unit file that defines it. */
+export interface ServiceHealthCheck extends Pick<ProbeRequest, 'route'> {
+  readonly check: HealthCheck;
   readonly text: string;
   /** Changes with everything that can change the result of a probe. */
   readonly key: string;
 }
 
 /** The `key` of a container that has `HealthCmd=` and no `Check=`. */
-export const advisoryKey = 'advisory';
+export const podmanHealthCheckKey = 'advisory';
 
-const healthCommand: Check = {
+const healthCommand: HealthCheck = {
   probe: { type: 'container' },
   intervalMs: 5_000,
   timeoutMs: 2_000,
@@ -22,24 +22,24 @@ const healthCommand: Check = {
   restartMs: null,
 };
 
-export interface ServiceFile {
+export interface RunningServiceFile {
   readonly hash: string;
-  /** null: etcd no longer has it. */
+  /** Null if etcd no longer has the file. */
   readonly text: string | null;
-  readonly checked: Checked | null;
+  readonly checked: ServiceHealthCheck | null;
 }
 
-/** Keeps the unit files that the states of this machine's services are about. */
-export class ServiceFiles {
+/** Caches the unit file that each service of this machine runs with, and its health check. */
+export class ServiceFileCache {
   readonly #log: Pick<Log, 'debug'>;
-  readonly #files = new Map<string, ServiceFile>();
+  readonly #files = new Map<string, RunningServiceFile>();
 
   constructor(log: Pick<Log, 'debug'>) {
     this.#log = log;
   }
 
   /** Returns null if the file has not been read, and for a unit that is no service. */
-  get(input: UnitInput): ServiceFile | null {
+  get(input: UnitInput): RunningServiceFile | null {
     const file = this.#files.get(input.unit);
     return file?.hash === hashOf(input) ? file : null;
   }
@@ -49,10 +49,7 @@ export class ServiceFiles {
   }
 
   /** Reads the files that are missing. If that fails, the next call tries again. */
-  async read(
-    inputs: readonly UnitInput[],
-    source: Pick<AgentRegistry, 'unitFiles'>,
-  ): Promise<void> {
+  async read(inputs: readonly UnitInput[], source: UnitFileReader): Promise<void> {
     const missing = inputs.filter((input) => this.isMissing(input));
     if (missing.length === 0) return;
     try {
@@ -67,7 +64,7 @@ export class ServiceFiles {
     }
   }
 
-  /** Returns whether it is not known yet if a service that systemd has loaded has a check. */
+  /** Returns whether the unit is a loaded service whose file has not been read yet. */
   isMissing(input: UnitInput): boolean {
     const isService = input.loaded !== null && input.unit.endsWith('.service');
     return isService && hashOf(input) !== '' && this.get(input) === null;
@@ -80,17 +77,17 @@ function hashOf({ checkpoint, assignment }: UnitInput): string {
   return begun ?? (checkpoint?.hash || (assignment?.hash ?? ''));
 }
 
-function checkIn(unit: string, text: string): Checked | null {
-  // A text that is refused must not get its command run because a unit of its name is active.
-  if (readMark(text) !== null && checkMarkedText(unit, text).length > 0) return null;
-  if (/^Check=/m.test(text) || factsOf(unit, text).routing.routes !== undefined) {
-    const { check, routes } = factsOf(unit, text).requirements;
+function checkIn(unit: string, text: string): ServiceHealthCheck | null {
+  // Never run the check command of an invalid confined unit, even if a unit of its name is active.
+  if (readConfinedMark(text) !== null && verifyConfinedText(unit, text).length > 0) return null;
+  if (/^Check=/m.test(text) || unitFactsOf(unit, text).routing.routes !== undefined) {
+    const { check, routes } = unitFactsOf(unit, text).requirements;
     const key = JSON.stringify([check?.probe, check?.timeoutMs]);
     return check && { check, text, key, route: routes?.[0] };
   }
-  const file = text.includes('\nHealthCmd=') ? parseIfValid(text) : null;
+  const file = text.includes('\nHealthCmd=') ? tryParseUnitFile(text) : null;
   if (file === null || quadletTypeIn(file) !== 'container') return null;
   const command = lastOption(file, 'Container', 'HealthCmd') ?? '';
-  if (command === '' || command === 'none' || factsOf(unit, text).isOneshot) return null;
-  return { check: healthCommand, text, key: advisoryKey };
+  if (command === '' || command === 'none' || unitFactsOf(unit, text).isOneshot) return null;
+  return { check: healthCommand, text, key: podmanHealthCheckKey };
 }

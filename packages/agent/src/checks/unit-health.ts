@@ -1,82 +1,89 @@
-import { factsOf, isActive } from '@muster/core';
+import { unitFactsOf, isActive } from '@muster/core';
 import type {
-  AgentRegistry,
-  CheckTally,
+  HealthCheckTally,
   Crash,
-  RunNote,
-  StateReport,
+  InvocationNote,
   Systemd,
-  UnitRun,
+  UnitInvocation,
 } from '@muster/core';
-import type { Checkpoints } from '../act/checkpoints.ts';
-import { readContent } from '../decide/unit-options.ts';
-import type { Problem } from '../decide/states.ts';
-import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
-import type { FileOptions } from '../prepare/placed-unit.ts';
-import { advisory, begun, outdated, resumed, trusted } from './counting.ts';
-import type { Count } from './counting.ts';
-import { crashesIn, isAsTelling, isGone, lacksCause, shownEnd } from './crashes.ts';
-import type { Look } from './crashes.ts';
-import { MountedFiles } from './mounted-files.ts';
+import type { CheckpointCache } from '../act/checkpoints.ts';
+import type { AssignmentProblem, HealthStateFields } from '../decide/states.ts';
+import { readHealingOptions } from '../decide/unit-options.ts';
+import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
+import type { UnitFilesOptions } from '../prepare/placed-unit.ts';
+import {
+  detectCrashes,
+  findNewlyEndedRun,
+  hasActiveRunEnded,
+  isCrashCauseUnknown,
+  ranAtLeastAsLong,
+} from './crashes.ts';
+import type { ServiceObservation } from './crashes.ts';
+import { LostMountDetector } from './lost-mounts.ts';
 import { ProbeLoops } from './probe-loops.ts';
-import type { ProbedRun, ProbeOptions } from './probe-loops.ts';
-import { advisoryKey, ServiceFiles } from './service-files.ts';
-import type { Checked, ServiceFile } from './service-files.ts';
+import type { ProbedServiceRun, ProbeOptions } from './probe-loops.ts';
+import {
+  podmanCheckState,
+  markTallyOutdated,
+  newPassingTally,
+  newPendingTally,
+  resumeProbeTally,
+} from './probe-tally.ts';
+import type { ProbeTally } from './probe-tally.ts';
+import { podmanHealthCheckKey, ServiceFileCache } from './service-files.ts';
+import type { RunningServiceFile, ServiceHealthCheck } from './service-files.ts';
 
-export interface HealthOptions extends ProbeOptions, FileOptions {
+export interface HealthOptions extends ProbeOptions, UnitFilesOptions {
   readonly systemd: Pick<Systemd, 'runTimes' | 'pastRun' | 'fenced' | 'isStopping'>;
 }
 
-/** The part of a state that comes from here. */
-export type Health = Pick<StateReport, 'check' | 'crash'>;
-
-/** The facts that a pass has besides the inputs. */
-export interface HealthEvents {
+/** What `UnitHealthMonitor` needs from a pass, besides the units' inputs. */
+export interface HealthMonitorInput {
   /** Units with a job that has ended. */
   readonly ended: ReadonlySet<string>;
   /** Units with a job that has not ended. */
   readonly awaited: Pick<ReadonlySet<string>, 'has'>;
-  readonly checkpoints: Pick<Checkpoints, 'noteOf' | 'note'>;
-  /** null: unit files cannot be read now. */
-  readonly texts: Pick<AgentRegistry, 'unitFiles'> | null;
+  readonly checkpoints: Pick<CheckpointCache, 'noteOf' | 'note' | 'unwritten'>;
+  /** Null if unit files cannot be read now. */
+  readonly texts: UnitFileReader | null;
 }
 
-/** A published crash gives way to a shorter one after this time, in which any leader has seen it. */
+/** After this time the leader has seen a published crash, so a quicker crash may replace it. */
 const crashStaysMs = 60_000;
 
 /**
- * Watches the runs of this machine's services: it has those with a check probed, and notices
- * crashes. What it knows is in the `RunNote` of each checkpoint, where the next musterd finds it.
+ * Monitors this machine's services: it runs their health checks and detects crashes. Its findings
+ * are stored in the `InvocationNote` of each checkpoint, where the next musterd finds them.
  */
-export class UnitHealth {
+export class UnitHealthMonitor {
   readonly #options: HealthOptions;
-  readonly #files: ServiceFiles;
+  readonly #files: ServiceFileCache;
   readonly #loops: ProbeLoops;
-  readonly #mounted: MountedFiles;
-  readonly #probed = new Map<string, ProbedRun & { readonly invocationId: string }>();
+  readonly #mounted: LostMountDetector;
+  readonly #probed = new Map<string, ProbedServiceRun & { readonly invocationId: string }>();
   readonly #requestedAt = new Map<string, number>();
   readonly #askedAgain = new WeakSet<Crash>();
   readonly #publishedAt = new WeakMap<Crash, number>();
 
-  /** @param onChange - called when a probe has changed the state of a check, or files have changed */
+  /** @param onChange - called when the state of a check or the mounted files have changed */
   constructor(options: HealthOptions, onChange: () => void) {
     this.#options = options;
-    this.#files = new ServiceFiles(options.log);
+    this.#files = new ServiceFileCache(options.log);
     this.#loops = new ProbeLoops(options, onChange);
-    this.#mounted = new MountedFiles(options, onChange);
+    this.#mounted = new LostMountDetector(options, onChange);
   }
 
-  /** Call this before `look`. */
-  async readFiles(inputs: readonly UnitInput[], { texts }: HealthEvents): Promise<void> {
+  /** Reads the unit files of the services. Call this before `observe`. */
+  async readFiles(inputs: readonly UnitInput[], { texts }: HealthMonitorInput): Promise<void> {
     if (texts !== null) await this.#files.read(inputs, texts);
   }
 
-  /** Returns whether the state of a unit has to wait, because it may have a check. */
+  /** Returns whether an active service's file is unread, so it is unknown if it has a check. */
   isUnknown(input: UnitInput): boolean {
     return isActive(input.loaded) && this.#files.isMissing(input);
   }
 
-  /** Returns the file with which a service runs. null: it is not known, or the unit is no service. */
+  /** Returns the file that a service runs with. Null if unknown, or if the unit is no service. */
   textOf(input: UnitInput): string | null {
     return this.#files.get(input)?.text ?? null;
   }
@@ -85,7 +92,7 @@ export class UnitHealth {
     return this.#files.get(input)?.checked != null;
   }
 
-  /** Call this before tasks are carried out. A probe could start a unit again through its socket. */
+  /** Stops probing units that are about to stop, since a probe could activate them by socket. */
   beforeTasks(tasks: readonly UnitTask[]): void {
     for (const { unit, job } of tasks) {
       if (job === 'stop' || job === 'restart') this.#loops.stop(unit);
@@ -93,8 +100,8 @@ export class UnitHealth {
     }
   }
 
-  /** Call this when etcd has a state. */
-  published({ crash }: Health): void {
+  /** Call this when a unit's state has been written to etcd. */
+  published({ crash }: HealthStateFields): void {
     if (crash !== undefined && !this.#publishedAt.has(crash))
       this.#publishedAt.set(crash, this.#options.clock.monotonic());
   }
@@ -113,17 +120,21 @@ export class UnitHealth {
     this.#mounted.close();
   }
 
-  /** Returns the problem of a service that runs without its files, else null. Call it after `look`. */
-  async lostFiles(input: UnitInput, { checkpoints }: HealthEvents): Promise<Problem | null> {
-    return this.#mounted.problemOf(input, checkpoints.noteOf(input.unit).active ?? {});
+  /** Returns the problem of a service that has lost its mounts, or null. Call `observe` first. */
+  async lostFiles(input: UnitInput, events: HealthMonitorInput): Promise<AssignmentProblem | null> {
+    return this.#mounted.problemOf(input, events.checkpoints.noteOf(input.unit).active ?? {});
   }
 
   /**
-   * Notes what has become of a service, and returns its check and its crash.
-   * @param run - null: systemd was not asked, because the unit has not changed
-   * @throws when systemd does not answer; nothing is noted then
+   * Updates the service's `InvocationNote`, and returns the state of its check and its last crash.
+   * @param run - null if systemd was not asked, because the unit has not changed
+   * @throws if systemd does not respond; nothing is recorded then
    */
-  async look(input: UnitInput, run: UnitRun | null, events: HealthEvents): Promise<Health> {
+  async observe(
+    input: UnitInput,
+    run: UnitInvocation | null,
+    events: HealthMonitorInput,
+  ): Promise<HealthStateFields> {
     const { unit, checkpoint, loaded } = input;
     const file = this.#files.get(input);
     const before = events.checkpoints.noteOf(unit);
@@ -139,7 +150,7 @@ export class UnitHealth {
     const invocationId = isActive(loaded) ? (run?.invocationId ?? null) : null;
     const isEnding = loaded?.job === 'stop' || loaded?.job === 'restart';
     const wasSeen = note.active?.invocationId === invocationId;
-    // Until its job has ended, the active run may still be the one that the job ends.
+    // While a job is unfinished, the active run may still be the old one that the job will end.
     const isSettled = !isEnding && (!events.awaited.has(unit) || loaded?.job === null);
     if (invocationId !== null && note.active === undefined && isSettled && file !== null) {
       const mounted = await this.#mounted.identify(input, file.text);
@@ -152,27 +163,33 @@ export class UnitHealth {
     else this.#loops.start(probed);
     if (note !== before) await events.checkpoints.note(unit, note);
     const { check: noted, crash } = note;
-    const check = noted?.key === advisoryKey ? advisory(noted.state) : noted?.state;
+    const check =
+      noted?.key === podmanHealthCheckKey ? podmanCheckState(noted.state) : noted?.state;
     return {
       ...(check === undefined ? {} : { check }),
       ...(crash === undefined || checkpoint?.desiredState !== 'launched' ? {} : { crash }),
     };
   }
 
-  async #noteEnds(input: UnitInput, note: RunNote, look: Look): Promise<RunNote> {
-    const shown = shownEnd(note, look);
-    const hasGone = isGone(note, look);
+  async #noteEnds(
+    input: UnitInput,
+    note: InvocationNote,
+    look: ServiceObservation,
+  ): Promise<InvocationNote> {
+    const shown = findNewlyEndedRun(note, look);
+    const hasGone = hasActiveRunEnded(note, look);
     if (shown === null && !hasGone && look.failedStart === null) return note;
     let { crash } = note;
     for (const later of await this.#findCrashes(input, note, look)) {
       const publishedMs = look.now - (this.#publishedAt.get(crash ?? later) ?? look.now);
-      if (crash === undefined || isAsTelling(later, crash) || publishedMs >= crashStaysMs)
+      if (crash === undefined || ranAtLeastAsLong(later, crash) || publishedMs >= crashStaysMs)
         crash = later;
-      // A crash that stays is looked up once more, because the journal may have been behind.
+      // An earlier crash without a cause is looked up once more, because the journal may have
+      // lagged.
       const mayAsk =
         crash === later || (crash.invocationId !== null && !this.#askedAgain.has(crash));
       if (crash !== later) this.#askedAgain.add(crash);
-      if (mayAsk && lacksCause(crash)) crash = await this.#explained(input.unit, crash);
+      if (mayAsk && isCrashCauseUnknown(crash)) crash = await this.#explained(input.unit, crash);
     }
     const ended = shown?.invocationId ?? (hasGone ? note.active?.invocationId : note.ended);
     return { ...note, active: hasGone ? undefined : note.active, ended, crash };
@@ -186,32 +203,40 @@ export class UnitHealth {
     return { ...crash, invocationId, result, ...(exit === null ? {} : { exit }) };
   }
 
-  async #findCrashes(input: UnitInput, note: RunNote, look: Look): Promise<Crash[]> {
+  async #findCrashes(
+    input: UnitInput,
+    note: InvocationNote,
+    look: ServiceObservation,
+  ): Promise<Crash[]> {
     const { systemd } = this.#options;
     const { unit, checkpoint, loaded } = input;
     const text = this.textOf(input);
     const isLaunched = checkpoint?.desiredState === 'launched' && checkpoint.pending === null;
     if (!isLaunched || input.assignment?.isLeaving === true) return [];
-    if (text === null || factsOf(unit, text).isOneshot) return [];
+    if (text === null || unitFactsOf(unit, text).isOneshot) return [];
     const times = loaded === null ? null : ((await systemd.runTimes([unit])).get(unit) ?? null);
-    const mayEndQuietly = !readContent(text).restartsAlways;
-    const crashes = crashesIn(note, look, { times, mayEndQuietly });
+    const mayEndQuietly = !readHealingOptions(text).restartsAlways;
+    const crashes = detectCrashes(note, look, { times, mayEndQuietly });
     if (crashes.length === 0) return [];
     const wasStopped = (await systemd.fenced()).has(unit) || (await systemd.isStopping());
     return wasStopped ? [] : crashes;
   }
 
-  #withoutCheck(unit: string, note: RunNote): RunNote {
+  #withoutCheck(unit: string, note: InvocationNote): InvocationNote {
     this.#probed.delete(unit);
     return note.check === undefined ? note : { ...note, check: undefined };
   }
 
-  /** @param wasSeen - this run was active in an earlier look */
+  /** Updates the check in the note. `wasSeen` says whether an earlier pass saw this run active. */
   #noteCheck(
     unit: string,
-    note: RunNote,
-    { file, run, wasSeen }: { file: ServiceFile; run: UnitRun | null; wasSeen: boolean },
-  ): RunNote {
+    note: InvocationNote,
+    {
+      file,
+      run,
+      wasSeen,
+    }: { file: RunningServiceFile; run: UnitInvocation | null; wasSeen: boolean },
+  ): InvocationNote {
     const { checked } = file;
     if (checked === null) return this.#withoutCheck(unit, note);
     const { key } = checked;
@@ -219,7 +244,7 @@ export class UnitHealth {
     let probed = this.#probed.get(unit);
     if (probed?.invocationId !== invocationId || probed.checked.key !== key) {
       const noted = note.check?.invocationId === invocationId ? note.check : null;
-      const count = firstCount(checked, { noted, wasSeen, now: this.#options.clock.monotonic() });
+      const count = firstCount(checked, noted, wasSeen, this.#options.clock.monotonic());
       probed = { unit, invocationId, checked, count };
       this.#probed.set(unit, probed);
     }
@@ -230,17 +255,16 @@ export class UnitHealth {
   }
 }
 
-/** @param noted - what an earlier check, or an earlier musterd, has found out about this run */
+/** Returns a run's first tally. `noted` is the result from an earlier check or musterd process. */
 function firstCount(
-  { key }: Checked,
-  {
-    noted,
-    wasSeen,
-    now,
-  }: { noted: (CheckTally & { key: string }) | null; wasSeen: boolean; now: number },
-): Count {
-  if (noted?.key === key) return resumed(noted);
-  if (key === advisoryKey) return trusted(now);
-  if (noted !== null && noted.key !== advisoryKey) return outdated(resumed(noted));
-  return wasSeen ? outdated(trusted(now)) : begun(now);
+  { key }: ServiceHealthCheck,
+  noted: (HealthCheckTally & { key: string }) | null,
+  wasSeen: boolean,
+  now: number,
+): ProbeTally {
+  if (noted?.key === key) return resumeProbeTally(noted);
+  if (key === podmanHealthCheckKey) return newPassingTally(now);
+  if (noted !== null && noted.key !== podmanHealthCheckKey)
+    return markTallyOutdated(resumeProbeTally(noted));
+  return wasSeen ? markTallyOutdated(newPassingTally(now)) : newPendingTally(now);
 }

@@ -1,34 +1,34 @@
 import { hash as digest } from 'node:crypto';
-import { factsOf, parseIfValid } from '@muster/core';
-import { readMark, sandboxLimitsIn } from '@muster/core/confinement';
+import { unitFactsOf, tryParseUnitFile } from '@muster/core';
+import { readConfinedMark, readSandboxLimits } from '@muster/core/confinement';
 import type { PortSpan } from '@muster/core/confinement';
-import { autoPorts } from '@muster/core/routes';
+import { autoPortRange } from '@muster/core/routes';
 
-/** The ports of this many units that have left the machine are not given to others. */
+/** How many departed units keep their former ports reserved. */
 const maxFormer = 1_000;
 
 /** Returns the TCP ports that a unit file names, and that `Ports=auto` could choose. Pure. */
-export function namedInRange(unit: string, text = ''): number[] {
+export function fixedPortsInAutoRange(unit: string, text = ''): number[] {
   if (!/^(?:Ports=(?!auto$)|PublishPort=|Listen)/m.test(text)) return [];
-  const isConfined = readMark(text) !== null;
-  return (factsOf(unit, text).requirements.resources?.ports ?? [])
+  const isConfined = readConfinedMark(text) !== null;
+  return (unitFactsOf(unit, text).requirements.resources?.ports ?? [])
     .flatMap(({ protocol, port }) => (protocol === 'tcp' ? port : []))
-    .filter((port) => isConfined || isAmong([autoPorts], port));
+    .filter((port) => isConfined || isPortInRanges([autoPortRange], port));
 }
 
-/** Returns the ports of a confined unit's project. null: the unit is not confined. Pure. */
-export function projectPorts(text: string): readonly PortSpan[] | null {
-  const mark = readMark(text);
-  return mark && sandboxLimitsIn(mark.project, parseIfValid(text) ?? { options: [] }).ports;
+/** Returns the ports allowed for a confined unit's project, or null if the unit is not confined. */
+export function projectPortRanges(text: string): readonly PortSpan[] | null {
+  const mark = readConfinedMark(text);
+  return mark && readSandboxLimits(mark.project, tryParseUnitFile(text) ?? { options: [] }).ports;
 }
 
-export function isAmong(spans: readonly PortSpan[], port: number): boolean {
+export function isPortInRanges(spans: readonly PortSpan[], port: number): boolean {
   return spans.some(({ first, last }) => port >= first && port <= last);
 }
 
 /**
- * Like `choosePort`, among the few ports of a project. It begins with the highest, because people
- * name the low ones. When all have been used, it takes that of the unit that left first. Pure.
+ * Like `chooseAutoPort`, but within a project's ports. It searches from the highest, because people
+ * name the low ones. If all were used before, it reuses that of the unit that left first.
  * @param busy - includes the ports that other units have now
  */
 export function chooseProjectPort(
@@ -37,7 +37,7 @@ export function chooseProjectPort(
   busy: ReadonlySet<number>,
   spans: readonly PortSpan[],
 ): number | null {
-  const isFree = (port: number): boolean => isAmong(spans, port) && !busy.has(port);
+  const isFree = (port: number): boolean => isPortInRanges(spans, port) && !busy.has(port);
   const own = remembered.get(unit) ?? 0;
   if (isFree(own)) return own;
   const used = new Set(remembered.values());
@@ -48,17 +48,16 @@ export function chooseProjectPort(
 }
 
 /**
- * Returns the port that the unit had last, or else the first free one from a hash of its name. A
- * proxy may still send requests to a port that another unit had, so that is not free. Pure.
- * @param remembered - unit → the port that it has or had last
- * @returns null: no port is free
+ * Returns the unit's previous port, or else the first free port from a hash of its name, or null.
+ * Other units' former ports are not free, because a proxy may still send requests there.
+ * @param remembered - the current or last port of each unit
  */
-export function choosePort(
+export function chooseAutoPort(
   unit: string,
   remembered: ReadonlyMap<string, number>,
   busy: ReadonlySet<number>,
 ): number | null {
-  const { first, last } = autoPorts;
+  const { first, last } = autoPortRange;
   const ofOthers = new Set([...remembered].flatMap(([name, port]) => (name === unit ? [] : port)));
   const isFree = (port: number): boolean => !busy.has(port) && !ofOthers.has(port);
   const own = remembered.get(unit) ?? 0;
@@ -72,7 +71,7 @@ export function choosePort(
   return null;
 }
 
-/** Returns the ports of the units that have left most recently, and then the given ones. Pure. */
+/** Returns the ports to store: those of recently departed units, followed by the current ones. */
 export function portsToRemember(
   before: ReadonlyMap<string, number>,
   given: ReadonlyMap<string, number>,

@@ -1,9 +1,9 @@
 import { expandSpecifiers } from '@muster/core';
-import type { AgentRegistry, JobEnd, LoadedUnit, Log } from '@muster/core';
-import { isEnding, isUp } from './is-up.ts';
-import type { UnitInput } from './unit-task.ts';
-import { readContent } from './unit-options.ts';
-import type { Content } from './unit-options.ts';
+import type { JobEnd, LoadedUnit, Log } from '@muster/core';
+import { isUnitStopping, isRunningOrChanging } from './predicates.ts';
+import { readHealingOptions } from './unit-options.ts';
+import type { HealingOptions } from './unit-options.ts';
+import type { UnitFileReader, UnitInput } from './unit-task.ts';
 
 /** Results of a start job that say nothing about the unit itself. The agent starts it again. */
 const transientEnds: ReadonlySet<string> = new Set(['dependency', 'timeout', 'canceled']);
@@ -16,23 +16,23 @@ const transientEnds: ReadonlySet<string> = new Set(['dependency', 'timeout', 'ca
  * ended, and which other units were active at the same time. docs/reference/unit-options.md lists
  * the exceptions.
  */
-export class Healing {
+export class HealingPolicy {
   readonly #log: Pick<Log, 'debug'>;
-  /** hash → content, for assigned units only */
-  readonly #contents = new Map<string, Content>();
+  /** The parsed options of the assigned unit files, by hash. */
+  readonly #contents = new Map<string, HealingOptions>();
   /** Units that are down although their start job has ended: a `Condition…=` was not met. */
   readonly #declined = new Set<string>();
-  /** inactive unit → all units that were active together with it */
+  /** For each unit that has gone down, the units that were active just before that. */
   readonly #upBefore = new Map<string, ReadonlySet<string>>();
-  /** After a failed pass, the next one brings the same ends again. */
+  /** The job results already seen. After a failed pass, the next one passes them in again. */
   readonly #observed = new WeakSet<JobEnd>();
-  #listedBefore: ReadonlyMap<string, LoadedUnit> = new Map();
+  #listed: ReadonlyMap<string, LoadedUnit> = new Map();
 
   constructor(log: Pick<Log, 'debug'>) {
     this.#log = log;
   }
 
-  /** @param loaded - at least the units of these jobs, listed after their end */
+  /** Notes which finished starts left their unit down. `loaded` must be listed after they ended. */
   observeEnds(ended: readonly JobEnd[], loaded: ReadonlyMap<string, LoadedUnit>): void {
     for (const end of ended) {
       if (this.#observed.has(end)) continue;
@@ -42,31 +42,29 @@ export class Healing {
       if (isStart && !transientEnds.has(result)) this.#declined.add(unit);
     }
     for (const unit of this.#declined) {
-      if (isUp(loaded.get(unit) ?? null)) this.#declined.delete(unit);
+      if (isRunningOrChanging(loaded.get(unit) ?? null)) this.#declined.delete(unit);
     }
   }
 
-  /**
-   * Has to be called with each list of loaded units, and with the jobs that had ended before it.
-   */
+  /** Call this with each list of loaded units, and with the jobs that had ended before it. */
   observe(ended: readonly JobEnd[], loaded: ReadonlyMap<string, LoadedUnit>): void {
     this.observeEnds(ended, loaded);
-    const isActive = (unit: string): boolean => loaded.get(unit)?.activeState === 'active';
-    for (const unit of this.#upBefore.keys()) if (isActive(unit)) this.#upBefore.delete(unit);
+    const before = this.#listed;
+    this.#listed = loaded;
+    for (const unit of this.#upBefore.keys()) if (this.#isActive(unit)) this.#upBefore.delete(unit);
     let wereUp: ReadonlySet<string> | null = null;
-    for (const { name: unit, activeState } of this.#listedBefore.values()) {
-      if (activeState !== 'active' || isActive(unit)) continue;
-      wereUp ??= namesOfActive(this.#listedBefore);
+    for (const { name: unit, activeState } of before.values()) {
+      if (activeState !== 'active' || this.#isActive(unit)) continue;
+      wereUp ??= namesOfActive(before);
       this.#upBefore.set(unit, wereUp);
     }
-    this.#listedBefore = loaded;
   }
 
   /**
    * Reads the unit files of launched units that are down. If that fails, these units stay down for
    * now.
    */
-  async read(inputs: readonly UnitInput[], texts: Pick<AgentRegistry, 'unitFiles'>): Promise<void> {
+  async read(inputs: readonly UnitInput[], texts: UnitFileReader): Promise<void> {
     const assigned = new Set<string>();
     const wanted = new Set<string>();
     for (const { assignment, checkpoint, loaded } of inputs) {
@@ -84,7 +82,7 @@ export class Healing {
     if (wanted.size === 0) return;
     try {
       for (const [hash, text] of await texts.unitFiles([...wanted])) {
-        this.#contents.set(hash, readContent(text));
+        this.#contents.set(hash, readHealingOptions(text));
       }
     } catch (err) {
       this.#log.debug(
@@ -95,8 +93,8 @@ export class Healing {
   }
 
   /**
-   * Returns a function that says whether a unit has to be started again. Only for units that are
-   * down. It returns false if the unit file could not be read.
+   * Returns a predicate that says whether a unit that is down has to be started again. The
+   * predicate is false for a unit whose file could not be read.
    */
   rule(inputs: readonly UnitInput[]): (unit: string, hash: string) => boolean {
     let ownUnits: ReadonlyMap<string, UnitInput> | undefined;
@@ -117,17 +115,16 @@ export class Healing {
     };
   }
 
-  /**
-   * Returns whether a unit of the host was active together with this one, and was stopped since.
-   */
+  /** Returns whether the host's unit `host` was active along with `unit`, and has been stopped. */
   #wentDownWith(unit: string, host: string): boolean {
-    const now = this.#listedBefore.get(host);
-    if (now !== undefined && (isEnding(now) || now.activeState === 'failed')) return isEnding(now);
-    return this.#upBefore.get(unit)?.has(host) === true && !isUp(now ?? null);
+    const now = this.#listed.get(host);
+    if (now !== undefined && (isUnitStopping(now) || now.activeState === 'failed'))
+      return isUnitStopping(now);
+    return this.#upBefore.get(unit)?.has(host) === true && !isRunningOrChanging(now ?? null);
   }
 
   #isActive(name: string): boolean {
-    return this.#listedBefore.get(name)?.activeState === 'active';
+    return this.#listed.get(name)?.activeState === 'active';
   }
 }
 

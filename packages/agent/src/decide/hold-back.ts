@@ -1,124 +1,122 @@
 import { CredentialNotSetError, StoreUnavailableError } from '@muster/core';
 import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files';
-import { isUp } from './is-up.ts';
-import type { UnitInput, UnitTask } from './unit-task.ts';
+import { isRunningOrChanging } from './predicates.ts';
 import { readDependencies } from './unit-options.ts';
+import type { UnitInput, UnitTask } from './unit-task.ts';
 
 /** Why the task of a unit cannot be carried out yet. */
-export interface Obstacle {
-  /** null: nothing has failed so far. */
+export interface TaskBlocker {
+  /** Null if the unit is merely waiting, and nothing has failed. */
   readonly error: Error | null;
-  /** The error has not been reported yet. */
+  /** Whether the error has yet to be reported. */
   readonly isNew: boolean;
 }
 
-export interface SortedTasks {
+export interface TasksByReadiness {
   readonly ready: readonly UnitTask[];
   readonly waiting: readonly UnitTask[];
   readonly failed: readonly { readonly task: UnitTask; readonly error: Error }[];
 }
 
 /**
- * Holds back the tasks of units with an obstacle, and the starts of units that depend on them. A
- * stop never waits. Pure.
- * @param texts - hash → unit file
+ * Sorts tasks into ready, waiting and failed. It blocks the tasks of units with a blocker, and the
+ * starts of units that depend on them. A stop is never blocked.
+ * @param texts - the unit files, by hash
  */
-export function holdBack(
+export function holdBackBlockedTasks(
   tasks: readonly UnitTask[],
-  ownObstacles: ReadonlyMap<string, Obstacle>,
+  ownBlockers: ReadonlyMap<string, TaskBlocker>,
   inputs: ReadonlyMap<string, UnitInput>,
   texts: ReadonlyMap<string, string>,
-): SortedTasks {
-  const own = new Map(ownObstacles);
+): TasksByReadiness {
+  const own = new Map(ownBlockers);
   for (const { unit, awaitsLeader } of tasks)
     if (awaitsLeader === true) own.set(unit, { error: null, isNew: false });
-  const obstacles = withDependents(tasks, own, inputs, texts);
+  const blockers = withDependents(tasks, own, inputs, texts);
   const ready: UnitTask[] = [];
   const waiting: UnitTask[] = [];
-  const failed: SortedTasks['failed'][number][] = [];
+  const failed: TasksByReadiness['failed'][number][] = [];
   for (const task of tasks) {
-    const obstacle = obstacles.get(task.unit);
+    const blocker = blockers.get(task.unit);
     const input = inputs.get(task.unit);
-    if (obstacle === undefined || input === undefined) ready.push(task);
+    if (blocker === undefined || input === undefined) ready.push(task);
     else if (task.job === 'stop' || runsDestroyed(input)) ready.push(onlyStop(task, input));
     else if (task.wasFenced === true && canResume(input)) ready.push(onlyResume(task));
-    else if (obstacle.error === null || !obstacle.isNew) waiting.push(task);
-    else failed.push({ task, error: withOutcome(obstacle.error, input) });
+    else if (blocker.error === null || !blocker.isNew) waiting.push(task);
+    else failed.push({ task, error: withOutcome(blocker.error, input) });
   }
   return { ready, waiting, failed };
 }
 
 /**
- * systemd would refuse to start a unit that needs one without a file, such as its timer, or
- * a job with `Once=yes` that has no mark yet.
+ * Also blocks the starts that systemd would refuse because they depend on a blocked unit that has
+ * no file yet (such as a timer's service), or on a `Once=yes` job that has no mark yet.
  */
 function withDependents(
   tasks: readonly UnitTask[],
-  ownObstacles: ReadonlyMap<string, Obstacle>,
+  ownBlockers: ReadonlyMap<string, TaskBlocker>,
   inputs: ReadonlyMap<string, UnitInput>,
   texts: ReadonlyMap<string, string>,
-): ReadonlyMap<string, Obstacle> {
-  if (ownObstacles.size === 0) return ownObstacles;
-  const obstacles = new Map(ownObstacles);
+): ReadonlyMap<string, TaskBlocker> {
+  if (ownBlockers.size === 0) return ownBlockers;
+  const blockers = new Map(ownBlockers);
   const starts = tasks.flatMap(({ unit, job, checkpoint }) => {
     const text = texts.get(checkpoint?.hash ?? '');
-    if (text === undefined || job === null || job === 'stop' || obstacles.has(unit)) return [];
+    if (text === undefined || job === null || job === 'stop' || blockers.has(unit)) return [];
     return { unit, ...readDependencies(text, unit) };
   });
   const unmarked = new Set(
     tasks.filter((task) => task.awaitsLeader === true || task.mark != null).map(({ unit }) => unit),
   );
-  // The loop also visits the entries that it adds.
-  for (const [missing, { error }] of obstacles) {
+  // This loop also visits the entries that it adds, so indirect dependents are blocked too.
+  for (const [missing, { error }] of blockers) {
     if (inputs.get(missing)?.fileHash !== null && !unmarked.has(missing)) continue;
     for (const { unit, needed, wanted } of starts) {
       const waits = needed.includes(missing) || (error === null && wanted.includes(missing));
-      if (!waits || obstacles.has(unit)) continue;
+      if (!waits || blockers.has(unit)) continue;
       const own = error === null ? null : new Error(`it needs ${missing}: ${error.message}`);
-      obstacles.set(unit, { error: own, isNew: true });
+      blockers.set(unit, { error: own, isNew: true });
     }
   }
-  return obstacles;
+  return blockers;
 }
 
-/** The running copy belongs to a unit that was destroyed and submitted again. */
+/** Returns whether the running copy is of a unit that has been destroyed and submitted again. */
 function runsDestroyed({ assignment, checkpoint, loaded }: UnitInput): boolean {
-  return isUp(loaded) && checkpoint !== null && checkpoint.incarnation !== assignment?.incarnation;
+  return (
+    isRunningOrChanging(loaded) &&
+    checkpoint !== null &&
+    checkpoint.incarnation !== assignment?.incarnation
+  );
 }
 
-/** The checkpoint records the stop, but neither the new file nor an answer to the assignment. */
+/** Reduces a blocked task to its stop. The checkpoint keeps the old hash and the old revision. */
 function onlyStop(task: UnitTask, { checkpoint: before }: UnitInput): UnitTask {
-  // The old file must not use up the permission that is meant for the new one.
+  // The old file must not use up a `Once=yes` permit that is meant for the new file.
   const mark = task.mark?.stage === 'permitted' ? undefined : task.mark;
-  const checkpoint =
-    task.checkpoint === null || before === null
-      ? null
-      : {
-          ...task.checkpoint,
-          desiredState: 'loaded' as const,
-          hash: before.hash,
-          answers: before.answers,
-        };
-  return { ...task, job: 'stop', write: null, reload: false, checkpoint, mark };
+  const stop: UnitTask = { ...task, job: 'stop', write: null, reload: false, mark };
+  if (task.checkpoint === null || before === null) return { ...stop, checkpoint: null };
+  const { hash, answers } = before;
+  return { ...stop, checkpoint: { ...task.checkpoint, desiredState: 'loaded', hash, answers } };
 }
 
-/** The unit is inactive, and still has the file with which it ran. */
+/** Returns whether the unit is inactive, and still has the file that it last ran with. */
 function canResume({ assignment, checkpoint, loaded, fileHash }: UnitInput): boolean {
   if (assignment?.run !== undefined) return false;
   const isIntact =
     checkpoint?.hash === fileHash && checkpoint.incarnation === assignment?.incarnation;
-  return (
-    isIntact && (loaded === null || (loaded.activeState === 'inactive' && loaded.job === null))
-  );
+  const isIdle = loaded === null || (loaded.activeState === 'inactive' && loaded.job === null);
+  return isIntact && isIdle;
 }
 
-/** Starts the old content. The new one follows when it is ready. */
+/** Reduces a blocked task to a start of the old file. The new file follows when it is ready. */
 function onlyResume(task: UnitTask): UnitTask {
   return { ...task, job: 'start', write: null, reload: false, checkpoint: null, isHealing: true };
 }
 
 function withOutcome(error: Error, { loaded, fileHash }: UnitInput): Error {
-  if (error instanceof StoreUnavailableError || fileHash === null || !isUp(loaded)) return error;
+  if (error instanceof StoreUnavailableError || fileHash === null || !isRunningOrChanging(loaded))
+    return error;
   const message = `${error.message}. It runs on as it was`;
   if (error instanceof FilesNoSpaceError) return new FilesNoSpaceError(message);
   if (error instanceof FilesUnavailableError) return new FilesUnavailableError(message);

@@ -1,16 +1,15 @@
-import { failedRunPhrase, failureStatus, isHolder, isJobDone } from '@muster/core';
-import type { Assignment, Run, RunMark, RunStage, StateReport } from '@muster/core';
-import { isUp } from './is-up.ts';
+import { describeFailedJobRun, failureStatusText, isHolder, isOnceJobDone } from '@muster/core';
+import type { Assignment, JobRun, JobRunMark, JobRunStage, StateReport } from '@muster/core';
+import { isStartRequested, isRunningOrChanging } from './predicates.ts';
 import type { JobType, MachineFacts, UnitInput } from './unit-task.ts';
-import { isStartRequested } from './requested-start.ts';
 
 /*
  * The rules for a job with `Once=yes`. The leader decides whether it runs, and says so in the
  * assignment. The agent passes that on to systemd as a mark, and reports what became of the mark.
  */
 
-/** Returns the stage of the assigned run on this machine. undefined: nothing is known of it here. */
-function stageOf({ assignment, mark }: UnitInput): RunStage | undefined {
+/** Returns the stage of the assigned run, or undefined if this machine has no mark for that run. */
+function stageOf({ assignment, mark }: UnitInput): JobRunStage | undefined {
   return mark != null && mark.run === assignment?.run?.id ? mark.stage : undefined;
 }
 
@@ -23,33 +22,33 @@ function isLaunched(assignment: Assignment): boolean {
   return isHolder(assignment) && assignment.desiredState === 'launched';
 }
 
-/** Whether the leader has yet to say that the launched job may run here, or how its run has ended. */
-export function awaitsLeader(input: UnitInput, bootId: string): boolean {
+/** Whether the leader has yet to permit the launched job here, or to record how its run ended. */
+export function isAwaitingRunDecision(input: UnitInput, bootId: string): boolean {
   const { assignment } = input;
   if (assignment?.run === undefined || !isLaunched(assignment)) return false;
   if (assignment.run === null) return true;
-  // The leader learns of a withdrawal from the state, and a unit without a checkpoint has none.
+  // The leader learns of a withdrawn permit from the unit's state, which needs a checkpoint.
   const isWithdrawn = stageOf(input) === 'withdrawn' && input.checkpoint !== null;
   return assignment.run.outcome === 'open' && (isWithdrawn || !isOpenHere(assignment, bootId));
 }
 
-/** Returns the mark that the job has to get. null: none. undefined: it keeps the one that it has. */
-export function nextMark(input: UnitInput, bootId: string): RunMark | null | undefined {
+/** Returns the job's next mark, null to remove its mark, or undefined to leave it unchanged. */
+export function nextRunMark(input: UnitInput, bootId: string): JobRunMark | null | undefined {
   const { assignment, mark } = input;
   if (assignment?.run === undefined) return undefined;
   const { run } = assignment;
   const stage = run === null ? undefined : nextStage(stageOf(input), run, assignment, bootId);
-  // The mark of another content must not let units start that require this one.
+  // Remove the mark of another version, or units that require this job could start too early.
   if (run === null || stage === undefined) return mark == null ? undefined : null;
   return stage === stageOf(input) ? undefined : { run: run.id, stage };
 }
 
 function nextStage(
-  stage: RunStage | undefined,
-  { outcome }: Run,
+  stage: JobRunStage | undefined,
+  { outcome }: JobRun,
   assignment: Assignment,
   bootId: string,
-): RunStage | undefined {
+): JobRunStage | undefined {
   if (outcome === 'succeeded' || outcome === 'skipped') return outcome;
   if (stage !== undefined && stage !== 'permitted') return stage;
   if (isOpenHere(assignment, bootId)) return isLaunched(assignment) ? 'permitted' : 'withdrawn';
@@ -57,7 +56,7 @@ function nextStage(
 }
 
 /** Returns the job that systemd needs for a launched unit with `Once=yes`. */
-export function jobForRun(
+export function systemdJobForOnceUnit(
   input: UnitInput,
   assignment: Assignment,
   { bootId, fenced }: MachineFacts,
@@ -67,15 +66,16 @@ export function jobForRun(
   const isNew = checkpoint?.run !== assignment.run?.id;
   const isUnused = stage === undefined || stage === 'permitted';
   if (!isOpenHere(assignment, bootId) || !isUnused) {
-    // After an undo, the run of another content is at work. The mark keeps this one from starting.
+    // After an undo, another version may still be running. A restart ends it, and the mark keeps
+    // this version from starting.
     const isOtherAtWork = isNew && stage === undefined && input.mark?.stage === 'begun';
     return isOtherAtWork && loaded?.activeState === 'activating' ? 'restart' : null;
   }
-  const isDown = !isUp(loaded);
-  // An unused permission shows that an active unit is left of an earlier run.
+  const isDown = !isRunningOrChanging(loaded);
+  // If the permit is unused, an active unit must be left over from an earlier run.
   const isOfEarlierRun = isNew || stage === undefined || loaded?.activeState === 'active';
   if (isOfEarlierRun) return isDown ? 'start' : 'restart';
-  // An earlier start has not got as far as the job's first command, so another one repeats nothing.
+  // No earlier start has reached the job's first command, so starting it again repeats nothing.
   const isAskedAgain =
     checkpoint?.desiredState !== 'launched' ||
     checkpoint.pending !== null ||
@@ -89,7 +89,7 @@ export function jobForRun(
  * Corrects the state of a job with `Once=yes`. systemd knows only this boot of this machine, and
  * would call a job skipped that has succeeded, or say nothing of one that has failed elsewhere.
  */
-export function withRun(plain: StateReport, input: UnitInput): StateReport {
+export function withOnceRunResult(plain: StateReport, input: UnitInput): StateReport {
   const { unit, assignment, checkpoint, mark, loaded } = input;
   if (assignment?.run === undefined) return plain;
   const { run } = assignment;
@@ -97,21 +97,21 @@ export function withRun(plain: StateReport, input: UnitInput): StateReport {
   const isOwnSkip = isCurrent && stageOf(input) === 'permitted' && plain.isSkipped === true;
   const stage = isOwnSkip ? 'skipped' : stageOf(input);
   const marked = mark == null ? plain : { ...plain, mark: { ...mark, stage: stage ?? mark.stage } };
-  // A start that another unit has queued cannot change a run that has ended.
+  // Once the run has ended, a start job that another unit has queued cannot change its result.
   const mayBegin = loaded?.job != null && run?.outcome === 'open' && stage !== 'failed';
-  const isOver = (!isUp(loaded) || plain.subState === 'exited') && !mayBegin;
+  const isOver = (!isRunningOrChanging(loaded) || plain.subState === 'exited') && !mayBegin;
   if (run === null || !isCurrent || !isLaunched(assignment) || !isOver) return marked;
   if (plain.problem !== null) return marked;
   const { isSkipped: _, ...state } = marked;
-  if (isJobDone(stage)) {
+  if (isOnceJobDone(stage)) {
     if (plain.activeState === 'failed') return state;
     return { ...state, result: 'success', ...(stage === 'skipped' ? { isSkipped: true } : {}) };
   }
   if (stage === 'failed') {
-    const status = plain.activeState === 'failed' ? failureStatus(plain) : null;
-    return { ...state, problem: failedRunPhrase(unit, { ...run, outcome: 'failed' }, status) };
+    const status = plain.activeState === 'failed' ? failureStatusText(plain) : null;
+    return { ...state, problem: describeFailedJobRun(unit, { ...run, outcome: 'failed' }, status) };
   }
-  if (run.outcome !== 'open') return { ...state, problem: failedRunPhrase(unit, run) };
+  if (run.outcome !== 'open') return { ...state, problem: describeFailedJobRun(unit, run) };
   const hasFailedToStart = stage === 'permitted' && state.result !== 'success';
   return hasFailedToStart ? state : { ...state, result: null };
 }

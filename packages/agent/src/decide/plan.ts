@@ -1,25 +1,28 @@
-import { getsNoFile, isTrigger, waitsForRestart } from '@muster/core';
 import type { Assignment, UnitCheckpoint } from '@muster/core';
-import { credentialRevisions, needsNewCredentials } from './new-credentials.ts';
-import { isEnding, isUp } from './is-up.ts';
-import { epochOf, planAdoption } from './kept.ts';
-import { awaitsLeader, jobForRun, nextMark } from './once.ts';
-import { pendingRestart } from './pending-restart.ts';
-import { planReleased, planRemoval, recordOnly } from './plan-ends.ts';
-import { isCheckRestartOpen, isStartRequested } from './requested-start.ts';
-import { isSameCheckpoint } from './same-checkpoint.ts';
+import { mustWithholdUnitFile, isTriggerUnit, waitsForRestart } from '@muster/core';
+import {
+  isHealthRestartDue,
+  isStartRequested,
+  isUnitStopping,
+  isRunningOrChanging,
+} from './predicates.ts';
+import { fencingEpochOf, planAdoptionAfterRestore } from './kept.ts';
+import { credentialCheckpointFields, needsNewCredentials } from './new-credentials.ts';
+import { isAwaitingRunDecision, nextRunMark, systemdJobForOnceUnit } from './once.ts';
+import { noOpTask } from './unit-task.ts';
 import type { JobType, MachineFacts, UnitInput, UnitTask } from './unit-task.ts';
 
 /**
- * Decides the next step of one unit. null: there is nothing to do. Pure.
+ * Decides the next step of one unit, or returns null if there is nothing to do. Pure.
  *
  * Starts, stops and restarts follow from the difference between the assignment and the checkpoint,
  * so that each is requested only once. Only two things are repaired whenever they differ: unit
- * files, and launched units that must stay up (`Healing`).
+ * files, and launched units that must stay up (`HealingPolicy`).
  */
 export function planUnit(input: UnitInput, facts: MachineFacts): UnitTask | null {
   if (facts.isOnHold === true) return null;
-  if (input.adopted !== undefined) return facts.isHeld ? planAdoption(input, input.adopted) : null;
+  if (input.adopted !== undefined)
+    return facts.isHeld ? planAdoptionAfterRestore(input, input.adopted) : null;
   if (input.kept !== undefined) return null;
   const task = withMark(nextStep(input, facts), input, facts);
   if (task?.job === 'stop' && input.checkpoint?.leavesUntil !== undefined)
@@ -27,14 +30,14 @@ export function planUnit(input: UnitInput, facts: MachineFacts): UnitTask | null
   return facts.isHeld || task?.isHealing === true ? task : null;
 }
 
-/** Adds what a job with `Once=yes` needs, even if nothing else is to be done. */
+/** Adds the next mark of a `Once=yes` job to its task, creating a task if there is none. */
 function withMark(task: UnitTask | null, input: UnitInput, facts: MachineFacts): UnitTask | null {
   const { unit, assignment } = input;
   if (assignment?.run === undefined) return task;
-  const plain = recordOnly(unit, assignment, 'its run has changed');
-  if (awaitsLeader(input, facts.bootId)) return { ...plain, awaitsLeader: true };
-  const mark = nextMark(input, facts.bootId);
-  // Without the task, the unit file may still be that of another content.
+  const plain = noOpTask(unit, assignment, 'its run has changed');
+  if (isAwaitingRunDecision(input, facts.bootId)) return { ...plain, awaitsLeader: true };
+  const mark = nextRunMark(input, facts.bootId);
+  // Without a task, the file on disk may still be another version, which must not get the permit.
   if (mark === undefined || (task === null && mark?.stage === 'permitted')) return task;
   return { ...(task ?? plain), mark };
 }
@@ -42,46 +45,41 @@ function withMark(task: UnitTask | null, input: UnitInput, facts: MachineFacts):
 function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
   const { assignment } = input;
   if (assignment === null) return planRemoval(input);
-  if (assignment.role === 'released') return planReleased(input, assignment);
+  if (assignment.role === 'released') return planReleasedUnit(input, assignment);
   if (assignment.isLeaving === true) return planLeaving(input, assignment, facts);
-  const isPrepared = getsNoFile(assignment) && input.checkpoint?.answers === assignment.modRevision;
+  const isPrepared =
+    mustWithholdUnitFile(assignment) && input.checkpoint?.answers === assignment.modRevision;
   const needsWrite = input.fileHash !== assignment.hash && !isPrepared;
   const requested =
     assignment.desiredState === 'launched'
       ? requestForLaunched(input, assignment, facts)
       : requestForLoaded(input, assignment);
   if (requested === null) return null;
+  const { job, reason, isHealing, keepsEpoch } = requested;
+  const { unit, loaded } = input;
+  const starts = startsUnit(job);
   const isBound = assignment.onPartition === 'stop';
   const mayStart = !facts.isStopping && (facts.isHeld || !isBound);
-  if (startsUnit(requested.job) && !mayStart) return null;
-  const checkpoint = checkpointAfter({ input, assignment, facts, job: requested.job });
-  const isRecorded = input.checkpoint !== null && isSameCheckpoint(input.checkpoint, checkpoint);
-  if (!needsWrite && requested.job === null && isRecorded) return null;
+  if (starts && !mayStart) return null;
+
+  const checkpoint = checkpointAfter(input, assignment, facts, job);
+  if (!needsWrite && job === null && isSameCheckpoint(input.checkpoint, checkpoint)) return null;
+  const hasNewFile = needsWrite || (input.checkpoint?.hash ?? assignment.hash) !== assignment.hash;
   return {
-    unit: input.unit,
-    reason:
-      needsWrite && requested.job === null
-        ? 'its unit file is missing or differs'
-        : requested.reason,
+    unit,
+    reason: needsWrite && job === null ? 'its unit file is missing or differs' : reason,
     write: needsWrite ? assignment.hash : null,
-    reload:
-      input.loaded !== null &&
-      (needsWrite || (input.checkpoint?.hash ?? assignment.hash) !== assignment.hash),
-    resetsFailed: startsUnit(requested.job) && !requested.isHealing && input.loaded !== null,
-    job: requested.job,
-    ...(assignment.isPaused === true && isTrigger(input.unit) ? { stopsAlone: true } : {}),
-    ...(assignment.stamp !== undefined && startsUnit(requested.job)
-      ? { stamp: assignment.stamp }
-      : {}),
-    epoch:
-      isBound && (needsWrite || requested.keepsEpoch !== true) ? epochOf(assignment, facts) : null,
+    reload: loaded !== null && hasNewFile,
+    resetsFailed: starts && !isHealing && loaded !== null,
+    job,
+    ...(assignment.isPaused === true && isTriggerUnit(unit) ? { stopsAlone: true } : {}),
+    ...(assignment.stamp !== undefined && starts ? { stamp: assignment.stamp } : {}),
+    epoch: isBound && (needsWrite || !keepsEpoch) ? fencingEpochOf(assignment, facts) : null,
     remove: false,
     checkpoint,
-    isHealing: requested.isHealing,
+    isHealing,
     revision: assignment.modRevision,
-    ...(startsUnit(requested.job) && needsWrite && facts.fenced.has(input.unit)
-      ? { wasFenced: true }
-      : {}),
+    ...(starts && needsWrite && facts.fenced.has(unit) ? { wasFenced: true } : {}),
   };
 }
 
@@ -93,20 +91,19 @@ interface RunRequest {
   readonly job: JobType | null;
   readonly reason: string;
   readonly isHealing: boolean;
-  /** systemd may restart the unit before the job, and the epoch of a running unit must not change. */
+  /** Leaves `MUSTER_EPOCH` unchanged, because systemd may restart the unit before the job runs. */
   readonly keepsEpoch?: true;
 }
 
 /** A request that follows from the assignment, not from healing. */
-const request = (job: JobType | null, reason: string): RunRequest => ({
-  job,
-  reason,
-  isHealing: false,
-});
+function request(job: JobType | null, reason: string): RunRequest {
+  return { job, reason, isHealing: false };
+}
 const newCredentials = request('restart', 'new credentials');
+const adopted = request(null, 'adopted: it had been started');
 const noJob = request(null, 'assignment recorded');
 
-/** null: nothing is done or recorded until a job of systemd has gone further. */
+/** Chooses the job for a launched unit. Returns null to wait for a restart that is queued. */
 function requestForLaunched(
   input: UnitInput,
   assignment: Assignment,
@@ -114,20 +111,20 @@ function requestForLaunched(
 ): RunRequest | null {
   const { checkpoint, loaded } = input;
   if (assignment.run !== undefined) {
-    const job = jobForRun(input, assignment, facts);
+    const job = systemdJobForOnceUnit(input, assignment, facts);
     return job === null ? noJob : request(job, 'its run with Once=yes is due');
   }
   if (checkpoint === null) return request('start', 'launched here');
   // If a job is pending, musterd ended before it could save systemd's answer. The unit's state
   // shows whether systemd had accepted the job.
-  const isRunning = isUp(loaded) && loaded?.activeState !== 'deactivating';
+  const isRunning = isRunningOrChanging(loaded) && loaded?.activeState !== 'deactivating';
   const isStartDuringWait =
     waitsForRestart(loaded?.subState ?? '') && isStartRequested(assignment, checkpoint);
   if (checkpoint.pending === 'start' && isRunning && !isStartDuringWait)
     return requestForAdopted(input, checkpoint, assignment);
   if (checkpoint.pending === 'restart') return requestAfterRestart(input, checkpoint, assignment);
   const isStopRequested = checkpoint.pending === 'stop' || checkpoint.desiredState === 'loaded';
-  // The stop waits for another unit in systemd's queue. A start would only cancel it.
+  // The stop is still queued behind another unit. A start would merely cancel it, so restart.
   if (isStopRequested && isRunning && loaded?.job === 'stop') {
     return request('restart', 'launched again after a stop');
   }
@@ -140,7 +137,7 @@ function requestForLaunched(
     return request('restart', 'destroyed and submitted again');
   }
   if (checkpoint.desiredState === 'loaded') {
-    if (!isUp(loaded)) return request('start', 'desired state is launched');
+    if (!isRunningOrChanging(loaded)) return request('start', 'desired state is launched');
     if (isOutdated(input, checkpoint.runsWith ?? checkpoint.hash)) {
       return request('restart', 'desired state is launched, with new content');
     }
@@ -153,7 +150,7 @@ function requestForLaunched(
   if (isOutdated(input, checkpoint.hash)) return request('restart', 'new content');
   if (checkpoint.restarts < assignment.restarts) return request('restart', 'restart requested');
   if (needsNewCredentials(assignment, checkpoint, loaded)) return newCredentials;
-  if (isRunning && isCheckRestartOpen(input) && input.invocationId === assignment.restartOf)
+  if (isRunning && isHealthRestartDue(input) && input.invocationId === assignment.restartOf)
     return request('restart', 'it is unhealthy, or its files were replaced');
   if (checkpoint.pending === 'stop') return request('start', 'launched again after a stop');
   if (isStartDuringWait) return { ...request('start', 'start requested'), keepsEpoch: true };
@@ -162,7 +159,7 @@ function requestForLaunched(
   if (wasReassigned(checkpoint, assignment) && !isRunning)
     return request('start', 'launched here again');
   const isDown = loaded === null || loaded.activeState === 'inactive';
-  if (!isUp(loaded) && loaded?.job == null && facts.fenced.has(input.unit)) {
+  if (!isRunningOrChanging(loaded) && loaded?.job == null && facts.fenced.has(input.unit)) {
     const reason = 'the lease is back, and the unit was stopped because it was lost';
     return { ...request('start', reason), isHealing: true };
   }
@@ -183,14 +180,14 @@ function requestAfterRestart(
   assignment: Assignment,
 ): RunRequest | null {
   const progress = pendingRestart(input);
-  const isUnhealthy = isCheckRestartOpen(input) && input.invocationId === assignment.restartOf;
+  const isUnhealthy = isHealthRestartDue(input) && input.invocationId === assignment.restartOf;
   if (progress === 'due' || (progress === 'done' && isUnhealthy))
     return request('restart', 'a restart was pending');
   const next = requestForAdopted(input, checkpoint, assignment);
   return progress === 'queued' && next.job === null ? null : next;
 }
 
-/** The pending start or restart has worked. The assignment may have changed since it was requested. */
+/** Chooses the job after a pending start or restart has worked. The assignment may be newer. */
 function requestForAdopted(
   input: UnitInput,
   { incarnation, begins }: UnitCheckpoint,
@@ -199,14 +196,10 @@ function requestForAdopted(
   if (incarnation !== assignment.incarnation) {
     return request('restart', 'destroyed and submitted again');
   }
-  if (begins !== undefined && isOutdated(input, begins.hash))
-    return request('restart', 'new content');
-  if (begins !== undefined && begins.restarts < assignment.restarts) {
-    return request('restart', 'restart requested');
-  }
-  if (begins !== undefined && needsNewCredentials(assignment, begins, input.loaded))
-    return newCredentials;
-  return request(null, 'adopted: it had been started');
+  if (begins === undefined) return adopted;
+  if (isOutdated(input, begins.hash)) return request('restart', 'new content');
+  if (begins.restarts < assignment.restarts) return request('restart', 'restart requested');
+  return needsNewCredentials(assignment, begins, input.loaded) ? newCredentials : adopted;
 }
 
 function requestForLoaded(input: UnitInput, assignment: Assignment): RunRequest | null {
@@ -215,7 +208,7 @@ function requestForLoaded(input: UnitInput, assignment: Assignment): RunRequest 
   const wasLaunched = checkpoint.desiredState === 'launched' || checkpoint.pending !== null;
   const isSame = checkpoint.incarnation === assignment.incarnation;
   const isStopRequested = isSame && checkpoint.restarts < assignment.restarts;
-  if (!isUp(loaded) && loaded?.job == null) {
+  if (!isRunningOrChanging(loaded) && loaded?.job == null) {
     // A person or a timer may have started it since systemd was last asked.
     return isStopRequested ? request('stop', 'stop requested') : noJob;
   }
@@ -224,7 +217,7 @@ function requestForLoaded(input: UnitInput, assignment: Assignment): RunRequest 
     assignment.run === undefined && needsNewCredentials(assignment, checkpoint, loaded);
   if (wasLaunched && !(isRestartPending && hasOldCredentials))
     return request('stop', 'desired state is loaded');
-  // Any run belongs to the destroyed unit, even if a timer or a person started it.
+  // Whatever is running belongs to the destroyed unit, even if a timer or a person started it.
   if (!isSame) return request('stop', 'destroyed and submitted again');
   if (isStopRequested) return request('stop', 'stop requested');
   if (!hasOldCredentials) return noJob;
@@ -249,46 +242,28 @@ function planLeaving(
   facts: MachineFacts,
 ): UnitTask | null {
   const { loaded } = input;
-  const endsAlready = loaded !== null && isEnding(loaded);
+  // The unit is already stopping. The agent plans again when it has ended.
+  if (loaded !== null && isUnitStopping(loaded)) return null;
   const isStarting = loaded?.job === 'start' || loaded?.job === 'restart';
-  const job = !endsAlready && (isUp(loaded) || isStarting) ? 'stop' : null;
-  const checkpoint = checkpointAfter({ input, assignment, facts, job });
-  // When the unit has ended, the agent plans again.
-  if (
-    job === null &&
-    (endsAlready || (input.checkpoint !== null && isSameCheckpoint(input.checkpoint, checkpoint)))
-  )
-    return null;
-  return {
-    unit: input.unit,
-    reason: `it has to leave this machine: ${assignment.reason}`,
-    write: null,
-    reload: false,
-    resetsFailed: false,
-    job,
-    epoch: null,
-    remove: false,
-    checkpoint,
-    isHealing: false,
-    revision: assignment.modRevision,
-  };
+  const job = isRunningOrChanging(loaded) || isStarting ? 'stop' : null;
+  const checkpoint = checkpointAfter(input, assignment, facts, job);
+  if (job === null && isSameCheckpoint(input.checkpoint, checkpoint)) return null;
+  const reason = `it has to leave this machine: ${assignment.reason}`;
+  return { ...noOpTask(input.unit, assignment, reason), job, checkpoint };
 }
 
-function checkpointAfter({
-  input,
-  assignment,
-  facts,
-  job,
-}: {
-  input: UnitInput;
-  assignment: Assignment;
-  facts: MachineFacts;
-  job: JobType | null;
-}): UnitCheckpoint {
+function checkpointAfter(
+  input: UnitInput,
+  assignment: Assignment,
+  facts: MachineFacts,
+  job: JobType | null,
+): UnitCheckpoint {
   const { checkpoint, loaded } = input;
-  const runsOn = assignment.desiredState === 'loaded' && job === null && isUp(loaded);
+  const runsOn =
+    assignment.desiredState === 'loaded' && job === null && isRunningOrChanging(loaded);
   const running = runsOn ? (checkpoint?.runsWith ?? checkpoint?.hash) : undefined;
   const isRestarted = job === null && pendingRestart(input) === 'done';
+  const wasStartedBefore = checkpoint?.pending === 'start' || checkpoint?.wasStarted === true;
   const provided = isRestarted ? checkpoint?.begins : checkpoint;
   return {
     unit: input.unit,
@@ -299,17 +274,107 @@ function checkpointAfter({
     desiredState: assignment.desiredState,
     restarts: assignment.restarts,
     pending: null,
-    wasStarted:
-      startsUnit(job) ||
-      isRestarted ||
-      checkpoint?.pending === 'start' ||
-      (checkpoint?.wasStarted ?? false),
+    wasStarted: startsUnit(job) || isRestarted || wasStartedBefore,
     jobResult: job === null && !isRestarted ? (checkpoint?.jobResult ?? null) : null,
     ...(running === undefined || running === assignment.hash ? {} : { runsWith: running }),
     ...(assignment.starts === undefined ? {} : { starts: assignment.starts }),
     ...(assignment.createRevision === undefined ? {} : { stay: assignment.createRevision }),
     ...(assignment.restartOf === undefined ? {} : { restartOf: assignment.restartOf }),
     ...(assignment.run == null ? {} : { run: assignment.run.id }),
-    ...credentialRevisions(assignment.credentialRevision, provided?.providedRevision),
+    ...credentialCheckpointFields(assignment.credentialRevision, provided?.providedRevision),
   };
+}
+
+/** Returns whether two checkpoints agree in all the fields that affect planning. */
+function isSameCheckpoint(a: UnitCheckpoint | null, b: UnitCheckpoint): boolean {
+  return (
+    a?.answers === b.answers &&
+    a.incarnation === b.incarnation &&
+    a.stay === b.stay &&
+    a.run === b.run &&
+    a.hash === b.hash &&
+    a.runsWith === b.runsWith &&
+    a.desiredState === b.desiredState &&
+    a.restarts === b.restarts &&
+    (a.starts ?? 0) === (b.starts ?? 0) &&
+    a.credentialRevision === b.credentialRevision &&
+    a.restartOf === b.restartOf &&
+    a.pending === b.pending &&
+    a.wasStarted === b.wasStarted
+  );
+}
+
+/**
+ * Returns the progress of a restart whose outcome the agent has not saved. It is `queued` if
+ * systemd has a job that will start a new run, and `due` again in any doubt.
+ *
+ * It is `done` if a run has begun after the checkpoint, whoever started it: the unit file and the
+ * credentials were in place by then.
+ */
+function pendingRestart(input: UnitInput): 'due' | 'queued' | 'done' {
+  const { checkpoint, loaded, invocationId } = input;
+  const before = checkpoint?.pending === 'restart' ? checkpoint.begins?.after : undefined;
+  if (before === undefined || loaded === null) return 'due';
+  // When the old run has ended, systemd turns the restart into a start.
+  if (loaded.job === 'restart' || (loaded.job === 'start' && !isRunningOrChanging(loaded)))
+    return 'queued';
+  const isEnding = loaded.job === 'stop' || loaded.activeState === 'deactivating';
+  const runs = isRunningOrChanging(loaded) && !isEnding && !waitsForRestart(loaded.subState);
+  return runs && invocationId != null && invocationId !== before ? 'done' : 'due';
+}
+
+/**
+ * Returns the checkpoint to save before a job is requested. After a crash, the next musterd sees
+ * from it that the job may have been requested.
+ * @param after - see `UnitCheckpoint.begins`
+ */
+export function checkpointBeforeJob(
+  previous: UnitCheckpoint | null,
+  task: UnitTask,
+  after?: string,
+): UnitCheckpoint | null {
+  if (task.job === null || task.checkpoint === null) return previous;
+  const { hash, restarts, credentialRevision, providedRevision } = task.checkpoint;
+  const begins = {
+    hash,
+    restarts,
+    ...credentialCheckpointFields(credentialRevision, providedRevision),
+  };
+  const pending = {
+    pending: task.job,
+    begins: after === undefined ? begins : { ...begins, after },
+  };
+  if (previous !== null && previous.incarnation === task.checkpoint.incarnation)
+    return { ...previous, ...pending };
+  // With an empty hash, the next musterd reloads systemd after a crash.
+  const untouched = { answers: 0, hash: '', desiredState: 'loaded', wasStarted: false } as const;
+  // On Node 20, Object.assign is much faster than a spread that adds fields.
+  return Object.assign({}, task.checkpoint, untouched, pending);
+}
+
+/** A released unit may run on, but is never started. Only the checkpoint is updated. */
+function planReleasedUnit(
+  { unit, checkpoint }: UnitInput,
+  assignment: Assignment,
+): UnitTask | null {
+  if (checkpoint === null || checkpoint.answers === assignment.modRevision) return null;
+  return {
+    ...noOpTask(unit, assignment, 'released: it runs on until its replacement is ready'),
+    checkpoint: { ...checkpoint, answers: assignment.modRevision },
+  };
+}
+
+/** Stops a unit that is not assigned to this machine, and then removes its files. */
+function planRemoval({ unit, checkpoint, fileHash, loaded }: UnitInput): UnitTask | null {
+  const base = noOpTask(unit, { modRevision: 0 }, 'not assigned here');
+  if (isRunningOrChanging(loaded) || loaded?.job === 'start' || loaded?.job === 'restart') {
+    // The unit is already stopping. The agent plans again when it has ended.
+    if (loaded !== null && isUnitStopping(loaded)) return null;
+    // If the unit is assigned again before it has ended, the pending stop makes the agent start it.
+    const stopping = checkpoint === null ? null : { ...checkpoint, pending: 'stop' as const };
+    return { ...base, job: 'stop', checkpoint: stopping };
+  }
+  if (loaded?.job != null) return null;
+  if (fileHash === null && checkpoint === null) return null;
+  return { ...base, remove: true };
 }

@@ -5,31 +5,27 @@ import {
   sameTimer,
   waitsForRestart,
 } from '@muster/core';
-import type { ProblemDetails, ProcessExit, StateReport, UnitRun } from '@muster/core';
-import {
-  FilesNoSpaceError,
-  FilesUnavailableError,
-  storedImageRepository,
-} from '@muster/core/files';
-import type { Download } from '@muster/core/files';
-import { isUp } from './is-up.ts';
-import { lastOrder } from './kept.ts';
-import { withRun } from './once.ts';
+import type { ProblemDetails, ProcessExit, StateReport, UnitInvocation } from '@muster/core';
+import { FilesNoSpaceError, FilesUnavailableError, treeImageRepository } from '@muster/core/files';
+import type { PendingDownload } from '@muster/core/files';
+import { isRunningOrChanging } from './predicates.ts';
+import { lastRequestedState } from './kept.ts';
+import { withOnceRunResult } from './once.ts';
 import type { UnitInput } from './unit-task.ts';
 
 /** Why an assignment could not be carried out. */
-export interface Problem {
-  /** One sentence. */
+export interface AssignmentProblem {
+  /** One sentence for the user. */
   readonly text: string;
   readonly details?: ProblemDetails | undefined;
-  /** Mod revision of that assignment. The problem does not count for a later one. */
+  /** The mod revision of the failed assignment. The problem does not apply to a later one. */
   readonly revision: number;
   /** systemd could not stop the unit. */
   readonly isUnstopped?: true;
 }
 
 /** Returns the problem of an assignment whose task has failed with this error. */
-export function problemOf(error: unknown, revision: number): Problem {
+export function problemFromError(error: unknown, revision: number): AssignmentProblem {
   const problem = { text: messageOf(error), revision };
   if (error instanceof CredentialNotSetError)
     return { ...problem, details: { code: error.code, credential: error.credential } };
@@ -38,35 +34,33 @@ export function problemOf(error: unknown, revision: number): Problem {
 }
 
 /** Everything that a state is derived from, besides the unit's input. */
-export interface Evidence {
+export interface UnitStateInputs {
   readonly bootId: string;
-  /** In ms since the epoch. */
+  /** The current time, in ms since the epoch. */
   readonly now: number;
-  /** null: systemd was not asked, because the unit has not changed. */
-  readonly run: UnitRun | null;
-  /** null: the last task was carried out. */
-  readonly problem: Problem | null;
-  /**
-   * Why the unit's checkpoint could not be written, although the task was carried out. Else null.
-   */
+  /** The unit's current run. Null if systemd was not asked, because the unit has not changed. */
+  readonly run: UnitInvocation | null;
+  /** Why the last task failed, or null if it succeeded. */
+  readonly problem: AssignmentProblem | null;
+  /** Why the unit's checkpoint could not be written after its task, or null if it was. */
   readonly unwritten: string | null;
-  readonly download?: Download | undefined;
+  readonly download?: PendingDownload | undefined;
   /** The unit has a job that has not ended yet. */
   readonly awaitsJob: boolean;
-  /** As in `UnitState`. null: the unit is not flapping. */
+  /** The number of recent restarts if the unit is flapping, otherwise null. */
   readonly flapping: number | null;
-  /** The state that was derived last. null: this is the first one. */
+  /** The state that was derived last, or null if this is the first one. */
   readonly previous: StateReport | null;
 }
 
 /** Derives the state to publish for one unit. Pure. */
-export function deriveState(input: UnitInput, evidence: Evidence): StateReport {
+export function deriveUnitState(input: UnitInput, evidence: UnitStateInputs): StateReport {
   const { unit, assignment, checkpoint, fileHash, loaded } = input;
   const { previous, run, download } = evidence;
   const activeState = loaded?.activeState ?? 'inactive';
   const invocationId = run === null ? (previous?.invocationId ?? null) : run.invocationId;
   const problemDetails = evidence.problem?.details;
-  const exit = deriveExit(loaded, evidence);
+  const exit = deriveExit(input, evidence);
   const flaps = evidence.flapping !== null && activeState !== 'failed';
   const isSame = previous?.activeState === activeState && previous.invocationId === invocationId;
   const report: StateReport = {
@@ -86,49 +80,50 @@ export function deriveState(input: UnitInput, evidence: Evidence): StateReport {
     ...(checkpoint?.port === undefined ? {} : { port: checkpoint.port }),
     ...(exit === null ? {} : { exit }),
     ...(flaps ? { flapping: evidence.flapping } : {}),
-    // Further attempts after a failure are not reported, because each would cost two writes.
+    // The progress of retries after a failure is not reported, because each would cost two writes.
     ...(evidence.problem === null ? shownDownload(download) : {}),
   };
   const { kept, adopted } = input;
-  if (kept !== undefined && checkpoint !== null)
-    return withRun({ ...report, kept, hash: lastOrder(checkpoint).hash, answers: 0 }, input);
-  return withRun(adopted === undefined ? report : { ...report, answers: adopted.answers }, input);
+  if (kept !== undefined && checkpoint !== null) {
+    const { hash } = lastRequestedState(checkpoint);
+    return withOnceRunResult({ ...report, kept, hash, answers: 0 }, input);
+  }
+  const current = adopted === undefined ? report : { ...report, answers: adopted.answers };
+  return withOnceRunResult(current, input);
 }
 
 /**
  * An unwritten checkpoint is reported only for a unit that had to end and has ended. For any other
  * unit the leader would take the problem for a failure, and might start the unit elsewhere.
  */
-function deriveProblem(
-  { checkpoint, loaded }: UnitInput,
-  { problem, unwritten }: Evidence,
-): string | null {
-  const hasEnded = checkpoint?.desiredState !== 'launched' && !isUp(loaded);
+function deriveProblem(input: UnitInput, { problem, unwritten }: UnitStateInputs): string | null {
+  const { checkpoint, loaded } = input;
+  const hasEnded = checkpoint?.desiredState !== 'launched' && !isRunningOrChanging(loaded);
   if (problem !== null) return withShortDigests(problem.text);
   return hasEnded ? unwritten : null;
 }
 
-function shownDownload(download: Download | undefined): Download | undefined {
+function shownDownload(download: PendingDownload | undefined): PendingDownload | undefined {
   if (download?.pulling === undefined) return download;
   return { ...download, pulling: withShortDigests(download.pulling) };
 }
 
-/** Deployers see the states of all projects, and their units can mount any files whose digest they know. */
+/** Truncates tree digests, since deployers see all states and could mount a tree by its digest. */
 function withShortDigests(text: string): string {
-  const stored = `(/trees/|/objects/|${storedImageRepository}:)([0-9a-f]{12})[0-9a-f]{52}`;
+  const stored = `(/trees/|/objects/|${treeImageRepository}:)([0-9a-f]{12})[0-9a-f]{52}`;
   return text.replace(new RegExp(stored, 'g'), '$1$2');
 }
 
 /**
- * Returns the revision for `UnitState.answers`: the assignment's, as soon as it has been carried
- * out and its job has ended. A unit that is starting answers at once, because a start can take very
- * long.
+ * Returns `UnitState.answers`, the revision that the state acknowledges. An assignment is
+ * acknowledged when its job has ended, or at once if the unit is starting, which can take long.
  */
-function deriveAnswers({ assignment, checkpoint, loaded }: UnitInput, evidence: Evidence): number {
+function deriveAnswers(input: UnitInput, evidence: UnitStateInputs): number {
+  const { assignment, checkpoint, loaded } = input;
   const { problem } = evidence;
   const before = evidence.previous?.answers ?? 0;
-  // The leader starts the unit elsewhere as soon as this machine answers. So it must not answer
-  // while the unit is up.
+  // The leader starts the unit elsewhere as soon as this machine acknowledges the assignment, so it
+  // must not do that while the unit is up.
   if (problem?.isUnstopped === true && assignment?.isLeaving === true) return before;
   if (problem !== null) return problem.revision;
   if (checkpoint === null || checkpoint.pending !== null) return before;
@@ -137,7 +132,7 @@ function deriveAnswers({ assignment, checkpoint, loaded }: UnitInput, evidence: 
   return checkpoint.answers;
 }
 
-function deriveExit(loaded: UnitInput['loaded'], { run, previous }: Evidence): ProcessExit | null {
+function deriveExit({ loaded }: UnitInput, { run, previous }: UnitStateInputs): ProcessExit | null {
   const isSameState = previous?.activeState === (loaded?.activeState ?? 'inactive');
   const known = isSameState ? (previous.exit ?? null) : null;
   if (run === null) return known;
@@ -147,9 +142,11 @@ function deriveExit(loaded: UnitInput['loaded'], { run, previous }: Evidence): P
   return run.exit ?? (isSameWait ? known : null);
 }
 
-/** A unit that somebody else has started since its skipped start does not count as skipped. */
-function isSkipped({ checkpoint, loaded }: UnitInput, { previous, awaitsJob }: Evidence): boolean {
-  if (checkpoint?.jobResult !== conditionNotMet || awaitsJob || isUp(loaded)) return false;
+/** Returns whether a condition skipped the unit's last start, and nobody has started it since. */
+function isSkipped({ checkpoint, loaded }: UnitInput, evidence: UnitStateInputs): boolean {
+  const { previous, awaitsJob } = evidence;
+  if (checkpoint?.jobResult !== conditionNotMet || awaitsJob || isRunningOrChanging(loaded))
+    return false;
   const isSameStart = previous?.answers === checkpoint.answers && previous.result !== null;
   return !isSameStart || previous.isSkipped === true;
 }
@@ -157,7 +154,8 @@ function isSkipped({ checkpoint, loaded }: UnitInput, { previous, awaitsJob }: E
 /** Unit types for which systemd has no `Result`. */
 const resultless = /\.(?:target|slice)$/;
 
-function deriveResult({ unit, checkpoint, loaded }: UnitInput, evidence: Evidence): string | null {
+function deriveResult(input: UnitInput, evidence: UnitStateInputs): string | null {
+  const { unit, checkpoint, loaded } = input;
   const { run, previous } = evidence;
   if (evidence.awaitsJob || loaded?.activeState === 'activating') return null;
   if (checkpoint?.wasStarted !== true) {
@@ -165,9 +163,9 @@ function deriveResult({ unit, checkpoint, loaded }: UnitInput, evidence: Evidenc
     const ranAnyway = run !== null && run.invocationId !== null;
     return ranAnyway ? run.result : (previous?.result ?? null);
   }
-  if (isUp(loaded) && resultless.test(unit)) return null;
+  if (isRunningOrChanging(loaded) && resultless.test(unit)) return null;
   const job = checkpoint.jobResult ?? 'done';
-  const isDown = !isUp(loaded) && loaded?.activeState !== 'failed';
+  const isDown = !isRunningOrChanging(loaded) && loaded?.activeState !== 'failed';
   if (isDown && job !== 'done' && job !== conditionNotMet) return job;
   if (run !== null) return run.result ?? 'success';
   // systemd has unloaded the unit. If the checkpoint has no result, the job ended while musterd was
@@ -176,11 +174,8 @@ function deriveResult({ unit, checkpoint, loaded }: UnitInput, evidence: Evidenc
   return previous?.result ?? 'success';
 }
 
-/**
- * Returns whether two reports need no new write. The number of restarts of a flapping unit does not
- * count.
- */
-export function sameReport(a: StateReport, b: StateReport): boolean {
+/** Returns whether two reports are equal, ignoring the restart count of a flapping unit. */
+export function isSameReport(a: StateReport, b: StateReport): boolean {
   return (
     a.loadState === b.loadState &&
     a.activeState === b.activeState &&
@@ -190,12 +185,12 @@ export function sameReport(a: StateReport, b: StateReport): boolean {
     a.exit?.code === b.exit?.code &&
     a.exit?.status === b.exit?.status &&
     a.exit?.option === b.exit?.option &&
-    sameHealth(a, b) &&
+    isSameHealth(a, b) &&
     sameTimer(a.timer, b.timer) &&
     (a.flapping === undefined) === (b.flapping === undefined) &&
     a.mark?.run === b.mark?.run &&
     a.mark?.stage === b.mark?.stage &&
-    sameDownload(a, b) &&
+    isSameDownload(a, b) &&
     a.problem === b.problem &&
     a.since === b.since &&
     a.bootId === b.bootId &&
@@ -207,7 +202,7 @@ export function sameReport(a: StateReport, b: StateReport): boolean {
   );
 }
 
-export function sameDownload(a: Download, b: Download): boolean {
+export function isSameDownload(a: PendingDownload, b: PendingDownload): boolean {
   return (
     a.pulling === b.pulling &&
     a.fetching?.path === b.fetching?.path &&
@@ -215,10 +210,10 @@ export function sameDownload(a: Download, b: Download): boolean {
   );
 }
 
-export function sameHealth(
-  a: Pick<StateReport, 'check' | 'crash'>,
-  b: Pick<StateReport, 'check' | 'crash'>,
-): boolean {
+/** The fields of a unit's state that come from its health check and its crashes. */
+export type HealthStateFields = Pick<StateReport, 'check' | 'crash'>;
+
+export function isSameHealth(a: HealthStateFields, b: HealthStateFields): boolean {
   return (
     a.check?.status === b.check?.status &&
     a.check?.isOutdated === b.check?.isOutdated &&

@@ -3,14 +3,14 @@ import {
   optionValues,
   parseUnitFile,
   expandSpecifiers,
-  joinedUnits,
+  joinedPodAndNetworkUnits,
   parseUnitName,
   quadletUnitName,
 } from '@muster/core';
 import type { UnitFile } from '@muster/core';
 
-/** The options of a unit file that `Healing` needs. Specifiers are not expanded. */
-export interface Content {
+/** The options of a unit file that `HealingPolicy` needs. Specifiers are not expanded. */
+export interface HealingOptions {
   /** The unit has `Restart=always`, and no option that makes systemd leave it down. */
   readonly restartsAlways: boolean;
   /** Units that take this one down when they are stopped. */
@@ -19,7 +19,7 @@ export interface Content {
   readonly conflicts: readonly string[];
 }
 
-export function readContent(text: string): Content {
+export function readHealingOptions(text: string): HealingOptions {
   const file = parseUnitFile(text);
   const slice = lastOption(file, 'Service', 'Slice');
   // With these options systemd may leave the unit down, depending on how it ended. That is no
@@ -30,7 +30,7 @@ export function readContent(text: string): Content {
   return {
     restartsAlways: lastOption(file, 'Service', 'Restart') === 'always' && !mayStayDown,
     boundTo: [
-      ...joinedUnits(file),
+      ...joinedPodAndNetworkUnits(file),
       ...namesIn(file, ['BindsTo', 'Requires', 'Requisite', 'PartOf']),
       // When a slice is stopped, all units in it are stopped.
       ...(slice === null ? [] : [slice]),
@@ -46,7 +46,10 @@ export function readDependencies(
 ): { needed: string[]; wanted: string[] } {
   const file = parseUnitFile(text);
   const { stem, type } = parseUnitName(unit);
-  const needed = [...joinedUnits(file), ...namesIn(file, ['BindsTo', 'Requires', 'Requisite'])];
+  const needed = [
+    ...joinedPodAndNetworkUnits(file),
+    ...namesIn(file, ['BindsTo', 'Requires', 'Requisite']),
+  ];
   if (['timer', 'path', 'socket'].includes(type)) {
     needed.push(
       lastOption(file, 'Timer', 'Unit') ??

@@ -3,19 +3,19 @@ import { ReconcileLoop } from '@muster/core';
 import type {
   AgentRegistry,
   Assignment,
-  AssignmentStore,
+  AssignmentDiskStore,
   Clock,
   Log,
   CachedAssignments,
   AgentSnapshot,
   Revision,
 } from '@muster/core';
-import type { KeptFiles } from './kept-files.ts';
+import type { KeptUnitFileCollector } from './kept-files.ts';
 
 export interface AssignmentCacheOptions {
   readonly registry: AgentRegistry;
-  readonly assignments: AssignmentStore;
-  readonly keptFiles?: Pick<KeptFiles, 'hasCollected' | 'onChange'>;
+  readonly assignments: AssignmentDiskStore;
+  readonly keptFiles?: Pick<KeptUnitFileCollector, 'hasCollected' | 'onChange'>;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -31,12 +31,12 @@ const resyncMs = 10 * 60_000;
  * etcd cannot be reached.
  *
  * The file stays as it is while etcd cannot be read or is not trusted, and while the machine is not
- * registered. After a restore it stays until the hold is over, and `KeptFiles` has read it.
+ * registered. After a restore it stays until the hold is over, and `KeptUnitFileCollector` has read it.
  */
 export class AssignmentCache {
   readonly #options: AssignmentCacheOptions;
   readonly #loop: ReconcileLoop;
-  /** The assignments in the file. null: the file has not been read yet. */
+  /** The assignments in the file, or null until this process has checked it. */
   #stored: readonly Assignment[] | null = null;
   #storedAcceptance: Revision | undefined;
 
@@ -58,9 +58,8 @@ export class AssignmentCache {
   /** Runs until the signal aborts. Then it writes the last changes. */
   async run(signal: AbortSignal): Promise<void> {
     const { registry, keptFiles } = this.#options;
-    const unsubscribe = [registry, keptFiles].map((part) =>
-      part?.onChange(() => this.#loop.kick()),
-    );
+    const kick = (): void => this.#loop.kick();
+    const unsubscribe = [registry.onChange(kick), keptFiles?.onChange(kick)];
     await this.#loop.run(signal);
     for (const undo of unsubscribe) undo?.();
     await this.#saveIfChanged().catch((err: unknown) =>

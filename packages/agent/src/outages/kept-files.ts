@@ -2,29 +2,27 @@ import {
   hashUnitFile,
   Listeners,
   MusterError,
-  parseIfValid,
+  tryParseUnitFile,
   serializeUnitFile,
 } from '@muster/core';
 import type {
-  AgentRegistry,
   AgentSnapshot,
-  AssignmentStore,
+  AssignmentDiskStore,
   Log,
   Revision,
   UnitCheckpoint,
   Unsubscribe,
 } from '@muster/core';
-import type { UnitHost } from '@muster/core/files';
-import { keptExcerpt } from '@muster/core/recovery';
+import type { TreeMountHost } from '@muster/core/files';
+import { keptUnitFileExcerpt } from '@muster/core/recovery';
 import type { KeptFile, KeptFileStore } from '@muster/core/recovery';
-import { isFromBefore, lastOrder } from '../decide/kept.ts';
-
-type Reader = Pick<AgentRegistry, 'unitFiles'>;
+import { isFromBeforeRestore, lastRequestedState } from '../decide/kept.ts';
+import type { UnitFileReader } from '../decide/unit-task.ts';
 
 export interface KeptFilesOptions {
-  readonly registry: Reader;
+  readonly registry: UnitFileReader;
   readonly store: KeptFileStore;
-  readonly assignments: Pick<AssignmentStore, 'load'>;
+  readonly assignments: Pick<AssignmentDiskStore, 'load'>;
   readonly log: Log;
 }
 
@@ -32,13 +30,13 @@ export interface KeptFilesOptions {
  * Collects the files of the units that this machine had before it accepted a restored store, and
  * saves them. That store may lack them, and `AssignmentCache` is about to replace its own copies.
  */
-export class KeptFiles {
+export class KeptUnitFileCollector {
   readonly #options: KeptFilesOptions;
   readonly #listeners = new Listeners();
-  /** hash → the file. A text that was found nowhere is missing. */
+  /** The collected files, by hash. A file that was found nowhere has no entry. */
   readonly #files = new Map<string, { text: string; excerpt: string | undefined }>();
   #collectedFor: Revision | undefined;
-  /** null: the disk has everything. */
+  /** The files that still have to be saved, or null if all are on disk. */
   #unsaved: ReadonlyMap<string, KeptFile> | null = null;
   #hasWarned = false;
 
@@ -65,7 +63,7 @@ export class KeptFiles {
   }
 
   /** Returns a reader that has the collected files as well. */
-  addTo(reader: Reader): Reader {
+  addTo(reader: UnitFileReader): UnitFileReader {
     if (this.#files.size === 0) return reader;
     return {
       unitFiles: async (hashes) => {
@@ -80,16 +78,16 @@ export class KeptFiles {
   }
 
   /**
-   * Does its work once for each accepted store, and repeats a failed write.
-   * @throws when etcd or the disk cannot be read; the next call tries again
+   * Collects the files once after each accepted restore, and retries a failed save.
+   * @throws if etcd or the disk cannot be read; the next call tries again
    */
   async collect(
     snapshot: AgentSnapshot,
     checkpoints: () => readonly UnitCheckpoint[],
-    host?: Pick<UnitHost, 'writtenText'>,
+    host?: Pick<TreeMountHost, 'writtenText'>,
   ): Promise<void> {
     if (!this.hasCollected(snapshot)) {
-      const earlier = checkpoints().filter((checkpoint) => isFromBefore(checkpoint, snapshot));
+      const earlier = checkpoints().filter((each) => isFromBeforeRestore(each, snapshot));
       if (earlier.length > 0) await this.#read(earlier, host);
       this.#collectedFor = snapshot.acceptedAt;
       this.#listeners.call();
@@ -99,7 +97,7 @@ export class KeptFiles {
 
   async #read(
     checkpoints: readonly UnitCheckpoint[],
-    host: Pick<UnitHost, 'writtenText'> | undefined,
+    host: Pick<TreeMountHost, 'writtenText'> | undefined,
   ): Promise<void> {
     const { registry, store, assignments, log } = this.#options;
     const stored = await store.load().catch((err: unknown) => {
@@ -110,17 +108,18 @@ export class KeptFiles {
     const saved = new Map([...stored, ...(this.#unsaved ?? [])]);
     const texts = new Map((await assignments.load())?.files);
     for (const { hash, text } of saved.values()) texts.set(hash, text);
-    const missing = checkpoints.map((each) => lastOrder(each).hash).filter((h) => !texts.has(h));
+    const hashes = checkpoints.map((each) => lastRequestedState(each).hash);
+    const missing = hashes.filter((hash) => !texts.has(hash));
     for (const [hash, text] of await registry.unitFiles(missing)) texts.set(hash, text);
     for (const checkpoint of checkpoints) {
       const { unit } = checkpoint;
-      const { hash } = lastOrder(checkpoint);
+      const { hash } = lastRequestedState(checkpoint);
       const text = texts.get(hash) ?? asStored(host?.writtenText(unit), hash);
       if (text === null) {
         log.warn({ unit }, 'the stored text of a unit from before the restore is not known here');
         continue;
       }
-      this.#files.set(hash, { text, excerpt: keptExcerpt(text) });
+      this.#files.set(hash, { text, excerpt: keptUnitFileExcerpt(text) });
       if (saved.get(unit)?.hash !== hash) this.#unsaved = saved.set(unit, { hash, text });
     }
   }
@@ -136,8 +135,8 @@ export class KeptFiles {
   }
 }
 
-/** The file that systemd has is the stored one, unless the agent had to adapt or generate it. */
+/** Returns the file on disk if it has this hash, which an adapted or generated file does not. */
 function asStored(written: string | null | undefined, hash: string): string | null {
-  const file = parseIfValid(written);
+  const file = tryParseUnitFile(written);
   return file !== null && hashUnitFile(file) === hash ? serializeUnitFile(file) : null;
 }

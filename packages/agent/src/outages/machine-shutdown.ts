@@ -1,5 +1,5 @@
 import type { Clock, LoadedUnit, Log, Systemd } from '@muster/core';
-import { isUp } from '../decide/is-up.ts';
+import { isRunningOrChanging } from '../decide/predicates.ts';
 
 export interface MachineShutdownOptions {
   readonly systemd: Pick<Systemd, 'isStopping' | 'files' | 'listUnits' | 'stop'>;
@@ -14,16 +14,14 @@ export interface MachineShutdownOptions {
  * - `cancelled`: the machine does not shut down after all.
  * - `unknown`: systemd does not answer, or the units do not end.
  */
-export type ShutdownEnd = 'ended' | 'cancelled' | 'unknown';
+export type ShutdownWaitResult = 'ended' | 'cancelled' | 'unknown';
 
 const pollMs = 200;
-/**
- * How long systemd may give no answer. A call can take 5 s, and then the connection is made again.
- */
+/** The wait ends if systemd is silent for this long. A call can take 5 s, plus a reconnect. */
 const silentMs = 15_000;
 /**
- * How long nothing may change. A unit can have to wait until other units have ended. A unit that is
- * ordered to end after musterd would wait forever, because musterd waits for it.
+ * The wait ends if nothing changes for this long. Units may wait for each other, but one that is
+ * ordered to stop after musterd would wait forever, because musterd waits for it.
  */
 const stuckMs = 100_000;
 
@@ -33,7 +31,9 @@ const stuckMs = 100_000;
  * systemd stops most of them. This function stops the rest: units with `DefaultDependencies=no`,
  * and units that systemd would stop only after musterd.
  */
-export async function untilUnitsEnded(options: MachineShutdownOptions): Promise<ShutdownEnd> {
+export async function waitForUnitsAtShutdown(
+  options: MachineShutdownOptions,
+): Promise<ShutdownWaitResult> {
   const { systemd, clock, log, onWait } = options;
   const never = new AbortController().signal;
   let ownUnits: ReadonlySet<string> | null = null;
@@ -44,22 +44,18 @@ export async function untilUnitsEnded(options: MachineShutdownOptions): Promise<
     try {
       if (!(await systemd.isStopping())) return 'cancelled';
       ownUnits ??= new Set((await systemd.files()).keys());
-      const up = (await systemd.listUnits()).filter(
-        (unit) => isUp(unit) && ownUnits?.has(unit.name),
-      );
+      const loaded = await systemd.listUnits();
+      const up = loaded.filter((unit) => isRunningOrChanging(unit) && ownUnits?.has(unit.name));
       if (up.length === 0) return 'ended';
       answeredAt = clock.monotonic();
       const now = JSON.stringify(up);
-      if (now !== before || up.some(isEnding)) changedAt = answeredAt;
+      if (now !== before || up.some(isDeactivating)) changedAt = answeredAt;
       before = now;
       onWait(up.map(({ name }) => name));
       // systemd stops sockets, paths and mounts after all services, and so after musterd.
       const isLast = !up.some(({ name }) => name.endsWith('.service'));
-      for (const { name } of up.filter(
-        (unit) => !isEnding(unit) && (isLast || unit.job === null),
-      )) {
-        await systemd.stop(name, isLast);
-      }
+      const toStop = up.filter((unit) => !isDeactivating(unit) && (isLast || unit.job === null));
+      for (const { name } of toStop) await systemd.stop(name, isLast);
     } catch (err) {
       log.debug({ err }, 'cannot list the units that are up');
     }
@@ -75,6 +71,6 @@ export async function untilUnitsEnded(options: MachineShutdownOptions): Promise<
   }
 }
 
-function isEnding({ activeState }: LoadedUnit): boolean {
+function isDeactivating({ activeState }: LoadedUnit): boolean {
   return activeState === 'deactivating';
 }

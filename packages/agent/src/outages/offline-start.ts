@@ -1,51 +1,48 @@
-import { Listeners, StoreUnavailableError, lastOption, parseUnitFile } from '@muster/core';
 import type {
   AgentRegistry,
   AgentSnapshot,
   Assignment,
-  AssignmentStore,
+  AssignmentDiskStore,
+  CachedAssignments,
   Clock,
   LeaseRecord,
   Log,
-  CachedAssignments,
   StoreConnectivity,
   Unsubscribe,
 } from '@muster/core';
+import { Listeners, StoreUnavailableError, lastOption, parseUnitFile } from '@muster/core';
 import { planUnit } from '../decide/plan.ts';
 import type { MachineFacts, UnitInput, UnitTask } from '../decide/unit-task.ts';
-import { OutageTimer } from './outage-timer.ts';
 
 /** A source of assignments: etcd, or the copy on disk. */
 export type AssignmentReader = Pick<AgentRegistry, 'snapshot' | 'unitFiles'>;
 
 export interface OfflineStartOptions {
   readonly connectivity: StoreConnectivity;
-  readonly assignments: AssignmentStore;
+  readonly assignments: AssignmentDiskStore;
   readonly clock: Clock;
   readonly log: Log;
-  /**
-   * `agent.offline`: how long etcd has to be silent. null: units are never started without etcd.
-   */
+  /** `agent.offline`: how long etcd has to be silent first. Null disables offline starts. */
   readonly afterMs: number | null;
-  /** See `offlineStartBarrier`. */
+  /** Why offline starts are forbidden in this boot, or null. See `offlineStartBlocker`. */
   readonly barrier: string | null;
 }
 
 /** What the files of this machine say about the present boot. */
-export interface BootRecords {
+export interface LocalBootRecords {
   readonly bootId: string;
   readonly lease: LeaseRecord | null;
-  /** The boot in which this machine was refused because of a duplicate machine-id. null: none. */
+  /** The boot in which this machine was refused for having a duplicate machine-id, or null. */
   readonly refusedIn: string | null;
 }
 
 /**
- * Returns why this machine must not start units without etcd in this boot. null: it may. Pure.
+ * Returns why this machine must not start units without etcd in this boot, or null if it may.
  *
  * The lease is written to disk before it is used. Without a lease of this boot, the machine was
  * therefore not registered in it, and cannot have got new assignments.
  */
-export function offlineStartBarrier({ bootId, lease, refusedIn }: BootRecords): string | null {
+export function offlineStartBlocker({ bootId, lease, refusedIn }: LocalBootRecords): string | null {
   if (refusedIn === bootId) return 'another machine with its id was seen alive';
   if (lease?.bootId === bootId) return 'it was registered in this boot, and its units run';
   return null;
@@ -58,10 +55,8 @@ export function offlineStartBarrier({ bootId, lease, refusedIn }: BootRecords): 
 export function planOffline(input: UnitInput, facts: MachineFacts): UnitTask | null {
   const { assignment, checkpoint } = input;
   if (assignment === null || !mayStartOffline(assignment)) return null;
-  const isOfAnother =
-    checkpoint !== null &&
-    checkpoint.answers !== 0 &&
-    checkpoint.answers !== assignment.modRevision;
+  const answers = checkpoint?.answers ?? 0;
+  const isOfAnother = answers !== 0 && answers !== assignment.modRevision;
   if (isOfAnother) return null;
   // `mayStartOffline` excludes units with `OnPartition=stop`, so the missing lease does not matter.
   const task = planUnit(input, { ...facts, isHeld: true });
@@ -88,7 +83,7 @@ export class OfflineStart {
   readonly #outage: OutageTimer;
   #afterMs: number | null;
   #barrier: string | null;
-  /** undefined: the file has not been read. null: it has no usable assignments. */
+  /** Undefined until the cache file has been read. Null if it has no usable assignments. */
   #reader: AssignmentReader | null | undefined;
   #units = 0;
   #wasDue = false;
@@ -106,14 +101,14 @@ export class OfflineStart {
     this.#afterMs = ms;
   }
 
-  /** Forbids to start units without etcd for the rest of this boot. */
+  /** Forbids starting units without etcd for the rest of this boot. */
   forbid(reason: string): void {
     this.#barrier = reason;
     this.#reader = undefined;
   }
 
   /**
-   * Returns how many units run from the copy on disk. null: the agent uses the assignments in etcd.
+   * Returns how many units run from the cache, or null if the agent uses the assignments in etcd.
    */
   units(): number | null {
     return this.#wasDue && this.#reader != null ? this.#units : null;
@@ -139,8 +134,8 @@ export class OfflineStart {
   }
 
   /**
-   * Returns the assignments from disk. null: nothing may be started without etcd now. As soon as
-   * etcd answers, `snapshot` of the result throws.
+   * Returns the cached assignments, or null if nothing may be started without etcd now. As soon as
+   * etcd responds, `snapshot` of the result throws.
    */
   async reader(): Promise<AssignmentReader | null> {
     if (!this.#wasDue || !this.#isDue()) return null;
@@ -160,7 +155,7 @@ export class OfflineStart {
     const { assignments, log } = this.#options;
     const cached = await assignments.load();
     if (cached === null) return null;
-    const kept = startable(cached);
+    const kept = { ...cached, assignments: startable(cached) };
     this.#units = kept.assignments.length;
     log.warn(
       { units: this.#units },
@@ -192,14 +187,39 @@ export class OfflineStart {
  * Returns the assignments that may be started. It also reads `OnPartition=` from the unit files,
  * because an old version of the leader does not copy it to the assignment.
  */
-function startable({ assignments, files, ...rest }: CachedAssignments): CachedAssignments {
+function startable({ assignments, files }: CachedAssignments): Assignment[] {
   const kept = new Set<string>();
   for (const [hash, text] of files) {
     if (lastOption(parseUnitFile(text), 'X-Fleet', 'OnPartition') !== 'stop') kept.add(hash);
   }
-  return {
-    assignments: assignments.filter((a) => mayStartOffline(a) && kept.has(a.hash)),
-    files,
-    ...rest,
-  };
+  return assignments.filter((a) => mayStartOffline(a) && kept.has(a.hash));
+}
+
+/** After a longer gap between two checks, the process was stopped or the machine suspended. */
+const longestGapMs = 10_000;
+
+/**
+ * Measures how long etcd has not answered. `ms` has to be called every few seconds. After a longer
+ * gap the outage is timed from zero again, because etcd may have been reachable meanwhile.
+ */
+export class OutageTimer {
+  readonly #connectivity: StoreConnectivity;
+  readonly #clock: Clock;
+  #since: number;
+  #checkedAt: number;
+
+  constructor(contact: StoreConnectivity, clock: Clock) {
+    this.#connectivity = contact;
+    this.#clock = clock;
+    this.#since = clock.monotonic();
+    this.#checkedAt = this.#since;
+  }
+
+  /** Returns how long etcd has been silent, in ms, not counting time before this timer existed. */
+  ms(): number {
+    const now = this.#clock.monotonic();
+    if (now - this.#checkedAt > longestGapMs) this.#since = now;
+    this.#checkedAt = now;
+    return now - Math.max(this.#since, this.#connectivity.answeredAt() ?? this.#since);
+  }
 }

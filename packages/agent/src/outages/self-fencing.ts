@@ -1,6 +1,6 @@
-import { earlier, leaseDeadlines } from '@muster/core';
+import { earlierDeadlines, leaseDeadlines } from '@muster/core';
 import type { AgentRegistry, Clock, LeaseDeadlines, LoadedUnit, Log, Systemd } from '@muster/core';
-import { isEnding, isUp } from '../decide/is-up.ts';
+import { isUnitStopping, isRunningOrChanging } from '../decide/predicates.ts';
 
 export interface SelfFencingOptions {
   readonly registry: AgentRegistry;
@@ -36,14 +36,14 @@ export class SelfFencing {
     });
     registry.beforeLease(async (term) => {
       const deadlines = leaseDeadlines(term);
-      this.#deadlines = earlier(this.#deadlines ?? deadlines, deadlines);
+      this.#deadlines = earlierDeadlines(this.#deadlines ?? deadlines, deadlines);
       await systemd.shortenLease(deadlines);
-      // A new lease may follow before `run` or systemd have looked at the deadlines again.
+      // Kill overdue units now: a new lease may arrive before `run` or systemd check the deadline.
       if (this.#timeLeft('killAt') <= 0) await this.#endUnits();
     });
   }
 
-  /** Runs until the signal aborts. Units run on then. */
+  /** Runs until the signal aborts, which leaves the units running. */
   async run(signal: AbortSignal): Promise<void> {
     const { systemd, clock, log } = this.#options;
     let failures = 0;
@@ -76,14 +76,16 @@ export class SelfFencing {
     return this.#deadlines[deadline] - this.#options.clock.monotonic();
   }
 
-  /** Stops or kills the units. @returns whether one of them is still up */
+  /** Stops the lease-bound units, or kills them after the deadline. Returns whether any is up. */
   async #endUnits(): Promise<boolean> {
     const { systemd, log } = this.#options;
     const bound = await systemd.leaseBoundUnits();
     if (bound.size === 0) return false;
-    const up = (await systemd.listUnits()).filter((unit) => bound.has(unit.name) && isUp(unit));
+    const up = (await systemd.listUnits()).filter(
+      (unit) => bound.has(unit.name) && isRunningOrChanging(unit),
+    );
     if (up.length === 0 || this.#timeLeft('stopAt') > 0) return false;
-    const running = up.filter((unit) => !isEnding(unit)).map(({ name }) => name);
+    const running = up.filter((unit) => !isUnitStopping(unit)).map(({ name }) => name);
     if (running.length > 0) {
       await systemd.markFenced(running).catch((err: unknown) => {
         log.warn(
@@ -105,9 +107,7 @@ export class SelfFencing {
   }
 }
 
-/**
- * Removes the marks of fenced units that run again, so that the agent does not start them twice.
- */
+/** Clears the fenced mark of units that run again, so that the agent does not start them twice. */
 export async function clearFencedMarks(
   systemd: Pick<Systemd, 'clearFenced'>,
   fenced: ReadonlyMap<string, number>,
@@ -115,6 +115,7 @@ export async function clearFencedMarks(
 ): Promise<void> {
   for (const [name, mark] of fenced) {
     const unit = loaded.get(name) ?? null;
-    if (unit !== null && isUp(unit) && !isEnding(unit)) await systemd.clearFenced(name, mark);
+    if (unit !== null && isRunningOrChanging(unit) && !isUnitStopping(unit))
+      await systemd.clearFenced(name, mark);
   }
 }

@@ -5,20 +5,20 @@ import {
   FilesUnavailableError,
   mayHaveTrees,
   needsHostsFile,
-  placesOfTrees,
+  treeDigestsBySource,
   treesNamedIn,
 } from '@muster/core/files';
-import type { Digest, Manifest, TreeSupply } from '@muster/core/files';
-import { checkPlacement } from './check-placement.ts';
-import { placeUnit } from './placed-unit.ts';
-import type { FileOptions, PlacedUnit } from './placed-unit.ts';
-import type { Attempt, Provider } from './provider.ts';
+import type { Digest, Manifest, TreeProvider } from '@muster/core/files';
+import { checkFileMounts } from './check-file-mounts.ts';
+import { resolveUnitFiles } from './placed-unit.ts';
+import type { UnitWithLocalPaths, UnitFilesOptions } from './placed-unit.ts';
+import type { PreparationAttempt, Provider } from './provider.ts';
 
-/** Each report of progress is a write to etcd. */
+/** The minimum interval between progress reports, each of which is a write to etcd. */
 const reportEveryMs = 3_000;
 
-/** Gets the trees of a unit, and points its text to them. */
-export function fileProvider(options: FileOptions & { readonly clock: Clock }): Provider {
+/** Fetches the trees of a unit's `Files=`, and rewrites its text to use their local paths. */
+export function fileProvider(options: UnitFilesOptions & { readonly clock: Clock }): Provider {
   const { trees, unitHost: host, clock } = options;
   return {
     expires: true,
@@ -27,13 +27,15 @@ export function fileProvider(options: FileOptions & { readonly clock: Clock }): 
     need: ({ unit }, { text, assignment }) => {
       if (treesNamedIn(text).length === 0) return null;
       return async (attempt) => {
-        const placed = placeUnit(unit, text, options);
+        const placed = resolveUnitFiles(unit, text, options);
         const manifests = await fetchAll(placed.digests, attempt, { trees, clock });
-        await checkPlacement(placed, manifests, host);
+        await checkFileMounts(placed, manifests, host);
         if (needsHostsFile(placed.layout)) host?.provideHostsFile();
-        // This runs again after a pull, when the text is that of the generated service.
+        // This step is repeated after an image pull. Then the text is already the generated
+        // service.
         if (attempt.text !== text) return;
-        // An assignment from before this boot has been carried out here before.
+        // An assignment from before this boot was already carried out here, so its files are not
+        // new.
         const isOfThisBoot = (assignment?.at ?? 0) >= clock.now() - clock.monotonic();
         await readyForUse(unit, placed, assignment?.wasUp === true && isOfThisBoot, options);
         const isFinal = host !== undefined && quadletTypeIn(placed.file) === null;
@@ -51,22 +53,25 @@ export function fileProvider(options: FileOptions & { readonly clock: Clock }): 
   };
 }
 
-/** Returns the trees that the unit's file on this machine uses, with their places. */
-function writtenTrees(unit: string, { trees, unitHost }: FileOptions): [string, Digest][] {
+/** Returns the trees that the unit's file on disk uses, each with the name of its source. */
+function writtenTrees(unit: string, { trees, unitHost }: UnitFilesOptions): [string, Digest][] {
   const text = unitHost?.writtenText(unit) ?? '';
-  // The file also names the trees of other architectures, and that of an image.
-  return placesOfTrees(text).filter(
+  // Skip trees that the file names but does not mount: those of other architectures or an image.
+  return treeDigestsBySource(text).filter(
     ([, digest]) =>
       trees !== undefined && text.includes(trees.pathOf(digest).replaceAll('%', '%%')),
   );
 }
 
-/** @param wasUp - the unit has run before, so without a file here its clients have seen unknown files */
+/**
+ * Gives changed files a new modification time, and lets SELinux execute the programs in new trees.
+ * @param wasUp - whether the unit has run before, so that clients may have cached other contents
+ */
 async function readyForUse(
   unit: string,
-  { digests, file }: PlacedUnit,
+  { digests, file }: UnitWithLocalPaths,
   wasUp: boolean,
-  options: FileOptions,
+  options: UnitFilesOptions,
 ): Promise<void> {
   const { trees, unitHost } = options;
   if (trees === undefined) return;
@@ -79,17 +84,17 @@ async function readyForUse(
   }
 }
 
-/** Returns the manifests by the names of the sources. */
+/** Fetches all trees, and returns their manifests by the names of the sources. */
 async function fetchAll(...call: Parameters<typeof fetchEach>): Promise<Map<string, Manifest>> {
   const manifests = await fetchEach(...call);
-  // The first tree may have been lost during the fetch of a later one.
+  // Check a second time, because the first tree may have been lost while a later one was fetched.
   return manifests.size > 1 ? fetchEach(...call) : manifests;
 }
 
 async function fetchEach(
   digests: ReadonlyMap<string, Digest>,
-  { progress, signal }: Attempt,
-  { trees, clock }: { readonly trees: TreeSupply | undefined; readonly clock: Clock },
+  { progress, signal }: PreparationAttempt,
+  { trees, clock }: { readonly trees: TreeProvider | undefined; readonly clock: Clock },
 ): Promise<Map<string, Manifest>> {
   const manifests = new Map<string, Manifest>();
   let reportedAt = -Infinity;

@@ -10,56 +10,62 @@ import {
 } from '@muster/core';
 import type { Prober, UnitFile } from '@muster/core';
 import {
-  boundSources,
+  sourcesWithDigests,
   FilesUnavailableError,
   hasSpecifier,
-  isSpoiledByName,
-  layoutOf,
-  mountAround,
+  unitNameMakesPathUnsafe,
+  mountLayoutOf,
+  enclosingMount,
   pathExpander,
-  placeFiles,
-  placeOf,
-  sourcesFor,
+  addTreeMounts,
+  fileSourceName,
+  sourcesForArchitecture,
   treesNamedIn,
 } from '@muster/core/files';
-import type { Digest, Layout, StoredImage, TreeSupply, UnitHost } from '@muster/core/files';
+import type {
+  Digest,
+  MountLayout,
+  ImageInTree,
+  TreeProvider,
+  TreeMountHost,
+} from '@muster/core/files';
 
-export interface FileOptions {
-  /** Absent: units with files get a problem, and are not started. */
-  readonly trees?: TreeSupply | undefined;
-  /** Absent: destinations are not checked, and the system's manager is assumed. */
-  readonly unitHost?: UnitHost | undefined;
+export interface UnitFilesOptions {
+  /** Without a tree store, units with `Files=` are reported as failed and are not started. */
+  readonly trees?: TreeProvider | undefined;
+  /** Without this, destinations are not checked, and the system's service manager is assumed. */
+  readonly unitHost?: TreeMountHost | undefined;
 }
 
-/** A unit with files, as this machine runs it. */
-export interface PlacedUnit {
-  /** The stored file. */
+/** A unit with `Files=`, with its paths resolved for this machine. */
+export interface UnitWithLocalPaths {
+  /** The unit file as it is stored in etcd. */
   readonly file: UnitFile;
-  readonly layout: Layout;
-  /** The name of each source, as from `placeOf` → its tree for this architecture. */
+  readonly layout: MountLayout;
+  /** The digest of each source's tree for this architecture, by the source's name (`fileSourceName`). */
   readonly digests: ReadonlyMap<string, Digest>;
-  /** The text with the paths of the store. */
+  /** The unit's text, rewritten to use the paths in the local file store. */
   readonly text: string;
-  readonly image: StoredImage | null;
+  readonly image: ImageInTree | null;
 }
 
-/** Needs none of the trees. @throws with a sentence for the user */
-export function placeUnit(
+/** Resolves a unit's `Files=` to local paths, without reading trees. Errors are for the user. */
+export function resolveUnitFiles(
   unit: string,
   text: string,
-  { trees, unitHost }: FileOptions,
-): PlacedUnit {
+  { trees, unitHost }: UnitFilesOptions,
+): UnitWithLocalPaths {
   if (trees === undefined) throw new FilesUnavailableError('this musterd has no store for files');
   const file = parseUnitFile(text);
-  const bound = boundSources(file);
+  const bound = sourcesWithDigests(file);
   if (bound === null)
     throw new InvalidInputError('its section [X-Files] does not fit its sources: submit it again');
-  const sources = sourcesFor(bound, trees.architecture);
+  const sources = sourcesForArchitecture(bound, trees.architecture);
   if (sources === null) throw new InvalidInputError(`it has no Files= for ${trees.architecture}`);
-  const digests = new Map(sources.map((source) => [placeOf(source), source.digest]));
-  const layout = layoutOf(file, pathExpander(unit, unitHost?.specifiers));
+  const digests = new Map(sources.map((source) => [fileSourceName(source), source.digest]));
+  const layout = mountLayoutOf(file, pathExpander(unit, unitHost?.specifiers));
   assertPlainName(unit, layout);
-  const placed = placeFiles(file, layout, {
+  const placed = addTreeMounts(file, layout, {
     unit,
     treeAt: (place) => {
       const digest = digests.get(place) ?? '';
@@ -73,52 +79,52 @@ export function placeUnit(
 }
 
 /** Returns the destinations whose mount points are on the machine's own file system. */
-export function destinationsOnHost({
+export function mountDestinationsOnHost({
   file,
   layout,
-}: PlacedUnit): { readonly destination: string; readonly path: string }[] {
+}: UnitWithLocalPaths): { readonly destination: string; readonly path: string }[] {
   const last = (option: string): string | null => lastOption(file, 'Service', option);
   if (quadletTypeIn(file) !== null || layout.root !== null || last('RootImage') !== null) return [];
   return layout.mounts.flatMap((mount) => {
     const { destination, target } = mount;
-    const isOnHost = (mountAround(layout, mount)?.what ?? 'directory') === 'directory';
+    const isOnHost = (enclosingMount(layout, mount)?.what ?? 'directory') === 'directory';
     const expanded = layout.expand((last('RootDirectory') ?? '') + target);
     if (destination === undefined || !isOnHost || hasSpecifier(expanded)) return [];
     return { destination, path: expanded.replaceAll('%%', '%') };
   });
 }
 
-/** Returns the paths of the store that a unit mounts, and where. One that cannot be placed has none. */
+/** Returns the sources and destinations of a unit's mounts, or none if they cannot be resolved. */
 export function mountedPaths(
   unit: string,
   text: string,
-  options: FileOptions,
+  options: UnitFilesOptions,
 ): { readonly sources: readonly string[]; readonly destinations: readonly string[] } {
   try {
-    const placed = placeUnit(unit, text, options);
+    const placed = resolveUnitFiles(unit, text, options);
     const sources = placed.layout.mounts.flatMap(({ what }) => {
       if (typeof what !== 'object') return [];
       const top = options.trees?.pathOf(placed.digests.get(what.place) ?? '') ?? '';
       return join(top, what.inside.replaceAll('%%', '%'));
     });
-    return { sources, destinations: destinationsOnHost(placed).map(({ path }) => path) };
+    return { sources, destinations: mountDestinationsOnHost(placed).map(({ path }) => path) };
   } catch (error) {
     if (error instanceof MusterError) return { sources: [], destinations: [] };
     throw error;
   }
 }
 
-/** The paths into trees are written with their specifiers expanded, and nothing quotes them. */
-function assertPlainName(unit: string, { mounts, paths }: Layout): void {
+/** Refuses a unit name that would corrupt a path, since specifiers are expanded without quoting. */
+function assertPlainName(unit: string, { mounts, paths }: MountLayout): void {
   const all = [...mounts.flatMap((each) => each.destination ?? []), ...paths.map((p) => p.path)];
-  const spoiled = all.find((path) => isSpoiledByName(path, unit));
+  const spoiled = all.find((path) => unitNameMakesPathUnsafe(path, unit));
   if (spoiled === undefined) return;
   throw new InvalidInputError(
     `its name puts "..", white space or punctuation into ${spoiled}: choose another name`,
   );
 }
 
-/** The options that get the path have no common way to quote it. */
+/** Refuses a path with special characters, since the options that get it have no common quoting. */
 function plainPath(path: string): string {
   if (!/[\s"'\\:,$*?[]/.test(path)) return path;
   throw new InvalidInputError(
@@ -126,8 +132,8 @@ function plainPath(path: string): string {
   );
 }
 
-/** Returns the options with a prober whose commands see the files of the version that they check. */
-export function probingWithFiles<T extends FileOptions & { readonly prober: Prober }>(
+/** Wraps `options.prober` so that check commands see the `Files=` of the checked version. */
+export function withFileAwareProber<T extends UnitFilesOptions & { readonly prober: Prober }>(
   options: T,
 ): T {
   const { prober } = options;
@@ -140,7 +146,7 @@ export function probingWithFiles<T extends FileOptions & { readonly prober: Prob
       let known = texts.get(signal);
       try {
         if (known?.stored !== stored)
-          known = { stored, placed: placeUnit(unit, stored, options).text };
+          known = { stored, placed: resolveUnitFiles(unit, stored, options).text };
       } catch (error) {
         return { type: 'void', reason: messageOf(error) };
       }

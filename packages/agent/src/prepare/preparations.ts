@@ -1,38 +1,37 @@
-import { getsNoFile } from '@muster/core';
-import type { AgentRegistry, Revision } from '@muster/core';
-import type { Download } from '@muster/core/files';
-import { isUp } from '../decide/is-up.ts';
-import { holdBack } from '../decide/hold-back.ts';
-import type { Obstacle, SortedTasks } from '../decide/hold-back.ts';
-import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
-import type { Attempt, PreparedUnit, Provide, Provider } from './provider.ts';
-import { hashToPrepare, hashToStart, TaskTexts } from './task-texts.ts';
+import { mustWithholdUnitFile, StoreUnavailableError } from '@muster/core';
+import type { Revision } from '@muster/core';
+import type { PendingDownload } from '@muster/core/files';
+import { holdBackBlockedTasks } from '../decide/hold-back.ts';
+import type { TaskBlocker, TasksByReadiness } from '../decide/hold-back.ts';
+import { isRunningOrChanging } from '../decide/predicates.ts';
+import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
+import type { PreparationAttempt, PreparationStep, Provider, UnitToPrepare } from './provider.ts';
 
 interface Need {
   readonly provider: Provider;
-  readonly provide: Provide;
+  readonly provide: PreparationStep;
 }
 
-interface Preparation extends Attempt {
+interface Preparation extends PreparationAttempt {
   readonly needs: readonly Need[];
-  /** The `revision` of the task, if a result expires. Else null. */
+  /** The task's revision if a provider's result can expire, otherwise null. */
   readonly validFor: Revision | null;
   /** The task writes the unit file, so the providers prepare `text`. */
   readonly writes: boolean;
   readonly canceled: AbortController;
-  /** `reported`: the applier knows of the failure. When it allows, the next attempt begins. */
+  /** `reported` means that the applier knows of the failure, and will retry after a backoff. */
   state: 'running' | 'ready' | 'failed' | 'reported';
-  download: Download | null;
+  download: PendingDownload | null;
   /** Why this attempt has failed or, while it runs, the one before it. */
   error: Error | null;
 }
 
 /**
- * Has the providers make units ready in the background. The tasks of these units wait for that, so
- * that nothing is stopped for something that cannot be had. Nothing is stored: after a crash the
- * same tasks are planned and prepared again.
+ * Runs the providers in the background to get what units need. Their tasks wait for that, so that
+ * no unit is stopped for a new version that cannot start. Nothing is stored: after a crash the same
+ * tasks are planned and prepared again.
  */
-export class Preparations {
+export class PrerequisiteFetcher {
   readonly #providers: readonly Provider[];
   readonly #onChange: () => void;
   readonly #texts = new TaskTexts();
@@ -43,21 +42,19 @@ export class Preparations {
     this.#onChange = onChange;
   }
 
-  /** Returns whether no unit is being prepared, or has failed in that. */
+  /** Returns whether there are no preparations, not even failed ones. */
   isIdle(): boolean {
     return this.#all.size === 0;
   }
 
-  /** Returns unit → the image or the files that it waits for. */
-  downloads(): ReadonlyMap<string, Download> {
-    return new Map(
-      [...this.#all].flatMap(([unit, { download }]) =>
-        download === null ? [] : [[unit, download]],
-      ),
-    );
+  /** Returns the image or the files that each unit is downloading. */
+  downloads(): ReadonlyMap<string, PendingDownload> {
+    const downloads = new Map<string, PendingDownload>();
+    for (const [unit, { download }] of this.#all) if (download) downloads.set(unit, download);
+    return downloads;
   }
 
-  /** Lets failed units that need this provider be prepared anew. Returns whether there were any. */
+  /** Lets failed preparations that use this provider be retried. Returns whether any existed. */
   forgetFailures(provider: Provider): boolean {
     const failed = [...this.#all].filter(
       ([, { needs, state }]) =>
@@ -69,17 +66,17 @@ export class Preparations {
     return failed.length > 0;
   }
 
-  /** Begins what the tasks need, and returns those that can be carried out, with their texts. */
+  /** Starts the preparations that tasks need, and sorts the tasks. Ready ones get their text. */
   async sort(
     tasks: readonly UnitTask[],
     allInputs: readonly UnitInput[],
-    reader: Pick<AgentRegistry, 'unitFiles'>,
-  ): Promise<SortedTasks> {
+    reader: UnitFileReader,
+  ): Promise<TasksByReadiness> {
     const outage = await this.#texts.read(tasks, reader);
     if (tasks.length + this.#all.size === 0) return { ready: [], waiting: [], failed: [] };
     const inputs = new Map(allInputs.map((input) => [input.unit, input]));
     this.#forgetNeedless(tasks, inputs);
-    const obstacles = new Map<string, Obstacle>();
+    const blockers = new Map<string, TaskBlocker>();
     const texts = this.#texts.known;
     const completed = tasks.map((task) => {
       const { unit, write } = task;
@@ -88,39 +85,34 @@ export class Preparations {
       const hasCredentials = task.checkpoint?.credentialRevision !== undefined;
       const needsText = write !== null || task.job === 'restart' || (hash !== '' && hasCredentials);
       if (text === undefined && needsText && outage !== null) {
-        obstacles.set(unit, { error: outage, isNew: true });
+        blockers.set(unit, { error: outage, isNew: true });
         return task;
       }
-      const isRunning = isUp(inputs.get(unit)?.loaded ?? null);
+      const isRunning = isRunningOrChanging(inputs.get(unit)?.loaded ?? null);
       const assignment = inputs.get(unit)?.assignment ?? null;
       const needs = this.#needsOf(task, text, { isRunning, assignment });
       if (text === undefined && needs.length === 0) return task;
       const fileless =
-        assignment !== null && getsNoFile(assignment)
+        assignment !== null && mustWithholdUnitFile(assignment)
           ? { ...task, write: null, reload: false }
           : null;
       if (needs.length === 0) return fileless ?? { text: text ?? '', ...task };
-      const preparation = this.#attemptFor(
-        task,
-        { hash: hashToStart(task) ?? '', text: text ?? '' },
-        needs,
-      );
+      const preparation = this.#attemptFor(task, text ?? '', needs);
       const { state, error } = preparation;
       if (state === 'ready') return fileless ?? withProvided(task, preparation, isRunning);
-      obstacles.set(unit, { error, isNew: state === 'failed' });
+      blockers.set(unit, { error, isNew: state === 'failed' });
       if (state === 'failed') preparation.state = 'reported';
       return task;
     });
-    // A unit has no task during the delay after a failure, but other units may need it.
+    // A unit has no task during its backoff, but must still block the units that depend on it.
     for (const [unit, { state, error }] of this.#all) {
-      if (state === 'reported' && !obstacles.has(unit))
-        obstacles.set(unit, { error, isNew: false });
+      if (state === 'reported' && !blockers.has(unit)) blockers.set(unit, { error, isNew: false });
     }
-    return holdBack(completed, obstacles, inputs, texts);
+    return holdBackBlockedTasks(completed, blockers, inputs, texts);
   }
 
-  /** @param text - undefined: it was not read, as for healing, or etcd does not have it */
-  #needsOf(task: UnitTask, text: string | undefined, how: Omit<PreparedUnit, 'text'>): Need[] {
+  /** Asks the providers what a task needs. `text` is undefined for healing, or if etcd lacks it. */
+  #needsOf(task: UnitTask, text: string | undefined, how: Omit<UnitToPrepare, 'text'>): Need[] {
     const startsWritten = task.write === null && hashToStart(task) !== null;
     return this.#providers.flatMap((provider) => {
       const provide =
@@ -131,7 +123,7 @@ export class Preparations {
     });
   }
 
-  /** A pull goes on while its unit has no task for a time, as when the lease is lost. */
+  /** Cancels obsolete preparations. A pull continues if its unit only briefly has no task. */
   #forgetNeedless(tasks: readonly UnitTask[], inputs: ReadonlyMap<string, UnitInput>): void {
     const byUnit = new Map(tasks.map((task) => [task.unit, task]));
     for (const [unit, { hash, state, canceled, download }] of this.#all) {
@@ -148,11 +140,8 @@ export class Preparations {
     }
   }
 
-  #attemptFor(
-    { unit, write, revision }: UnitTask,
-    file: Pick<Attempt, 'hash' | 'text'>,
-    needs: readonly Need[],
-  ): Preparation {
+  #attemptFor(task: UnitTask, text: string, needs: readonly Need[]): Preparation {
+    const { unit, write, revision } = task;
     const known = this.#all.get(unit);
     const validFor = needs.some(({ provider }) => provider.expires) ? revision : null;
     const isCurrent = known?.validFor === validFor;
@@ -176,7 +165,8 @@ export class Preparations {
       state: 'running',
       download: null,
       error: known?.error ?? null,
-      ...file,
+      hash: hashToStart(task) ?? '',
+      text,
     };
     provideAll(attempt).then(
       () => update({ state: 'ready', download: null, error: null }),
@@ -191,7 +181,7 @@ export class Preparations {
 }
 
 async function provideAll(attempt: Preparation): Promise<void> {
-  // A pull may take so long that there are newer credentials after it.
+  // Repeat the steps that can expire: credentials may have changed during a long image pull.
   const again = attempt.needs.slice(0, -1).filter(({ provider }) => provider.expires);
   for (const { provide } of [...attempt.needs, ...again])
     if (!attempt.signal.aborted) await provide(attempt);
@@ -199,10 +189,41 @@ async function provideAll(attempt: Preparation): Promise<void> {
 
 function withProvided(
   task: UnitTask,
-  { text, providedRevision }: Attempt,
+  { text, providedRevision }: PreparationAttempt,
   isRunning: boolean,
 ): UnitTask {
   const starts = task.job === 'restart' || (task.job === 'start' && !isRunning);
   if (!starts || task.checkpoint === null || providedRevision === 0) return { ...task, text };
   return { ...task, text, checkpoint: { ...task.checkpoint, providedRevision } };
+}
+
+/** Returns the hash of the file that the task writes or starts. Healing starts are exempt. */
+function hashToPrepare({ write, job, checkpoint, isHealing }: UnitTask): string | null {
+  const starts = (job === 'start' || job === 'restart') && !isHealing;
+  return write ?? (starts ? (checkpoint?.hash ?? null) : null);
+}
+
+/** Like `hashToPrepare`, but also for healing. */
+function hashToStart(task: UnitTask): string | null {
+  return hashToPrepare({ ...task, isHealing: false });
+}
+
+/** Caches the unit files of open tasks, so that a waiting task does not read etcd in each pass. */
+class TaskTexts {
+  /** The texts, by hash. */
+  readonly known = new Map<string, string>();
+
+  /** Reads the tasks' files and forgets all others. Returns the error if etcd failed, else null. */
+  async read(tasks: readonly UnitTask[], reader: UnitFileReader): Promise<Error | null> {
+    const wanted = new Set(tasks.flatMap((task) => hashToPrepare(task) ?? []));
+    for (const hash of this.known.keys()) if (!wanted.has(hash)) this.known.delete(hash);
+    const missing = [...wanted].filter((hash) => !this.known.has(hash));
+    if (missing.length === 0) return null;
+    try {
+      for (const [hash, text] of await reader.unitFiles(missing)) this.known.set(hash, text);
+      return null;
+    } catch (cause) {
+      return new StoreUnavailableError('cannot read unit files from etcd', { cause });
+    }
+  }
 }

@@ -1,51 +1,51 @@
-import type { AgentRegistry, Assignment, QuadletSource, Revision, Unsubscribe } from '@muster/core';
-import type { Download } from '@muster/core/files';
-import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
+import type { Assignment, QuadletSource, Revision, Unsubscribe } from '@muster/core';
+import type { PendingDownload } from '@muster/core/files';
+import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
 
 /** Gets one kind of thing that units need before they start. providers.ts lists all of them. */
 export interface Provider {
   /** A quick test of a unit file. If it is false, `need` is not called. */
   mayBeNeeded(text: string): boolean;
-  /** Returns the work that the task has to wait for, or null. Each pass calls it, so it only reads. */
-  need(task: UnitTask, unit: PreparedUnit): Provide | null;
+  /** Returns the work that the task must wait for, or null. It must not have side effects. */
+  need(task: UnitTask, unit: UnitToPrepare): PreparationStep | null;
   /** Like `need`, for a start of the unit file that is on disk, whose stored text was not read. */
-  needForWritten?(task: UnitTask): Provide | null;
-  /** The result gets old. It is provided for each revision of a task, and again after later work. */
+  needForWritten?(task: UnitTask): PreparationStep | null;
+  /** Set if the result can go stale. It is redone for each revision, and after later providers. */
   readonly expires?: true;
-  /** Keeps the results current, and removes those that no unit needs. The agent runs it. */
-  readonly keeper?: {
+  /** A loop, run by the agent, that keeps the results current and removes unused ones. */
+  readonly controller?: {
     run(signal: AbortSignal): Promise<void>;
-    /** @param acceptedAt - as in the `AgentSnapshot` of these units */
+    /** Passes all units of this machine, and `acceptedAt` of their `AgentSnapshot`. */
     setUnits(units: readonly UnitInput[], acceptedAt?: Revision): void;
     /** Takes the place of `setUnits` after a boot without etcd. The machine may have more units. */
-    setOfflineUnits?(units: readonly UnitInput[], files: Pick<AgentRegistry, 'unitFiles'>): void;
+    setOfflineUnits?(units: readonly UnitInput[], files: UnitFileReader): void;
   };
   /** After a call of the listener, units whose preparation has failed are tried again at once. */
   onChange?(listener: () => void): Unsubscribe | undefined;
 }
 
-export interface PreparedUnit {
+export interface UnitToPrepare {
   readonly text: string;
   readonly isRunning: boolean;
   readonly assignment: Assignment | null;
 }
 
-/** It may be repeated, and changes nothing that runs. The message of an error is for the user. */
-export type Provide = (attempt: Attempt) => Promise<void>;
+/** A preparation step. It must be repeatable and not touch running units. Users see its errors. */
+export type PreparationStep = (attempt: PreparationAttempt) => Promise<void>;
 
 /** One attempt to make a unit ready. The providers work on it one after the other. */
-export interface Attempt {
+export interface PreparationAttempt {
   readonly hash: string;
   /** Aborts when the unit no longer needs the result. */
   readonly signal: AbortSignal;
   /** Publishes the download that the unit waits for. */
-  readonly progress: (download: Download) => void;
+  readonly progress: (download: PendingDownload) => void;
   /** The unit file to write. It begins as the stored one. */
   text: string;
-  /** As in `QuadletSource`. */
+  /** The container image that the unit brings along in a tree, if any. */
   storedImage: Required<QuadletSource>['storedImage'];
-  /** The output of a generator. Later attempts for the same file get it too. */
+  /** The service that podman has generated. Retries for the same file reuse it. */
   generated: string | null;
-  /** As in `UnitCheckpoint`. */
+  /** The `credentialRevision` that the installed credentials satisfy, or 0 if it is not known. */
   providedRevision: Revision;
 }

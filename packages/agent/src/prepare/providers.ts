@@ -1,32 +1,32 @@
-import type { Clock, Containers } from '@muster/core';
-import type { CredentialKeeper } from '../credentials/credential-keeper.ts';
+import type { Clock, ContainerRuntime } from '@muster/core';
+import type { CredentialController } from '../credentials/credential-controller.ts';
 import { confinementProvider } from './confinement.ts';
-import type { HostClash } from './confinement.ts';
+import type { HostConflictCheck } from './confinement.ts';
 import { credentialProvider } from './credentials.ts';
 import { fileProvider } from './files.ts';
-import type { FileOptions } from './placed-unit.ts';
 import { imageProvider } from './images.ts';
+import type { UnitFilesOptions } from './placed-unit.ts';
 import type { Provider } from './provider.ts';
 import { proxyProvider } from './proxy.ts';
 import type { LocalProxy, ProxyOptions } from './proxy.ts';
-import { stampProvider } from './stamps.ts';
-import type { StampOptions } from './stamps.ts';
+import { timerStampProvider } from './stamps.ts';
+import type { TimerStampOptions } from './stamps.ts';
 
-export interface ProviderOptions extends FileOptions {
+export interface ProviderOptions extends UnitFilesOptions {
   readonly clock: Clock;
-  /** Absent: only the text of a confined unit is checked. */
-  readonly hostClash?: HostClash | undefined;
-  /** Absent: the agent must not get units of Quadlet files. */
-  readonly containers?: Containers | undefined;
-  /** Absent: credentials are left to systemd. */
-  readonly credentials?: CredentialKeeper | undefined;
-  /** Absent: the agent must not get a unit with `Proxy=`. */
+  /** Checks a confined unit against the host. Without it, only the unit's text is checked. */
+  readonly hostClash?: HostConflictCheck | undefined;
+  /** Required if the agent can be assigned units from Quadlet files. */
+  readonly containers?: ContainerRuntime | undefined;
+  /** Without this, finding credentials is left to systemd. */
+  readonly credentials?: CredentialController | undefined;
+  /** Required if the agent can be assigned a unit with `Proxy=`. */
   readonly proxy?: LocalProxy | undefined;
 }
 
 /** Lists the providers in the order in which they work. A pull may need a credential, or files. */
-export function providersOf(
-  options: ProviderOptions & ProxyOptions & StampOptions,
+export function createProviders(
+  options: ProviderOptions & ProxyOptions & TimerStampOptions,
 ): readonly Provider[] {
   const { credentials, containers } = options;
   return [
@@ -35,6 +35,6 @@ export function providersOf(
     fileProvider(options),
     options.proxy && proxyProvider(options.proxy, options),
     containers && imageProvider(containers),
-    stampProvider(options),
+    timerStampProvider(options),
   ].filter((provider) => provider !== undefined);
 }

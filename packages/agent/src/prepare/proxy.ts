@@ -1,14 +1,14 @@
-import { factsOf } from '@muster/core';
+import { unitFactsOf } from '@muster/core';
 import type { AgentRegistry, Log } from '@muster/core';
-import { isUp } from '../decide/is-up.ts';
-import type { UnitInput } from '../decide/unit-task.ts';
+import { isRunningOrChanging } from '../decide/predicates.ts';
+import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 import type { Provider } from './provider.ts';
 
-/** How the unit with `Proxy=` stands on this machine. */
-export interface ProxyUnit {
+/** The state of this machine's unit with `Proxy=`. */
+export interface LocalProxyUnitState {
   readonly isLaunched: boolean;
   readonly hasProcesses: boolean;
-  /** It is about to be stopped, so load balancers have to turn away. */
+  /** Whether the proxy is draining, so that load balancers have to stop using it. */
   readonly isLeaving: boolean;
 }
 
@@ -17,8 +17,8 @@ export interface LocalProxy {
   run(signal: AbortSignal): Promise<void>;
   /** Returns whether the machine has a proxy, or files of one. */
   isPresent(): Promise<boolean>;
-  /** @param unit - null: the machine no longer has it */
-  setUnit(unit: ProxyUnit | null): void;
+  /** Passes the state of the proxy's unit, or null if the machine no longer has one. */
+  setUnit(unit: LocalProxyUnitState | null): void;
   /** Resolves when the proxy can start. The message of an error is for the user. */
   provide(start: { readonly isOffline: boolean }, signal: AbortSignal): Promise<void>;
 }
@@ -29,11 +29,11 @@ export interface ProxyOptions {
   readonly log: Log;
 }
 
-/** Has the proxy's files written before it starts, and tells their keeper how its unit stands. */
+/** Has the proxy's files written before it starts, and tells `proxy` the state of its unit. */
 export function proxyProvider(proxy: LocalProxy, options: ProxyOptions): Provider {
   const finder = new UnitFinder(proxy, options);
   return {
-    keeper: {
+    controller: {
       run: (signal) => proxy.run(signal),
       setUnits: (units) => finder.setUnits(units, null),
       setOfflineUnits: (units, files) => finder.setUnits(units, files),
@@ -51,22 +51,22 @@ function mayBeProxy(text: string): boolean {
 }
 
 function isProxy(unit: string, text: string): boolean {
-  return mayBeProxy(text) && factsOf(unit, text).routing.proxy !== undefined;
+  return mayBeProxy(text) && unitFactsOf(unit, text).routing.proxy !== undefined;
 }
 
 function hashesOf({ assignment, checkpoint }: UnitInput): string[] {
   return [assignment?.hash ?? '', checkpoint?.hash ?? ''].filter((hash) => hash !== '');
 }
 
-/** Finds the proxy among the units. On a machine without a proxy it looks at none. */
+/** Finds the proxy among this machine's units. On a machine without a proxy it reads no files. */
 class UnitFinder {
   readonly #proxy: LocalProxy;
   readonly #options: ProxyOptions;
-  /** By the hash of a unit file. */
+  /** Whether a unit file has `Proxy=`, by its hash. */
   readonly #isProxy = new Map<string, boolean>();
   #units: readonly UnitInput[] | null = null;
-  /** null: the units are from etcd. */
-  #offlineFiles: Pick<AgentRegistry, 'unitFiles'> | null = null;
+  /** Reads the cached files after a boot without etcd. Null if the units come from etcd. */
+  #offlineFiles: UnitFileReader | null = null;
   #isReading = false;
 
   constructor(proxy: LocalProxy, options: ProxyOptions) {
@@ -74,18 +74,15 @@ class UnitFinder {
     this.#options = options;
   }
 
-  /** false: the agent has not read its assignments from etcd yet. */
+  /** Whether the agent has read its assignments from etcd. */
   get hasUnits(): boolean {
     return this.#units !== null && this.#offlineFiles === null;
   }
 
-  setUnits(
-    units: readonly UnitInput[],
-    offlineFiles: Pick<AgentRegistry, 'unitFiles'> | null,
-  ): void {
+  setUnits(units: readonly UnitInput[], offlineFiles: UnitFileReader | null): void {
     this.#offlineFiles = offlineFiles;
     this.#units = units;
-    // The agent's next full pass tries again.
+    // A failure is only logged, because the agent's next full pass calls this again.
     this.#update().catch((err: unknown) =>
       this.#options.log.debug({ err }, 'cannot tell which unit is the proxy'),
     );
@@ -128,7 +125,7 @@ class UnitFinder {
     if (found.length > 0) {
       return this.#proxy.setUnit({
         isLaunched: found.some(({ assignment }) => assignment?.desiredState === 'launched'),
-        hasProcesses: found.some(({ loaded }) => isUp(loaded)),
+        hasProcesses: found.some(({ loaded }) => isRunningOrChanging(loaded)),
         isLeaving: found.some(({ checkpoint }) => checkpoint?.leavesUntil !== undefined),
       });
     }

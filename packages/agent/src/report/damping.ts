@@ -1,6 +1,6 @@
 import { drainingSubState, isServing } from '@muster/core';
 import type { StateReport } from '@muster/core';
-import { sameDownload } from '../decide/states.ts';
+import { isSameDownload } from '../decide/states.ts';
 
 /** The state of a unit that etcd has, and how many more writes the unit may cause. */
 export interface PublishedState {
@@ -12,7 +12,7 @@ export interface PublishedState {
 interface Credit {
   readonly short: number;
   readonly long: number;
-  /** Boot-clock ms at which they were counted. */
+  /** When the tokens were counted, in ms on the boot clock. */
   readonly at: number;
 }
 
@@ -29,11 +29,11 @@ const lastingMs = 60_000;
 /**
  * Limits how often the state of one unit is written to etcd, with two token buckets. Reports that a
  * user may wait for are exempt from the long-term limit.
- * @param published - the state in etcd; undefined: none
- * @param unchangedSince - boot-clock ms since when the report is the same
- * @returns what to remember after the write; null: the write has to wait
+ * @param published - the state in etcd, if there is one
+ * @param unchangedSince - when the report last changed, in ms on the boot clock
+ * @returns what to remember after the write, or null if the write has to wait
  */
-export function allowPublish(
+export function rateLimitStateWrite(
   published: PublishedState | undefined,
   report: StateReport,
   { now, unchangedSince }: { readonly now: number; readonly unchangedSince: number },
@@ -42,41 +42,34 @@ export function allowPublish(
   const isExempt = published === undefined || isAwaited(published.report, report);
   const isWithinLongLimit = isExempt || longCredit >= 1 || now - unchangedSince >= lastingMs;
   if ((shortCredit < 1 && !endsPass(published?.report, report)) || !isWithinLongLimit) return null;
-  return {
-    report,
-    credit: {
-      short: shortCredit - 1,
-      long: isExempt ? longCredit : Math.max(0, longCredit - 1),
-      at: now,
-    },
-  };
+  const longLeft = isExempt ? longCredit : Math.max(0, longCredit - 1);
+  return { report, credit: { short: shortCredit - 1, long: longLeft, at: now } };
 }
 
 /**
- * Clients would go on using a copy whose pass no longer holds, so this write may overdraw the short
- * limit. The next pass has to wait for that.
+ * Returns whether a checked copy has stopped serving. Clients must learn that at once, so this
+ * write may overdraw the short-term bucket. The next healthy report then waits longer.
  */
 function endsPass(published: StateReport | undefined, report: StateReport): boolean {
   return published?.check !== undefined && isServing(published) && !isServing(report);
 }
 
-function creditAt(published: PublishedState | undefined, now: number): Credit {
-  if (published === undefined) return { short: short.max, long: long.max, at: now };
+function creditAt(published: PublishedState | undefined, now: number): Omit<Credit, 'at'> {
+  if (published === undefined) return { short: short.max, long: long.max };
   const { credit, report } = published;
   const passed = now - credit.at;
   const longRegainMs = report.flapping === undefined ? long.regainMs : long.flappingRegainMs;
   return {
     short: Math.min(short.max, credit.short + passed / short.regainMs),
     long: Math.min(long.max, credit.long + passed / longRegainMs),
-    at: now,
   };
 }
 
 /**
- * Returns whether a user may wait for this report: it answers a request, brings a failure or a
- * problem, or says that the unit begins or ends flapping or waiting for its clients. The verdicts
- * of a check and crashes are awaited too: a check limits its own changes, and a unit that crashes
- * often is flapping. So is the stamp of a timer, without which the next machine would repeat a run.
+ * Returns whether a user may wait for this report: it acknowledges a request, brings a failure or a
+ * problem, or starts or ends flapping or draining. Check results and crashes count too, since a
+ * check limits its own changes and frequent crashes are flapping. So does a timer's last trigger,
+ * without which the next machine would repeat a run.
  */
 function isAwaited(published: StateReport, report: StateReport): boolean {
   return (
@@ -86,7 +79,7 @@ function isAwaited(published: StateReport, report: StateReport): boolean {
     published.timer?.stamp !== report.timer?.stamp ||
     published.kept?.acceptedAt !== report.kept?.acceptedAt ||
     (published.subState === drainingSubState) !== (report.subState === drainingSubState) ||
-    !sameDownload(published, report) ||
+    !isSameDownload(published, report) ||
     published.problem !== report.problem ||
     (published.flapping === undefined) !== (report.flapping === undefined) ||
     (report.activeState === 'failed' && published.activeState !== 'failed') ||

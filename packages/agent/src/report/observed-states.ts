@@ -1,114 +1,115 @@
 import { isActive, sameTimer, waitsForRestart } from '@muster/core';
-import type { Clock, Log, StateReport, Systemd, UnitRun } from '@muster/core';
-import type { Download } from '@muster/core/files';
+import type { Clock, Log, StateReport, Systemd, UnitInvocation } from '@muster/core';
+import type { PendingDownload } from '@muster/core/files';
 import type { AwaitedJob } from '../act/applier.ts';
-import type { Health, HealthEvents, UnitHealth } from '../checks/unit-health.ts';
-import { flapping, isCounterDue, noFlaps, recordCounter, recordRestarts } from './flaps.ts';
-import type { Flaps } from './flaps.ts';
-import { TimerStates } from './timer-states.ts';
+import type { HealthMonitorInput, UnitHealthMonitor } from '../checks/unit-health.ts';
+import { deriveUnitState, isSameHealth, isSameReport } from '../decide/states.ts';
+import type { AssignmentProblem, HealthStateFields } from '../decide/states.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
-import { deriveState, sameHealth, sameReport } from '../decide/states.ts';
-import type { Problem } from '../decide/states.ts';
+import {
+  emptyRestartHistory,
+  flappingRestartCount,
+  recordRestartCounter,
+  recordRestarts,
+  shouldReadRestartCounter,
+} from './flaps.ts';
+import type { RestartHistory } from './flaps.ts';
+import { TimerStates } from './timer-states.ts';
 
 /** The events since the last pass that are not in the inputs. */
-export interface PassEvents extends HealthEvents {
-  /** Units that the agent started again without a request. */
+export interface PassEvents extends HealthMonitorInput {
+  /** The units that the agent started again because it found them down. */
   readonly healed: ReadonlySet<string>;
-  /** The pass has new assignments. Restarts of active units are looked for in a later pass. */
+  /** Whether the pass has new assignments. The search for restarted services is then postponed. */
   readonly isBusy: boolean;
   /** The inputs are only some of the units. The states of the others stay as they are. */
   readonly isPartial: boolean;
-  readonly problems: ReadonlyMap<string, Problem>;
-  /** unit → the image or the files that it waits for */
-  readonly downloads: ReadonlyMap<string, Download>;
-  /** Units whose checkpoint could not be written, and why. */
-  readonly unwritten: ReadonlyMap<string, string>;
+  readonly problems: ReadonlyMap<string, AssignmentProblem>;
+  /** The image or the files that each unit is downloading. */
+  readonly downloads: ReadonlyMap<string, PendingDownload>;
   readonly awaited: ReadonlyMap<string, AwaitedJob>;
   /** Units whose assignment cannot be parsed. Their published states stay as they are. */
   readonly unreadable: ReadonlySet<string>;
 }
 
-export interface Observed {
+export interface ObservedUnitState {
   readonly report: StateReport;
-  /** Boot-clock ms since when the report is the same. */
+  /** When the report last changed, in ms on the boot clock. */
   readonly unchangedSince: number;
   /** The input that the report was derived from. */
   readonly input: UnitInput;
-  /** No job, problem, pull or restart had a part in the report. */
+  /** Whether no job, problem, download or restart affected the report, so that it can be reused. */
   readonly isPlain: boolean;
 }
 
-/** Even a busy agent looks this often for services that systemd has restarted. */
+interface Options {
+  readonly systemd: Systemd;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly bootId: string;
+}
+
+/** How often the agent checks for services that systemd has restarted, while jobs are running. */
 const lookEveryMs = 500;
 
-/**
- * The present states of this machine's units. `Publisher` decides when they are written to etcd.
- */
+/** The current states of this machine's units. `Publisher` decides when to write them to etcd. */
 export class ObservedStates {
-  readonly #systemd: Systemd;
-  readonly #clock: Clock;
-  readonly #log: Log;
-  readonly #bootId: string;
-  readonly #flaps = new Map<string, Flaps>();
-  readonly #health: UnitHealth;
+  readonly #options: Options;
+  readonly #flaps = new Map<string, RestartHistory>();
+  readonly #health: UnitHealthMonitor;
   readonly #timers: TimerStates;
-  #states = new Map<string, Observed>();
+  #states = new Map<string, ObservedUnitState>();
   #lookedAt = -Infinity;
 
-  constructor(
-    options: { systemd: Systemd; clock: Clock; log: Log; bootId: string },
-    health: UnitHealth,
-  ) {
+  constructor(options: Options, health: UnitHealthMonitor) {
     this.#health = health;
     this.#timers = new TimerStates(options);
-    this.#systemd = options.systemd;
-    this.#clock = options.clock;
-    this.#log = options.log;
-    this.#bootId = options.bootId;
+    this.#options = options;
   }
 
-  get states(): ReadonlyMap<string, Observed> {
+  get states(): ReadonlyMap<string, ObservedUnitState> {
     return this.#states;
   }
 
-  /** Returns the units that are flapping. */
-  flapping(): readonly string[] {
-    return [...this.#states.values()]
-      .filter(({ report }) => report.flapping !== undefined)
-      .map(({ report }) => report.unit);
+  unitsWhere(matches: (report: StateReport) => boolean): string[] {
+    const units: string[] = [];
+    for (const [unit, { report }] of this.#states) if (matches(report)) units.push(unit);
+    return units;
   }
 
-  /** Returns the number of units that fail their check. */
-  unhealthy(): number {
-    const states = [...this.#states.values()];
-    return states.filter(({ report }) => report.check?.status === 'failing').length;
+  flapping(): readonly string[] {
+    return this.unitsWhere((report) => report.flapping !== undefined);
+  }
+
+  countByActiveState(): ReadonlyMap<string, number> {
+    const counts = new Map<string, number>();
+    for (const { report } of this.#states.values())
+      counts.set(report.activeState, (counts.get(report.activeState) ?? 0) + 1);
+    return counts;
   }
 
   /** Updates the states. If a call to systemd fails, all of them stay as they were. */
   async update(inputs: readonly UnitInput[], events: PassEvents): Promise<void> {
-    const now = this.#clock.monotonic();
+    const now = this.#options.clock.monotonic();
     this.#forgetReplaced(inputs, events);
     await this.#health.readFiles(inputs, events);
     const runs = await this.#runs(inputs, events);
     await this.#timers.update(inputs, events.ended);
-    const healths = new Map<string, Health>();
+    const healths = new Map<string, HealthStateFields>();
     const problems = new Map(events.problems);
     for (const input of inputs) {
       const { unit } = input;
       if (!unit.endsWith('.service') || (input.checkpoint === null && input.loaded === null))
         continue;
-      healths.set(unit, await this.#health.look(input, runs.get(unit) ?? null, events));
+      healths.set(unit, await this.#health.observe(input, runs.get(unit) ?? null, events));
       const lost = problems.has(unit) ? null : await this.#health.lostFiles(input, events);
       if (lost !== null) problems.set(unit, lost);
     }
-    await this.#countRestarts(inputs, { runs, events, now });
-    const { awaited, unwritten } = events;
-    const eventful = new Set(
-      [awaited, problems, unwritten, events.downloads, this.#flaps].flatMap((map) => [
-        ...map.keys(),
-      ]),
-    );
-    const states = events.isPartial ? this.#states : new Map<string, Observed>();
+    await this.#countRestarts(inputs, runs, events, now);
+    const { unwritten } = events.checkpoints;
+    const eventsByUnit = [events.awaited, problems, unwritten, events.downloads, this.#flaps];
+    const eventful = new Set(eventsByUnit.flatMap((map) => [...map.keys()]));
+    const states = events.isPartial ? this.#states : new Map<string, ObservedUnitState>();
     for (const input of inputs) {
       const { unit, checkpoint } = input;
       const before = this.#states.get(unit) ?? null;
@@ -118,7 +119,7 @@ export class ObservedStates {
       const isUnchanged =
         before?.input === input &&
         !runs.has(unit) &&
-        sameHealth(before.report, health) &&
+        isSameHealth(before.report, health) &&
         sameTimer(before.report.timer, timer);
       if (isPlain && isUnchanged && before.isPlain) {
         states.set(unit, before);
@@ -129,27 +130,23 @@ export class ObservedStates {
       const isNew = checkpoint === null && before === null && !events.problems.has(unit);
       const download = events.downloads.get(unit);
       if (isNew && download === undefined && input.assignment?.role !== 'released') continue;
-      const derived = deriveState(input, {
-        bootId: this.#bootId,
-        now: this.#clock.now(),
+      const derived = deriveUnitState(input, {
+        bootId: this.#options.bootId,
+        now: this.#options.clock.now(),
         run: runs.get(unit) ?? null,
         problem: problems.get(unit) ?? null,
         download,
-        unwritten: events.unwritten.get(unit) ?? null,
+        unwritten: unwritten.get(unit) ?? null,
         // A job that an earlier musterd has requested may still be queued.
         awaitsJob:
           events.awaited.has(unit) || (checkpoint?.jobResult === null && input.loaded?.job != null),
-        flapping: flapping(this.#flaps.get(unit), now),
+        flapping: flappingRestartCount(this.#flaps.get(unit), now),
         previous: before?.report ?? null,
       });
       const report = Object.assign(derived, health, timer && { timer });
-      const isSame = before !== null && sameReport(before.report, report);
-      states.set(unit, {
-        report,
-        unchangedSince: isSame ? before.unchangedSince : now,
-        input,
-        isPlain,
-      });
+      const isSame = before !== null && isSameReport(before.report, report);
+      const unchangedSince = isSame ? before.unchangedSince : now;
+      states.set(unit, { report, unchangedSince, input, isPlain });
       this.#logFlapping(before?.report ?? null, report);
     }
     for (const unit of this.#states.keys()) {
@@ -161,7 +158,7 @@ export class ObservedStates {
     for (const unit of this.#flaps.keys()) if (!states.has(unit)) this.#flaps.delete(unit);
   }
 
-  /** A unit that was restarted with a new file or credential is not blamed for earlier restarts. */
+  /** Resets the flapping history of units that were restarted with a new file or credential. */
   #forgetReplaced(inputs: readonly UnitInput[], { awaited, ended }: PassEvents): void {
     for (const { unit, checkpoint } of inputs) {
       const hasJob = awaited.has(unit) || ended.has(unit);
@@ -177,8 +174,8 @@ export class ObservedStates {
   async #runs(
     inputs: readonly UnitInput[],
     { ended, awaited, isBusy, isPartial }: PassEvents,
-  ): Promise<ReadonlyMap<string, UnitRun>> {
-    const now = this.#clock.monotonic();
+  ): Promise<ReadonlyMap<string, UnitInvocation>> {
+    const now = this.#options.clock.monotonic();
     const isQuiet = ended.size === 0 && awaited.size === 0;
     const looksAtAll = !isBusy && (isQuiet || now - this.#lookedAt >= lookEveryMs);
     if (looksAtAll && !isPartial) this.#lookedAt = now;
@@ -186,7 +183,7 @@ export class ObservedStates {
       const { unit, loaded } = input;
       if (loaded === null) return false;
       const isWaiting = waitsForRestart(loaded.subState);
-      if (isWaiting && isCounterDue(this.#flaps.get(unit), now)) return true;
+      if (isWaiting && shouldReadRestartCounter(this.#flaps.get(unit), now)) return true;
       if (loaded.activeState === 'activating') return false;
       if (isActive(loaded) && this.#health.hasCheck(input)) return true;
       const previous = this.#states.get(unit)?.report;
@@ -198,34 +195,37 @@ export class ObservedStates {
       return looksAtAll && loaded.activeState === 'active' && unit.endsWith('.service');
     });
     if (changed.length === 0) return new Map();
-    return this.#systemd.runs(changed.flatMap(({ loaded }) => loaded ?? []));
+    return this.#options.systemd.runs(changed.flatMap(({ loaded }) => loaded ?? []));
   }
 
   async #countRestarts(
     inputs: readonly UnitInput[],
-    { runs, events, now }: { runs: ReadonlyMap<string, UnitRun>; events: PassEvents; now: number },
+    runs: ReadonlyMap<string, UnitInvocation>,
+    events: PassEvents,
+    now: number,
   ): Promise<void> {
     const candidates = inputs.filter(({ unit, loaded }) => {
       if (loaded === null || !(runs.has(unit) || waitsForRestart(loaded.subState))) return false;
       if (!unit.endsWith('.service') || events.ended.has(unit)) return false;
-      if (!isCounterDue(this.#flaps.get(unit), now)) return false;
+      if (!shouldReadRestartCounter(this.#flaps.get(unit), now)) return false;
       if (waitsForRestart(loaded.subState)) return true;
       const previousId = this.#states.get(unit)?.report.invocationId ?? null;
       const presentId = runs.get(unit)?.invocationId ?? null;
       return previousId !== null && presentId !== null && previousId !== presentId;
     });
     const names = candidates.map(({ unit }) => unit);
-    const counts = names.length === 0 ? new Map() : await this.#systemd.restarts(names);
+    const counts = names.length === 0 ? new Map() : await this.#options.systemd.restarts(names);
+    const historyOf = (unit: string) => this.#flaps.get(unit) ?? emptyRestartHistory;
     for (const [unit, counted] of counts) {
-      this.#flaps.set(unit, recordCounter(this.#flaps.get(unit) ?? noFlaps, counted, now));
+      this.#flaps.set(unit, recordRestartCounter(historyOf(unit), counted, now));
     }
     for (const unit of events.healed) {
-      this.#flaps.set(unit, recordRestarts(this.#flaps.get(unit) ?? noFlaps, 1, now));
+      this.#flaps.set(unit, recordRestarts(historyOf(unit), 1, now));
     }
   }
 
   #logFlapping(before: StateReport | null, { unit, flapping: restarts }: StateReport): void {
     if (restarts === undefined || before?.flapping !== undefined) return;
-    this.#log.warn({ unit, restarts }, 'a unit is flapping');
+    this.#options.log.warn({ unit, restarts }, 'a unit is flapping');
   }
 }

@@ -1,27 +1,24 @@
-import { drainingSubState, isActive, isServing } from '@muster/core';
-import type { AgentRegistry, Clock, Log, StateReport, Systemd } from '@muster/core';
-import type { UnitHealth } from '../checks/unit-health.ts';
-import { allowPublish } from './damping.ts';
-import type { PublishedState } from './damping.ts';
-import { ObservedStates } from './observed-states.ts';
-import type { Observed, PassEvents } from './observed-states.ts';
-import type { OwnAddresses } from '../act/own-addresses.ts';
+import { drainingSubState, isActive, withTimeout } from '@muster/core';
+import type { AgentRegistry, Clock, Log, StateReport } from '@muster/core';
+import type { LocalAddressWatcher } from '../act/own-addresses.ts';
+import type { UnitHealthMonitor } from '../checks/unit-health.ts';
+import { isSameReport } from '../decide/states.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
-import { sameReport } from '../decide/states.ts';
+import { rateLimitStateWrite } from './damping.ts';
+import type { PublishedState } from './damping.ts';
+import type { ObservedStates, ObservedUnitState, PassEvents } from './observed-states.ts';
 
 export interface PublisherOptions {
   readonly registry: AgentRegistry;
-  readonly systemd: Systemd;
   readonly clock: Clock;
   readonly log: Log;
-  readonly bootId: string;
-  readonly addresses?: Pick<OwnAddresses, 'isListed'>;
+  readonly addresses?: Pick<LocalAddressWatcher, 'isListed'>;
 }
 
-/** While a job is younger than this, the unit's state is not published: the job ends soon. */
+/** A unit's state is not published while its job is younger than this, since most jobs end soon. */
 const youngJobMs = 1_000;
 
-/** A stop waits this long at most for etcd to take its announcement. */
+/** How long a stop waits at most for its announcement to be written to etcd. */
 const announceMs = 1_000;
 
 /**
@@ -30,19 +27,19 @@ const announceMs = 1_000;
  */
 export class Publisher {
   readonly #options: PublisherOptions;
-  /** The session in which the states were published. null: all have to be published again. */
+  /** The lease session in which the states were published. Null if all must be published again. */
   #session: string | null = null;
   /** The states in etcd. */
   #published = new Map<string, PublishedState>();
   /** Units with a state in etcd from an earlier musterd. They may have left this machine. */
   #leftover = new Set<string>();
   readonly #observed: ObservedStates;
-  readonly #health: UnitHealth;
+  readonly #health: UnitHealthMonitor;
 
-  constructor(options: PublisherOptions, health: UnitHealth) {
+  constructor(options: PublisherOptions, observed: ObservedStates, health: UnitHealthMonitor) {
     this.#options = options;
     this.#health = health;
-    this.#observed = new ObservedStates(options, health);
+    this.#observed = observed;
   }
 
   /**
@@ -53,7 +50,7 @@ export class Publisher {
     const { registry, clock, log } = this.#options;
     await this.#observed.update(inputs, events);
     const session = registry.session();
-    // A new session begins with all states.
+    // A new session has to begin by publishing all states, which a partial pass cannot do.
     if (session === null || (events.isPartial && session !== this.#session)) return false;
     try {
       if (session !== this.#session) await this.#beginSession(session);
@@ -73,9 +70,9 @@ export class Publisher {
   }
 
   /**
-   * Publishes that listed units are stopping, before systemd is asked to stop them. The leader then
-   * takes them out of their names. Never rejects.
-   * @param cut - the units that still have requests
+   * Publishes that units with a live address are stopping, before systemd is asked to stop them.
+   * The leader then withdraws their addresses. Never rejects.
+   * @param cut - the units whose stop will cut off open requests
    */
   async announceStops(units: readonly string[], cut: ReadonlySet<string>): Promise<void> {
     const { registry, clock, log, addresses } = this.#options;
@@ -99,43 +96,7 @@ export class Publisher {
       this.#session = null;
       log.debug({ err }, 'cannot announce that units stop');
     });
-    const over = new AbortController();
-    await Promise.race([written, clock.sleep(announceMs, over.signal)]);
-    over.abort();
-  }
-
-  activeStates(): ReadonlyMap<string, number> {
-    const counts = new Map<string, number>();
-    for (const { report } of this.#observed.states.values()) {
-      counts.set(report.activeState, (counts.get(report.activeState) ?? 0) + 1);
-    }
-    return counts;
-  }
-
-  unitNames(): readonly string[] {
-    return [...this.#observed.states.keys()];
-  }
-
-  unitsUp(): readonly string[] {
-    return [...this.#observed.states].flatMap(([unit, { report }]) => {
-      return ['inactive', 'failed'].includes(report.activeState) ? [] : [unit];
-    });
-  }
-
-  /** Returns the units that can serve clients, also those that wait for them to leave. */
-  serving(): ReadonlySet<string> {
-    const units = new Set<string>();
-    for (const [unit, { report }] of this.#observed.states) if (isServing(report)) units.add(unit);
-    return units;
-  }
-
-  /** Returns the units that are flapping. */
-  flapping(): readonly string[] {
-    return this.#observed.flapping();
-  }
-
-  unhealthy(): number {
-    return this.#observed.unhealthy();
+    await withTimeout(written, announceMs, clock);
   }
 
   /** Publishes all states again, and removes those of units that have left this machine. */
@@ -159,7 +120,7 @@ export class Publisher {
       const { unchangedSince } = observed;
       const published = this.#published.get(unit);
       const report = this.#reportOf(observed, published?.report);
-      if (published !== undefined && sameReport(published.report, report)) continue;
+      if (published !== undefined && isSameReport(published.report, report)) continue;
       const requestedAt = events.awaited.get(unit)?.since;
       const isYoung = requestedAt !== undefined && now - requestedAt < youngJobMs;
       // An announced stop may wait in systemd's queue, and the unit is active meanwhile.
@@ -170,7 +131,7 @@ export class Publisher {
       const next =
         isYoung || isQueued || this.#health.isUnknown(observed.input)
           ? null
-          : allowPublish(published, report, { now, unchangedSince });
+          : rateLimitStateWrite(published, report, { now, unchangedSince });
       if (next === null) delayed += 1;
       else changes.set(unit, next);
     }
@@ -182,7 +143,7 @@ export class Publisher {
   }
 
   /** A copy that waits for its clients to leave is reported as stopping, although it is active. */
-  #reportOf({ report, input }: Observed, published: StateReport | undefined): StateReport {
+  #reportOf({ report, input }: ObservedUnitState, published: StateReport | undefined): StateReport {
     if (input.checkpoint?.leavesUntil === undefined || !isActive(report)) return report;
     const { check: _check, ...rest } = report;
     const hasBegun = published?.activeState === 'deactivating';

@@ -1,9 +1,14 @@
 import { isIP } from 'node:net';
 import { ConflictError, InvalidInputError } from '@muster/core';
-import type { Holder, Machine, Token } from '@muster/core';
+import type { Identity, Machine, JoinToken } from '@muster/core';
 import type { JoinRequest } from '@muster/protocol';
-import { assertSameRole, certificateLifeMs, rightsOf, tokenId } from '@muster/trust';
-import type { TimedOrigin } from '@muster/trust';
+import {
+  assertOneRolePerName,
+  certificateLifeMs,
+  roleAndProjectOf,
+  shortTokenId,
+} from '@muster/trust';
+import type { RequesterAndTime } from '@muster/trust';
 import { HttpError } from '../http/http-error.ts';
 
 export const maxClockSkewMs = 5 * 60_000;
@@ -12,7 +17,7 @@ export const maxClockSkewMs = 5 * 60_000;
  * Validates a join request, and returns the name for its certificate.
  * @throws {InvalidInputError | HttpError} if it does not match the token, or the clocks differ
  */
-export function validateJoinRequest(token: Token, request: JoinRequest, now: number): string {
+export function validateJoinRequest(token: JoinToken, request: JoinRequest, now: number): string {
   const { machine, time } = request;
   if (token.name !== null) {
     if (machine === undefined) return token.name;
@@ -35,20 +40,20 @@ export function validateJoinRequest(token: Token, request: JoinRequest, now: num
 
 interface JoinFacts {
   readonly name: string;
-  readonly token: Token;
+  readonly token: JoinToken;
   readonly machine: JoinRequest['machine'];
   readonly keyHash: string;
-  readonly before: Holder | null;
+  readonly before: Identity | null;
   /** The machine that is currently present with this id, if any. */
   readonly present: Machine | null;
-  readonly origin: TimedOrigin;
+  readonly origin: RequesterAndTime;
 }
 
 /**
  * Returns the identity record to store for a join.
  * @throws {ConflictError | HttpError}
  */
-export function decideJoin(facts: JoinFacts): Holder {
+export function decideJoinIdentity(facts: JoinFacts): Identity {
   const { name, token, machine, keyHash, before, origin } = facts;
   const { role } = token;
   // A person may log in from several computers. A machine has one key.
@@ -57,18 +62,18 @@ export function decideJoin(facts: JoinFacts): Holder {
     before.project === token.project &&
     before.revoked === undefined &&
     (machine === undefined || before.keyHash === keyHash);
-  if (machine === undefined) assertSameRole(before, token, origin.at);
+  if (machine === undefined) assertOneRolePerName(before, token, origin.at);
   else if (!isSame) assertIdIsFree(facts);
   return {
     name,
-    ...rightsOf(token),
+    ...roleAndProjectOf(token),
     generation: isSame ? before.generation : nextGeneration(facts),
     keyHash,
     hostname: machine?.hostname ?? null,
     address: role === 'server' ? (machine?.address ?? null) : null,
     expiresAt: origin.at + certificateLifeMs,
     origin,
-    token: tokenId(token.hash),
+    token: shortTokenId(token.hash),
     modRevision: before?.modRevision ?? 0,
   };
 }

@@ -1,31 +1,31 @@
 import { ConflictError, isMachineRole } from '@muster/core';
-import type { Clock, Holder, Token, UnitRegistry } from '@muster/core';
+import type { Clock, Identity, JoinToken, UnitRegistry } from '@muster/core';
 import { RestoreHeldError } from '@muster/core/recovery';
-import type { Credentials, JoinRequest } from '@muster/protocol';
+import type { IssuedCertificates, JoinRequest } from '@muster/protocol';
 import { joinRequest } from '@muster/protocol/schemas/access-schemas';
 import {
   certificateLifeMs,
   etcdUserOf,
-  issue,
+  issueCertificates,
   readAuthorities,
   readSigningRequest,
-  rightsOf,
+  roleAndProjectOf,
   sha256,
-  tokenId,
+  shortTokenId,
 } from '@muster/trust';
-import type { TimedOrigin } from '@muster/trust';
+import type { RequesterAndTime } from '@muster/trust';
 import { addAuditFields } from '../http/audit.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { readJson } from '../http/request-body.ts';
-import { checkBody } from '../v1/check-body.ts';
-import { serverUrls } from './cluster-access.ts';
-import type { ClusterAccess } from './cluster-access.ts';
-import { decideJoin, maxClockSkewMs, validateJoinRequest } from './decide-join.ts';
+import { validateBody } from '../v1/check-body.ts';
+import { serverApiUrls } from './cluster-access.ts';
+import type { ClusterAuthServices } from './cluster-access.ts';
+import { decideJoinIdentity, maxClockSkewMs, validateJoinRequest } from './decide-join.ts';
 import { revokeEtcdAccess, updateIdentityRecord } from './revoke.ts';
 
 interface JoinContext {
-  readonly access: ClusterAccess;
+  readonly access: ClusterAuthServices;
   readonly units: UnitRegistry;
   readonly limits: JoinRateLimiter;
   readonly clock: Clock;
@@ -41,26 +41,26 @@ const bodyMs = 10_000;
 export async function handleJoin(
   exchange: HttpExchange,
   context: JoinContext,
-): Promise<Credentials> {
+): Promise<IssuedCertificates> {
   const { access, units, limits, clock } = context;
   const from = exchange.req.socket.remoteAddress ?? 'socket';
   // The body is read first, so that slow clients do not occupy the limited slots for joins.
   const request = await readRequest(exchange);
   return limits.run(from, async () => {
     const token = await findToken(request.secret, from, context);
-    addAuditFields(exchange.req, { token: tokenId(token.hash) });
+    addAuditFields(exchange.req, { token: shortTokenId(token.hash) });
     const name = validateJoinRequest(token, request, clock.now());
     if (token.role === 'server') await assertSupportsHold(request, units);
     const publicKey = await readSigningRequest(request.request);
     const { machine } = request;
     const origin = { by: `${machine?.hostname ?? name}@${from}`, at: clock.now() };
     const facts = { name, token, machine, keyHash: sha256(publicKey), origin };
-    let details: Credentials['details'];
+    let details: IssuedCertificates['details'];
     const holder = await updateIdentityRecord(access.registry, name, async (before) => {
       // Check the token again: a revocation deletes tokens before it writes the record just read.
       await findToken(request.secret, from, context);
       const present = machine === undefined ? null : await units.machine(name);
-      const after = decideJoin({ ...facts, before, present });
+      const after = decideJoinIdentity({ ...facts, before, present });
       const { role, generation } = after;
       if (machine === undefined || !isMachineRole(role)) return after;
       const more = { role, etcdUser: etcdUserOf(after), details: request.details ?? {} };
@@ -81,9 +81,9 @@ export async function handleJoin(
 /** Gives the caller new certificates for the key, the name and the role that it has. */
 export async function handleCertificateRenewal(
   exchange: HttpExchange,
-  access: ClusterAccess,
-  origin: TimedOrigin,
-): Promise<Credentials> {
+  access: ClusterAuthServices,
+  origin: RequesterAndTime,
+): Promise<IssuedCertificates> {
   const { name, role, certificate } = exchange.caller;
   if (certificate === null) {
     throw new ConflictError('there is nothing to renew: this request came without a certificate');
@@ -120,7 +120,7 @@ async function assertSupportsHold({ details }: JoinRequest, units: UnitRegistry)
 async function readRequest(exchange: HttpExchange): Promise<JoinRequest> {
   const timer = setTimeout(() => exchange.req.destroy(), bodyMs);
   try {
-    return checkBody(joinRequest, await readJson(exchange, maxBodyBytes));
+    return validateBody(joinRequest, await readJson(exchange, maxBodyBytes));
   } finally {
     clearTimeout(timer);
   }
@@ -130,7 +130,7 @@ async function findToken(
   secret: string,
   from: string,
   { access, limits, clock }: JoinContext,
-): Promise<Token> {
+): Promise<JoinToken> {
   const token = await access.registry.token(sha256(secret));
   if (token !== null && token.expiresAt > clock.now()) return token;
   limits.assertNotBlocked(from);
@@ -142,13 +142,13 @@ async function findToken(
 
 async function credentialsOf(
   { req }: HttpExchange,
-  access: ClusterAccess,
-  { holder, ...request }: { holder: Holder; publicKey: Buffer; validAt: number },
-): Promise<Credentials> {
-  const servers = serverUrls(await access.registry.holders(), access);
-  const issued = await issue(await readAuthorities(access.registry), holder, request);
-  addAuditFields(req, { issued: { name: holder.name, ...rightsOf(holder) } });
-  return { ...issued, ...rightsOf(holder), servers };
+  access: ClusterAuthServices,
+  { holder, ...request }: { holder: Identity; publicKey: Buffer; validAt: number },
+): Promise<IssuedCertificates> {
+  const servers = serverApiUrls(await access.registry.holders(), access);
+  const issued = await issueCertificates(await readAuthorities(access.registry), holder, request);
+  addAuditFields(req, { issued: { name: holder.name, ...roleAndProjectOf(holder) } });
+  return { ...issued, ...roleAndProjectOf(holder), servers };
 }
 
 const maxAtOnce = 10;

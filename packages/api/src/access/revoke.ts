@@ -1,8 +1,8 @@
 import { ConflictError, isMachineRole } from '@muster/core';
-import type { AccessRegistry, Holder, Origin } from '@muster/core';
+import type { AccessRegistry, Identity, Origin } from '@muster/core';
 import { etcdUserOf } from '@muster/trust';
 import { retryOnConflict } from '../http/retry.ts';
-import type { ClusterAccess, RevocationCause } from './cluster-access.ts';
+import type { ClusterAuthServices, RevocationCause } from './cluster-access.ts';
 
 /**
  * Revokes all certificates of a name, and the tokens with which it could get new ones. After a
@@ -10,10 +10,10 @@ import type { ClusterAccess, RevocationCause } from './cluster-access.ts';
  * @returns null if nobody has had a certificate with this name
  */
 export async function revokeCertificates(
-  access: Pick<ClusterAccess, 'registry' | 'hooks'>,
+  access: Pick<ClusterAuthServices, 'registry' | 'hooks'>,
   name: string,
   { origin, why }: { readonly origin: Origin; readonly why: RevocationCause },
-): Promise<Holder | null> {
+): Promise<Identity | null> {
   const { registry } = access;
   const holder = await updateIdentityRecord(registry, name, async (before) => {
     for (const token of await registry.tokens()) {
@@ -27,8 +27,8 @@ export async function revokeCertificates(
 }
 
 export async function revokeEtcdAccess(
-  holder: Holder,
-  { hooks }: Pick<ClusterAccess, 'hooks'>,
+  holder: Identity,
+  { hooks }: Pick<ClusterAuthServices, 'hooks'>,
   why: RevocationCause,
 ): Promise<void> {
   const { name: id, role, address } = holder;
@@ -43,10 +43,10 @@ const maxAttempts = 20;
  * Updates an identity's record, and retries after a conflict.
  * @param change - returns its argument if there is nothing to write
  */
-export async function updateIdentityRecord<Result extends Holder | null>(
+export async function updateIdentityRecord<Result extends Identity | null>(
   registry: AccessRegistry,
   name: string,
-  change: (before: Holder | null) => Promise<Result>,
+  change: (before: Identity | null) => Promise<Result>,
 ): Promise<Result> {
   const result = await retryOnConflict(async () => {
     const before = await registry.holder(name);

@@ -1,10 +1,16 @@
-import { nextAfterStop, templateOf } from '@muster/core';
-import type { Change, ChangeFailure, ClusterSnapshot, Unit, UnitRegistry } from '@muster/core';
-import type { FailedChangeBody, FailedChangesBody, UnitResultBody } from '@muster/protocol';
-import { viewCatchUpMs } from '../http/retry.ts';
+import { instancesUnblockedByStop, templateOf } from '@muster/core';
+import type {
+  RollingChange,
+  ChangeFailure,
+  ClusterSnapshot,
+  Unit,
+  UnitRegistry,
+} from '@muster/core';
+import type { FailedChangeBody, FailedChangesBody, UnitWriteResultBody } from '@muster/protocol';
+import { viewCatchUpTimeoutMs } from '../http/retry.ts';
 import { getsLastGoodFile, storedFailureOfUnitFile } from './failed-file.ts';
 
-type ChangeNote = Pick<UnitResultBody, 'failedChange' | 'getsGoodFile'>;
+type ChangeNote = Pick<UnitWriteResultBody, 'failedChange' | 'getsGoodFile'>;
 
 /**
  * Returns a note for each unit whose file has failed in a rolling change. It reads the cluster only
@@ -13,7 +19,7 @@ type ChangeNote = Pick<UnitResultBody, 'failedChange' | 'getsGoodFile'>;
  */
 export async function failedChangeNotes(
   registry: UnitRegistry,
-  changes: ReadonlyMap<string, Change>,
+  changes: ReadonlyMap<string, RollingChange>,
   units: readonly Pick<Unit, 'name' | 'hash' | 'rolling' | 'desiredState'>[],
 ): Promise<ReadonlyMap<string, ChangeNote>> {
   const held = units.flatMap((unit) => {
@@ -22,7 +28,7 @@ export async function failedChangeNotes(
   });
   if (held.length === 0) return new Map();
   const latest = Math.max(...[...changes.values()].map(({ modRevision }) => modRevision));
-  const snapshot = await (await registry.cluster()).atLeast(latest, viewCatchUpMs);
+  const snapshot = await (await registry.cluster()).atLeast(latest, viewCatchUpTimeoutMs);
   const bodies = new Map<ChangeFailure, FailedChangeBody>();
   return new Map(
     held.map(({ unit, failure }) => {
@@ -44,7 +50,7 @@ export function renderFailedChanges(snapshot: ClusterSnapshot): FailedChangesBod
   return { revision: snapshot.revision, changes };
 }
 
-/** @param name - the template or unit under which the `Change` is stored */
+/** @param name - the template or unit under which the `RollingChange` is stored */
 function renderFailedChange(
   snapshot: ClusterSnapshot,
   name: string,
@@ -53,6 +59,6 @@ function renderFailedChange(
   const { unit, reason } = failure;
   const project = snapshot.units.get(unit)?.project?.name;
   const isLaunched = snapshot.units.get(unit)?.desiredState === 'launched';
-  const next = (isLaunched ? nextAfterStop(snapshot, failure)?.[0] : null) ?? null;
+  const next = (isLaunched ? instancesUnblockedByStop(snapshot, failure)?.[0] : null) ?? null;
   return { name, unit, reason, next, ...(project === undefined ? {} : { project }) };
 }

@@ -3,11 +3,11 @@ import { createApiClient } from '@muster/client';
 import { recordVersion } from '@muster/core';
 import type { Authority } from '@muster/core';
 import { createKey } from '@muster/trust';
-import { createAuthority, sign } from '../../../trust/src/x509.ts';
+import { createAuthority, signCertificate } from '../../../trust/src/x509.ts';
 import type { CertificateContent } from '../../../trust/src/x509.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { proxyFile } from '../testing/routed-files.ts';
-import { normalizeCredentialValue } from './proxy-values.ts';
+import { normalizeProxyCredential } from './proxy-values.ts';
 
 const now = Math.floor(Date.now() / 1000) * 1000;
 const [from, until] = [now - 60_000, now + 3_600_000];
@@ -28,7 +28,7 @@ function issue(forKey: string, more: Partial<CertificateContent> = {}): Promise<
     dnsNames: ['Shop.test', '*.shop.test'],
     addresses: ['10.0.0.1'],
   };
-  return sign(authority, { ...names, generation: 1, publicKey, from, until, ...more });
+  return signCertificate(authority, { ...names, generation: 1, publicKey, from, until, ...more });
 }
 
 async function withRsa(modulusLength: number): Promise<string> {
@@ -41,7 +41,7 @@ const exported = (type: 'pkcs8' | 'sec1', more = {}): string =>
   String(createPrivateKey(key).export({ type, format: 'pem', ...more }));
 const locked = { cipher: 'aes-128-cbc', passphrase: 'open' };
 const read = (value: string | Buffer, name = 'route-tls.shop') =>
-  normalizeCredentialValue(name, Buffer.from(value), now);
+  normalizeProxyCredential(name, Buffer.from(value), now);
 
 test('a key and its chain are stored alike, however they were saved', async () => {
   const usual = leaf + authority.cert + key;

@@ -1,12 +1,12 @@
-import { some } from '@muster/core';
+import { shortList } from '@muster/core';
 import type { ClusterSnapshot, Credential, Revision } from '@muster/core';
-import { isHeld } from '@muster/core/recovery';
+import { isRestorePending } from '@muster/core/recovery';
 import { certificateFinder, findProxy } from '@muster/core/routes';
 import type { RouteHost } from '@muster/core/routes';
-import type { RestartsBody } from '@muster/protocol';
-import { hostOfHaproxyCredential } from './proxy-values.ts';
+import type { CredentialRestartsBody } from '@muster/protocol';
+import { domainOfHaproxyCredential } from './proxy-values.ts';
 
-type Loading = NonNullable<RestartsBody['proxy']>;
+type Loading = NonNullable<CredentialRestartsBody['proxy']>;
 type Progress = Pick<Loading['machines'][number], 'state' | 'reason'>;
 
 /**
@@ -20,7 +20,7 @@ export function renderProxyCredentialStatus(
 ): Loading {
   const valueRevision = credential.modRevision;
   const unused = (reason: string): Loading => ({ valueRevision, unused: reason, machines: [] });
-  if (isHeld(snapshot.restore)) return unused('the cluster is on hold after a restore');
+  if (isRestorePending(snapshot.restore)) return unused('the cluster is on hold after a restore');
   const proxy = findProxy(snapshot);
   if (proxy?.unit.desiredState !== 'launched') return unused('no unit with Proxy= is launched');
   if (proxy.entryMachines.length === 0) return unused(`no machine has ${proxy.unit.name}`);
@@ -45,13 +45,14 @@ function hostsThatUse(
   const { name, certificate } = credential;
   const served = [...snapshot.routes.values()].filter(({ paths }) => paths.length > 0);
   if (certificate === undefined) {
-    const wanted = hostOfHaproxyCredential(name);
+    const wanted = domainOfHaproxyCredential(name);
     const hosts = served.filter(({ host }) => host === wanted);
     return wanted !== null && hosts.length === 0 ? `no route has the host ${wanted}` : hosts;
   }
   const alone = certificateFinder(new Map([[name, credential]]), now);
   const covered = served.filter(({ host }) => alone(host) !== null);
-  if (covered[0] === undefined) return `no route has one of its hosts (${some(certificate.hosts)})`;
+  if (covered[0] === undefined)
+    return `no route has one of its hosts (${shortList(certificate.hosts)})`;
   const chosen = certificateFinder(snapshot.credentials, now);
   const hosts = covered.filter(({ host }) => chosen(host)?.name === name);
   const { host } = covered[0];

@@ -1,17 +1,19 @@
 import { ConflictError, NotFoundError } from '@muster/core';
-import type { Credential, CredentialWrite, UnitRegistry } from '@muster/core';
+import type { ClusterSnapshot, Credential, CredentialWrite, UnitRegistry } from '@muster/core';
+import { hasProjectPrefix } from '@muster/core/confinement';
 import { isProxyCredential } from '@muster/core/routes';
 import type { CredentialWrittenBody } from '@muster/protocol/schemas/discovery-schemas';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
-import type { WriteBudget } from '../http/exchange.ts';
+import type { ProjectByteBudget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { retryOnConflict } from '../http/retry.ts';
+import { retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
 import {
   canTrialNewCredential,
   credentialSizeWarnings,
   unitsByCredential,
 } from './credential-uses.ts';
-import { normalizeCredentialValue } from './proxy-values.ts';
+import { normalizeProxyCredential } from './proxy-values.ts';
+import { projectOwnsUnitName } from '../access/deployer-rights.ts';
 
 const maxNamedUnits = 10;
 
@@ -27,7 +29,7 @@ export interface SetCredentialRequest extends Pick<
 export async function setCredential(
   registry: UnitRegistry,
   write: SetCredentialRequest,
-  budget?: WriteBudget,
+  budget?: ProjectByteBudget,
 ): Promise<CredentialWrittenBody> {
   const { name, value, keepsPrevious, restartsUnits } = write;
   const snapshot = (await registry.cluster()).snapshot();
@@ -63,13 +65,10 @@ export async function setCredential(
  */
 export async function undoCredential(
   registry: UnitRegistry,
-  {
-    name,
-    origin,
-    isForced,
-  }: Pick<SetCredentialRequest, 'name' | 'origin'> & { readonly isForced: boolean },
-  budget?: WriteBudget,
+  request: Pick<SetCredentialRequest, 'name' | 'origin'> & { readonly isForced: boolean },
+  budget?: ProjectByteBudget,
 ): Promise<CredentialWrittenBody> {
+  const { name, origin, isForced } = request;
   const stored = await registry.credentials.read(name);
   if (stored === null) throw credentialNotSetError(name);
   const { credential: previous } = stored;
@@ -82,7 +81,7 @@ export async function undoCredential(
   const snapshot = (await registry.cluster()).snapshot();
   spend(budget, value.length);
   const written = await registry.credentials.set({
-    ...normalizeCredentialValue(name, value, origin.at ?? 0),
+    ...normalizeProxyCredential(name, value, origin.at ?? 0),
     name,
     origin,
     restartsUnits: true,
@@ -121,7 +120,7 @@ async function confirmValue(
 }
 
 /** Charges a value to the budget at its size in base64, which is how it is stored in etcd. */
-function spend(budget: WriteBudget | undefined, bytes: number): void {
+function spend(budget: ProjectByteBudget | undefined, bytes: number): void {
   budget?.spend('etcd', Math.ceil(bytes / 3) * 4);
 }
 
@@ -132,17 +131,13 @@ export async function removeCredential(
 ): Promise<CredentialWrittenBody> {
   const stored = await registry.credentials.record(name);
   if (stored === null) throw credentialNotSetError(name);
-  const units = [
-    ...(unitsByCredential((await registry.cluster()).snapshot()).get(name) ?? []),
-  ].sort();
+  const snapshot = (await registry.cluster()).snapshot();
+  const units = [...(unitsByCredential(snapshot).get(name) ?? [])].sort();
   if (units.length > 0) {
     const more = units.length > maxNamedUnits ? ` and ${units.length - maxNamedUnits} more` : '';
     const named = `${units.slice(0, maxNamedUnits).join(', ')}${more}`;
-    throw new HttpError(
-      409,
-      'in-use',
-      `${name} is named by ${named}: change or destroy these units first`,
-    );
+    const message = `${name} is named by ${named}: change or destroy these units first`;
+    throw new HttpError(409, 'in-use', message);
   }
   const revision = await registry.credentials.remove(name, stored.modRevision);
   if (revision === null) throw busy(name);
@@ -155,4 +150,62 @@ export function credentialNotSetError(name: string): NotFoundError {
 
 function busy(name: string): ConflictError {
   return new ConflictError(`the credential ${name} is being changed by others, try again`);
+}
+
+const maxCredentials = 32;
+
+/**
+ * Like `setCredential`, with a deployer's limit on the number. etcd cannot compare a count, so a
+ * new credential is removed again if concurrent requests have exceeded it. A crash may leave it.
+ */
+export async function setCredentialAsDeployer(
+  registry: UnitRegistry,
+  project: string,
+  write: SetCredentialRequest,
+  budget?: ProjectByteBudget,
+): Promise<CredentialWrittenBody> {
+  const { name } = write;
+  const view = await registry.cluster();
+  const before = view.snapshot();
+  assertCredentialUsedOnlyByProject(before, project, name);
+  if (!before.credentials.has(name) && isFull(before, project, name)) throw tooMany(project);
+  const written = await setCredential(registry, write, budget);
+  if (written.result !== 'created') return written;
+  if (!isFull(await view.atLeast(written.revision, viewCatchUpTimeoutMs), project, name))
+    return written;
+  // Retry the removal, because another request may have changed the credential by now.
+  for (;;) {
+    const left = await registry.credentials.record(name);
+    if (left === null || (await registry.credentials.remove(name, left.modRevision)) !== null)
+      break;
+  }
+  throw tooMany(project);
+}
+
+/**
+ * Refuses if a unit outside the project names the credential. Through `EnvironmentFile=`, the
+ * deployer's value could run code with that unit's rights.
+ */
+export function assertCredentialUsedOnlyByProject(
+  snapshot: ClusterSnapshot,
+  project: string,
+  name: string,
+): void {
+  const users = [...(unitsByCredential(snapshot).get(name) ?? [])];
+  const other = users.find((unit) => !projectOwnsUnitName(snapshot, project, unit));
+  if (other === undefined) return;
+  const message = `${other} names ${name} and is not in project ${project}, so this needs an admin`;
+  throw new HttpError(403, 'forbidden', message);
+}
+
+function isFull({ credentials }: ClusterSnapshot, project: string, wanted: string): boolean {
+  const others = [...credentials.keys()].filter(
+    (name) => name !== wanted && hasProjectPrefix(project, name),
+  );
+  return others.length >= maxCredentials;
+}
+
+function tooMany(project: string): HttpError {
+  const message = `project ${project} can have ${maxCredentials} credentials: remove one, or put several values into one`;
+  return new HttpError(409, 'conflict', message);
 }

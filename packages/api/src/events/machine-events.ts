@@ -1,13 +1,13 @@
 import { allocatableOf, formatBytes } from '@muster/core';
 import type { Machine } from '@muster/core';
 import { recordTransition, shortMachineId } from '@muster/protocol';
-import type { EventContent, MachineFacts } from '@muster/protocol';
-import { rolePhrase } from '@muster/trust';
-import { emptyEventFields } from './event-parts.ts';
+import type { EventContent, MachineEventFields } from '@muster/protocol';
+import { describeRole } from '@muster/trust';
+import { defaultEventFields } from './event-parts.ts';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null when the machine has only registered again, without a change that events report. */
-export function machineEvent(change: RecordChangeOf<'machine'>): EventContent | null {
+export function machinePresenceEvent(change: RecordChangeOf<'machine'>): EventContent | null {
   const { machine, before, after } = change;
   const details = recordTransition(change, machineFacts);
   const common = { unit: null, machine, by: null, reason: null, details };
@@ -35,12 +35,8 @@ export function machineEvent(change: RecordChangeOf<'machine'>): EventContent | 
     return { ...common, type: 'machine-back', time, text };
   }
   if (changes.length === 0) return null;
-  return {
-    ...common,
-    type: 'machine-changed',
-    time,
-    text: `machine ${name}: ${changes.join(', ')}`,
-  };
+  const text = `machine ${name}: ${changes.join(', ')}`;
+  return { ...common, type: 'machine-changed', time, text };
 }
 
 function leftReason(before: Machine | null): string {
@@ -48,7 +44,7 @@ function leftReason(before: Machine | null): string {
   return before?.awaySince == null ? 'its lease ended' : 'its musterd was away for too long';
 }
 
-function machineFacts(machine: Machine): MachineFacts {
+function machineFacts(machine: Machine): MachineEventFields {
   const { hostname, address, apiUrl, metadata, capacity, version, bootId, awaySince } = machine;
   const facts = { hostname, address, apiUrl, metadata, capacity, version, bootId, awaySince };
   return machine.isShuttingDown === true ? { ...facts, isShuttingDown: true } : facts;
@@ -101,15 +97,9 @@ export function machineMetadataEvent(change: RecordChangeOf<'settings'>): EventC
   if (phrases.length === 0) return null;
   const { by = null, at: time = null } = after?.origin ?? {};
   const whose = by === null ? '' : `, by ${by}`;
-  return {
-    ...emptyEventFields,
-    type: 'metadata-changed',
-    time,
-    machine,
-    by,
-    text: `metadata of machine ${shortMachineId(machine)}: ${phrases.join(', ')}${whose}`,
-    details: recordTransition(change, ({ metadata }) => metadata),
-  };
+  const text = `metadata of machine ${shortMachineId(machine)}: ${phrases.join(', ')}${whose}`;
+  const details = recordTransition(change, ({ metadata }) => metadata);
+  return { ...defaultEventFields, type: 'metadata-changed', time, machine, by, text, details };
 }
 
 /**
@@ -138,7 +128,7 @@ export function leaderEvent({ before, after }: RecordChangeOf<'leader'>): EventC
   const { machine, apiUrl } = leader;
   const isElected = after !== null;
   return {
-    ...emptyEventFields,
+    ...defaultEventFields,
     type: isElected ? 'leader-elected' : 'leader-lost',
     time: isElected ? (leader.at ?? null) : null,
     machine,
@@ -153,7 +143,7 @@ export function certificateEvent({ after }: RecordChangeOf<'holder'>): EventCont
   const { by, at: time = null } = revoked ?? after.origin;
   const machine = hostname === null ? null : name;
   const common = { time, unit: null, machine, by, reason: null, details: { name, role, token } };
-  const holder = `${hostname ?? name} (${rolePhrase(after)})`;
+  const holder = `${hostname ?? name} (${describeRole(after)})`;
   if (revoked !== undefined) {
     const text = `${by} has revoked the certificates of ${holder}`;
     return { ...common, type: 'certificate-revoked', text };

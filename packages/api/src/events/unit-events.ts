@@ -1,19 +1,24 @@
 import {
-  activityOf,
-  checkNote,
-  crashNote,
-  failureStatus,
-  flapsPhrase,
-  printable,
+  processActivityOf,
+  healthCheckNote,
+  describeCrash,
+  failureStatusText,
+  describeFlapping,
+  escapeControls,
 } from '@muster/core';
-import type { Assignment, AuditEntry, Unit, UnitState } from '@muster/core';
+import type { Assignment, RemovalAuditEntry, Unit, UnitState } from '@muster/core';
 import { recordTransition, shortHash, shortMachineId } from '@muster/protocol';
-import type { AssignmentFacts, EventContent, StateFacts, UnitFacts } from '@muster/protocol';
+import type {
+  AssignmentEventFields,
+  EventContent,
+  UnitStateEventFields,
+  UnitEventFields,
+} from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** The other changes of an etcd transaction that are needed to explain a single change. */
-export interface TransactionContext {
-  readonly audit: readonly AuditEntry[];
+export interface EventTxnContext {
+  readonly audit: readonly RemovalAuditEntry[];
   /** Machines whose presence record was deleted. */
   readonly goneMachines: ReadonlySet<string>;
 }
@@ -21,7 +26,7 @@ export interface TransactionContext {
 /** Returns null when nothing has changed that a user can request. */
 export function unitEvent(
   change: RecordChangeOf<'unit'>,
-  { audit }: TransactionContext,
+  { audit }: EventTxnContext,
 ): EventContent | null {
   const { unit, before, after } = change;
   const details = recordTransition(change, unitFacts);
@@ -47,7 +52,7 @@ export function unitEvent(
   return { ...common, type: 'unit-changed', time, by, machine, text };
 }
 
-function unitFacts({ hash, desiredState, restarts, perMachine }: Unit): UnitFacts {
+function unitFacts({ hash, desiredState, restarts, perMachine }: Unit): UnitEventFields {
   return { hash, desiredState, restarts, ...(perMachine === undefined ? {} : { perMachine }) };
 }
 
@@ -71,9 +76,7 @@ function requestPhrases(before: Unit, after: Unit, machines: readonly MachineReq
   const counted = requestByCounter(before, after);
   return [
     ...contentPhrase(before, after),
-    ...(before.desiredState === after.desiredState
-      ? []
-      : [`to be ${after.desiredState} (was ${before.desiredState})`]),
+    ...desiredStatePhrase(before, after),
     ...(counted === null ? [] : [`${counted} asked for`]),
     ...machines.map(({ machine, what }) => `${what} asked for on ${shortMachineId(machine)}`),
   ];
@@ -94,6 +97,11 @@ function requestByCounter(
   return after.desiredState === before.desiredState ? 'stop' : null;
 }
 
+function desiredStatePhrase(before: CountedRequest, after: CountedRequest): string[] {
+  if (before.desiredState === after.desiredState) return [];
+  return [`to be ${after.desiredState} (was ${before.desiredState})`];
+}
+
 function contentPhrase(before: { hash: string }, after: { hash: string }): string[] {
   if (before.hash === after.hash) return [];
   return [`other content ${shortHash(after.hash)} (was ${shortHash(before.hash)})`];
@@ -102,7 +110,7 @@ function contentPhrase(before: { hash: string }, after: { hash: string }): strin
 /** Returns null when only fields have changed that events do not report. */
 export function assignmentEvent(
   change: RecordChangeOf<'assignment'>,
-  { audit }: TransactionContext,
+  { audit }: EventTxnContext,
 ): EventContent | null {
   const { unit, machine, before, after } = change;
   const details = recordTransition(change, assignmentFacts);
@@ -137,7 +145,7 @@ export function assignmentEvent(
   };
 }
 
-function assignmentFacts(assignment: Assignment): AssignmentFacts {
+function assignmentFacts(assignment: Assignment): AssignmentEventFields {
   const { hash, desiredState, restarts, starts, role, incarnation } = assignment;
   const more = starts === undefined ? {} : { starts };
   return { hash, desiredState, restarts, ...more, role, incarnation };
@@ -153,9 +161,7 @@ function reassignmentPhrases(before: Assignment, after: Assignment): string[] {
   const what = [
     ...(before.role === after.role ? [] : [`now ${after.role} (was ${before.role})`]),
     ...contentPhrase(before, after),
-    ...(before.desiredState === after.desiredState
-      ? []
-      : [`to be ${after.desiredState} (was ${before.desiredState})`]),
+    ...desiredStatePhrase(before, after),
     ...(counted === null ? [] : [counted === 'stop' ? 'to be stopped' : 'to be restarted']),
     ...((after.starts ?? 0) > (before.starts ?? 0) ? ['to be started where it is down'] : []),
   ];
@@ -165,7 +171,7 @@ function reassignmentPhrases(before: Assignment, after: Assignment): string[] {
 /** Returns null if neither systemd's state nor the result of the health check has changed. */
 export function unitStateEvent(
   change: RecordChangeOf<'state'>,
-  { goneMachines }: TransactionContext,
+  { goneMachines }: EventTxnContext,
 ): EventContent | null {
   const { unit, machine, before, after } = change;
   const details = recordTransition(change, stateFacts);
@@ -184,7 +190,7 @@ export function unitStateEvent(
   }
   const [was, is] = [before?.check?.status, after.check?.status];
   if (is === 'failing' && was !== is) {
-    const reason = checkNote(after);
+    const reason = healthCheckNote(after);
     return { ...common, type: 'unit-unhealthy', time: null, reason, text: `${place}: ${reason}` };
   }
   if (before !== null && !isUnitChange(before, after)) {
@@ -195,15 +201,15 @@ export function unitStateEvent(
   const crash = details.changed.includes('crash') ? after.crash : undefined;
   const reason =
     after.problem ??
-    failureStatus(after) ??
-    flapsPhrase(after) ??
-    (crash === undefined ? checkNote(after) : crashNote(unit, crash));
+    failureStatusText(after) ??
+    describeFlapping(after) ??
+    (crash === undefined ? healthCheckNote(after) : describeCrash(unit, crash));
   const hasBegun = before === null || before.since !== after.since;
   const text = withReason(`${place}: ${describeStateChange(before, after)}`, reason);
   return { ...common, time: hasBegun ? after.since : null, reason, text };
 }
 
-function stateFacts(state: UnitState): StateFacts {
+function stateFacts(state: UnitState): UnitStateEventFields {
   const { loadState, activeState, subState, result, exit, flapping } = state;
   const { check, crash, problem, invocationId, hash, since } = state;
   return {
@@ -228,7 +234,7 @@ function isUnitChange(before: UnitState, after: UnitState): boolean {
     describeState(before) !== describeState(after) ||
     before.problem !== after.problem ||
     before.hash !== after.hash ||
-    failureStatus(before) !== failureStatus(after) ||
+    failureStatusText(before) !== failureStatusText(after) ||
     (before.flapping === undefined) !== (after.flapping === undefined) ||
     ranAgain(before, after)
   );
@@ -243,7 +249,7 @@ function describeStateChange(before: UnitState | null, after: UnitState): string
   const now = describeState(after);
   if (before === null) return now;
   const was = describeState(before) === now ? '' : `, was ${describeState(before)}`;
-  const again = ranAgain(before, after) && activityOf(before) === activityOf(after);
+  const again = ranAgain(before, after) && processActivityOf(before) === processActivityOf(after);
   const content = contentPhrase(before, after).map((phrase) => `, ${phrase}`);
   return `${now}${was}${again ? ', ran again' : ''}${content.join('')}`;
 }
@@ -263,20 +269,12 @@ function withReason(text: string, reason: string | null): string {
   return reason === null ? text : `${text}: ${reason}`;
 }
 
-export function runEvent(entries: readonly AuditEntry[]): EventContent | null {
+export function runCommandEvent(entries: readonly RemovalAuditEntry[]): EventContent | null {
   const run = entries.find((entry) => entry.type === 'run');
   if (run === undefined) return null;
   const { id, unit, machine, program } = run;
   const { by, at: time = null } = run.origin;
-  const text = `${by} runs ${program === null ? unit : `${printable(program)} in a copy of ${unit}`}`;
-  return {
-    type: 'run-begun',
-    time,
-    unit,
-    machine,
-    by,
-    reason: null,
-    text,
-    details: { id, program },
-  };
+  const text = `${by} runs ${program === null ? unit : `${escapeControls(program)} in a copy of ${unit}`}`;
+  const details = { id, program };
+  return { type: 'run-begun', time, unit, machine, by, reason: null, text, details };
 }

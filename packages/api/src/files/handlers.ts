@@ -1,8 +1,16 @@
-import { maxPackedManifestBytes, packManifest, unpackManifest } from '@muster/client';
-import { NotFoundError } from '@muster/core';
+import {
+  ApiError,
+  maxGzippedManifestBytes,
+  gzipManifest,
+  gunzipManifest,
+  UnreachableError,
+} from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import { messageOf, NotFoundError } from '@muster/core';
+import type { Machine } from '@muster/core';
 import { selectedFiles, selectFiles, treeLimits } from '@muster/core/files';
 import type { Digest, Manifest, TreeStore } from '@muster/core/files';
-import { treeDigest, treeQuery, uploadQuery } from '@muster/protocol/schemas/tree-schemas';
+import { treeDigest, treeQuery, treeUploadQuery } from '@muster/protocol/schemas/tree-schemas';
 import { addAuditFields } from '../http/audit.ts';
 import type { Caller } from '../http/caller.ts';
 import type { ApiContext } from '../http/context.ts';
@@ -12,12 +20,10 @@ import { HttpError } from '../http/http-error.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
 import { BinaryTransfer } from '../http/transfer.ts';
-import { snapshotHandler } from '../lists/list-handlers.ts';
-import { checkBody, checkQuery } from '../v1/check-body.ts';
-import { tryMachinesInOrder } from './try-machines.ts';
-import type { TreeOperation } from './try-machines.ts';
-import { machinesWithTree, receiversOf } from './holders.ts';
-import { awaitKeepers, keepTree, noKeeperError } from './keep-tree.ts';
+import { snapshotGetHandler } from '../lists/list-handlers.ts';
+import { validateBody, validateQuery } from '../v1/check-body.ts';
+import { formatMachineName, machinesWithTree, rankKeepersForUpload } from './holders.ts';
+import { waitForAnyKeeper, storeAndReplicateTree, noKeeperError } from './keep-tree.ts';
 import type { fileOperations } from './operations.ts';
 import {
   renderProjectTrees,
@@ -25,6 +31,7 @@ import {
   renderTrees,
   scopeDownloadKeysToProject,
 } from './render-trees.ts';
+import { peerUnreachableError } from '../http/peers.ts';
 
 /** One request about the content of a tree. */
 interface TreeRequest extends ApiContext {
@@ -48,19 +55,19 @@ export function fileHandlers(context: ApiContext): HandlersOf<typeof fileOperati
       BinaryTransfer.run(exchange, context.clock, (transfer) => {
         const { caller, query, signal } = exchange;
         const isMachine = caller.role === 'server' || caller.role === 'worker';
-        const asksLocal = checkQuery(treeQuery, query).local === 'true';
+        const asksLocal = validateQuery(treeQuery, query).local === 'true';
         const isLocal = isMachine || (asksLocal && caller.role !== 'deployer');
         const digest = readDigest(exchange);
         return answer({ ...context, exchange, signal, transfer, digest, isLocal });
       });
   return {
     '/v1/trees': {
-      GET: snapshotHandler(context, (snapshot, { caller: { project } }) =>
+      GET: snapshotGetHandler(context, (snapshot, { caller: { project } }) =>
         project === undefined ? renderTrees(snapshot) : renderProjectTrees(snapshot, project),
       ),
     },
     '/v1/trees/{digest}': {
-      GET: snapshotHandler(context, (snapshot, exchange) =>
+      GET: snapshotGetHandler(context, (snapshot, exchange) =>
         renderTree(snapshot, readDigest(exchange)),
       ),
       PUT: transferring(putTree),
@@ -76,16 +83,16 @@ export function fileHandlers(context: ApiContext): HandlersOf<typeof fileOperati
 }
 
 function readDigest({ params }: HttpExchange): Digest {
-  return checkBody(treeDigest, params['digest'], 'the digest');
+  return validateBody(treeDigest, params['digest'], 'the digest');
 }
 
 async function putTree(request: TreeRequest): Promise<void> {
   const { exchange, transfer, digest, signal, self } = request;
-  const keys = checkQuery(uploadQuery, exchange.query).downloads?.split(',') ?? [];
+  const keys = validateQuery(treeUploadQuery, exchange.query).downloads?.split(',') ?? [];
   const downloads = scopeDownloadKeysToProject(exchange.caller.project, keys);
   // Wait for keepers before reading the body, so that a refused client has uploaded nothing.
-  const snapshot = request.isLocal ? null : await awaitKeepers(request);
-  const keepers = snapshot && receiversOf(snapshot, digest, self.machineId);
+  const snapshot = request.isLocal ? null : await waitForAnyKeeper(request);
+  const keepers = snapshot && rankKeepersForUpload(snapshot, digest, self.machineId);
   const length = (await transfer.take(4)).readUInt32BE();
   assertFits(length);
   const manifest = await readManifest(request, await transfer.take(length));
@@ -100,7 +107,8 @@ async function putTree(request: TreeRequest): Promise<void> {
     yield* transfer.rest();
   }
   const files = { selection, chunks: { [Symbol.asyncIterator]: chunks } };
-  const here = (store: TreeStore) => keepTree(request, store, { manifest, files, downloads });
+  const here = (store: TreeStore) =>
+    storeAndReplicateTree(request, store, { manifest, files, downloads });
   const question: TreeOperation<object> = {
     here,
     there: (client) => client.putTree(manifest, files, { downloads, signal }),
@@ -114,9 +122,12 @@ async function putTree(request: TreeRequest): Promise<void> {
 
 async function sendMissing(request: TreeRequest): Promise<void> {
   const { transfer, digest, signal, self, units } = request;
-  const manifest = await readManifest(request, await transfer.takeUpTo(maxPackedManifestBytes + 1));
+  const manifest = await readManifest(
+    request,
+    await transfer.takeUpTo(maxGzippedManifestBytes + 1),
+  );
   if (request.isLocal) return transfer.send([await ownStore(request).missing(manifest)]);
-  const keepers = receiversOf((await units.cluster()).snapshot(), digest, self.machineId);
+  const keepers = rankKeepersForUpload((await units.cluster()).snapshot(), digest, self.machineId);
   // A plan must work without keepers. Report all files as missing, which suits any later keeper.
   if (keepers.length === 0) return transfer.send([selectFiles(manifest, () => true)]);
   const question: TreeOperation<Uint8Array> = {
@@ -132,7 +143,7 @@ async function sendManifest(request: TreeRequest): Promise<void> {
     here: async (store) => (await store.manifest(digest)) ?? notHere(request),
     there: (client) => client.treeManifest(digest, signal),
   });
-  return transfer.send([await packManifest(manifest)]);
+  return transfer.send([await gzipManifest(manifest)]);
 }
 
 async function sendFiles(request: TreeRequest, streams: FileStreams): Promise<void> {
@@ -179,16 +190,13 @@ function ownStore({ trees, self }: TreeRequest): TreeStore {
 function readManifest({ exchange, digest }: TreeRequest, packed: Uint8Array): Promise<Manifest> {
   assertFits(packed.length);
   exchange.bodies.begin(exchange.res)(Math.min(packed.length, maxCountedBytes));
-  return unpackManifest(packed, digest);
+  return gunzipManifest(packed, digest);
 }
 
 function assertFits(length: number): void {
-  if (length <= maxPackedManifestBytes) return;
-  throw new HttpError(
-    413,
-    'too-large',
-    `the manifest has more than ${maxPackedManifestBytes} bytes`,
-  );
+  if (length <= maxGzippedManifestBytes) return;
+  const message = `the manifest has more than ${maxGzippedManifestBytes} bytes`;
+  throw new HttpError(413, 'too-large', message);
 }
 
 const maxStreams = 4;
@@ -216,5 +224,80 @@ class FileStreams {
       new StreamLimit(maxStreams - 1, 'streams of files to this worker', 'busy');
     this.#byWorker.set(name, own);
     return own.run(() => this.#toWorkers.run(stream));
+  }
+}
+
+/** One operation on a tree, in two forms: for the local store, and for another machine's API. */
+interface TreeOperation<T> {
+  readonly here: (store: TreeStore) => Promise<T>;
+  readonly there: (client: ApiClient) => Promise<T>;
+  /** Whether a failure may still be retried on another machine. By default it may. */
+  readonly canRepeat?: () => boolean;
+}
+
+/** Error codes of another machine that are passed on to the client. Any other becomes a 502. */
+const passedCodes: ReadonlySet<string> = new Set([
+  'busy',
+  'conflict',
+  'files-few-copies',
+  'files-mismatch',
+  'files-no-space',
+  'invalid-input',
+  'no-keeper',
+  'not-found',
+  'store-full',
+  'store-unavailable',
+  'store-untrusted',
+  'tree-missing',
+]);
+
+/**
+ * Tries the machines one after the other, until one succeeds. Each uses only its own store, so a
+ * request is forwarded at most once.
+ * @param none - is thrown if there is no machine to ask
+ * @throws the first refusal, or else the error that the first machine is unreachable
+ */
+async function tryMachinesInOrder<T>(
+  context: ApiContext & { readonly signal: AbortSignal },
+  machines: readonly Machine[],
+  question: TreeOperation<T>,
+  none: unknown,
+): Promise<T> {
+  const { self, trees, signal } = context;
+  const failures: unknown[] = [];
+  for (const machine of machines) {
+    try {
+      if (machine.id !== self.machineId) return await askPeer(context, machine, question.there);
+      if (trees !== undefined) return await question.here(trees);
+    } catch (error) {
+      if (signal.aborted || question.canRepeat?.() === false) throw error;
+      failures.push(error);
+    }
+  }
+  const isSilence = (error: unknown): boolean =>
+    error instanceof HttpError && error.code === 'machine-unreachable';
+  throw failures.find((error) => !isSilence(error)) ?? failures[0] ?? none;
+}
+
+async function askPeer<T>(
+  { peers }: ApiContext,
+  machine: Machine,
+  ask: TreeOperation<T>['there'],
+): Promise<T> {
+  const name = `machine ${formatMachineName(machine)}`;
+  if (machine.apiUrl === null) {
+    throw peerUnreachableError(
+      `${name} has no TCP address: add one to its api.listen, or run this there`,
+    );
+  }
+  const client = await peers(machine.id, machine.apiUrl);
+  try {
+    return await ask(client);
+  } catch (cause) {
+    if (cause instanceof ApiError && passedCodes.has(cause.code)) {
+      throw new HttpError(cause.status, cause.code, cause.message, { cause });
+    }
+    const what = cause instanceof UnreachableError ? 'does not answer' : 'has failed';
+    throw peerUnreachableError(`${name} ${what}: ${messageOf(cause)}`, cause);
   }
 }

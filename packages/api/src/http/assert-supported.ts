@@ -1,4 +1,4 @@
-import { factsOf, olderMachines } from '@muster/core';
+import { unitFactsOf, machinesTooOldFor } from '@muster/core';
 import type { ClusterSnapshot, Feature, UnitRegistry, UnitWrite } from '@muster/core';
 import { HttpError } from './http-error.ts';
 
@@ -24,7 +24,7 @@ interface NewerOption {
 function newerOptions(files: readonly NewFile[]): NewerOption[] {
   const phrases = new Map<Feature, string>();
   for (const [name, text] of files) {
-    const facts = factsOf(name, text);
+    const facts = unitFactsOf(name, text);
     if (!phrases.has('sticky') && facts.isSticky) phrases.set('sticky', `${name} has Sticky=yes`);
     if (!phrases.has('files') && facts.trees.length > 0)
       phrases.set('files', `${name} brings files`);
@@ -64,7 +64,7 @@ export async function assertOptionsSupported(
 
 /** Returns a message that names a musterd too old for the feature, or null if there is none. */
 export function olderVersionProblem(snapshot: ClusterSnapshot, feature: Feature): string | null {
-  const [id] = olderMachines(snapshot, feature);
+  const [id] = machinesTooOldFor(snapshot, feature);
   if (id === undefined) return null;
   const machine = snapshot.machines.get(id);
   const name = machine === undefined ? id : `${id} (${machine.hostname})`;

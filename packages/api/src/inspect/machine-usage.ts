@@ -1,5 +1,5 @@
-import type { UnitUse } from '@muster/core';
-import type { MachineUseBody } from '@muster/protocol';
+import type { UnitUsage } from '@muster/core';
+import type { MachineUsageBody } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
@@ -10,13 +10,16 @@ import { machineIdInPath } from '../v1/read-request.ts';
 const sampleMs = 500;
 
 /** Answers for this machine, or forwards the request to the machine in its path. */
-export async function getMachineUsage(exchange: HttpExchange, options: ApiContext): Promise<void> {
+export async function serveMachineUsage(
+  exchange: HttpExchange,
+  options: ApiContext,
+): Promise<void> {
   const machine = machineIdInPath(exchange);
-  if (machine === options.self.machineId) return getLocalUsage(exchange, options);
+  if (machine === options.self.machineId) return serveLocalUsage(exchange, options);
   await proxyToPeer(exchange, options, { machine, path: '/v1/local/use' });
 }
 
-export async function getLocalUsage(
+export async function serveLocalUsage(
   { res, signal }: HttpExchange,
   { inspector, clock, self, ownUnits = () => [] }: ApiContext,
 ): Promise<void> {
@@ -27,16 +30,16 @@ export async function getLocalUsage(
   await clock.sleep(sampleMs, signal);
   const after = await inspector.use(units);
   const ms = clock.monotonic() - from;
-  const body: MachineUseBody = { machine: self.machineId, ...totalUsage(before, after, ms) };
+  const body: MachineUsageBody = { machine: self.machineId, ...totalUsage(before, after, ms) };
   sendJson(res, 200, body);
 }
 
 /** Sums up the usage of all units. A value is null when the kernel measures it for none of them. */
 export function totalUsage(
-  before: readonly UnitUse[],
-  after: readonly UnitUse[],
+  before: readonly UnitUsage[],
+  after: readonly UnitUsage[],
   ms: number,
-): Omit<MachineUseBody, 'machine'> {
+): Omit<MachineUsageBody, 'machine'> {
   const earlier = new Map(before.map(({ unit, cpuNs }) => [unit, cpuNs]));
   const spentNs = after.map(({ unit, cpuNs }) => {
     const then = earlier.get(unit) ?? null;

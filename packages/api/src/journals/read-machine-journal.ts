@@ -7,7 +7,7 @@ import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { apiUrlOf, getFromPeer } from '../http/peers.ts';
 import { matchesSchema } from '../v1/check-body.ts';
-import { localJournal, maxEntryLength } from './local-journal.ts';
+import { streamLocalJournal, maxJournalEntryLength } from './local-journal.ts';
 
 const silenceMs = 5000;
 /** The limit for the query string, because Node accepts only 16 kB of request headers. */
@@ -27,9 +27,9 @@ export async function* readMachineJournal(
   const { machine, search, signal } = question;
   const pieces =
     machine === context.self.machineId
-      ? localJournal(context, search, signal)
+      ? streamLocalJournal(context, search, signal)
       : remoteJournal(context, question);
-  for await (const texts of splitLines(pieces, 2 * maxEntryLength)) {
+  for await (const texts of splitLines(pieces, 2 * maxJournalEntryLength)) {
     for (const text of texts) {
       const line: unknown = JSON.parse(text ?? 'null');
       if (!matchesSchema(localJournalLine, line))
@@ -68,18 +68,11 @@ async function* remoteJournal(
   void endWhenSilent();
   try {
     const path = `/v1/local/journal?${query}`;
-    const { status, body } = await getFromPeer(context, {
-      machine,
-      apiUrl,
-      path,
-      signal: call.signal,
-    });
+    const request = { machine, apiUrl, path, signal: call.signal };
+    const { status, body } = await getFromPeer(context, request);
     if (isTooOld({ status })) {
-      throw new HttpError(
-        502,
-        'machine-too-old',
-        'its musterd is too old for this, or refuses this server',
-      );
+      const message = 'its musterd is too old for this, or refuses this server';
+      throw new HttpError(502, 'machine-too-old', message);
     }
     if (status !== 200) throw new HttpError(502, 'bad-answer', `it answers with status ${status}`);
     for await (const piece of body) {

@@ -1,9 +1,9 @@
 import { hashUnitFile, lastGoodFile, parseUnitFile, recordVersion } from '@muster/core';
 import { confineUnit } from '@muster/core/confinement';
-import { keptExcerpt } from '@muster/core/recovery';
+import { keptUnitFileExcerpt } from '@muster/core/recovery';
 import type { LimitsRequest } from '@muster/protocol';
 import { escapes } from '../../../core/src/testing/escapes.ts';
-import { encodeState } from '../../../registry/src/records/state-codec.ts';
+import { encodeUnitState } from '../../../registry/src/records/state-codec.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { setLimits } from './write-limits.ts';
 
@@ -122,8 +122,8 @@ test('an added instance gets the last good file of another one only without limi
 test('limits that a restore has lost can be set again while confined units are kept', async () => {
   const { name, file } = unit('bank-a', '[X-Fleet]\nPorts=9000');
   const keep = (text: string) => {
-    const excerpt = keptExcerpt(text) ?? '';
-    const state = encodeState({
+    const excerpt = keptUnitFileExcerpt(text) ?? '';
+    const state = encodeUnitState({
       unit: name,
       loadState: 'loaded',
       activeState: 'active',

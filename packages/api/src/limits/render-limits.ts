@@ -1,6 +1,6 @@
 import { knowsFeature } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
-import { machinesMismatch } from '@muster/core/confinement';
+import { projectMachineMismatch } from '@muster/core/confinement';
 import type { StoredLimits } from '@muster/core/confinement';
 import type { LimitsBody } from '@muster/protocol';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
@@ -10,10 +10,7 @@ import { quotaUsageOfFiles } from './quota.ts';
 export function renderAllLimits(snapshot: ClusterSnapshot): LimitsBody {
   const limits = [...snapshot.limits.values()]
     .sort((a, b) => (a.project < b.project ? -1 : 1))
-    .map((stored) => {
-      const { modRevision: _, ...each } = stored;
-      return renderLimits(snapshot, each);
-    });
+    .map(({ modRevision: _modRevision, ...each }) => renderLimits(snapshot, each));
   return { revision: snapshot.revision, limits };
 }
 
@@ -25,7 +22,8 @@ export function renderLimits(
     (machine) =>
       knowsFeature(machine, 'limits') &&
       machine.cannotConfine !== true &&
-      machinesMismatch(limits, mergedMetadata(machine, snapshot.settings.get(machine.id))) === null,
+      projectMachineMismatch(limits, mergedMetadata(machine, snapshot.settings.get(machine.id))) ===
+        null,
   );
   return {
     ...limits,

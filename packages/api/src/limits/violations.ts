@@ -1,9 +1,14 @@
-import { factsOf, parseIfValid } from '@muster/core';
+import { unitFactsOf, tryParseUnitFile } from '@muster/core';
 import type { UnitFacts, UnitRegistry, UnitWrite } from '@muster/core';
-import { ownDirectories, ownerOf, prefixOf, readMark } from '@muster/core/confinement';
+import {
+  unitOwnedDirectories,
+  owningProjectOf,
+  projectPrefix,
+  readConfinedMark,
+} from '@muster/core/confinement';
 import type { ProjectLimits } from '@muster/core/confinement';
-import { assertNoUnitProblems } from '../http/http-error.ts';
-import type { NamedUnitFile } from './live-files.ts';
+import { assertNoUnitRefusals } from '../http/http-error.ts';
+import type { UnitNameAndFile } from './live-files.ts';
 
 type Owners = ReadonlyMap<string, Pick<ProjectLimits, 'ports' | 'hosts'> | null>;
 
@@ -20,25 +25,25 @@ interface Violation {
  */
 export function findConfinementViolation(
   owners: Owners,
-  { name, text }: NamedUnitFile,
+  { name, text }: UnitNameAndFile,
 ): Violation | null {
   if (owners.size === 0) return null;
-  const owner = ownerOf(name, owners.keys());
-  if (owner !== null) return { project: owner, kind: 'prefix', what: prefixOf(owner) };
-  const facts = factsOf(name, text);
+  const owner = owningProjectOf(name, owners.keys());
+  if (owner !== null) return { project: owner, kind: 'prefix', what: projectPrefix(owner) };
+  const facts = unitFactsOf(name, text);
   for (const { name: what } of facts.credentials) {
-    const project = ownerOf(what, owners.keys());
+    const project = owningProjectOf(what, owners.keys());
     if (project !== null) return { project, kind: 'credential', what };
   }
-  const file = text.includes('Directory=') ? parseIfValid(text) : null;
-  for (const what of file === null ? [] : ownDirectories(name, file)) {
-    const project = ownerOf(what.replace(/^\/(?:run|var\/\w+)\//, ''), owners.keys());
+  const file = text.includes('Directory=') ? tryParseUnitFile(text) : null;
+  for (const what of file === null ? [] : unitOwnedDirectories(name, file)) {
+    const project = owningProjectOf(what.replace(/^\/(?:run|var\/\w+)\//, ''), owners.keys());
     if (project !== null) return { project, kind: 'directory', what };
   }
-  return findPortOrHostViolation(owners, facts);
+  return findPortOrDomainViolation(owners, facts);
 }
 
-export function findPortOrHostViolation(owners: Owners, facts: UnitFacts): Violation | null {
+export function findPortOrDomainViolation(owners: Owners, facts: UnitFacts): Violation | null {
   for (const [project, limits] of owners) {
     const route = facts.routing.routes?.find(({ host }) => limits?.hosts.includes(host));
     if (route !== undefined) return { project, kind: 'host', what: route.host };
@@ -64,10 +69,10 @@ export function describeConfinementViolation(
 }
 
 /** Returns why a unit outside the confined projects must not get this file, or null if it may. */
-export function unconfinedUnitProblem(owners: Owners, unit: NamedUnitFile): string | null {
+export function confinedResourceConflict(owners: Owners, unit: UnitNameAndFile): string | null {
   const trespass = findConfinementViolation(owners, unit);
   if (trespass !== null) return describeConfinementViolation(unit.name, trespass);
-  if (readMark(unit.text) === null) return null;
+  if (readConfinedMark(unit.text) === null) return null;
   return `${unit.name} has Confined= in [X-Muster], which only muster writes: remove that line, or apply the unit in its project with limits`;
 }
 
@@ -83,9 +88,9 @@ export async function assertNoConfinementViolations(
   if (writes.length === 0) return;
   const owners = await registry.projects.limits();
   const problems = writes.flatMap(({ name, set }) => {
-    const reason = set && unconfinedUnitProblem(owners, { name, text: set.file });
+    const reason = set && confinedResourceConflict(owners, { name, text: set.file });
     if (reason === null) return [];
     return { name, status: 409, code: 'confined', message: reason, reason, line: null } as const;
   });
-  assertNoUnitProblems(problems);
+  assertNoUnitRefusals(problems);
 }

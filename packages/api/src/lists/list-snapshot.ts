@@ -1,30 +1,29 @@
 import { linkSignals } from '@muster/core';
-import type { Clock, ClusterSnapshot, ClusterView, UnitRegistry } from '@muster/core';
+import type { Clock, ClusterSnapshot, ClusterView } from '@muster/core';
 import { longPollTimeoutMs } from '@muster/protocol';
 import type { HttpExchange } from '../http/exchange.ts';
-import { viewCatchUpMs } from '../http/retry.ts';
+import { viewCatchUpTimeoutMs } from '../http/retry.ts';
 import { readRevisionQuery } from '../v1/read-request.ts';
+import type { ApiContext } from '../http/context.ts';
 
 /** Returns the snapshot for a list, after any wait for `afterRevision` or `newerThan`. */
 export async function snapshotForRequest(
   { query, signal }: HttpExchange,
-  { units, clock }: { readonly units: UnitRegistry; readonly clock: Clock },
+  { units, clock }: Pick<ApiContext, 'units' | 'clock'>,
 ): Promise<ClusterSnapshot> {
   const revision = readRevisionQuery(query, 'afterRevision');
   const known = readRevisionQuery(query, 'newerThan');
   const view = await units.cluster();
   if (known > 0)
     await waitForView(view, () => revisionOf(view) > known, longPollTimeoutMs, { clock, signal });
-  return revision > 0 ? view.atLeast(revision, viewCatchUpMs) : view.snapshot();
+  return revision > 0 ? view.atLeast(revision, viewCatchUpTimeoutMs) : view.snapshot();
 }
 
 /** Returns the field `silentSince`, in ms since the epoch, during an outage of etcd. Else `{}`. */
-export async function storeOutageField({
-  units,
-}: {
-  readonly units: UnitRegistry;
-}): Promise<{ readonly silentSince?: number }> {
-  const silentSince = (await units.cluster()).silentSince();
+export async function etcdOutageField(
+  context: Pick<ApiContext, 'units'>,
+): Promise<{ readonly silentSince?: number }> {
+  const silentSince = (await context.units.cluster()).silentSince();
   return silentSince === null ? {} : { silentSince };
 }
 

@@ -1,21 +1,30 @@
-import { checkNote, hostsLines, nameTable, networkNames, parseUnitName } from '@muster/core';
+import {
+  healthCheckNote,
+  hostsFileLines,
+  buildHostNameTable,
+  unitDnsNames,
+  parseUnitName,
+} from '@muster/core';
 import type { Address, ClusterSnapshot } from '@muster/core';
-import type { NamesBody } from '@muster/protocol';
+import type { DnsNamesBody } from '@muster/protocol';
 import type { PrometheusTargetsBody } from '@muster/protocol/schemas/discovery-schemas';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import type { ApiContext } from '../http/context.ts';
-import { toJson } from '../http/response-cache.ts';
+import { toJsonBuffer } from '../http/response-cache.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { sendList, snapshotHandler } from '../lists/list-handlers.ts';
+import { sendList, snapshotGetHandler } from '../lists/list-handlers.ts';
 import { snapshotForRequest } from '../lists/list-snapshot.ts';
-import type { nameOperations } from './operations.ts';
+import type { dnsNameOperations } from './operations.ts';
 
-export function nameHandlers(context: ApiContext): HandlersOf<typeof nameOperations> {
+export function dnsNameHandlers(context: ApiContext): HandlersOf<typeof dnsNameOperations> {
   return {
-    '/v1/names': { GET: snapshotHandler(context, renderNames) },
+    '/v1/names': { GET: snapshotGetHandler(context, renderNames) },
     '/v1/targets': {
       GET: async (exchange) =>
-        sendList(exchange, toJson(renderTargets(await snapshotForRequest(exchange, context)))),
+        sendList(
+          exchange,
+          toJsonBuffer(renderTargets(await snapshotForRequest(exchange, context))),
+        ),
     },
   };
 }
@@ -24,27 +33,27 @@ function addressesIn({ addresses }: ClusterSnapshot): Address[] {
   return [...addresses.values()].flatMap((byMachine) => [...byMachine.values()]);
 }
 
-function renderNames(snapshot: ClusterSnapshot): NamesBody {
+function renderNames(snapshot: ClusterSnapshot): DnsNamesBody {
   const addresses = addressesIn(snapshot);
-  const names = nameTable(addresses).map(({ name, isGroup, address }) => {
+  const names = buildHostNameTable(addresses).map(({ name, isGroup, address }) => {
     const { ip, ports, unit, machine, isUp } = address;
-    const note = checkNote(snapshot.states.get(unit)?.get(machine) ?? {});
+    const note = healthCheckNote(snapshot.states.get(unit)?.get(machine) ?? {});
     const row = { name, isGroup, address: ip, ports, unit, machine, isUp };
     return note === null ? row : { ...row, checkNote: note };
   });
-  return { revision: snapshot.revision, names, hosts: hostsLines(addresses) };
+  return { revision: snapshot.revision, names, hosts: hostsFileLines(addresses) };
 }
 
 /** Lists the scrape targets by copy, not by group, so that Prometheus sees one that is down. */
 function renderTargets(snapshot: ClusterSnapshot): PrometheusTargetsBody {
-  const copies = nameTable(addressesIn(snapshot)).filter(({ isGroup }) => !isGroup);
+  const copies = buildHostNameTable(addressesIn(snapshot)).filter(({ isGroup }) => !isGroup);
   return copies.flatMap(({ name, address: { unit, machine, hostname, ip, ports } }) => {
     const present = snapshot.machines.get(machine);
     const metadata =
       present === undefined ? {} : mergedMetadata(present, snapshot.settings.get(machine));
     const instance = parseUnitName(unit).instance ?? '';
     const common = {
-      ...labels('', { name: networkNames(unit)?.group ?? name, unit, instance, machine, hostname }),
+      ...labels('', { name: unitDnsNames(unit)?.group ?? name, unit, instance, machine, hostname }),
       ...labels('metadata_', metadata),
     };
     return ports

@@ -1,9 +1,9 @@
-import { groupBy, groupNameOf, splitStep } from '@muster/core';
+import { groupBy, templateOrName, splitHandoverStep } from '@muster/core';
 import type { ClusterSnapshot, Handover, HandoverStep } from '@muster/core';
 import { holderAssignmentsOf } from '../render/current-state.ts';
 
 /** A copy of a new or changed unit in a preview. */
-export interface PlannedCopy {
+export interface PlannedUnitOnMachine {
   readonly unit: string;
   readonly machine: string;
 }
@@ -16,22 +16,22 @@ const maxPairings = 50;
  * @param first - the units that have to end before the others are up
  * @param placesWithout - previews the new and changed units after the end of some old ones
  */
-export function planHandovers(
+export function planUnitReplacements(
   snapshot: ClusterSnapshot,
   first: readonly string[],
-  placesWithout: (destroyed: readonly string[]) => readonly PlannedCopy[],
+  placesWithout: (destroyed: readonly string[]) => readonly PlannedUnitOnMachine[],
 ): Handover[] {
   const all = placesWithout(first);
   const before = placesWithout([]);
-  const gained = placesBeyond(all, before, ({ unit }) => groupNameOf(unit));
-  const local = placesBeyond(all, before, ({ unit, machine }) => `${groupNameOf(unit)} ${machine}`);
-  const old = [...groupBy(first, groupNameOf).keys()];
-  const newcomers = [...new Set(gained.map(({ unit }) => groupNameOf(unit)))];
-  const countIn = (places: readonly PlannedCopy[], group: string): number =>
-    places.filter(({ unit }) => groupNameOf(unit) === group).length;
+  const gained = placesBeyond(all, before, ({ unit }) => templateOrName(unit));
+  const local = placesBeyond(all, before, (copy) => `${templateOrName(copy.unit)} ${copy.machine}`);
+  const old = [...groupBy(first, templateOrName).keys()];
+  const newcomers = [...new Set(gained.map(({ unit }) => templateOrName(unit)))];
+  const countIn = (places: readonly PlannedUnitOnMachine[], group: string): number =>
+    places.filter(({ unit }) => templateOrName(unit) === group).length;
   const needing = (group: string): string[] => {
     if (old.length === 1 || newcomers.length === 1 || old.length > maxPairings) return newcomers;
-    const left = placesWithout(first.filter((name) => groupNameOf(name) !== group));
+    const left = placesWithout(first.filter((name) => templateOrName(name) !== group));
     const short = newcomers.filter((each) => countIn(left, each) < countIn(all, each));
     return short.length === 0 ? newcomers : short;
   };
@@ -42,7 +42,7 @@ export function planHandovers(
     sets = [...sets.filter((set) => !joined.includes(set)), [...names, ...joined.flat()]];
   }
   return sets.map((set) => {
-    const isIn = (unit: string): boolean => set.includes(groupNameOf(unit));
+    const isIn = (unit: string): boolean => set.includes(templateOrName(unit));
     const machinesOf = (name: string): string => holdersOf(snapshot, name).join();
     const ends = groupBy(first.filter(isIn), machinesOf);
     const unplaced = ends.get('');
@@ -52,17 +52,17 @@ export function planHandovers(
     // Fall back to steps without machines, as for global units or if room is made by moving others.
     const steps =
       (places.length === starts.length ? stepsByMachine(ends, places) : null) ??
-      splitStep({ ends: [...ends.values()].flat(), starts });
+      splitHandoverStep({ ends: [...ends.values()].flat(), starts });
     return { steps: unplaced === undefined ? steps : [{ ends: unplaced, starts: [] }, ...steps] };
   });
 }
 
 /** Returns the places gained. Only counts are compared, as any instance may get any place. */
 function placesBeyond(
-  after: readonly PlannedCopy[],
-  before: readonly PlannedCopy[],
-  keyOf: (place: PlannedCopy) => string,
-): PlannedCopy[] {
+  after: readonly PlannedUnitOnMachine[],
+  before: readonly PlannedUnitOnMachine[],
+  keyOf: (place: PlannedUnitOnMachine) => string,
+): PlannedUnitOnMachine[] {
   const had = groupBy(before, keyOf);
   return [...groupBy(after, keyOf)].flatMap(([key, places]) => places.slice(had.get(key)?.length));
 }
@@ -79,14 +79,14 @@ function holdersOf(snapshot: ClusterSnapshot, name: string): string[] {
  */
 function stepsByMachine(
   endsOn: ReadonlyMap<string, readonly string[]>,
-  places: readonly PlannedCopy[],
+  places: readonly PlannedUnitOnMachine[],
 ): HandoverStep[] | null {
   const placesOn = [...groupBy(places, ({ machine }) => machine)];
   if (placesOn.length !== endsOn.size || placesOn.some(([id]) => !endsOn.has(id))) return null;
   return placesOn
     .flatMap(([machine, there]) => {
       const starts = there.map(({ unit }) => unit);
-      return splitStep({ machine, ends: endsOn.get(machine) ?? [], starts });
+      return splitHandoverStep({ machine, ends: endsOn.get(machine) ?? [], starts });
     })
     .sort(({ starts: [a = ''] }, { starts: [b = ''] }) => Number(a > b) - Number(a < b));
 }

@@ -1,25 +1,30 @@
 import {
-  excessPhrase,
+  describeBudgetExcess,
+  describeUnitOwner,
+  dueUnitWrites,
   firstFewSentences,
-  groupSizes,
+  handoverStepBudget,
+  makeInstanceCounter,
+  machinesTooOldFor,
   misspeltOptions,
-  olderMachines,
-  ownerPhrase,
-  parseIfValid,
   parseUnitName,
-  stepBudget,
   templateOf,
+  tryParseUnitFile,
 } from '@muster/core';
-import type { Preview } from '@muster/core';
+import type { PlacementPreview } from '@muster/core';
+import { confineUnit, projectLimitsIn } from '@muster/core/confinement';
 import { olderVersionProblem, unsupportedOptionProblem } from '../http/assert-supported.ts';
 import { decideRouteHostClaim } from '../routes/decide-claim.ts';
-import { routingChangeOfRevision } from '../routes/routing-change.ts';
+import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
 import type { RevisionDraft } from './draft.ts';
-import { limitRefusals } from './limit-refusals.ts';
 import { isClaimedByProject } from './next-revision.ts';
 import type { RolloutForecast } from './placements.ts';
-import { onceProblem } from '../units/once-files.ts';
+import { onceOptionProblem } from '../units/once-files.ts';
 import { homeMachineName } from '../units/sticky-files.ts';
+import { unitFilesInUse, withLastGoodFiles } from '../limits/live-files.ts';
+import { quotaRefusals, quotaUsageOfFiles } from '../limits/quota.ts';
+import { confinedResourceConflict } from '../limits/violations.ts';
+import { unitFilesOfRevision } from './wanted-units.ts';
 
 /** This many units may always be pruned, even if they are most of a small project. */
 const fewUnits = 2;
@@ -38,7 +43,7 @@ export function reasonsToRefuseApply(
     ...firstFewSentences(foreignUnits(draft), (each) => each),
     ...firstFewSentences(newTypos(draft), (each) => each),
     ...(draft.next.isNeeded
-      ? decideRouteHostClaim(draft.snapshot, routingChangeOfRevision(draft)).refusals
+      ? decideRouteHostClaim(draft.snapshot, routeCheckInputOfRevision(draft)).refusals
       : []),
     beyondBudget(draft, forecast),
     tooMany(draft, first),
@@ -48,10 +53,8 @@ export function reasonsToRefuseApply(
 
 function ignoredFile({ snapshot, due, wanted }: RevisionDraft): string | null {
   const fresh = due.filter(({ current, hash }) => current?.hash !== hash);
-  return unsupportedOptionProblem(
-    snapshot,
-    fresh.map(({ name, hash }) => [name, wanted.files.get(hash)]),
-  );
+  const files = fresh.map(({ name, hash }) => [name, wanted.files.get(hash)] as const);
+  return unsupportedOptionProblem(snapshot, files);
 }
 
 /** Refuses misspelt options. One that the stored file already has must not block later deploys. */
@@ -74,7 +77,7 @@ function newTypos({ snapshot, due, wanted, request }: RevisionDraft): string[] {
 }
 
 function typosIn(text: string | undefined): string[] {
-  return misspeltOptions(parseIfValid(text) ?? { options: [] });
+  return misspeltOptions(tryParseUnitFile(text) ?? { options: [] });
 }
 
 function ignoredHeir({ snapshot, predecessors: [predecessor] }: RevisionDraft): string | null {
@@ -87,7 +90,7 @@ function ignoredHeir({ snapshot, predecessors: [predecessor] }: RevisionDraft): 
 /** Refuses to rename a sticky unit if the machine with its data cannot run the new one. */
 function strandedHeirs(
   { snapshot, homes, destroyed }: RevisionDraft,
-  { units }: Preview,
+  { units }: PlacementPreview,
 ): string[] {
   return units.flatMap((explanation) => {
     const { unit, status, machines } = explanation;
@@ -106,18 +109,11 @@ function brokenOnce({ snapshot, due, wanted, destroyed }: RevisionDraft): string
   const files = new Map<string, string | null>(destroyed.map((name) => [name, null]));
   for (const { name, current, hash } of due)
     if (current?.hash !== hash) files.set(name, wanted.files.get(hash) ?? null);
-  return onceProblem(snapshot, files);
+  return onceOptionProblem(snapshot, files);
 }
 
-function foreignUnits({
-  snapshot,
-  project,
-  last,
-  next,
-  request,
-  due,
-  blocked,
-}: RevisionDraft): string[] {
+function foreignUnits(draft: RevisionDraft): string[] {
+  const { snapshot, project, last, next, request, due, blocked } = draft;
   const sentences = [...blocked].map(([name, why]) => {
     return `${name} ${why}: ${snapshot.units.has(name) ? '--adopt takes it over' : 'remove that with etcdctl'}`;
   });
@@ -127,7 +123,9 @@ function foreignUnits({
     if (template === null || next.units.has(unit.name) || last?.units.has(template) === true)
       continue;
     if (!isClaimedByProject(snapshot, project.name, next.units, unit)) continue;
-    sentences.push(`${unit.name} ${ownerPhrase(unit)}: --adopt takes it over with its template`);
+    sentences.push(
+      `${unit.name} ${describeUnitOwner(unit)}: --adopt takes it over with its template`,
+    );
   }
   for (const { name, current } of due) {
     const template = templateOf(name);
@@ -148,10 +146,10 @@ function beyondBudget(
 ): string | null {
   if (handovers.length === 0 || !next.isNeeded) return null;
   const content = { units: next.units, files: wanted.files };
-  const sizeOf = groupSizes(snapshot, content);
+  const sizeOf = makeInstanceCounter(snapshot, content);
   const phrases = handovers
     .flatMap(({ steps }) => steps)
-    .map((step) => excessPhrase(step, stepBudget(snapshot, content, step, sizeOf)));
+    .map((step) => describeBudgetExcess(step, handoverStepBudget(snapshot, content, step, sizeOf)));
   return phrases.find((phrase) => phrase !== null) ?? null;
 }
 
@@ -165,7 +163,7 @@ function tooMany(draft: RevisionDraft, first: ReadonlySet<string>): string | nul
   const own = [...snapshot.units.values()].filter((unit) => unit.project?.name === project.name);
   const count = destroyed.length;
   // An older leader would stop all renamed units at once, so they count as destroyed.
-  const mayEndAtOnce = first.size > 0 && olderMachines(snapshot, 'checks').length > 0;
+  const mayEndAtOnce = first.size > 0 && machinesTooOldFor(snapshot, 'checks').length > 0;
   const renamed = mayEndAtOnce ? 0 : renamedCount(draft);
   const allowed = request.most ?? Math.max(fewUnits, own.length / 2) + renamed;
   if (count <= allowed) return null;
@@ -178,14 +176,8 @@ function tooMany(draft: RevisionDraft, first: ReadonlySet<string>): string | nul
  * one with the same instance name, and any other unit one with the same file. Instances count only
  * if their template goes too, and sticky units only if their data is taken over.
  */
-function renamedCount({
-  snapshot,
-  project,
-  last,
-  next,
-  destroyed,
-  predecessors,
-}: RevisionDraft): number {
+function renamedCount(draft: RevisionDraft): number {
+  const { snapshot, project, last, next, destroyed, predecessors } = draft;
   const keyOf = (name: string, hash: string | undefined): string => {
     const { instance, type } = parseUnitName(name);
     return `${instance === null ? hash : `@${instance}`}.${type}`;
@@ -211,4 +203,49 @@ function renamedCount({
     count += 1;
   }
   return count;
+}
+
+/** Returns why a draft exceeds its project's limits, or uses a confined project's resources. */
+function limitRefusals(draft: RevisionDraft): string[] {
+  const { snapshot, limits, wanted, next, due } = draft;
+  if (!next.isNeeded) return [];
+  const units = limits === null ? due : [...due, ...lateInstances(draft)];
+  const written = units.map(({ name, hash }) => ({ name, text: wanted.files.get(hash) ?? '' }));
+  if (limits === null) {
+    const owners = projectLimitsIn(snapshot);
+    const problems = written.flatMap((unit) => confinedResourceConflict(owners, unit) ?? []);
+    return firstFewSentences(problems, String);
+  }
+  // An instance that has left the directory, but is not pruned, gets the file of its template too.
+  const ofUnlisted = written
+    .filter(({ name }) => !wanted.units.has(name))
+    .flatMap(({ name, text }) => confineUnit(name, text, limits, null).refusals)
+    .map(({ unit, message }) => `${unit} stays without --prune, and ${message}`);
+  const live = unitFilesInUse(snapshot, limits.project);
+  const listed = unitFilesOfRevision(wanted.units, wanted.files).map(({ name, file }) => ({
+    name,
+    text: file,
+  }));
+  return [
+    ...firstFewSentences(ofUnlisted, String),
+    ...quotaRefusals(limits, {
+      before: quotaUsageOfFiles(live),
+      during: quotaUsageOfFiles([...live, ...withLastGoodFiles(snapshot, written)]),
+      after: quotaUsageOfFiles(listed),
+    }),
+  ];
+}
+
+/**
+ * Until the switch, the leader can still create instances of the last revision. Those that the new
+ * one neither lists nor prunes then get the new file of their template.
+ */
+function lateInstances(draft: RevisionDraft): { name: string; hash: string }[] {
+  const { snapshot, project, last, next } = draft;
+  if (last === null) return [];
+  return dueUnitWrites(snapshot, project, last).due.flatMap(({ name, current }) => {
+    const template = next.units.get(templateOf(name) ?? '');
+    const stays = !next.units.has(name) && (next.dropped.get(name) ?? 'never') === 'never';
+    return current === null && stays && template !== undefined ? { name, hash: template.hash } : [];
+  });
 }

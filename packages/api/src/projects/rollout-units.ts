@@ -1,24 +1,38 @@
 import {
-  dueUnits,
-  earlyEnds,
-  groupNameOf,
-  heldUnits,
-  isInOpenChange,
+  assignmentProgress,
+  blockingFailure,
+  changeFailureOfFile,
+  dueUnitWrites,
+  findRolloutBlockers,
+  isInUnfinishedChange,
   isRolledOut,
+  isServing,
+  lastGoodFile,
   movesUnderWay,
-  owedRuns,
+  planEarlyDestroys,
   removalProgress,
+  rollingChangeOf,
   rolloutScope,
+  templateOf,
+  templateOrName,
   unitProgress,
+  unitsWaitingForOrder,
 } from '@muster/core';
-import type { ClusterSnapshot, Explainer, Project, ProjectRevision, Unit } from '@muster/core';
-import { keptNote, outlivesOrder } from '@muster/core/recovery';
+import type {
+  ChangeFailure,
+  ClusterSnapshot,
+  PlacementExplainer,
+  Project,
+  ProjectRevision,
+  Unit,
+} from '@muster/core';
+import { keptCopyNote, keptCopyBlocksDestroy } from '@muster/core/recovery';
 import type { RolloutBody } from '@muster/protocol';
 import { leaderSupportsChangeRecords } from '../changes/failed-file.ts';
-import { withFailureDetails } from './failed-runs.ts';
 import { plannedPlacementOf, pruneHint } from './placements.ts';
+import { holderAssignmentsOf } from '../render/current-state.ts';
 
-export type RolloutUnit = RolloutBody['units'][number] & {
+export type RolloutUnitProgress = RolloutBody['units'][number] & {
   /** True if the unit makes progress without anybody's intervention. */
   readonly isUnderWay: boolean;
 };
@@ -26,10 +40,10 @@ export type RolloutUnit = RolloutBody['units'][number] & {
 /** Returns the progress of each unit of a rollout, from the `unitProgress` that the leader uses. */
 export function rolloutProgressByUnit(
   stored: ClusterSnapshot,
-  explainer: Explainer,
+  explainer: PlacementExplainer,
   project: Project,
   revision: ProjectRevision,
-): RolloutUnit[] {
+): RolloutUnitProgress[] {
   const isSupported = leaderSupportsChangeRecords(stored);
   const snapshot =
     isSupported || stored.changes.size === 0 ? stored : { ...stored, changes: new Map() };
@@ -40,28 +54,28 @@ export function rolloutProgressByUnit(
   );
   const set = (
     unit: string,
-    state: RolloutUnit['state'],
+    state: RolloutUnitProgress['state'],
     reason: string | null,
-    to: RolloutUnit['to'],
+    to: RolloutUnitProgress['to'],
   ): void => {
     rows.set(unit, { unit, to, state, machines: [], reason, isUnderWay: state === 'changing' });
   };
   for (const { name } of toDestroy) {
-    const isKept = outlivesOrder(snapshot, name, revision.createRevision);
-    set(name, 'waiting', isKept ? `it is ${keptNote}` : 'it goes when the others are up', null);
+    const isKept = keptCopyBlocksDestroy(snapshot, name, revision.createRevision);
+    set(name, 'waiting', isKept ? `it is ${keptCopyNote}` : 'it goes when the others are up', null);
   }
   for (const name of destroyed) {
     const { state, reason } = removalProgress(snapshot, name);
     set(name, state === 'done' ? 'done' : 'changing', reason, null);
   }
   if (!isRolledOut(project)) {
-    const { due, blocked } = dueUnits(snapshot, project, revision);
-    addOwedRuns(snapshot, explainer, owedRuns(snapshot, project, revision, scope), rows);
+    const { due, blocked } = dueUnitWrites(snapshot, project, revision);
+    addOwedRuns(snapshot, explainer, findRolloutBlockers(snapshot, project, revision, scope), rows);
     const open = [...rows.values()].filter(
       ({ state, to }) => to !== null && state !== 'done' && state !== 'skipped',
     );
     const notUp = new Set(open.map(({ unit }) => unit));
-    const early = earlyEnds(snapshot, revision, scope, notUp);
+    const early = planEarlyDestroys(snapshot, revision, scope, notUp);
     for (const name of early.going) set(name, 'changing', 'it is the next to be destroyed', null);
     for (const [name, why] of early.waiting) {
       const { state, to = 'launched' } = rows.get(name) ?? {};
@@ -73,12 +87,12 @@ export function rolloutProgressByUnit(
         set(name, 'blocked', `${machine} was cleared for it, but does not take it`, 'launched');
     }
     // Only groups with a unit that is not up count. The others complete their change by themselves.
-    const openGroups = new Set([...notUp].map(groupNameOf));
+    const openGroups = new Set([...notUp].map(templateOrName));
     const onTrial = changed.filter(
-      (unit) => openGroups.has(groupNameOf(unit.name)) && isInOpenChange(snapshot, unit),
+      (unit) => openGroups.has(templateOrName(unit.name)) && isInUnfinishedChange(snapshot, unit),
     );
     const unproven = new Set([...notUp, ...onTrial.map(({ name }) => name)]);
-    const held = heldUnits(snapshot, { project, revision, due, blocked, unproven });
+    const held = unitsWaitingForOrder(snapshot, { project, revision, due, blocked, unproven });
     for (const { name, desiredState } of due) {
       const first = held.get(name);
       if (first === undefined) set(name, 'changing', 'it is next', desiredState);
@@ -95,9 +109,9 @@ export function rolloutProgressByUnit(
 
 function addOwedRuns(
   snapshot: ClusterSnapshot,
-  explainer: Explainer,
-  owed: ReturnType<typeof owedRuns>,
-  rows: Map<string, RolloutUnit>,
+  explainer: PlacementExplainer,
+  owed: ReturnType<typeof findRolloutBlockers>,
+  rows: Map<string, RolloutUnitProgress>,
 ): void {
   const isSkipped = (unit: string): boolean => rows.get(unit)?.state === 'skipped';
   const pending = [...owed.keys()].some(isSkipped) ? explainer.pending(snapshot) : [];
@@ -118,10 +132,10 @@ function addOwedRuns(
 
 export function progressOfChangedUnits(
   snapshot: ClusterSnapshot,
-  explainer: Explainer,
+  explainer: PlacementExplainer,
   units: readonly Unit[],
   revision?: ProjectRevision,
-): RolloutUnit[] {
+): RolloutUnitProgress[] {
   const moves = [...movesUnderWay(snapshot.moves), ...(snapshot.rebalance?.moves ?? [])];
   const moving = new Set(moves.flatMap((move) => move.units));
   const rows = units.map((unit) => {
@@ -136,7 +150,7 @@ export function progressOfChangedUnits(
   const isBusy = rows.some(({ state }) => state === 'changing');
   const unplaced = isBusy ? [] : units.filter((_, i) => rows[i]?.state === 'unplaced');
   const refused = refusedEverywhere(snapshot, explainer, unplaced, revision);
-  return rows.map(({ state, ...row }): RolloutUnit => {
+  return rows.map(({ state, ...row }): RolloutUnitProgress => {
     if (state === 'waiting') {
       const { reason, isStuck } = waiting?.get(row.unit) ?? { ...row, isStuck: false };
       return { ...row, state, reason, isUnderWay: !isStuck };
@@ -151,7 +165,7 @@ export function progressOfChangedUnits(
 /** Maps each unit that the leader cannot place on any machine to the reason. */
 function refusedEverywhere(
   snapshot: ClusterSnapshot,
-  explainer: Explainer,
+  explainer: PlacementExplainer,
   units: readonly Unit[],
   revision: ProjectRevision | undefined,
 ): ReadonlyMap<string, string> {
@@ -164,4 +178,95 @@ function refusedEverywhere(
       `no machine can take it: ${plannedPlacementOf(each)?.reason ?? each.reason}${pruneHint(each, revision)}`,
     ]),
   );
+}
+
+type Rollback = NonNullable<NonNullable<RolloutUnitProgress['failure']>['rollback']>;
+
+/** Adds to a rollout's row which invocation of the unit failed, and the state of its rollback. */
+function withFailureDetails(
+  snapshot: ClusterSnapshot,
+  revision: ProjectRevision,
+  row: RolloutUnitProgress,
+): RolloutUnitProgress {
+  if (row.state !== 'failed' && row.state !== 'waiting') return row;
+  const unit = snapshot.units.get(row.unit);
+  const stored = storedFailure(snapshot, revision, row.unit);
+  const isGood = stored !== null && unit !== undefined && runsLastGoodFile(snapshot, unit);
+  const marked = isGood ? { ...row, hasLastGoodFile: true as const } : row;
+  const [machine] = row.machines;
+  if (row.state !== 'failed' || machine === undefined) return marked;
+  const isNamed = stored?.unit === row.unit;
+  const rollback = stored && unit && rollbackOf(snapshot, unit, stored);
+  const state = rollback ? undefined : snapshot.states.get(row.unit)?.get(machine);
+  const { invocationId } = (isNamed ? stored : row.failure) ?? state?.crash ?? state ?? {};
+  const failure = {
+    machine,
+    invocationId: invocationId ?? null,
+    ...(isNamed ? { code: stored.code } : {}),
+    ...(stored === null ? {} : { isStored: true as const }),
+    ...(rollback ? { rollback } : {}),
+  };
+  const goesOn = rollback
+    ? rollback.state === 'changing'
+    : isNamed && isRecovering(snapshot, stored);
+  return { ...marked, failure, isUnderWay: row.isUnderWay || goesOn };
+}
+
+/** Whether the failed unit is on its way up with the new file, which will lift the failure. */
+function isRecovering(snapshot: ClusterSnapshot, failure: ChangeFailure): boolean {
+  const { unit, machine, hash, code } = failure;
+  const holders = holderAssignmentsOf(snapshot, unit);
+  const copy = holders.length === 1 ? holders[0] : holders.find((each) => each.machine === machine);
+  if (copy?.hash !== hash || copy.desiredState !== 'launched') return false;
+  if (code !== 'failed' && code !== 'unhealthy') return false;
+  const state = snapshot.states.get(unit)?.get(copy.machine);
+  if (state === undefined || snapshot.machines.get(copy.machine)?.awaySince !== null) return false;
+  const now = assignmentProgress(snapshot, copy).state;
+  return now === 'done' || (now === 'changing' && state.crash === undefined);
+}
+
+function storedFailure(
+  snapshot: ClusterSnapshot,
+  { units }: ProjectRevision,
+  name: string,
+): ChangeFailure | null {
+  const change = rollingChangeOf(snapshot, name);
+  if (change === null) return null;
+  const unit = snapshot.units.get(name);
+  const wanted = units.get(name) ?? units.get(templateOf(name) ?? '');
+  return (
+    (unit && blockingFailure(snapshot, unit)) ?? changeFailureOfFile(change, wanted?.hash ?? '')
+  );
+}
+
+/** Returns the progress of a unit's rollback, or null. Its slowest copy decides. */
+function rollbackOf(
+  snapshot: ClusterSnapshot,
+  unit: Unit,
+  failure: ChangeFailure,
+): Rollback | null {
+  const isBack = failure.rolledBack.some((each) => each.unit === unit.name);
+  if (!isBack || unit.desiredState !== 'launched') return null;
+  const all = holderAssignmentsOf(snapshot, unit.name);
+  const there = all.filter(({ machine }) =>
+    failure.rolledBack.some((each) => each.unit === unit.name && each.machine === machine),
+  );
+  const each = (there.length > 0 ? there : all)
+    .filter(({ machine }) => snapshot.machines.get(machine)?.awaySince === null)
+    .map((copy) =>
+      copy.hash === failure.hash
+        ? { state: 'changing', reason: 'it gets its last good file' }
+        : assignmentProgress(snapshot, copy),
+    );
+  for (const state of ['changing', 'failed', 'done'] as const) {
+    const found = each.find((copy) => copy.state === state);
+    if (found !== undefined) return { state, reason: found.reason };
+  }
+  return null;
+}
+
+function runsLastGoodFile(snapshot: ClusterSnapshot, unit: Unit): boolean {
+  const good = lastGoodFile(snapshot, unit);
+  const states = [...(snapshot.states.get(unit.name)?.values() ?? [])];
+  return states.length > 0 && states.every((state) => state.hash === good && isServing(state));
 }

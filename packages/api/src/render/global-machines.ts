@@ -1,6 +1,6 @@
 import { knowsFeature, metadataMismatch, podmanMismatch } from '@muster/core';
 import type { ClusterSnapshot, Machine, Requirements } from '@muster/core';
-import { architectureMismatch, unknownFileSupport } from '@muster/core/files';
+import { architectureMismatch, whyFilesMayBeUnsupported } from '@muster/core/files';
 import { haproxyMismatch } from '@muster/core/routes';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 
@@ -8,11 +8,11 @@ import { mergedMetadata } from '@muster/protocol/schemas/metadata';
  * Whether a global unit has a machine that it can run on now: one that is present and not away. A
  * machine is away after an orderly stop of its musterd.
  */
-export function hasMatchingMachine(constraints: Requirements, snapshot: ClusterSnapshot): boolean {
-  return matchingMachines(constraints, snapshot).next().done !== true;
+export function canGlobalUnitRun(constraints: Requirements, snapshot: ClusterSnapshot): boolean {
+  return machinesForGlobalUnit(constraints, snapshot).next().done !== true;
 }
 
-export function* matchingMachines(
+export function* machinesForGlobalUnit(
   constraints: Requirements,
   snapshot: ClusterSnapshot,
 ): Generator<Machine> {
@@ -24,8 +24,8 @@ export function* matchingMachines(
     const { machineId, files } = constraints;
     const { architecture } = machine;
     const support = { knowsFiles: knowsFeature(machine, 'files'), architecture };
-    if ((architectureMismatch(files, architecture) ?? unknownFileSupport(files, support)) !== null)
-      continue;
+    if (architectureMismatch(files, architecture) !== null) continue;
+    if (whyFilesMayBeUnsupported(files, support) !== null) continue;
     if (machineId !== null && machineId !== machine.id && machineId !== machine.id.slice(0, 8)) {
       continue;
     }

@@ -1,16 +1,16 @@
 import {
-  activityOf,
-  amountOn,
+  processActivityOf,
+  amountOnMachine,
   capacityOf,
   conditionOf,
-  exitText,
-  factsOf,
-  failurePhrase,
-  heldBackNote,
-  olderMachines,
-  parseIfValid,
-  storedFacts,
-  takesNoUnits,
+  formatProcessExit,
+  unitFactsOf,
+  describeUnitProblems,
+  describeHaltedChange,
+  machinesTooOldFor,
+  tryParseUnitFile,
+  unitFactsIn,
+  isCordonedOrDraining,
 } from '@muster/core';
 import type {
   Assignment,
@@ -18,17 +18,17 @@ import type {
   DesiredState,
   Feature,
   Leader,
-  Machine,
-  Need,
   Unit,
-  UnitDetail,
+  StoredUnitDetail,
   UnitFacts,
   UnitState,
 } from '@muster/core';
 import type {
   ClusterBody,
-  FailuresBody,
   MachineBody,
+  PolicyBody,
+  RebalanceBody,
+  RescheduleFailuresBody,
   UnitBody,
   UnitDetailBody,
   UnitStateBody,
@@ -37,41 +37,40 @@ import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import { renderAbsentWithHostnames, renderBrake } from './absent-machines.ts';
 import {
   deriveCurrentState,
-  isStateForAssignment,
-  recordsInSnapshot,
-  recordsOfDetail,
+  isStateUpToDate,
+  unitWithCopiesIn,
+  unitWithCopiesOfDetail,
 } from './current-state.ts';
-import type { UnitRecords } from './current-state.ts';
-import { renderMaintenanceTask } from './drain.ts';
-import { renderPolicy, renderRebalance } from './policy.ts';
+import type { UnitWithCopies } from './current-state.ts';
+import { renderDrainOrReboot } from './drain.ts';
 import { renderRescheduleFailures } from './unit-failure.ts';
 
 export function renderUnits(snapshot: ClusterSnapshot): UnitBody[] {
   const bodies: UnitBody[] = [];
   for (const unit of snapshot.units.values()) {
     const text = snapshot.files.get(unit.hash) ?? null;
-    const { isGlobal } = storedFacts(snapshot, unit.name, unit.hash);
+    const { isGlobal } = unitFactsIn(snapshot, unit.name, unit.hash);
     const failures = failuresIn(snapshot, unit);
-    const body = renderUnit(recordsInSnapshot(snapshot, unit), { isGlobal, text, failures });
+    const body = renderUnit(unitWithCopiesIn(snapshot, unit), { isGlobal, text, failures });
     const home = snapshot.homes.get(unit.name)?.machine;
     bodies.push(home === undefined ? body : { ...body, home });
   }
   return bodies.sort((a, b) => compare(a.name, b.name));
 }
 
-function failuresIn({ placements, files }: ClusterSnapshot, unit: Unit): FailuresBody | null {
+function failuresIn(
+  { placements, files }: ClusterSnapshot,
+  unit: Unit,
+): RescheduleFailuresBody | null {
   const failures = placements.get(unit.name)?.failures ?? null;
   return renderRescheduleFailures(unit, files.get(unit.hash) ?? null, failures);
 }
 
 function renderUnit(
-  records: UnitRecords,
-  {
-    isGlobal,
-    text,
-    failures,
-  }: Pick<UnitBody, 'isGlobal' | 'failures'> & { readonly text: string | null },
+  records: UnitWithCopies,
+  details: Pick<UnitBody, 'isGlobal' | 'failures'> & { readonly text: string | null },
 ): UnitBody {
+  const { isGlobal, text, failures } = details;
   const { name, hash, desiredState, restarts, perMachine, origin, modRevision } = records.unit;
   return {
     name,
@@ -93,7 +92,7 @@ function renderUnit(
   };
 }
 
-function renderKept(states: UnitRecords['states']): Pick<UnitBody, 'keptOn'> {
+function renderKept(states: UnitWithCopies['states']): Pick<UnitBody, 'keptOn'> {
   const keptOn: string[] = [];
   for (const { machine, kept } of states.values()) if (kept !== undefined) keptOn.push(machine);
   return keptOn.length === 0 ? {} : { keptOn: keptOn.sort() };
@@ -119,19 +118,19 @@ function descriptionIn(text: string | null): string | null {
   return line === '' ? null : line;
 }
 
-export function renderUnitDetail(detail: UnitDetail): UnitDetailBody {
-  const { unit, assignments, states } = recordsOfDetail(detail);
+export function renderUnitDetail(detail: StoredUnitDetail): UnitDetailBody {
+  const { unit, assignments, states } = unitWithCopiesOfDetail(detail);
   const text = detail.file;
   const failures = renderRescheduleFailures(unit, text, detail.failures);
-  const facts = factsOf(unit.name, text);
+  const facts = unitFactsOf(unit.name, text);
   return {
     ...renderUnit({ unit, assignments, states }, { isGlobal: facts.isGlobal, text, failures }),
     file: detail.file,
-    options: parseIfValid(text)?.options ?? [],
+    options: tryParseUnitFile(text)?.options ?? [],
     assignments: [...assignments.values()]
       .sort((a, b) => compare(a.machine, b.machine))
       .map((assignment) => {
-        const heldBack = heldBackNote(detail.change, unit, assignment);
+        const heldBack = describeHaltedChange(detail.change, unit, assignment);
         return { ...renderAssignment(assignment), ...(heldBack === null ? {} : { heldBack }) };
       }),
     states: [...states.values()]
@@ -165,7 +164,7 @@ export function renderStates(
         renderState(state, assignment, {
           unit: stored,
           failures: stored === null ? null : failuresIn(snapshot, stored),
-          facts: storedFacts(snapshot, unit, state.hash),
+          facts: unitFactsIn(snapshot, unit, state.hash),
         }),
       );
     }
@@ -175,7 +174,7 @@ export function renderStates(
 
 interface StateContext {
   readonly unit: Unit | null;
-  readonly failures: FailuresBody | null;
+  readonly failures: RescheduleFailuresBody | null;
   readonly facts: UnitFacts;
 }
 
@@ -190,20 +189,17 @@ function renderState(
     unit !== null &&
     assignment !== undefined &&
     assignment.incarnation === unit.createRevision &&
-    isStateForAssignment(state, assignment);
+    isStateUpToDate(state, assignment);
+  const desiredState = kept?.desiredState ?? (isCurrent ? assignment.desiredState : null);
   return {
     unit: state.unit,
     machine,
-    condition: conditionOf(
-      state,
-      kept?.desiredState ?? (isCurrent ? assignment.desiredState : null),
-      facts,
-    ),
+    condition: conditionOf(state, desiredState, facts),
     loadState,
     activeState,
     subState,
     result,
-    exit: exit === undefined ? null : { ...exit, text: exitText(exit) },
+    exit: exit === undefined ? null : { ...exit, text: formatProcessExit(exit) },
     flapping,
     ...(state.check === undefined ? {} : { check: state.check }),
     ...(state.crash === undefined ? {} : { crash: state.crash }),
@@ -213,7 +209,7 @@ function renderState(
     ...(state.fetching === undefined ? {} : { fetching: state.fetching }),
     problem,
     ...(state.problemDetails === undefined ? {} : { problemDetails: state.problemDetails }),
-    failure: failurePhrase(state, failures),
+    failure: describeUnitProblems(state, failures),
     since,
     hash,
     isCurrent,
@@ -244,7 +240,7 @@ export function renderMachines(snapshot: ClusterSnapshot): MachineBody[] {
       bootId: machine.bootId,
       awaySince: machine.awaySince,
       cordon: snapshot.maintenance.get(machine.id)?.cordon ?? null,
-      task: renderMaintenanceTask(snapshot.maintenance.get(machine.id)?.task),
+      task: renderDrainOrReboot(snapshot.maintenance.get(machine.id)?.task),
       units: unitCounts.get(machine.id) ?? 0,
     }));
 }
@@ -271,7 +267,7 @@ export function renderCluster(snapshot: ClusterSnapshot): ClusterBody {
     for (const state of byMachine.values()) {
       const { machine, flapping, problem } = state;
       states += 1;
-      if (activityOf(state) === 'failed') failed.add(unit);
+      if (processActivityOf(state) === 'failed') failed.add(unit);
       if (flapping !== undefined) flaps.add(unit);
       if (state.check?.status === 'failing') unhealthy.add(unit);
       if (problem !== null) problems.push({ unit, machine, problem });
@@ -287,7 +283,8 @@ export function renderCluster(snapshot: ClusterSnapshot): ClusterBody {
     counts: {
       machines: machines.length,
       away: machines.filter(({ awaySince }) => awaySince !== null).length,
-      closed: machines.filter(({ id }) => takesNoUnits(snapshot.maintenance.get(id))).length,
+      closed: machines.filter(({ id }) => isCordonedOrDraining(snapshot.maintenance.get(id)))
+        .length,
       units,
       assignments: [...snapshot.assignments.values()].reduce((sum, { size }) => sum + size, 0),
       states,
@@ -320,23 +317,21 @@ function renderOlder(
   snapshot: ClusterSnapshot,
 ): Pick<ClusterBody, 'olderMachines' | 'ignoredByOlder'> {
   const feature = newestFeature(snapshot);
-  const older = feature === null ? [] : olderMachines(snapshot, feature);
+  const older = feature === null ? [] : machinesTooOldFor(snapshot, feature);
   if (older.length === 0) return {};
   if (feature === 'checks') return { olderMachines: older, ignoredByOlder: 'checks and rollbacks' };
   if (feature === 'once') return { olderMachines: older, ignoredByOlder: 'units with Once=yes' };
-  return {
-    olderMachines: older,
-    ...(feature === 'sticky' ? { ignoredByOlder: 'credentials and Sticky=' } : {}),
-  };
+  if (feature !== 'sticky') return { olderMachines: older };
+  return { olderMachines: older, ignoredByOlder: 'credentials and Sticky=' };
 }
 
 /** Returns the newest of the features that the cluster uses. */
 function newestFeature(snapshot: ClusterSnapshot): Feature | null {
   const { updateGroups, maintenance, projects, moves, homes, credentials, runs, units } = snapshot;
   const hasChecks = ({ name, hash }: Unit): boolean =>
-    storedFacts(snapshot, name, hash).checksOption !== undefined;
+    unitFactsIn(snapshot, name, hash).checksOption !== undefined;
   // Scan all units only if there is a musterd too old for health checks.
-  if (olderMachines(snapshot, 'checks').length > 0 && [...units.values()].some(hasChecks))
+  if (machinesTooOldFor(snapshot, 'checks').length > 0 && [...units.values()].some(hasChecks))
     return 'checks';
   if ([...runs.keys()].some((name) => units.has(name))) return 'once';
   if (homes.size > 0 || credentials.size > 0) return 'sticky';
@@ -352,38 +347,46 @@ function compare(a: string, b: string): number {
 }
 
 /** Returns for each present machine the sum of what the units assigned to it reserve. */
-function allocatedByMachine({
-  machines,
-  assignments,
-  files,
-}: ClusterSnapshot): ReadonlyMap<string, MachineBody['promised']> {
-  const sums = new Map(
-    [...machines.values()].map((machine) => [machine.id, new AllocatedSum(machine)] as const),
+function allocatedByMachine(
+  snapshot: ClusterSnapshot,
+): ReadonlyMap<string, MachineBody['promised']> {
+  const { machines, assignments, files } = snapshot;
+  const allocated = new Map(
+    [...machines.values()].map(({ id, capacity }) => [
+      id,
+      { total: capacityOf(capacity), sum: { memory: 0, cpu: 0, disk: 0, tasks: 0 } },
+    ]),
   );
   for (const [name, byMachine] of assignments) {
     for (const { machine, hash } of byMachine.values()) {
-      const sum = sums.get(machine);
-      if (sum === undefined) continue;
-      for (const need of storedFacts({ files }, name, hash).needs) sum.add(need);
+      const entry = allocated.get(machine);
+      if (entry === undefined) continue;
+      for (const need of unitFactsIn({ files }, name, hash).needs)
+        entry.sum[need.kind] += amountOnMachine(entry.total, need);
     }
   }
-  return new Map([...sums].map(([id, sum]) => [id, sum.body()]));
+  return new Map(
+    [...allocated].map(([id, { sum }]) => [
+      id,
+      { cpus: sum.cpu / 1000, memoryBytes: sum.memory, diskBytes: sum.disk, tasks: sum.tasks },
+    ]),
+  );
 }
 
-class AllocatedSum {
-  readonly #total: ReturnType<typeof capacityOf>;
-  readonly #sum = { memory: 0, cpu: 0, disk: 0, tasks: 0 };
+/** The policy of the cluster, with defaults for what no operator has set. */
+export function renderPolicy({ policy }: ClusterSnapshot): PolicyBody {
+  return {
+    placement: policy?.placement ?? 'spread',
+    rebalance: policy?.rebalance ?? 'manual',
+    origin: policy?.origin ?? null,
+  };
+}
 
-  constructor({ capacity }: Machine) {
-    this.#total = capacityOf(capacity);
-  }
-
-  add(need: Need): void {
-    this.#sum[need.kind] += amountOn(this.#total, need);
-  }
-
-  body(): MachineBody['promised'] {
-    const { memory, cpu, disk, tasks } = this.#sum;
-    return { cpus: cpu / 1000, memoryBytes: memory, diskBytes: disk, tasks };
-  }
+export function renderRebalance({ rebalance }: ClusterSnapshot): RebalanceBody | null {
+  if (rebalance === null) return null;
+  const { origin, limit, atOnce, moved, moves, end = null } = rebalance;
+  const shown = moves.map(({ units, from, to, order, reason }) => {
+    return { units, from, to, order, reason };
+  });
+  return { origin, limit, atOnce, moved, moves: shown, end };
 }

@@ -1,23 +1,23 @@
 import {
-  dueUnits,
+  dueUnitWrites,
   firstFewSentences,
   isRolledOut,
   parseUnitName,
-  storedFacts,
-  wantedRevision,
+  unitFactsIn,
+  currentProjectRevision,
 } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
-import { findProxy, haproxyMismatch, hostUses, routeKey } from '@muster/core/routes';
-import type { HostClaim, HostUse } from '@muster/core/routes';
-import { matchingMachines } from '../render/global-machines.ts';
-import { concernsRoutes, routingChangeOfRevision } from './routing-change.ts';
-import type { RoutingChange, UnitToStore } from './routing-change.ts';
+import { findProxy, haproxyMismatch, routeHostRefs, routeKey } from '@muster/core/routes';
+import type { RouteClaimWrite, RouteHostRef } from '@muster/core/routes';
+import { machinesForGlobalUnit } from '../render/global-machines.ts';
+import { hasRouteOrProxyUnit, routeCheckInputOfRevision } from './routing-change.ts';
+import type { RouteCheckInput, PendingUnitWrite } from './routing-change.ts';
 
 const maxRoutes = 2000;
 const maxEntryMachines = 20;
 
-interface ClaimDecision extends Pick<HostClaim, 'owners'> {
+interface ClaimDecision extends Pick<RouteClaimWrite, 'owners'> {
   /** One sentence for each reason why the change must not be stored. */
   readonly refusals: readonly string[];
 }
@@ -28,16 +28,13 @@ interface ClaimDecision extends Pick<HostClaim, 'owners'> {
  */
 export function decideRouteHostClaim(
   snapshot: ClusterSnapshot,
-  change: RoutingChange,
+  change: RouteCheckInput,
 ): ClaimDecision {
-  if (!concernsRoutes(change)) return { owners: new Map(), refusals: [] };
+  if (!hasRouteOrProxyUnit(change)) return { owners: new Map(), refusals: [] };
   const coming = unitsOfRollouts(snapshot, change.project);
-  const uses = [...[...hostUses(snapshot).values()].flat(), ...coming.flatMap(usesOf)];
-  const { owners, refusals } = decideHosts(
-    snapshot,
-    change,
-    ownedUses(snapshot, uses, coming, change),
-  );
+  const uses = [...[...routeHostRefs(snapshot).values()].flat(), ...coming.flatMap(usesOf)];
+  const owned = ownedUses(snapshot, uses, coming, change);
+  const { owners, refusals } = decideHosts(snapshot, change, owned);
   const reasons = [
     ...refusals,
     secondProxy(snapshot, change, coming),
@@ -48,28 +45,31 @@ export function decideRouteHostClaim(
 }
 
 /** Returns the units that the leader still has to write, with instances that no revision lists. */
-function unitsOfRollouts(snapshot: ClusterSnapshot, except: string | undefined): UnitToStore[] {
+function unitsOfRollouts(
+  snapshot: ClusterSnapshot,
+  except: string | undefined,
+): PendingUnitWrite[] {
   return [...snapshot.projects.values()].flatMap((project) => {
-    const revision = wantedRevision(snapshot, project);
+    const revision = currentProjectRevision(snapshot, project);
     if (revision === null || project.name === except || isRolledOut(project)) return [];
-    const { due } = dueUnits(snapshot, project, revision);
-    return routingChangeOfRevision({ project, wanted: snapshot, due, destroyed: [] }).units;
+    const { due } = dueUnitWrites(snapshot, project, revision);
+    return routeCheckInputOfRevision({ project, wanted: snapshot, due, destroyed: [] }).units;
   });
 }
 
-function usesOf({ name: unit, project, facts }: UnitToStore): HostUse[] {
+function usesOf({ name: unit, project, facts }: PendingUnitWrite): RouteHostRef[] {
   return (facts.routing.routes ?? []).map((route) => ({ ...route, unit, project, source: 'unit' }));
 }
 
 /** Maps each route host to the uses that own it. An adopted unit's uses go to its new project. */
 function ownedUses(
   snapshot: ClusterSnapshot,
-  uses: readonly HostUse[],
-  coming: readonly UnitToStore[],
-  change: RoutingChange,
-): Map<string, HostUse[]> {
+  uses: readonly RouteHostRef[],
+  coming: readonly PendingUnitWrite[],
+  change: RouteCheckInput,
+): Map<string, RouteHostRef[]> {
   const next = new Map([...coming, ...change.units].map(({ name, project }) => [name, project]));
-  const ownerOf = ({ unit, host, project, source }: HostUse): HostUse['project'] => {
+  const ownerOf = ({ unit, host, project, source }: RouteHostRef): RouteHostRef['project'] => {
     const stored = snapshot.units.get(unit);
     if (stored === undefined && project !== undefined) return project;
     const owner = next.has(unit) ? next.get(unit) : stored && (stored.project?.name ?? null);
@@ -79,7 +79,7 @@ function ownedUses(
     // A destroyed unit's copy is about to end and owns nothing, unless it is kept since a restore.
     return keptCopiesOf(snapshot, unit).length > 0 ? snapshot.routes.get(host)?.project : undefined;
   };
-  const byHost = new Map<string, HostUse[]>();
+  const byHost = new Map<string, RouteHostRef[]>();
   for (const use of uses) {
     const [project, known] = [ownerOf(use), byHost.get(use.host) ?? []];
     // One use for each owner is enough.
@@ -91,8 +91,8 @@ function ownedUses(
 
 function decideHosts(
   snapshot: ClusterSnapshot,
-  { units }: RoutingChange,
-  owned: ReadonlyMap<string, readonly HostUse[]>,
+  { units }: RouteCheckInput,
+  owned: ReadonlyMap<string, readonly RouteHostRef[]>,
 ): ClaimDecision {
   const owners = new Map<string, string | null>();
   const taken = new Map(owned);
@@ -111,14 +111,14 @@ function decideHosts(
   return { owners, refusals: firstFewSentences([...refusals.values()], (each) => each) };
 }
 
-function isStored(snapshot: ClusterSnapshot, { unit, host, project }: HostUse): boolean {
+function isStored(snapshot: ClusterSnapshot, { unit, host, project }: RouteHostRef): boolean {
   const stored = snapshot.units.get(unit);
   if (stored === undefined || (stored.project?.name ?? null) !== project) return false;
-  const { routes = [] } = storedFacts(snapshot, unit, stored.hash).routing;
+  const { routes = [] } = unitFactsIn(snapshot, unit, stored.hash).routing;
   return routes.some((route) => route.host === host);
 }
 
-function belongsTo({ project, unit, source }: HostUse): string {
+function belongsTo({ project, unit, source }: RouteHostRef): string {
   const owner = project === null ? 'the units outside of projects' : `project ${project}`;
   if (source === 'copy' || source === 'rollback')
     return `belongs to ${owner} while ${unit} may run with an earlier file: wait until its change is complete, or destroy it`;
@@ -128,10 +128,10 @@ function belongsTo({ project, unit, source }: HostUse): string {
 /** Refuses a second proxy. A rename is safe: the old unit keeps its ports until it ends. */
 function secondProxy(
   snapshot: ClusterSnapshot,
-  change: RoutingChange,
-  coming: readonly UnitToStore[],
+  change: RouteCheckInput,
+  coming: readonly PendingUnitWrite[],
 ): string | null {
-  const proxiesIn = (units: readonly Pick<UnitToStore, 'name' | 'facts'>[]): string[] =>
+  const proxiesIn = (units: readonly Pick<PendingUnitWrite, 'name' | 'facts'>[]): string[] =>
     units
       .filter(({ name, facts }) => facts.routing.proxy && !parseUnitName(name).isTemplate)
       .map(({ name }) => name);
@@ -139,7 +139,7 @@ function secondProxy(
   const added = wanted.findLast((name) => findProxy(snapshot, [name]) === null);
   if (added === undefined) return null;
   const stored = [...snapshot.units.values()].map(({ name, hash }) => {
-    return { name, facts: storedFacts(snapshot, name, hash) };
+    return { name, facts: unitFactsIn(snapshot, name, hash) };
   });
   const replaced = replacedUnitNames(change);
   const staying = proxiesIn([...stored, ...coming]).filter((name) => !replaced.has(name));
@@ -151,12 +151,12 @@ function secondProxy(
   return `${added} has Proxy=, but a cluster has one proxy, and that is ${other}: ${remedy}`;
 }
 
-export function replacedUnitNames({ units, destroyed }: RoutingChange): ReadonlySet<string> {
+export function replacedUnitNames({ units, destroyed }: RouteCheckInput): ReadonlySet<string> {
   return new Set([...units.map(({ name }) => name), ...destroyed]);
 }
 
-function tooManyRoutes(uses: readonly HostUse[], change: RoutingChange): string | null {
-  const count = (some: readonly HostUse[]): number => new Set(some.map(routeKey)).size;
+function tooManyRoutes(uses: readonly RouteHostRef[], change: RouteCheckInput): string | null {
+  const count = (some: readonly RouteHostRef[]): number => new Set(some.map(routeKey)).size;
   const replaced = replacedUnitNames(change);
   const before = uses.filter(({ source }) => source === 'unit' || source === 'template');
   const staying = before.filter(({ unit }) => !replaced.has(unit));
@@ -165,10 +165,10 @@ function tooManyRoutes(uses: readonly HostUse[], change: RoutingChange): string 
   return `the cluster would have ${after} routes, and its limit is ${maxRoutes}: remove some lines Route=, or destroy units that are not needed`;
 }
 
-function tooManyEntries(snapshot: ClusterSnapshot, unit: UnitToStore): string | null {
+function tooManyEntries(snapshot: ClusterSnapshot, unit: PendingUnitWrite): string | null {
   const { name, desiredState, facts } = unit;
   if (facts.routing.proxy === undefined || desiredState !== 'launched') return null;
-  const { length } = [...matchingMachines(facts.requirements, snapshot)].filter(
+  const { length } = [...machinesForGlobalUnit(facts.requirements, snapshot)].filter(
     ({ haproxy }) => haproxyMismatch(facts.routing, haproxy) === null,
   );
   const present = findProxy(snapshot, [name])?.entryMachines.length ?? 0;

@@ -1,5 +1,7 @@
-import { InvalidInputError } from '@muster/core';
-import type { RunRequest } from '@muster/core';
+import { setMaxListeners } from 'node:events';
+import { forEachLimited, InvalidInputError, messageOf, NotFoundError } from '@muster/core';
+import type { ExecRequest } from '@muster/core';
+import type { RunsStoppedBody } from '@muster/protocol';
 import { localRunsQuery, runQuery } from '@muster/protocol/schemas/run-schemas';
 import { addAuditFields, addAuditUnits } from '../http/audit.ts';
 import { writeContextOf } from '../http/context.ts';
@@ -7,15 +9,14 @@ import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { assertUpgrade, upgradeToRunChannel } from '../http/upgrade.ts';
-import { checkQuery } from '../v1/check-body.ts';
-import { readUnitName } from '../v1/read-request.ts';
-import { chooseCopyForRun } from './choose-place.ts';
+import { assertHttpUpgrade, upgradeToRunChannel } from '../http/upgrade.ts';
+import { validateQuery } from '../v1/check-body.ts';
+import { validateUnitName } from '../v1/read-request.ts';
+import { candidateUnitNames, chooseCopyForRun, resolveRunTarget } from './choose-place.ts';
 import type { runOperations } from './operations.ts';
-import { connectToRunner } from './reach-runner.ts';
-import type { OpenRun } from './reach-runner.ts';
-import { serveRun } from './serve-run.ts';
-import { stopRuns } from './stop-runs.ts';
+import { connectToRunner, isTooOldForRuns, peerClientOf } from './reach-runner.ts';
+import type { RemoteRunStarter, RemoteRunContext } from './reach-runner.ts';
+import { serveRunChannel } from './serve-run.ts';
 
 /** Limits the command in an audit line, because journald splits long lines. */
 const maxAuditedLength = 8000;
@@ -38,14 +39,12 @@ export function runHandlers(context: ApiContext): HandlersOf<typeof runOperation
     },
     '/v1/local/runs': {
       POST: async (exchange) => {
-        assertUpgrade(exchange.req);
-        await serve(
-          exchange,
-          await connectToRunner(context, context.self.machineId, exchange.signal),
-        );
+        assertHttpUpgrade(exchange.req);
+        const open = await connectToRunner(context, context.self.machineId, exchange.signal);
+        await serve(exchange, open);
       },
       DELETE: async ({ req, res, query }) => {
-        const { unit } = checkQuery(localRunsQuery, query);
+        const { unit } = validateQuery(localRunsQuery, query);
         addAuditUnits(req, [unit]);
         sendJson(res, 200, { units: (await context.runner?.stop(unit)) ?? [] });
       },
@@ -54,13 +53,16 @@ export function runHandlers(context: ApiContext): HandlersOf<typeof runOperation
 }
 
 function targetOf({ params, query }: HttpExchange): { name: string; only: string | undefined } {
-  return { name: readUnitName(params['name'] ?? ''), only: checkQuery(runQuery, query).machine };
+  return {
+    name: validateUnitName(params['name'] ?? ''),
+    only: validateQuery(runQuery, query).machine,
+  };
 }
 
 async function relayRun(exchange: HttpExchange, context: ApiContext): Promise<void> {
   const { name, only: machine } = targetOf(exchange);
   const { origin, signal, units } = writeContextOf(exchange, context);
-  assertUpgrade(exchange.req);
+  assertHttpUpgrade(exchange.req);
   if (machine === undefined) throw new InvalidInputError('machine is missing: run-place names it');
   addAuditFields(exchange.req, { machine });
   const open = await connectToRunner(context, machine, signal);
@@ -78,9 +80,9 @@ async function relayRun(exchange: HttpExchange, context: ApiContext): Promise<vo
 }
 
 /** Resolves as soon as the request is known, so that its audit line does not wait for the run's end. */
-function serve(exchange: HttpExchange, open: OpenRun): Promise<void> {
+function serve(exchange: HttpExchange, open: RemoteRunStarter): Promise<void> {
   return new Promise((resolve) => {
-    void serveRun(upgradeToRunChannel(exchange), (request) => {
+    void serveRunChannel(upgradeToRunChannel(exchange), (request) => {
       addAuditFields(exchange.req, auditFields(request));
       resolve();
       return open(request);
@@ -88,7 +90,7 @@ function serve(exchange: HttpExchange, open: OpenRun): Promise<void> {
   });
 }
 
-function auditFields({ id, unit, work, attachOnly }: RunRequest): object {
+function auditFields({ id, unit, work, attachOnly }: ExecRequest): object {
   const fields = { run: id, units: [unit], work: work.type, attachOnly };
   if (work.type !== 'command') return fields;
   const text = JSON.stringify(work.words);
@@ -98,8 +100,55 @@ function auditFields({ id, unit, work, attachOnly }: RunRequest): object {
 }
 
 /** Returns only the program's name, because readers see it and the rest may contain secrets. */
-function programOf({ work }: RunRequest): string | null {
+function programOf({ work }: ExecRequest): string | null {
   if (work.type !== 'command') return null;
   const [program = ''] = work.words.find((word) => !word.includes('='))?.split(/\s/) ?? [];
   return program.slice(0, maxProgramLength) || 'env';
+}
+
+const machinesAtOnce = 32;
+
+/** Stops a unit's runs on all machines, because a run stays when its unit moves or is destroyed. */
+async function stopRuns(
+  context: RemoteRunContext,
+  { name, only }: { readonly name: string; readonly only: string | undefined },
+  signal: AbortSignal,
+): Promise<RunsStoppedBody> {
+  const snapshot = (await context.units.cluster()).snapshot();
+  const found = resolveRunTarget(snapshot, name);
+  const holders = (found?.units ?? []).flatMap((unit) => [
+    ...(snapshot.assignments.get(unit)?.keys() ?? []),
+  ]);
+  const machines = new Set(only === undefined ? [...holders, ...snapshot.machines.keys()] : [only]);
+  const stopped: RunsStoppedBody['stopped'][number][] = [];
+  const failed: RunsStoppedBody['failed'][number][] = [];
+  // Node would warn about more than ten listeners of one signal.
+  setMaxListeners(0, signal);
+  await forEachLimited([...machines], machinesAtOnce, async (machine) => {
+    const on = { machine, hostname: snapshot.machines.get(machine)?.hostname ?? machine };
+    try {
+      for (const each of found === null ? candidateUnitNames(name) : [found.name]) {
+        for (const unit of await stopOn(context, machine, each, signal))
+          stopped.push({ ...on, unit });
+      }
+    } catch (error) {
+      failed.push({ ...on, reason: messageOf(error) });
+    }
+  });
+  if (found !== null || stopped.length + failed.length > 0) return { stopped, failed };
+  throw new NotFoundError(`unit "${name}" does not exist`);
+}
+
+async function stopOn(
+  context: RemoteRunContext,
+  machine: string,
+  unit: string,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  if (machine === context.self.machineId) return context.runner?.stop(unit) ?? [];
+  const peer = await peerClientOf(context, machine);
+  return peer.stopLocalRuns(unit, signal).catch(async (error: unknown) => {
+    if (await isTooOldForRuns(peer, error)) return [];
+    throw error;
+  });
 }

@@ -1,23 +1,21 @@
-import { countVotes } from '@muster/core/recovery';
-import type { TurnPlan } from '@muster/core/recovery';
+import { quorumStatusOf } from '@muster/core/recovery';
+import type { MaintenanceTurnPlan } from '@muster/core/recovery';
 import type { EtcdMaintenanceBody } from '@muster/protocol';
 import { addAuditFields } from '../http/audit.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { workerRefusalMessage } from '../http/permission.ts';
+import { serversOnlyMessage } from '../http/permission.ts';
 import type { HandlersOf } from '../http/router.ts';
-import type { serverOperations } from './operations.ts';
+import type { etcdServerOperations } from './operations.ts';
 
-export function serverHandlers({
-  servers,
-  maintenance,
-}: ApiContext): HandlersOf<typeof serverOperations> {
+export function etcdServerHandlers(context: ApiContext): HandlersOf<typeof etcdServerOperations> {
+  const { servers, maintenance } = context;
   const maintainer = (): NonNullable<ApiContext['maintenance']> => {
     if (maintenance !== undefined) return maintenance;
     const why =
       servers?.isManaged === true
-        ? workerRefusalMessage
+        ? serversOnlyMessage
         : 'muster maintains only an etcd that "musterctl init" has made; use etcdctl for your own';
     throw new HttpError(409, 'not-now', why);
   };
@@ -26,7 +24,7 @@ export function serverHandlers({
       GET: async ({ res }) => {
         const survey = (await servers?.look()) ?? { servers: [] };
         const isManaged = servers?.isManaged ?? false;
-        sendJson(res, 200, { isManaged, votes: countVotes(survey), servers: survey.servers });
+        sendJson(res, 200, { isManaged, votes: quorumStatusOf(survey), servers: survey.servers });
       },
     },
     '/v1/servers/maintenance': {
@@ -45,7 +43,7 @@ export function serverHandlers({
 
 const states = { give: 'due', end: 'due', busy: 'working' } as const;
 
-function renderPlan(plan: TurnPlan): EtcdMaintenanceBody {
+function renderPlan(plan: MaintenanceTurnPlan): EtcdMaintenanceBody {
   if (plan.type === 'rest') return { next: null };
   const { machine, work } = plan;
   if ('why' in plan) return { next: { machine, work, state: plan.type, why: plan.why } };

@@ -1,9 +1,15 @@
-import { failureText, hasRunFailed, parseUnitName, storedFacts, timerHistory } from '@muster/core';
+import {
+  formatUnitFailure,
+  hasTimerRunFailed,
+  parseUnitName,
+  unitFactsIn,
+  timerHistory,
+} from '@muster/core';
 import type { ClusterSnapshot, TimerRun, Unit } from '@muster/core';
 import type { TimersBody } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
 import type { HandlersOf } from '../http/router.ts';
-import { snapshotHandler } from '../lists/list-handlers.ts';
+import { snapshotGetHandler } from '../lists/list-handlers.ts';
 import { holderAssignmentsOf } from '../render/current-state.ts';
 import type { timerOperations } from './operations.ts';
 
@@ -17,7 +23,7 @@ export function timerHandlers(context: ApiContext): HandlersOf<typeof timerOpera
       .sort((a, b) => (a.name < b.name ? -1 : 1))
       .flatMap((unit) => rowsOf(snapshot, unit, context.clock.now())),
   });
-  return { '/v1/timers': { GET: snapshotHandler(context, render) } };
+  return { '/v1/timers': { GET: snapshotGetHandler(context, render) } };
 }
 
 function rowsOf(snapshot: ClusterSnapshot, { name, hash }: Unit, now: number): Row[] {
@@ -31,7 +37,7 @@ function rowsOf(snapshot: ClusterSnapshot, { name, hash }: Unit, now: number): R
     return {
       unit: name,
       machine,
-      activates: storedFacts(snapshot, name, hash).triggered,
+      activates: unitFactsIn(snapshot, name, hash).triggered,
       next: state?.timer?.next ?? null,
       last: history?.last ?? state?.timer?.last ?? null,
       run: run === undefined ? null : renderRun(name, run),
@@ -41,10 +47,6 @@ function rowsOf(snapshot: ClusterSnapshot, { name, hash }: Unit, now: number): R
 
 function renderRun(unit: string, run: TimerRun & { readonly machine: string }): Row['run'] {
   const { at, machine, result, exit = null } = run;
-  return {
-    at,
-    machine,
-    result,
-    failure: hasRunFailed(run) ? failureText(unit, result, exit) : null,
-  };
+  const failure = hasTimerRunFailed(run) ? formatUnitFailure(unit, result, exit) : null;
+  return { at, machine, result, failure };
 }

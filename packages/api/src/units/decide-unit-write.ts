@@ -1,28 +1,28 @@
 import {
-  countOnMachines,
-  countRestart,
-  endsWhenDone,
-  factsOf,
-  keptRerun,
-  parseIfValid,
+  bumpMachineCounters,
+  bumpRestartCounter,
+  isInactiveWhenDone,
+  unitFactsOf,
+  carryOverRerun,
+  tryParseUnitFile,
 } from '@muster/core';
 import type {
-  Change,
+  RollingChange,
   ChangeFailure,
   DesiredState,
   Origin,
   Unit,
-  UnitCounts,
+  RestartCounters,
   UnitWrite,
 } from '@muster/core';
 import type { KeptCopy } from '@muster/core/recovery';
 import { storedFailureOfUnitFile } from '../changes/failed-file.ts';
-import { unitProblem } from '../http/http-error.ts';
-import type { UnitProblem } from '../http/http-error.ts';
+import { unitRefusal } from '../http/http-error.ts';
+import type { UnitRefusal } from '../http/http-error.ts';
 import type { UnitPlacements } from './unit-placements.ts';
 
 /** A unit file that was parsed successfully. */
-export interface UnitContent {
+export interface ParsedUnitFileContent {
   readonly hash: string;
   /** Normalised text. */
   readonly text: string;
@@ -41,7 +41,7 @@ export interface CheckedUnitRequest {
   readonly template: string | null;
   readonly isTemplate: boolean;
   /** The unit file, or null if the request contains none. */
-  readonly content: UnitContent | null;
+  readonly content: ParsedUnitFileContent | null;
   /** Null if the request names no desired state. */
   readonly desiredState: DesiredState | null;
   /** True restarts the unit on all its machines, and a list only on those machines. */
@@ -56,7 +56,7 @@ export interface CheckedUnitRequest {
 }
 
 /** Whether the decision depends on where the unit runs now. */
-export function needsPlacements({ restart, startFailed }: CheckedUnitRequest): boolean {
+export function writeNeedsPlacements({ restart, startFailed }: CheckedUnitRequest): boolean {
   return startFailed || typeof restart !== 'boolean';
 }
 
@@ -64,13 +64,13 @@ export interface UnitWriteContext {
   /** The stored unit, or null if it does not exist. */
   readonly current: StoredUnit | null;
   /** The template's file, from the same request or from etcd. Null if there is none. */
-  readonly template: UnitContent | null;
+  readonly template: ParsedUnitFileContent | null;
   /** The project of the stored template. A new instance belongs to it, too. */
   readonly templateProject?: Unit['project'];
-  /** Where the unit runs now. It is `noPlacements` unless `needsPlacements` is true. */
+  /** Where the unit runs now. It is `noPlacements` unless `writeNeedsPlacements` is true. */
   readonly placements: UnitPlacements;
-  /** The records of rolling changes, by `Change.name`. */
-  readonly changes: ReadonlyMap<string, Change>;
+  /** The records of rolling changes, by `RollingChange.name`. */
+  readonly changes: ReadonlyMap<string, RollingChange>;
   /** The copies of the unit that machines keep since a restore, if there are any. */
   readonly kept?: readonly KeptCopy[] | undefined;
   readonly origin: Origin;
@@ -78,7 +78,7 @@ export interface UnitWriteContext {
   readonly requestId: string;
 }
 
-type Target = UnitCounts & { readonly desiredState: DesiredState };
+type Target = RestartCounters & { readonly desiredState: DesiredState };
 type Refused = UnitWriteDecision & { readonly type: 'refused' };
 type Written = UnitWrite & { readonly set: NonNullable<UnitWrite['set']> };
 
@@ -92,7 +92,7 @@ export type UnitWriteDecision =
       readonly wasLoaded?: true;
     }
   | { readonly type: 'nothing'; readonly stored: StoredUnit }
-  | { readonly type: 'refused'; readonly problem: UnitProblem };
+  | { readonly type: 'refused'; readonly problem: UnitRefusal };
 
 /** Decides what to write for one request. `nothing`: the unit is already as requested. */
 export function decideUnitWrite(
@@ -109,7 +109,7 @@ export function decideUnitWrite(
   }
   if ('type' in content) return content;
   const isOnMachines = request.isTemplate && wanted.desiredState === 'loaded';
-  if (isOnMachines && !factsOf(request.name, content.text).isGlobal) {
+  if (isOnMachines && !unitFactsOf(request.name, content.text).isGlobal) {
     if (request.desiredState === null) return refuseLoadedTemplate(request);
     const message = `cannot activate template "${request.name}": only one with Global=true in [X-Fleet] can be loaded, for instances that systemd starts`;
     return refuse(request, 400, 'template', message);
@@ -191,9 +191,9 @@ function wantedTarget(
  * copies are restarted when the file gets its turn instead.
  */
 function withoutPendingRestart(
-  counts: UnitCounts,
+  counts: RestartCounters,
   { holders, assigned }: UnitPlacements,
-): UnitCounts {
+): RestartCounters {
   const restarts = Math.min(counts.restarts, ...(assigned?.values() ?? []));
   if (restarts === counts.restarts) return counts;
   const perMachine = [...holders].sort().map((id) => {
@@ -208,10 +208,10 @@ function withoutPendingRestart(
 function rerunPart(
   { name, restart }: CheckedUnitRequest,
   before: Unit | undefined,
-  next: UnitContent & Target,
+  next: ParsedUnitFileContent & Target,
 ): Pick<Unit, 'rerun'> {
-  const isRerun = before !== undefined && restart !== false && factsOf(name, next.text).isOnce;
-  return isRerun ? { rerun: before.modRevision } : keptRerun(before, next);
+  const isRerun = before !== undefined && restart !== false && unitFactsOf(name, next.text).isOnce;
+  return isRerun ? { rerun: before.modRevision } : carryOverRerun(before, next);
 }
 
 /**
@@ -272,18 +272,19 @@ function nextTarget(
   if (typeof restart !== 'boolean') {
     const refused = refuseOnMachines(request, unit, placements);
     if (refused !== null) return refused;
-    return target('launched', countOnMachines('restarts', unit, { machines: restart, kept }));
+    return target('launched', bumpMachineCounters('restarts', unit, { machines: restart, kept }));
   }
   if (restart) {
     // A loaded unit may run, because a timer or another unit started it. An inactive unit does not.
-    return target('launched', unit.desiredState === 'inactive' ? unit : countRestart(unit));
+    return target('launched', unit.desiredState === 'inactive' ? unit : bumpRestartCounter(unit));
   }
   const desiredState = request.desiredState ?? unit.desiredState;
-  if (hasToStop(unit, { desiredState, stop })) return target(desiredState, countRestart(unit));
+  if (hasToStop(unit, { desiredState, stop }))
+    return target(desiredState, bumpRestartCounter(unit));
   const isStart = startFailed && unit.desiredState === 'launched';
   const machines = isStart ? machinesToStart(placements, file) : new Set<string>();
   if (machines.size === 0) return target(desiredState, unit);
-  return target(desiredState, countOnMachines('starts', unit, { machines, kept }));
+  return target(desiredState, bumpMachineCounters('starts', unit, { machines, kept }));
 }
 
 /** Whether the request stops the unit. A stop increments `Unit.restarts`; see there. */
@@ -308,11 +309,11 @@ function machinesToStart(
  * cannot be parsed, so that no work is done twice.
  */
 function isDoneWhenDown(text: StoredUnit['file']): boolean {
-  const file = parseIfValid(text);
-  return file === null || endsWhenDone(file);
+  const file = tryParseUnitFile(text);
+  return file === null || isInactiveWhenDone(file);
 }
 
-function target(desiredState: DesiredState, { restarts, perMachine }: UnitCounts): Target {
+function target(desiredState: DesiredState, { restarts, perMachine }: RestartCounters): Target {
   return { desiredState, restarts, ...(perMachine === undefined ? {} : { perMachine }) };
 }
 
@@ -335,7 +336,7 @@ function refuseOnMachines(
 function chooseContent(
   request: CheckedUnitRequest,
   { current, template }: UnitWriteContext,
-): UnitContent | Refused {
+): ParsedUnitFileContent | Refused {
   const given = request.content ?? (current === null || request.replace ? template : null);
   if (current === null) return given ?? refuseMissing(request);
   const stored = current.file === null ? null : { hash: current.unit.hash, text: current.file };
@@ -349,29 +350,25 @@ function chooseContent(
   return refuse(request, 409, 'content-missing', message);
 }
 
-function refuseMissing({ name, template, ...request }: CheckedUnitRequest): Refused {
+function refuseMissing(request: CheckedUnitRequest): Refused {
+  const { name, template } = request;
   const why =
     template === null
       ? 'and no unit file was given'
       : `nor does its template "${template}", and no unit file was given`;
-  return refuse(
-    { name, template, ...request },
-    404,
-    'not-found',
-    `unit "${name}" does not exist, ${why}`,
-  );
+  return refuse(request, 404, 'not-found', `unit "${name}" does not exist, ${why}`);
 }
 
 /** Refuses a new file without `Global=true` for a template that is currently loaded. */
 function refuseLoadedTemplate({ name }: CheckedUnitRequest): Refused {
   const reason =
     'a template that is loaded needs Global=true in [X-Fleet]: add it, or unload the template first';
-  return { type: 'refused', problem: unitProblem(name, 'unit-file', reason) };
+  return { type: 'refused', problem: unitRefusal(name, 'unit-file', reason) };
 }
 
 function refuse(
   { name }: CheckedUnitRequest,
-  status: UnitProblem['status'],
+  status: UnitRefusal['status'],
   code: string,
   message: string,
 ): Refused {
@@ -405,5 +402,5 @@ export function decideKeptUnitWrite(
     ? ['the cluster lacks', `"musterctl destroy ${name}" ends it`]
     : ['this would replace', `"musterctl accept --replace ${name}" lets the backup win`];
   const reason = `it is kept since the restore, with a file that ${why}: "musterctl accept --save DIR" writes that out, "musterctl start --replace FILE" gives it another one, and ${way}`;
-  return { type: 'refused', problem: unitProblem(name, 'kept', reason, { status: 409 }) };
+  return { type: 'refused', problem: unitRefusal(name, 'kept', reason, { status: 409 }) };
 }

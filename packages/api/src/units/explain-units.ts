@@ -1,47 +1,37 @@
-import { closestWithin, NotFoundError, some } from '@muster/core';
-import type { ClusterSnapshot, Explanation } from '@muster/core';
-import { isHeld, keptCopiesOf, keptDifference } from '@muster/core/recovery';
-import type { ExplanationBody, UnitsPlannedBody } from '@muster/protocol';
-import { requestOrigin } from '../http/caller.ts';
+import { closestWordWithin, NotFoundError, shortList } from '@muster/core';
+import type { ClusterSnapshot, UnitExplanation } from '@muster/core';
+import { isRestorePending, keptCopiesOf, keptCopyDifference } from '@muster/core/recovery';
+import type { ExplanationBody, UnitsDryRunBody } from '@muster/protocol';
 import type { ApiContext, PlanningWriteContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
-import { snapshotForRequest, storeOutageField } from '../lists/list-snapshot.ts';
+import { snapshotForRequest, etcdOutageField } from '../lists/list-snapshot.ts';
 import { readPlanRequest, unitNameInPath } from '../v1/read-request.ts';
 import { dryRunUnits } from './write-units.ts';
+import { writeContextOf } from '../http/context.ts';
 
 /** Explains a unit's placement from this musterd's own snapshot, so it works without a leader. */
-export async function getExplanation(
-  exchange: HttpExchange,
-  { units, explainer, clock }: ApiContext,
-): Promise<void> {
+export async function serveExplanation(exchange: HttpExchange, context: ApiContext): Promise<void> {
   const name = unitNameInPath(exchange);
-  const snapshot = await snapshotForRequest(exchange, { units, clock });
-  const explanation = withRestoreNotes(snapshot, name, explainer.explain(snapshot, name));
+  const snapshot = await snapshotForRequest(exchange, context);
+  const explanation = withRestoreNotes(snapshot, name, context.explainer.explain(snapshot, name));
   if (explanation === null) throw new NotFoundError(notFoundMessage(name, snapshot));
   const body: ExplanationBody = { revision: snapshot.revision, ...explanation };
-  sendJson(exchange.res, 200, { ...body, ...(await storeOutageField({ units })) });
+  sendJson(exchange.res, 200, { ...body, ...(await etcdOutageField(context)) });
 }
 
 /** Handles `POST /v1/plan`, the dry run of a write of units. */
-export async function postPlan(
-  exchange: HttpExchange,
-  { units, explainer, self, clock }: ApiContext,
-): Promise<void> {
+export async function serveUnitsDryRun(exchange: HttpExchange, context: ApiContext): Promise<void> {
   const request = readPlanRequest(await readJson(exchange));
-  const origin = requestOrigin(exchange.req, self.hostname, clock.now());
-  sendJson(exchange.res, 200, await planUnits({ units, explainer, origin }, request));
+  sendJson(exchange.res, 200, await planUnits(writeContextOf(exchange, context), request));
 }
 
 export async function planUnits(
-  {
-    units: registry,
-    explainer,
-    origin,
-  }: Pick<PlanningWriteContext, 'units' | 'explainer' | 'origin'>,
+  writer: Pick<PlanningWriteContext, 'units' | 'explainer' | 'origin'>,
   { units: requests, destroy }: ReturnType<typeof readPlanRequest>,
-): Promise<UnitsPlannedBody> {
+): Promise<UnitsDryRunBody> {
+  const { units: registry, explainer, origin } = writer;
   const dryRun = await dryRunUnits(registry, requests, origin);
   const snapshot = (await registry.cluster()).snapshot();
   // A write would get a higher revision than everything that is stored.
@@ -74,14 +64,14 @@ export async function planUnits(
 }
 
 /** For a unit that has a machine, leaves out why it is not on the others. */
-function summarize({ machines, ...explanation }: Explanation): Explanation {
+function summarize({ machines, ...explanation }: UnitExplanation): UnitExplanation {
   if (explanation.status !== 'placed') return { ...explanation, machines };
   const own = machines.filter(({ verdict }) => verdict === 'holds' || verdict === 'takes');
   return { ...explanation, machines: own };
 }
 
 function notFoundMessage(name: string, { units }: ClusterSnapshot): string {
-  const near = closestWithin(name, units.keys(), Math.max(2, Math.floor(name.length / 4)));
+  const near = closestWordWithin(name, units.keys(), Math.max(2, Math.floor(name.length / 4)));
   const hint = near === null ? '' : `; the nearest name is "${near}"`;
   return `unit "${name}" does not exist${hint}`;
 }
@@ -99,14 +89,16 @@ const differences = {
 function withRestoreNotes(
   snapshot: ClusterSnapshot,
   unit: string,
-  explanation: Explanation | null,
-): Explanation | null {
-  const hold = isHeld(snapshot.restore) ? ['no unit changes before "musterctl accept"'] : [];
+  explanation: UnitExplanation | null,
+): UnitExplanation | null {
+  const hold = isRestorePending(snapshot.restore)
+    ? ['no unit changes before "musterctl accept"']
+    : [];
   const kept = keptCopiesOf(snapshot, unit);
   if (kept.length === 0)
     return explanation && { ...explanation, notes: [...hold, ...explanation.notes] };
   const keeping = kept.map((copy) => {
-    const difference = keptDifference(snapshot, copy);
+    const difference = keptCopyDifference(snapshot, copy);
     const why = difference === null ? 'the backup has it elsewhere' : differences[difference];
     return { machine: copy.machine, verdict: 'holds', reason: `kept: ${why}` } as const;
   });
@@ -115,7 +107,7 @@ function withRestoreNotes(
   return {
     unit,
     status: 'placed',
-    reason: `it is kept on ${some(ids)} since the restore`,
+    reason: `it is kept on ${shortList(ids)} since the restore`,
     notes: [
       ...hold,
       'a kept unit has no failover, and ends with a reboot',

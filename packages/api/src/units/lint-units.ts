@@ -1,10 +1,10 @@
-import { companionNames, companionWarnings, parseIfValid, withTimeout } from '@muster/core';
-import type { Clock, KnownUnit, UnitFile, UnitLinter, UnitRegistry } from '@muster/core';
+import { companionUnitNames, companionWarnings, tryParseUnitFile, withTimeout } from '@muster/core';
+import type { Clock, CompanionUnit, UnitFile, UnitLinter, UnitRegistry } from '@muster/core';
 import type {
   ProjectPlanBody,
-  ProjectRequest,
-  UnitRequest,
-  UnitResultBody,
+  ProjectApplyRequest,
+  UnitWriteRequest,
+  UnitWriteResultBody,
 } from '@muster/protocol';
 
 interface Sources {
@@ -24,11 +24,11 @@ const maxPlannedFiles = 200;
  * companions: units that systemd starts on the same machine, such as the service of a timer.
  * @param write - carries out the requests
  */
-export async function writeWithWarnings(
+export async function writeAndLintUnits(
   { units, linter, clock }: Sources,
-  requests: readonly UnitRequest[],
-  write: () => Promise<readonly UnitResultBody[]>,
-): Promise<readonly UnitResultBody[]> {
+  requests: readonly UnitWriteRequest[],
+  write: () => Promise<readonly UnitWriteResultBody[]>,
+): Promise<readonly UnitWriteResultBody[]> {
   const files = new Map(
     requests.flatMap(({ name, file }) => (file === undefined ? [] : [[name, file]])),
   );
@@ -50,7 +50,7 @@ export async function writeWithWarnings(
 /** Adds the findings of systemd to the warnings of the units for which a plan has a new file. */
 export async function withSystemdWarnings(
   { linter, clock }: Sources,
-  { units = [] }: ProjectRequest,
+  { units = [] }: ProjectApplyRequest,
   plan: ProjectPlanBody,
 ): Promise<ProjectPlanBody> {
   const isNew = new Set(
@@ -89,17 +89,17 @@ async function missingCompanions(
   const parsed = new Map<string, UnitFile>();
   for (const [name, text] of files) {
     if (!isNew.has(name) || !mayHaveCompanions.test(text)) continue;
-    const file = parseIfValid(text);
+    const file = tryParseUnitFile(text);
     if (file !== null) parsed.set(name, file);
   }
-  const names = new Set([...parsed].flatMap(([name, file]) => companionNames(file, name)));
+  const names = new Set([...parsed].flatMap(([name, file]) => companionUnitNames(file, name)));
   if (names.size === 0) return new Map();
   // The units are already written. If etcd fails now, only these warnings are missing.
   const stored = await registry.units([...names]).catch(() => null);
   if (stored === null) return new Map();
-  const find = (name: string): KnownUnit | null => {
+  const find = (name: string): CompanionUnit | null => {
     const found = stored.get(name);
-    const file = found?.file == null ? null : parseIfValid(found.file);
+    const file = found?.file == null ? null : tryParseUnitFile(found.file);
     if (found === undefined || file === null) return null;
     return { file, isWanted: found.unit.desiredState !== 'inactive' };
   };

@@ -1,15 +1,13 @@
 import { buffer } from 'node:stream/consumers';
 import { realTimer, withTimeout } from '@muster/core';
-import type { Inspector, SystemdState, UnitRegistry, UnitState } from '@muster/core';
-import type { Forwarder } from '../http/forwarder.ts';
+import type { UnitInspector, SystemdState, UnitRegistry, UnitState } from '@muster/core';
 import { findPeerApiUrl, getFromPeer } from '../http/peers.ts';
 import type { PeerContext } from '../http/peers.ts';
 
 /** What is needed to ask machines for unit states. Without `peers`, only this one is asked. */
 export interface LiveStateOptions extends Partial<PeerContext> {
   readonly units: UnitRegistry;
-  readonly inspector: Pick<Inspector, 'status'>;
-  readonly forward?: Forwarder;
+  readonly inspector: Pick<UnitInspector, 'status'>;
   readonly self: { readonly machineId: string };
 }
 
@@ -17,7 +15,7 @@ export interface LiveStateOptions extends Partial<PeerContext> {
 export type UnitCopy = Pick<UnitState, 'unit' | 'machine'>;
 
 /** Above this number of copies, the machines are not asked, and their reports in etcd are used. */
-export const maxLiveReads = 10;
+export const maxLiveStateCopies = 10;
 const timeoutMs = 1000;
 
 /**
@@ -26,12 +24,12 @@ const timeoutMs = 1000;
  * start`, the unit would still seem active and would stay down.
  * @returns the states by unit and machine, without machines that took longer than a second
  */
-export async function readLiveStates(
+export async function queryLiveUnitStates(
   copies: readonly UnitCopy[],
   options: LiveStateOptions,
 ): Promise<ReadonlyMap<string, ReadonlyMap<string, SystemdState>>> {
   const found = new Map<string, Map<string, SystemdState>>();
-  if (copies.length > maxLiveReads) return found;
+  if (copies.length > maxLiveStateCopies) return found;
   await Promise.all(
     copies.map(async (copy) => {
       const state = await readState(copy, options);

@@ -1,21 +1,26 @@
-import { defaultUpdateSettings, InvalidInputError, NotFoundError, parseWindow } from '@muster/core';
+import {
+  defaultUpdateSettings,
+  InvalidInputError,
+  NotFoundError,
+  parseUpdateWindow,
+} from '@muster/core';
 import type { Origin, UpdateGroup } from '@muster/core';
-import type { GroupPatch } from '@muster/protocol';
+import type { UpdateGroupPatch } from '@muster/protocol';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import type { UpdateGroupWrittenBody } from '@muster/protocol/schemas/update-schemas';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { WriteContext } from '../http/context.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
-import { renderGroup } from './render-updates.ts';
+import { renderUpdateGroup } from './render-updates.ts';
 
 /** @param patch - null turns the updates of the group off */
 export async function writeUpdateGroup(
   writer: WriteContext,
   name: string,
-  patch: GroupPatch | null,
+  patch: UpdateGroupPatch | null,
 ): Promise<UpdateGroupWrittenBody> {
   const window = patch?.window ?? null;
-  const parsed = window === null ? null : parseWindow(window);
+  const parsed = window === null ? null : parseUpdateWindow(window);
   if (typeof parsed === 'string')
     throw new InvalidInputError(`window ${quoted(window ?? '')}: ${parsed}`);
   // Only a patch with settings may create a group. A pause or resume needs an existing one.
@@ -35,22 +40,18 @@ export async function writeUpdateGroup(
     const written = await units.writeUpdateGroup(name, next, stored?.modRevision ?? 0);
     if (written.type !== 'written') return null;
     const { revision } = written;
-    const group = next && renderGroup({ ...next, name, modRevision: revision }, clock.now());
+    const group = next && renderUpdateGroup({ ...next, name, modRevision: revision }, clock.now());
     return { revision, group };
   });
 }
 
 function patched(
   stored: UpdateGroup | undefined,
-  patch: GroupPatch,
+  patch: UpdateGroupPatch,
   origin: Origin,
 ): Omit<UpdateGroup, 'name' | 'modRevision'> {
-  const {
-    slots,
-    settleMs,
-    zone = null,
-    window = null,
-  } = { ...defaultUpdateSettings, ...stored, ...patch };
+  const settings = { ...defaultUpdateSettings, ...stored, ...patch };
+  const { slots, settleMs, zone = null, window = null } = settings;
   const isPaused = patch.isPaused ?? stored?.paused !== undefined;
   return {
     slots,

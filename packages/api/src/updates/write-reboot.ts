@@ -1,16 +1,23 @@
-import { rebootFacts } from '@muster/core';
-import type { ClusterSnapshot, Machine, MachineTask, Maintenance, RebootTask } from '@muster/core';
-import type { DrainRequest, RebootBegunBody } from '@muster/protocol';
+import { rebootFactsOf } from '@muster/core';
+import type {
+  ClusterSnapshot,
+  Machine,
+  Maintenance,
+  MaintenanceTask,
+  RebootTask,
+} from '@muster/core';
+import type { DrainProgressBody, DrainRequest, RebootBegunBody } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
-import { rebootHistory, writeMaintenance } from '../machines/write-maintenance.ts';
-import type { WriteContext } from '../http/context.ts';
+import { futileRebootFields, writeMaintenance } from '../machines/write-maintenance.ts';
+import type { ApiContext, WriteContext } from '../http/context.ts';
 import { olderVersionProblem } from '../http/assert-supported.ts';
+import { renderDrainProgress } from '../render/drain.ts';
 
 /**
  * Asks the leader to reboot a machine. A second request before the reboot joins the first one.
  * @throws {HttpError} 409 when the machine cannot be rebooted, or as `writeMaintenance` does
  */
-export async function writeReboot(
+export async function requestReboot(
   writer: WriteContext,
   id: string,
   { force = false }: DrainRequest,
@@ -19,7 +26,7 @@ export async function writeReboot(
   const { revision } = await writeMaintenance(writer, id, (stored, snapshot) => {
     const machine = machineToRebootOrError(snapshot, id);
     if (machine instanceof HttpError) throw machine;
-    const record = rebootRecord(writer, snapshot, machine, force);
+    const record = withRebootRequested(writer, snapshot, machine, force);
     const hasJoined = stored?.task?.type === 'reboot' && stored.task.state !== 'checking';
     answer = { bootId: record.task.bootId, result: hasJoined ? 'joined' : 'begun' };
     return record;
@@ -28,7 +35,7 @@ export async function writeReboot(
 }
 
 /** Returns the machine, or the error with which a request to reboot it is refused. */
-export function machineToRebootOrError(snapshot: ClusterSnapshot, id: string): Machine | HttpError {
+function machineToRebootOrError(snapshot: ClusterSnapshot, id: string): Machine | HttpError {
   const older = olderVersionProblem(snapshot, 'reboots');
   if (older !== null) return new HttpError(409, 'older-version', older);
   const machine = snapshot.machines.get(id);
@@ -39,7 +46,7 @@ export function machineToRebootOrError(snapshot: ClusterSnapshot, id: string): M
 }
 
 /** The record of a machine after a request to reboot it. */
-export function rebootRecord(
+function withRebootRequested(
   { origin, clock }: Pick<WriteContext, 'origin' | 'clock'>,
   snapshot: ClusterSnapshot,
   machine: Machine,
@@ -53,15 +60,15 @@ export function rebootRecord(
     state: 'waiting',
     since: clock.now(),
     units: 0,
-    ...rebootFacts(snapshot, machine),
+    ...rebootFactsOf(snapshot, machine),
   } as const;
   const task = { ...nextTask(before, fresh), ...(isForced ? { isForced: true as const } : {}) };
   // A user who has drained the machine does not want it to get units.
   const cordon = stored?.cordon ?? (before?.type === 'drain' ? { origin: before.origin } : null);
-  return { ...(cordon === null ? {} : { cordon }), ...rebootHistory(stored), task };
+  return { ...(cordon === null ? {} : { cordon }), ...futileRebootFields(stored), task };
 }
 
-function nextTask(before: MachineTask | undefined, fresh: RebootTask): RebootTask {
+function nextTask(before: MaintenanceTask | undefined, fresh: RebootTask): RebootTask {
   if (before?.type !== 'reboot') return fresh;
   // A user's reboot ignores the maintenance window, and retries units that failed to move.
   const {
@@ -79,4 +86,79 @@ function nextTask(before: MachineTask | undefined, fresh: RebootTask): RebootTas
     return { ...kept, origin, since: before.problem === undefined ? before.since : since };
   // The machine keeps its reboot slot, and the health baseline from before the update.
   return { ...kept, origin, since, bootId, state: 'draining', units: 0, isRepeated: true };
+}
+
+interface Asked {
+  readonly machine: string;
+  readonly isForced: boolean;
+  /** All machines that are to be rebooted. The plan moves no units to them. */
+  readonly rebooted: readonly string[];
+}
+
+/** Previews the reboot of a machine with the leader's own decision logic. Nothing is written. */
+export async function previewReboot(
+  context: ApiContext,
+  writer: WriteContext,
+  snapshot: ClusterSnapshot,
+  asked: Asked,
+): Promise<DrainProgressBody> {
+  const { explainer, clock } = context;
+  const { machine: id, isForced, rebooted } = asked;
+  const known = snapshot.machines.get(id);
+  const etcdMembers = known && (await membersOn(context, known));
+  const isNeeded = etcdMembers !== undefined && etcdMembers.length > 0;
+  const members = isNeeded ? await context.members?.probe().catch(() => null) : null;
+  const now = { at: clock.now(), members: members ?? null };
+  // Take a new snapshot after the wait, because the view changes the maps of the old one in place.
+  const latest = (await context.units.cluster()).snapshot();
+  const others = rebooted.filter((each) => each !== id);
+  const plan = renderDrainProgress(
+    withReboots(latest, others, { writer, isForced }),
+    explainer,
+    asked,
+  );
+  const refusal = machineToRebootOrError(latest, id);
+  if (refusal instanceof HttpError) return { ...plan, obstacle: refusal.message };
+  if (latest.leader === null) return { ...plan, obstacle: 'there is no leader' };
+  const requested = withReboots(withMembers(latest, id, etcdMembers), [id], { writer, isForced });
+  const step = explainer.reboots(requested, now).get(id);
+  return { ...plan, obstacle: step?.isWaiting === true ? step.why : null };
+}
+
+/**
+ * Returns the ids of a machine's members of etcd, or undefined if they are unknown. The machine's
+ * own record has them only when it needs a reboot.
+ */
+async function membersOn(
+  context: ApiContext,
+  machine: Machine,
+): Promise<readonly string[] | undefined> {
+  if (machine.system?.etcdMembers !== undefined) return machine.system.etcdMembers;
+  return context.membersOn?.(machine).catch(() => undefined);
+}
+
+function withMembers(
+  snapshot: ClusterSnapshot,
+  id: string,
+  etcdMembers: readonly string[] | undefined,
+): ClusterSnapshot {
+  const machine = snapshot.machines.get(id);
+  if (machine?.system === undefined || etcdMembers === undefined) return snapshot;
+  const system = { ...machine.system, etcdMembers };
+  return { ...snapshot, machines: new Map(snapshot.machines).set(id, { ...machine, system }) };
+}
+
+function withReboots(
+  snapshot: ClusterSnapshot,
+  ids: readonly string[],
+  { writer, isForced }: { readonly writer: WriteContext; readonly isForced: boolean },
+): ClusterSnapshot {
+  const maintenance = new Map(snapshot.maintenance);
+  for (const id of ids) {
+    const machine = snapshot.machines.get(id);
+    if (machine === undefined) continue;
+    const record = withRebootRequested(writer, snapshot, machine, isForced);
+    maintenance.set(id, { ...record, machine: id, modRevision: snapshot.revision });
+  }
+  return { ...snapshot, maintenance };
 }

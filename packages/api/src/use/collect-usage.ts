@@ -1,17 +1,17 @@
 import { isTooOld } from '@muster/client';
-import { forEachLimited, messageOf, withTimeout } from '@muster/core';
-import type { UseSample } from '@muster/core';
-import type { UseBody } from '@muster/protocol';
+import { compileGlob, forEachLimited, messageOf, NotFoundError, withTimeout } from '@muster/core';
+import type { ClusterSnapshot, Machine, UsageSample } from '@muster/core';
+import type { UsageBody, UsageQuery } from '@muster/protocol';
+import { quoted } from '@muster/protocol/schemas/quoted';
 import { usageCountersResponse } from '@muster/protocol/schemas/use-schemas';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { getFromPeer } from '../http/peers.ts';
 import type { PeerContext } from '../http/peers.ts';
 import { matchesSchema } from '../v1/check-body.ts';
-import type { UsageSourceMachine } from './choose-machines.ts';
 
 type Asker = PeerContext & Pick<ApiContext, 'clock' | 'self' | 'meter'>;
-type Gap = Omit<UseBody['missing'][number], 'machine'>;
+type Gap = Omit<UsageBody['missing'][number], 'machine'>;
 
 const machinesAtOnce = 32;
 const silenceMs = 3000;
@@ -24,7 +24,7 @@ const silent: Gap = { code: 'silent', why: `does not answer within ${silenceMs /
 const notAsked: Gap = { code: 'not-asked', why: 'was not asked, because the others took too long' };
 const failed = (why: string): Gap => ({ code: 'failed', why });
 
-export async function localUsageSample({ meter, clock }: Asker): Promise<UseSample> {
+export async function localUsageSample({ meter, clock }: Asker): Promise<UsageSample> {
   return meter?.sample() ?? { at: clock.monotonic(), units: [] };
 }
 
@@ -36,9 +36,9 @@ export async function collectUsage(
   chosen: readonly UsageSourceMachine[],
   asker: Asker,
   signal: AbortSignal,
-): Promise<UseBody> {
-  const machines: UseBody['machines'][number][] = [];
-  const missing: UseBody['missing'][number][] = [];
+): Promise<UsageBody> {
+  const machines: UsageBody['machines'][number][] = [];
+  const missing: UsageBody['missing'][number][] = [];
   const deadline = asker.clock.monotonic() + roundMs;
   await forEachLimited(chosen, machinesAtOnce, async (next) => {
     const isOver = signal.aborted || asker.clock.monotonic() > deadline;
@@ -54,7 +54,7 @@ export async function collectUsage(
   return { machines, missing };
 }
 
-async function askInTime(chosen: UsageSourceMachine, asker: Asker): Promise<UseSample | Gap> {
+async function askInTime(chosen: UsageSourceMachine, asker: Asker): Promise<UsageSample | Gap> {
   const late = new AbortController();
   try {
     const answer = await withTimeout(ask(chosen, asker, late.signal), silenceMs, asker.clock);
@@ -71,7 +71,7 @@ async function ask(
   { machine, presence }: UsageSourceMachine,
   asker: Asker,
   signal: AbortSignal,
-): Promise<UseSample | Gap> {
+): Promise<UsageSample | Gap> {
   if (machine === asker.self.machineId) return localUsageSample(asker);
   if (presence === undefined) return { code: 'absent', why: 'is absent' };
   const { apiUrl } = presence;
@@ -96,9 +96,41 @@ async function ask(
   return { at: sample.at, units: sample.units };
 }
 
-/** `collectUsage` for the benchmark, which still passes the option `forward`. */
-export const askMachines = (
-  chosen: readonly UsageSourceMachine[],
-  { forward, ...asker }: Omit<Asker, 'peers'> & { forward: PeerContext },
-  signal: AbortSignal,
-) => collectUsage(chosen, { ...asker, peers: forward.peers }, signal);
+type Records = Omit<ClusterSnapshot, 'projects'> & {
+  readonly projects: { has(name: string): boolean };
+};
+
+interface UsageSourceMachine {
+  readonly machine: string;
+  /** The machine's presence record, or undefined if it is absent. */
+  readonly presence: Pick<Machine, 'apiUrl'> | undefined;
+  readonly units: ReadonlySet<string>;
+}
+
+/**
+ * Returns the machines that have any of the wanted units.
+ * @throws {NotFoundError} for an unknown project
+ */
+export function machinesToPollForUsage(snapshot: Records, query: UsageQuery): UsageSourceMachine[] {
+  const { project } = query;
+  if (project !== undefined && !snapshot.projects.has(project)) {
+    throw new NotFoundError(`project ${quoted(project)} does not exist`);
+  }
+  const names = query.unit?.split(',') ?? ['*'];
+  const globs = names.map(compileGlob);
+  const ids = query.machine === undefined ? null : new Set(query.machine.split(','));
+  const chosen = new Map<string, Set<string>>();
+  // A kept unit has only a state, and a unit of an absent machine only an assignment.
+  for (const [unit, copies] of [...snapshot.assignments, ...snapshot.states]) {
+    if (project !== undefined && snapshot.units.get(unit)?.project?.name !== project) continue;
+    if (!names.includes(unit) && !globs.some((glob) => glob.matches(unit))) continue;
+    for (const id of copies.keys()) {
+      if (ids?.has(id) !== false) chosen.set(id, (chosen.get(id) ?? new Set<string>()).add(unit));
+    }
+  }
+  return [...chosen].map(([machine, units]) => ({
+    machine,
+    presence: snapshot.machines.get(machine),
+    units,
+  }));
+}

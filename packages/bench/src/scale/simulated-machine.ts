@@ -2,15 +2,15 @@ import { setMaxListeners } from 'node:events';
 import { Agent, AssignmentCache } from '@muster/agent';
 import type { Log } from '@muster/core';
 import { MemoryTreeStore } from '@muster/files';
-import { urlOf } from '@muster/host';
+import { serviceUrl } from '@muster/host';
 import {
   MemoryAssignmentStore,
-  MemoryKnownStore,
+  MemoryIdentityStore,
   MemoryLeaseStore,
   EtcdStore,
   openRegistryOn,
 } from '@muster/registry';
-import type { MachineFacts, Registry, Store } from '@muster/registry';
+import type { MachineSelfReport, Registry, Store } from '@muster/registry';
 import { FakeProber, MemoryCheckpointStore } from '@muster/systemd';
 import { architecture, etcdTlsOf, memberParts, programTree } from './member-parts.ts';
 import type { Member } from './member-parts.ts';
@@ -41,13 +41,13 @@ export function machineId(number: number): string {
 /** Number of different values of the metadata `zone`. */
 export const zones = 10;
 
-function factsOf({ number, member }: SimulatedMachineOptions): MachineFacts {
+function factsOf({ number, member }: SimulatedMachineOptions): MachineSelfReport {
   return {
     id: member?.id ?? machineId(number),
     bootId: `boot-of-${number}`,
     hostname: `simulated-${number}`,
     address: member?.address ?? `10.0.${number >> 7}.${(number % 128) + 1}`,
-    apiUrl: member === undefined ? null : urlOf(member.address, 'api'),
+    apiUrl: member === undefined ? null : serviceUrl(member.address, 'api'),
     architecture,
     metadata: { zone: `z${number % zones}`, disk: number % 2 === 0 ? 'ssd' : 'hdd' },
     capacity: { cpus: 16, memoryBytes: 64 * 2 ** 30 },
@@ -88,7 +88,7 @@ export class SimulatedMachine {
       machineId: facts.id,
       clock,
       log: noLog,
-      knownStore: new MemoryKnownStore(),
+      knownStore: new MemoryIdentityStore(),
       isEtcdManaged: member !== undefined,
       machineTtlMs: options.ttlSeconds * 1000,
     });
@@ -136,7 +136,7 @@ export class SimulatedMachine {
   }
 
   #run(
-    facts: MachineFacts,
+    facts: MachineSelfReport,
     { clock, ttlSeconds, member }: SimulatedMachineOptions,
   ): Promise<unknown> {
     const { agent: registry, presence } = this.#registry;

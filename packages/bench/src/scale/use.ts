@@ -2,10 +2,10 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:https';
 import { createSecureContext } from 'node:tls';
-import { askMachines, clusterForwarder, keptConnectionMs } from '@muster/api';
+import { collectUsage, createPeers, peerKeepAliveMs } from '@muster/api';
 import type { TlsMaterial } from '@muster/api';
 import { MemoryStore, openFakeRegistry } from '@muster/registry';
-import { createAuthorities, createKey, issueFirstServer, machineName } from '@muster/trust';
+import { createAuthorities, createKey, issueFirstServerCerts, machineDnsName } from '@muster/trust';
 import type { Row } from '../row.ts';
 import { clock } from './simulator.ts';
 
@@ -19,17 +19,14 @@ export async function useRows(count: number): Promise<Row[]> {
   const tlsOf = async (id: string): Promise<TlsMaterial> => {
     const key = createKey();
     const machine = { id, hostname: 'bench', address: '127.0.0.1' };
-    const { ca, cert } = await issueFirstServer(authorities, { key, machine, now });
+    const { ca, cert } = await issueFirstServerCerts(authorities, { key, machine, now });
     return { ca, cert, key };
   };
   const ids = Array.from({ length: count }, (_, i) => idOf(i + 1));
   const certificates = await Promise.all(ids.map(async (id) => [id, await tlsOf(id)]));
   const self = { machineId: idOf(0), hostname: 'bench', version: '0' };
   const registry = openFakeRegistry(new MemoryStore({ clock }), self);
-  const forward = clusterForwarder(await tlsOf(self.machineId), {
-    role: 'server',
-    registry: registry.access,
-  });
+  const peers = createPeers(await tlsOf(self.machineId), { registry: registry.access });
   // musterd has read the revocations long before a round.
   await registry.access.follow();
   const child = fork(process.argv[1] ?? '', ['--counters']);
@@ -42,9 +39,9 @@ export async function useRows(count: number): Promise<Row[]> {
     for (const round of ['the first round', 'a later round']) {
       const before = process.cpuUsage();
       const began = performance.now();
-      const { missing } = await askMachines(
+      const { missing } = await collectUsage(
         chosen,
-        { forward, clock, self },
+        { peers, clock, self },
         new AbortController().signal,
       );
       const failed = missing.find(({ code }) => code === 'failed');
@@ -85,13 +82,13 @@ export function serveCounters(): void {
   process.once('disconnect', () => process.exit());
   process.once('message', (certificates: [string, TlsMaterial][]) => {
     const contexts = new Map(
-      certificates.map(([id, tls]) => [machineName(id), createSecureContext(tls)]),
+      certificates.map(([id, tls]) => [machineDnsName(id), createSecureContext(tls)]),
     );
     const server = createServer(
       {
         ...certificates[0]?.[1],
         requestCert: true,
-        keepAliveTimeout: keptConnectionMs,
+        keepAliveTimeout: peerKeepAliveMs,
         SNICallback: (name, done) => done(null, contexts.get(name)),
       },
       (_, res) => res.end(JSON.stringify({ at: performance.now(), units })),

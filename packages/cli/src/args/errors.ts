@@ -6,7 +6,7 @@ export class UsageError extends Error {
 }
 
 /** A request failed, or failed for some of the units. The program ends with status 1. */
-export class OperationError extends Error {
+export class CommandFailedError extends Error {
   override readonly name = 'OperationError';
 }
 
@@ -16,10 +16,10 @@ export class NothingToDoError extends Error {
 }
 
 /**
- * Ends the program with a status of its own, for example that of the unit that `status` has shown.
- * An empty message means that everything is printed already.
+ * Exits with a specific status, for example that of the unit that `status` has shown. An empty
+ * message means that everything has been printed already.
  */
-export class UnitStatusError extends Error {
+export class ExitStatusError extends Error {
   override readonly name = 'UnitStatusError';
   readonly status: number;
 
@@ -30,17 +30,17 @@ export class UnitStatusError extends Error {
 }
 
 /**
- * Makes the error for a command that has failed and has already printed each reason.
+ * Creates the error for a failed command that has already printed the reasons.
  * @param summary - the last line that musterctl prints; fleetctl prints none
  */
-export function failureAfterReasons(
+export function alreadyReportedError(
   programName: ProgramName,
   summary: string,
   options?: ErrorOptions,
 ): Error {
   return programName === 'fleetctl'
-    ? new UnitStatusError(exitStatus.failed, '', options)
-    : new OperationError(summary, options);
+    ? new ExitStatusError(exitStatus.failed, '', options)
+    : new CommandFailedError(summary, options);
 }
 
 /** The user pressed Ctrl-C while the program waited. It ends with status 130, as in a shell. */

@@ -1,16 +1,16 @@
+import { messageOf } from '@muster/core';
+
 /** The reason why a file could not be read or written. */
-export interface FileProblem {
+interface FileProblem {
   /** A code of errno(3), such as `ENOENT`; '' for any other error. */
   readonly code: string;
-  /** A few words for people, without the name of the file. */
+  /** A short description of the error, without the file name. */
   readonly text: string;
 }
 
 /** @param cause - an error of node:fs, such as `ENOENT: no such file or directory, open 'x'` */
-export function fileProblem(cause: unknown): FileProblem {
-  // In another realm, as under jest, errors of node:fs are not `instanceof Error`.
-  const hasMessage = typeof cause === 'object' && cause !== null && 'message' in cause;
-  const message = String(hasMessage ? cause.message : cause);
+export function describeFsError(cause: unknown): FileProblem {
+  const message = messageOf(cause);
   const [, code = '', text = message] = /^(E[A-Z0-9]+): ([^,]+)/.exec(message) ?? [];
   return { code, text };
 }

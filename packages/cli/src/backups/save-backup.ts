@@ -2,20 +2,20 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, lstatSync, rmSync } from 'node:fs';
 import { open, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { checkBackup, encryptionFor } from '@muster/backup';
+import { checkBackup, createBackupEncryption } from '@muster/backup';
 import type { CheckedBackup } from '@muster/backup';
 import { UnreachableError } from '@muster/client';
 import { formatBytes, InvalidInputError } from '@muster/core';
-import { exitStatus, OperationError, UsageError } from '../args/errors.ts';
-import { fileProblem } from '../args/file-problem.ts';
-import { explainOldVersion } from '../connection/assert-current.ts';
-import type { Context } from '../connection/context.ts';
-import { Progress } from '../files/progress.ts';
-import { foldNames } from '../output/fold-names.ts';
-import { printable } from '../output/plain-text.ts';
+import { exitStatus, CommandFailedError, UsageError } from '../args/errors.ts';
+import { describeFsError } from '../args/file-problem.ts';
+import { throwUpgradeHint } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { TransferProgress } from '../files/transfer-progress.ts';
+import { foldInstanceNames } from '../output/fold-names.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
 
-export interface SaveOptions {
+export interface BackupOptions {
   readonly recipient?: readonly string[];
   readonly withoutFiles?: boolean;
   readonly force?: boolean;
@@ -23,11 +23,11 @@ export interface SaveOptions {
 
 const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
-/** Saves a backup. The file gets its name only when it has been read back from the disk. */
+/** Downloads a backup to a temporary file, verifies that file, and then renames it to `path`. */
 export async function saveBackup(
-  context: Context,
+  context: CommandContext,
   path: string,
-  options: SaveOptions,
+  options: BackupOptions,
 ): Promise<void> {
   const { terminal } = context;
   const { recipient: recipients = [], withoutFiles = false, force = false } = options;
@@ -35,10 +35,10 @@ export async function saveBackup(
     throw new UsageError('name a file: a backup is read back before it counts as saved');
   }
   const encryption =
-    recipients.length === 0 ? null : await encryptionFor(recipients).catch(asUsageError);
+    recipients.length === 0 ? null : await createBackupEncryption(recipients).catch(asUsageError);
   const client = context.connect();
   const temporary = join(dirname(path), `.musterctl-backup.${randomBytes(6).toString('hex')}`);
-  const progress = new Progress(terminal);
+  const progress = new TransferProgress(terminal);
   const cleanUp = removeAtEnd(temporary, terminal);
   let bytes = 0;
   async function* received(): AsyncGenerator<Uint8Array> {
@@ -64,8 +64,8 @@ export async function saveBackup(
     assertFree(path, force);
     const lack = lackOf(checked);
     if (lack !== null && existsSync(path)) {
-      throw new OperationError(
-        `nothing was saved, because ${lack}: ${printable(path)} may have their last copy, so choose another name`,
+      throw new CommandFailedError(
+        `nothing was saved, because ${lack}: ${escapeControls(path)} may have their last copy, so choose another name`,
       );
     }
     await rename(temporary, path);
@@ -73,15 +73,15 @@ export async function saveBackup(
     report(terminal, checked, { path, bytes, isEncrypted: encryption !== null });
   } catch (error) {
     if (error instanceof InvalidInputError)
-      throw new OperationError(`nothing was saved, because ${error.message}`);
+      throw new CommandFailedError(`nothing was saved, because ${error.message}`);
     if (error instanceof UnreachableError && bytes > 0) {
       throw new UnreachableError(
         `the backup broke off, and nothing was saved (${error.message}); try again, and see the log of that musterd`,
       );
     }
-    const { code, text } = fileProblem(error);
-    if (code !== '') throw new OperationError(`cannot write ${printable(path)}: ${text}`);
-    explainOldVersion(error);
+    const { code, text } = describeFsError(error);
+    if (code !== '') throw new CommandFailedError(`cannot write ${escapeControls(path)}: ${text}`);
+    throwUpgradeHint(error);
   } finally {
     progress.close();
     cleanUp();
@@ -89,28 +89,31 @@ export async function saveBackup(
 }
 
 function asUsageError(error: unknown): never {
-  throw error instanceof InvalidInputError ? new UsageError(printable(error.message)) : error;
+  throw error instanceof InvalidInputError ? new UsageError(escapeControls(error.message)) : error;
 }
 
-/** An earlier backup may be the only one from before the damage. */
+/** Refuses to overwrite without --force, because an old backup may be the last good one. */
 function assertFree(path: string, force: boolean): void {
   const found = lstatSync(path, { throwIfNoEntry: false });
   if (found === undefined || (found.isFile() && force)) return;
-  throw new OperationError(
+  throw new CommandFailedError(
     found.isFile()
-      ? `${printable(path)} exists: choose another name, or say --force to replace it`
-      : `${printable(path)} is not a regular file: choose another name`,
+      ? `${escapeControls(path)} exists: choose another name, or say --force to replace it`
+      : `${escapeControls(path)} is not a regular file: choose another name`,
   );
 }
 
-/** Removes a file if a signal ends the program. @returns a function that removes it now */
+/**
+ * Removes the file and exits when a termination signal arrives.
+ * @returns a function that removes the file and the signal handlers at once
+ */
 function removeAtEnd(path: string, terminal: Terminal): () => void {
   const cleanUp = (): void => {
     for (const signal of signals) process.off(signal, onSignal);
     try {
       rmSync(path, { force: true });
     } catch {
-      // It cannot have been created in such a directory, and that is the error to report.
+      // Ignore this error: it means that creating the file failed, which is reported instead.
     }
   };
   const onSignal = (): void => {
@@ -132,7 +135,7 @@ async function writeSynced(path: string, chunks: AsyncIterable<Uint8Array>): Pro
   }
 }
 
-/** Some file systems cannot do this, and a directory may be closed to readers. The file is whole. */
+/** Best-effort fsync: some file systems lack it, and the directory may be unreadable. */
 async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, 'r').catch(() => null);
   await directory?.sync().catch(() => undefined);
@@ -145,12 +148,12 @@ function report(
   { manifest, snapshotBytes, trees }: CheckedBackup,
   { path, bytes, isEncrypted }: { path: string; bytes: number; isEncrypted: boolean },
 ): void {
-  const warn = (line: string): void => terminal.printError(`warning: ${printable(line)}`);
+  const warn = (line: string): void => terminal.printError(`warning: ${escapeControls(line)}`);
   const files = trees.length === 1 ? '1 tree of files' : `${trees.length} trees of files`;
   const contents = `a database of ${formatBytes(snapshotBytes)}${trees.length === 0 ? '' : `, ${files}`}`;
   const cluster = manifest?.cluster.name ?? '';
   terminal.print(
-    printable(`Saved cluster ${cluster} to ${path} (${formatBytes(bytes)}): ${contents}.`),
+    escapeControls(`Saved cluster ${cluster} to ${path} (${formatBytes(bytes)}): ${contents}.`),
   );
   if (!isEncrypted) {
     warn(
@@ -162,16 +165,16 @@ function report(
   }
   const lack = lackOf({ manifest });
   if (lack !== null) {
-    throw new OperationError(`${lack}: apply or start these units again, and save another one`);
+    throw new CommandFailedError(`${lack}: apply or start these units again, and save another one`);
   }
   if (manifest?.missingTrees !== undefined) {
     warn('the backup lacks files of revisions that no unit has now, which its server cannot get.');
   }
 }
 
-/** Says which units' files a backup lacks. null: it has all that units need. */
+/** Describes which units' files are missing from a backup, or returns null if none are. */
 function lackOf({ manifest }: Pick<CheckedBackup, 'manifest'>): string | null {
   const units = [...new Set(manifest?.missingTrees?.flatMap((tree) => tree.units))];
   if (units.length === 0) return null;
-  return `the backup lacks the files of ${printable(foldNames(units).join(', '))}, which its server cannot get`;
+  return `the backup lacks the files of ${escapeControls(foldInstanceNames(units).join(', '))}, which its server cannot get`;
 }

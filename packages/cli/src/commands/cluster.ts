@@ -1,39 +1,38 @@
-import type { PolicyBody } from '@muster/protocol';
 import type { Command } from 'commander';
-import { assertCurrent } from '../connection/assert-current.ts';
-import type { Context } from '../connection/context.ts';
+import type { PolicyBody } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
-import { dataOption, printData } from '../output/print-data.ts';
-import type { DataOptions } from '../output/print-data.ts';
+import { assertFreshResponse } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { textFormatOption, printData } from '../output/print-data.ts';
+import type { OutputOptions } from '../output/print-data.ts';
 
-export function addCluster(program: Command, context: Context): void {
+export function addClusterCommand(program: Command, context: CommandContext): void {
   const cluster = program
     .command('cluster')
     .description('show or change the settings of the cluster');
   cluster
     .command('show', { isDefault: true })
     .description('show the settings, and who set them')
-    .addOption(dataOption())
-    .action(async ({ output }: DataOptions) => {
-      const client = context.connect();
-      const { policy } = await client.cluster();
+    .addOption(textFormatOption())
+    .action(async ({ output }: OutputOptions) => {
+      const { policy } = await context.connect().cluster();
       await printPolicy(context, output, policy);
-      assertCurrent(context, client);
+      assertFreshResponse(context);
     });
   cluster
     .command('set')
     .description('change a setting; running units stay where they are')
     .argument('<key=value>', 'placement=spread|pack or rebalance=manual|auto')
-    .addOption(dataOption())
-    .action(async (pair: string, { output }: DataOptions) => {
+    .addOption(textFormatOption())
+    .action(async (pair: string, { output }: OutputOptions) => {
       const setting = readSetting(pair);
       await printPolicy(context, output, await context.connect().setPolicy(setting));
     });
 }
 
 async function printPolicy(
-  { terminal }: Context,
-  output: DataOptions['output'],
+  { terminal }: CommandContext,
+  output: OutputOptions['output'],
   policy: PolicyBody,
 ): Promise<void> {
   if (output !== 'text') return printData(terminal, output, policy);
@@ -44,7 +43,7 @@ async function printPolicy(
 
 type Setting = Partial<Pick<PolicyBody, 'placement' | 'rebalance'>>;
 
-/** The values are listed here, because importing the parser of core takes start-up time. */
+/** The valid settings are listed here, because importing core's parser would slow the start. */
 const settings = new Map<string, Setting>([
   ['placement=spread', { placement: 'spread' }],
   ['placement=pack', { placement: 'pack' }],

@@ -1,28 +1,28 @@
+import type { Command } from 'commander';
 import { credentialNameProblem } from '@muster/core';
 import type { CredentialListBody, CredentialWrittenBody } from '@muster/protocol';
-import type { Command } from 'commander';
 import { UsageError } from '../args/errors.ts';
 import { readSecret } from '../args/read-secret.ts';
-import { assertCurrent, explainOldVersion } from '../connection/assert-current.ts';
-import type { Context } from '../connection/context.ts';
+import { assertFreshResponse, throwUpgradeHint } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { printList, withListOptions } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
-import { foldNames } from '../output/fold-names.ts';
-import { localMinute } from '../output/local-time.ts';
-import { printable } from '../output/plain-text.ts';
-import { dataOption, printData } from '../output/print-data.ts';
-import type { DataOptions } from '../output/print-data.ts';
+import { foldInstanceNames } from '../output/fold-names.ts';
+import { escapeControls } from '../output/plain-text.ts';
+import { textFormatOption, printData } from '../output/print-data.ts';
+import type { OutputOptions } from '../output/print-data.ts';
+import { formatLocalDateTime } from '../output/time-text.ts';
+import type { WaitOptions } from '../progress/poll-operation.ts';
 import { waitForProxies } from '../progress/wait-for-proxies.ts';
-import { waitForRestarts } from '../progress/wait-for-restarts.ts';
-import type { WaitOptions } from '../progress/follow.ts';
+import { awaitCredentialRestarts } from '../progress/wait-for-restarts.ts';
 
-interface SetOptions extends DataOptions, WaitOptions {
+interface SetOptions extends OutputOptions, WaitOptions {
   readonly restart: boolean;
   readonly allowEmpty?: boolean;
   readonly discardPrevious?: boolean;
 }
 
-interface UndoOptions extends DataOptions, WaitOptions {
+interface UndoOptions extends OutputOptions, WaitOptions {
   readonly force?: boolean;
 }
 
@@ -31,16 +31,16 @@ const columns: Columns<CredentialListBody['credentials'][number]> = {
   cells: {
     name: ({ name }) => name,
     bytes: ({ size }) => String(size),
-    set: ({ origin }) => (origin.at === undefined ? '-' : localMinute(origin.at)),
-    by: ({ origin }) => printable(origin.by),
-    units: ({ units }) => foldNames(units).join(' ') || '-',
+    set: ({ origin }) => (origin.at === undefined ? '-' : formatLocalDateTime(origin.at)),
+    by: ({ origin }) => escapeControls(origin.by),
+    units: ({ units }) => foldInstanceNames(units).join(' ') || '-',
   },
   normal: fields,
   wide: fields,
   nameOf: ({ name }) => name,
 };
 
-export function addCredential(program: Command, context: Context): void {
+export function addCredentialCommand(program: Command, context: CommandContext): void {
   const { terminal, connect } = context;
   const credential = program.command('credential').description('give secrets to units');
   credential
@@ -52,7 +52,7 @@ export function addCredential(program: Command, context: Context): void {
     .option('--no-block', 'do not wait for the restarts')
     .option('--allow-empty', 'accept an empty value')
     .option('--discard-previous', 'do not keep the present value for an undo, as after a leak')
-    .addOption(dataOption())
+    .addOption(textFormatOption())
     .action((name: string, file: string | undefined, options: SetOptions) =>
       set(context, options, checkedName(name), file),
     );
@@ -62,81 +62,85 @@ export function addCredential(program: Command, context: Context): void {
     .argument('<name>', 'name of a credential')
     .option('--force', 'try a value again that was rolled back')
     .option('--no-block', 'do not wait for the restarts')
-    .addOption(dataOption())
+    .addOption(textFormatOption())
     .action((name: string, options: UndoOptions) => undo(context, options, checkedName(name)));
   credential
     .command('discard')
     .description('remove the previous value, so that it cannot come back')
     .argument('<name>', 'name of a credential')
-    .addOption(dataOption())
-    .action(async (name: string, { output }: DataOptions) => {
-      const done = await connect().discardPreviousValue(checkedName(name)).catch(explainOldVersion);
+    .addOption(textFormatOption())
+    .action(async (name: string, { output }: OutputOptions) => {
+      const done = await connect().discardPreviousValue(checkedName(name)).catch(throwUpgradeHint);
       if (output === 'text') terminal.print(`No previous value of ${name} is kept.`);
       else await printData(terminal, output, done);
     });
   withListOptions(credential.command('list'), fields)
     .description('list the credentials, without their values')
     .action(async (options: ListOptions) => {
-      const client = connect();
-      const { credentials } = await client.credentials().catch(explainOldVersion);
+      const { credentials } = await connect().credentials().catch(throwUpgradeHint);
       await printList(context, columns, options, credentials);
-      assertCurrent(context, client);
+      assertFreshResponse(context);
     });
   credential
     .command('remove')
     .description('remove a credential that no unit names')
     .argument('<name>', 'name of a credential')
-    .addOption(dataOption())
-    .action(async (name: string, { output }: DataOptions) => {
-      const removed = await connect().removeCredential(checkedName(name)).catch(explainOldVersion);
+    .addOption(textFormatOption())
+    .action(async (name: string, { output }: OutputOptions) => {
+      const removed = await connect().removeCredential(checkedName(name)).catch(throwUpgradeHint);
       if (output === 'text') terminal.print(`${name} is removed.`);
       else await printData(terminal, output, removed);
     });
 }
 
-/** `NAME=VALUE` is neither repeated nor sent, because a path ends up in the audit log. */
+/** Validates a credential name. A mistyped `NAME=VALUE` is neither echoed nor sent to the API. */
 function checkedName(name: string): string {
   const problem = name.includes('=')
     ? 'give only the name: the value comes from a file or from standard input'
     : credentialNameProblem(name);
-  if (problem !== null) throw new UsageError(printable(problem));
+  if (problem !== null) throw new UsageError(escapeControls(problem));
   return name;
 }
 
-async function set(context: Context, options: SetOptions, name: string, file = '-'): Promise<void> {
+async function set(
+  context: CommandContext,
+  options: SetOptions,
+  name: string,
+  file = '-',
+): Promise<void> {
   const { restart, allowEmpty, discardPrevious } = options;
   const client = context.connect();
   const value = await readSecret(name, file);
-  // A program that fails at the other end of a pipe must not wipe a password.
+  // If the program that feeds the pipe fails, its empty output must not erase a password.
   if (value.length === 0 && allowEmpty !== true) {
     throw new UsageError(
       `the value of ${name} is empty, and was not stored: say --allow-empty if you mean it`,
     );
   }
   const how = { restart, ...(discardPrevious && { keepPrevious: false as const }) };
-  const written = await client.setCredential(name, value, how).catch(explainOldVersion);
+  const written = await client.setCredential(name, value, how).catch(throwUpgradeHint);
   await followValue(context, options, written);
 }
 
-async function undo(context: Context, options: UndoOptions, name: string): Promise<void> {
+async function undo(context: CommandContext, options: UndoOptions, name: string): Promise<void> {
   const { terminal, connect } = context;
   const { force = false, output } = options;
-  const written = await connect().undoCredential(name, force).catch(explainOldVersion);
+  const written = await connect().undoCredential(name, force).catch(throwUpgradeHint);
   if (written.result !== 'unchanged')
     return followValue(context, { ...options, restart: true }, written);
   if (output !== 'text') return printData(terminal, output, written);
   terminal.print(`${name} is rolled back already. --force tries the value that has failed again.`);
 }
 
-/** Says what a value that was just stored leads to, and waits for that. */
+/** Reports a stored credential, and waits for the restarts or proxy reloads that it causes. */
 async function followValue(
-  { terminal, connect }: Context,
+  { terminal, connect }: CommandContext,
   { restart, block, output, timeout }: SetOptions,
   written: CredentialWrittenBody,
 ): Promise<void> {
   const [client, { name }] = [connect(), written];
   for (const warning of written.warnings ?? [])
-    terminal.printError(`warning: ${printable(warning)}`);
+    terminal.printError(`warning: ${escapeControls(warning)}`);
   if (output !== 'text') await printData(terminal, output, written);
   const print = (line: string): void => (output === 'text' ? terminal.print(line) : undefined);
   const ask = () => client.credentialRestarts(name, written.revision);
@@ -153,7 +157,7 @@ async function followValue(
   } else
     print(`${name} is stored. ${effect(new Set(copies.map(({ unit }) => unit)).size, restart)}`);
   if (!restart || !block || copies.length === 0) return;
-  await waitForRestarts(waiting);
+  await awaitCredentialRestarts(waiting);
 }
 
 function effect(units: number, restart: boolean): string {

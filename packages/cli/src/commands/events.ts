@@ -1,18 +1,21 @@
-import { ApiError, resumeEvents } from '@muster/client';
+import { InvalidArgumentError } from 'commander';
+import type { Command } from 'commander';
+import { ApiError, streamEventsWithRetry } from '@muster/client';
 import type { ApiClient, EventsQuery } from '@muster/client';
-import { escapeGlob } from '@muster/core';
+import { conditionOf, escapeGlob, isServing } from '@muster/core';
 import { eventTypes } from '@muster/protocol';
 import type { EventBody } from '@muster/protocol';
-import { InvalidArgumentError, Option } from 'commander';
-import type { Command } from 'commander';
-import { parseCount } from '../args/number-values.ts';
-import type { Context } from '../connection/context.ts';
-import { InterruptedError, OperationError } from '../args/errors.ts';
-import { eventLine } from '../output/event-line.ts';
-import { expandRanges } from '../args/expand-ranges.ts';
-import { collect, findMachine } from '../connection/find-machine.ts';
+import { InterruptedError, CommandFailedError } from '../args/errors.ts';
+import { expandBraces } from '../args/expand-braces.ts';
+import { collectRepeatedOption, parseCount } from '../args/option-values.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { findMachine } from '../connection/find-machine.ts';
+import { isUnitGlob, unitNameOf } from '../directory/file-names.ts';
+import { outputOption } from '../output/print-data.ts';
+import { paintCell } from '../output/table.ts';
+import type { TableCell } from '../output/table.ts';
 import type { Terminal } from '../output/terminal.ts';
-import { isPattern, unitNameOf } from '../directory/file-names.ts';
+import { formatLocalIso } from '../output/time-text.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
 
 interface Options {
@@ -24,7 +27,7 @@ interface Options {
   readonly output: 'text' | 'json';
 }
 
-export function addEvents(program: Command, context: Context): void {
+export function addEventsCommand(program: Command, context: CommandContext): void {
   program
     .command('events')
     .description('show what happened, who asked for it, and why')
@@ -32,19 +35,19 @@ export function addEvents(program: Command, context: Context): void {
     .option('-f, --follow', 'keep printing new events, until Ctrl-C')
     .option('-n, --lines <n>', 'show only the last n events', parseCount)
     .option('--after <id>', 'start after this event id or etcd revision', parseId)
-    .option('--machine <machine>', 'only events of this machine; can be repeated', collect)
-    .option('--type <type>', 'only events of this type; can be repeated', collectTypes)
-    .addOption(
-      new Option('-o, --output <format>', 'output format; json prints one object per line')
-        .choices(['text', 'json'])
-        .default('text'),
+    .option(
+      '--machine <machine>',
+      'only events of this machine; can be repeated',
+      collectRepeatedOption,
     )
+    .option('--type <type>', 'only events of this type; can be repeated', collectTypes)
+    .addOption(outputOption(['text', 'json'], 'output format; json prints one object per line'))
     .action(async (args: string[], options: Options) => {
       const client = context.connect();
       const query = await queryFor(client, args, options);
-      const isInterrupted = await untilInterrupted(async (signal) => {
-        await show({ client, query, options, terminal: context.terminal, signal });
-      });
+      const isInterrupted = await untilInterrupted((signal) =>
+        show({ client, query, options, terminal: context.terminal, signal }),
+      );
       if (isInterrupted && options.follow !== true) throw new InterruptedError('interrupted');
     });
 }
@@ -57,19 +60,16 @@ async function queryFor(
   const machines: string[] = [];
   for (const machine of options.machine ?? []) machines.push(await findMachine(client, machine));
   return {
-    units: args.flatMap(expandRanges).flatMap(patternsFor),
+    units: args.flatMap(expandBraces).flatMap(patternsFor),
     machines,
     types: options.type ?? [],
     ...(options.after === undefined ? {} : { after: options.after }),
   };
 }
 
-/**
- * Accepts the same arguments as lists: a pattern may omit the type, and a name without one is a
- * service.
- */
+/** Converts a unit argument to globs. As in the list verbs, `.service` may be omitted. */
 function patternsFor(argument: string): string[] {
-  return isPattern(argument)
+  return isUnitGlob(argument)
     ? [argument, `${argument}.service`]
     : [escapeGlob(unitNameOf(argument))];
 }
@@ -84,36 +84,34 @@ interface ShowOptions {
 
 /** Prints the events. For --lines, it has to read all stored events first to find the last ones. */
 async function show(showOptions: ShowOptions): Promise<void> {
-  const { query, options } = showOptions;
-  const { follow = false, lines } = options;
+  const { terminal, options } = showOptions;
+  const { follow = false, lines, output } = options;
+  const printEvent = (event: EventBody): Promise<void> => {
+    const text = output === 'json' ? JSON.stringify(event) : eventLine(event, terminal.hasColour);
+    return terminal.write(Buffer.from(`${text}\n`));
+  };
   if (lines === undefined) {
-    await read({ ...showOptions, query: { ...query, follow } }, (event) =>
-      print(showOptions, event),
-    );
+    await read(showOptions, { follow }, printEvent);
     return;
   }
   let last: EventBody[] = [];
-  const after = await read(
-    { ...showOptions, query: { ...query, follow: false } },
-    async (event) => {
-      last.push(event);
-      if (last.length >= 2 * lines) last = last.slice(last.length - lines);
-    },
-  );
-  for (const event of lines === 0 ? [] : last.slice(-lines)) await print(showOptions, event);
-  if (!follow || after === null) return;
-  await read({ ...showOptions, query: { ...query, after, follow } }, (event) =>
-    print(showOptions, event),
-  );
+  const after = await read(showOptions, { follow: false }, async (event) => {
+    last.push(event);
+    if (last.length >= 2 * lines) last = last.slice(last.length - lines);
+  });
+  for (const event of lines === 0 ? [] : last.slice(-lines)) await printEvent(event);
+  if (follow && after !== null) await read(showOptions, { after, follow }, printEvent);
 }
 
-/** @returns the id of the last line; null if the program was interrupted before the first */
+/** Streams events to `onEvent`, and returns the last id, or null if interrupted before any. */
 async function read(
   { client, query, terminal, signal }: ShowOptions,
+  range: Pick<EventsQuery, 'after' | 'follow'>,
   onEvent: (event: EventBody) => Promise<void>,
 ): Promise<string | null> {
   let lastId: string | null = null;
-  const lines = resumeEvents((each, until) => client.events(each, until), query, {
+  const fullQuery = { ...query, ...range };
+  const lines = streamEventsWithRetry((each, until) => client.events(each, until), fullQuery, {
     signal,
     onInterruption: (error) => terminal.printError(`${error.message}; trying again`),
     onResumption: () => terminal.printError('connected again; nothing was missed'),
@@ -126,15 +124,9 @@ async function read(
   } catch (error) {
     if (!(error instanceof ApiError) || error.oldest === null) throw error;
     const message = `${error.message}; --after ${error.oldest} shows what came then`;
-    throw new OperationError(message, { cause: error });
+    throw new CommandFailedError(message, { cause: error });
   }
   return lastId;
-}
-
-function print({ terminal, options }: ShowOptions, event: EventBody): Promise<void> {
-  const text =
-    options.output === 'json' ? JSON.stringify(event) : eventLine(event, terminal.hasColour);
-  return terminal.write(Buffer.from(`${text}\n`));
 }
 
 function parseId(text: string): string {
@@ -147,4 +139,36 @@ function collectTypes(text: string, before: readonly string[] = []): string[] {
   const invalid = types.find((type) => !eventTypes.some((known) => known === type));
   if (invalid === undefined) return [...before, ...types];
   throw new InvalidArgumentError(`"${invalid}" is none of ${eventTypes.join(', ')}.`);
+}
+
+const timeWidth = '2006-01-02T15:04:05.000+01:00'.length;
+const typeWidth = 'metadata-changed'.length;
+
+/** Formats an event as one line: local time, type and text. */
+function eventLine(event: EventBody, hasColour: boolean): string {
+  const time = event.time === null ? '-' : formatLocalIso(event.time);
+  const type = paintCell(typeCell(event), typeWidth, hasColour);
+  return `${time.padEnd(timeWidth)}  ${type}  ${event.text}`;
+}
+
+const colours: Readonly<Partial<Record<EventBody['type'], 'red' | 'yellow' | 'green'>>> = {
+  'machine-left': 'red',
+  'record-corrupt': 'red',
+  'unit-unhealthy': 'red',
+  'change-failed': 'red',
+  'change-rolled-back': 'yellow',
+  'unit-healthy': 'green',
+  'machine-away': 'yellow',
+  'leader-lost': 'yellow',
+};
+
+function typeCell(event: EventBody): TableCell {
+  const text = event.type;
+  if (event.type !== 'unit-state') {
+    const colour = colours[event.type];
+    return colour === undefined ? text : { text, colour };
+  }
+  const { to } = event.details;
+  if (to !== null && conditionOf(to, null) === 'failed') return { text, colour: 'red' };
+  return isServing(to) ? { text, colour: 'green' } : text;
 }

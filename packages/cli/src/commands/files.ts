@@ -1,44 +1,44 @@
-import { some } from '@muster/core';
-import type { TreesBody } from '@muster/protocol';
 import type { Command } from 'commander';
-import { assertCurrent } from '../connection/assert-current.ts';
-import type { Context } from '../connection/context.ts';
+import { shortList } from '@muster/core';
+import type { TreesBody } from '@muster/protocol';
+import { assertFreshResponse } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { compareByCodeUnit } from '../directory/file-names.ts';
 import { printList, withListOptions } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
-import { printable, sizeText } from '../output/plain-text.ts';
+import { escapeControls, formatByteSize } from '../output/plain-text.ts';
 
 type Row = TreesBody['trees'][number];
 
 const mostUsers = 3;
 
-export function addFiles(program: Command, context: Context): void {
+export function addFilesCommand(program: Command, context: CommandContext): void {
   withListOptions(program.command('files'), columns(0, false).wide)
     .description('list the trees of files that travel with units')
     .action(async (options: ListOptions) => {
-      const client = context.connect();
-      const { trees, keepers } = await client.trees();
+      const { trees, keepers } = await context.connect().trees();
       const isWhole = options.full === true;
       await printList(context, columns(keepers.length, isWhole), options, trees.toSorted(byUse));
-      assertCurrent(context, client);
+      assertFreshResponse(context);
     });
 }
 
-/** Trees that no unit uses come last. */
+/** Sorts trees by the first unit that uses them. Unused trees come last. */
 function byUse(a: Row, b: Row): number {
   const [[first], [second]] = [usersOf(a), usersOf(b)];
   if (first === undefined || second === undefined) return b.usedBy.length - a.usedBy.length;
-  return Number(first > second) - Number(first < second);
+  return compareByCodeUnit(first, second);
 }
 
 function usersOf({ usedBy }: Row): string[] {
-  return usedBy.map(({ unit, destination }) => printable(`${unit}:${destination}`));
+  return usedBy.map(({ unit, destination }) => escapeControls(`${unit}:${destination}`));
 }
 
 function columns(allKeepers: number, isFull: boolean): Columns<Row> {
   return {
     cells: {
       tree: ({ digest }) => (isFull ? digest : digest.slice(0, 8)),
-      size: ({ bytes }) => sizeText(bytes),
+      size: ({ bytes }) => formatByteSize(bytes),
       files: ({ files }) => String(files),
       keepers: ({ keepers: { length } }) => {
         const text = `${length} of ${allKeepers}`;
@@ -48,7 +48,7 @@ function columns(allKeepers: number, isFull: boolean): Columns<Row> {
       machines: ({ machines }) => String(machines),
       'used-by': (row) => {
         const users = usersOf(row);
-        return (isFull ? users.join(', ') : some(users, mostUsers)) || '-';
+        return (isFull ? users.join(', ') : shortList(users, mostUsers)) || '-';
       },
     },
     normal: ['tree', 'size', 'files', 'keepers', 'used-by'],

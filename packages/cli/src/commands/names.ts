@@ -1,46 +1,37 @@
-import type { NamesBody } from '@muster/protocol';
-import { Option } from 'commander';
 import type { Command } from 'commander';
-import { assertCurrent, explainOldVersion } from '../connection/assert-current.ts';
-import type { Context } from '../connection/context.ts';
+import type { DnsNamesBody } from '@muster/protocol';
+import { assertFreshResponse, throwUpgradeHint } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { FieldsOption, printList } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
 import { machineLabel } from '../output/machine-label.ts';
+import { outputOption } from '../output/print-data.ts';
 
-type Row = NamesBody['names'][number];
+type Row = DnsNamesBody['names'][number];
 type Options = Omit<ListOptions, 'output'> & { readonly output: ListOptions['output'] | 'hosts' };
 
-export function addNames(program: Command, context: Context): void {
+export function addDnsNamesCommand(program: Command, context: CommandContext): void {
   program
     .command('names')
     .description('list the names under which programs find units')
-    .addOption(
-      new Option('-o, --output <format>', 'output format')
-        .choices(['table', 'wide', 'json', 'yaml', 'name', 'hosts'])
-        .default('table'),
-    )
+    .addOption(outputOption(['table', 'wide', 'json', 'yaml', 'name', 'hosts']))
     .addOption(new FieldsOption(columns(false, true).wide))
     .option('-l, --full', 'do not shorten machine ids')
     .option('--no-legend', 'do not print the header')
     .action(async ({ output, ...options }: Options) => {
-      const client = context.connect();
-      const { names, hosts } = await client.names().catch(explainOldVersion);
+      const { names, hosts } = await context.connect().names().catch(throwUpgradeHint);
       if (output === 'hosts') for (const line of hosts) context.terminal.print(line);
       else {
         const rows = output === 'table' ? oneForEachCopy(names) : names;
         const hasNotes = rows.some(({ checkNote }) => checkNote !== undefined);
-        await printList(
-          context,
-          columns(options.full === true, hasNotes),
-          { ...options, output },
-          rows,
-        );
+        const shown = columns(options.full === true, hasNotes);
+        await printList(context, shown, { ...options, output }, rows);
       }
-      assertCurrent(context, client);
+      assertFreshResponse(context);
     });
 }
 
-/** Leaves out `1.web.muster` where the copy is listed as `web.muster`. */
+/** Drops instance names such as `1.web.muster` if the copy is also listed as `web.muster`. */
 function oneForEachCopy(names: readonly Row[]): Row[] {
   const copyOf = ({ unit, machine }: Row): string => `${unit} ${machine}`;
   const inGroups = new Set(names.filter(({ isGroup }) => isGroup).map(copyOf));

@@ -1,12 +1,16 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { assertCurrent, explainOldVersion } from '../connection/assert-current.ts';
-import type { Context } from '../connection/context.ts';
+import { shortList } from '@muster/core';
+import type { RoutesBody } from '@muster/protocol';
+import { assertFreshResponse, throwUpgradeHint } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { printList, withListOptions } from '../lists/list.ts';
-import type { ListOptions } from '../lists/list.ts';
-import { routeColumns, routeNotes } from '../lists/route-list.ts';
+import type { Columns, ListOptions } from '../lists/list.ts';
+import { labelAndEscape, machineLabeler } from '../output/machine-label.ts';
+import { escapeControls } from '../output/plain-text.ts';
+import type { TableCell } from '../output/table.ts';
 
-export function addRoutes(program: Command, context: Context): void {
+export function addRoutesCommand(program: Command, context: CommandContext): void {
   const routes = program
     .command('routes')
     .description('list the hosts that the proxy serves, and their certificates');
@@ -22,18 +26,68 @@ export function addRoutes(program: Command, context: Context): void {
     );
 }
 
-async function printAuthority(context: Context): Promise<void> {
-  const { certificate } = await context.connect().routeAuthority().catch(explainOldVersion);
+async function printAuthority(context: CommandContext): Promise<void> {
+  const { certificate } = await context.connect().routeAuthority().catch(throwUpgradeHint);
   context.terminal.print(certificate.trimEnd());
 }
 
-async function listRoutes(context: Context, options: ListOptions): Promise<void> {
-  const client = context.connect();
-  const body = await client.routes().catch(explainOldVersion);
+async function listRoutes(context: CommandContext, options: ListOptions): Promise<void> {
+  const body = await context.connect().routes().catch(throwUpgradeHint);
   const isFull = options.full === true;
   await printList(context, routeColumns(body.proxies.length, isFull), options, body.routes);
   const isTable = options.output === 'table' || options.output === 'wide';
-  const notes = isTable && options.legend ? routeNotes(body, isFull) : [];
+  const notes = isTable && options.legend ? routeTableNotes(body, isFull) : [];
   if (notes.length > 0) context.terminal.print(['', ...notes].join('\n'));
-  assertCurrent(context, client);
+  assertFreshResponse(context);
+}
+
+type Row = RoutesBody['routes'][number];
+
+const noRoutes =
+  'No unit has a route. Add Ports=auto and Route=shop.example.com to [X-Fleet] of a service.';
+
+/** @param entries - the number of entry machines */
+function routeColumns(entries: number, isFull: boolean): Columns<Row> {
+  const normal = ['route', 'units', 'up', 'proxies', 'certificate'];
+  return {
+    cells: {
+      route: ({ name }) => name,
+      units: ({ units }) => shortList(units, isFull ? Infinity : 2) || '-',
+      up: ({ up, wanted }) => share(up, wanted),
+      proxies: ({ servedBy }) => share(servedBy.length, entries),
+      certificate: certificateCell,
+      project: ({ project }) => project ?? '-',
+      copies: ({ copies }) => escapeControls(copies.map(copyText).join(', ')) || '-',
+    },
+    normal,
+    wide: [...normal, 'project', 'copies'],
+    nameOf: ({ name }) => name,
+  };
+}
+
+/** Returns the notes below the routes table, which explain missing proxies and certificates. */
+function routeTableNotes({ routes, proxies, note }: RoutesBody, isFull: boolean): string[] {
+  const lines = [
+    ...(routes.length === 0 ? [noRoutes] : []),
+    ...(note === null ? [] : [note]),
+    ...proxies.flatMap(({ notes }) => notes),
+    ...new Set(routes.flatMap(({ certificate }) => certificate?.note ?? [])),
+  ];
+  return lines.map((line) => labelAndEscape(line, machineLabeler([], isFull)));
+}
+
+function share(part: number, all: number): TableCell {
+  const text = `${part}/${all}`;
+  return part === all ? text : { text, colour: part === 0 ? 'red' : 'yellow' };
+}
+
+function certificateCell({ certificate }: Row): TableCell {
+  if (certificate === null) return '-';
+  const { state, summary: text } = certificate;
+  return state === 'valid' ? text : { text, colour: state === 'expiring' ? 'yellow' : 'red' };
+}
+
+function copyText({ address, port, isUp }: Row['copies'][number]): string {
+  const host = address.includes(':') ? `[${address}]` : address;
+  return `${host}:${port ?? 'auto'}${isUp ? '' : ' (not up)'}`;
 }

@@ -1,16 +1,19 @@
 import type { Command } from 'commander';
-import type { Context } from '../connection/context.ts';
-import { dataOption, printData } from '../output/print-data.ts';
-import type { DataOptions } from '../output/print-data.ts';
 import { version } from '@muster/core';
-import { versionLine } from '../args/version.ts';
+import { versionLine } from '../args/program-name.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { textFormatOption, printData } from '../output/print-data.ts';
+import type { OutputOptions } from '../output/print-data.ts';
 
-export function addVersion(program: Command, { terminal, programName }: Context): void {
+export function addVersionCommand(
+  program: Command,
+  { terminal, programName }: CommandContext,
+): void {
   program
     .command('version')
     .description('print the version of this program')
-    .addOption(dataOption())
-    .action(({ output }: DataOptions) =>
+    .addOption(textFormatOption())
+    .action(({ output }: OutputOptions) =>
       output === 'text'
         ? terminal.print(versionLine(programName))
         : printData(terminal, output, { version }),

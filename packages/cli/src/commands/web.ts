@@ -1,12 +1,12 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import type { Context } from '../connection/context.ts';
+import type { CommandContext } from '../connection/context.ts';
 import type { WebOptions } from '../web/run-web.ts';
 
-/** The size of `sun_path` on macOS, less its final zero. Node would cut a longer path short. */
+/** The size of `sun_path` on macOS without the final NUL. Node would truncate a longer path. */
 const maxSocketPathBytes = 103;
 
-export function addWeb(program: Command, context: Context): void {
+export function addWebCommand(program: Command, context: CommandContext): void {
   program
     .command('web')
     .description('show the cluster in a browser')
@@ -18,9 +18,9 @@ export function addWeb(program: Command, context: Context): void {
         .conflicts('port'),
     )
     .action(async (options: WebOptions) => {
-      // Loaded on demand, so that other verbs start no slower.
-      const { runWeb } = await import('../web/run-web.ts');
-      await runWeb(context, context.connect(), options);
+      // The web server is loaded on demand, so that other verbs start no slower.
+      const { runWebServer } = await import('../web/run-web.ts');
+      await runWebServer(context, context.connect(), options);
     });
 }
 

@@ -1,8 +1,13 @@
 import type { Command, Option } from 'commander';
-import { collectOptions, findVerb, impliedVerb, subcommand } from '../args/read-arguments.ts';
+import {
+  expandVerbPrefix,
+  findSubcommand,
+  implicitShowCommand,
+  optionsByFlag,
+} from '../args/normalize-arguments.ts';
 
 /** The position of the cursor in a command line, and what can be completed there. */
-export interface CursorContext {
+export interface CompletionPosition {
   /** The verb before the cursor; the program itself if there is none yet. */
   readonly command: Command;
   readonly wanted:
@@ -14,15 +19,15 @@ export interface CursorContext {
   /** The part of the word before a candidate, such as `--machine=`. */
   readonly before: string;
   readonly operands: readonly string[];
-  /**
-   * The global options before the cursor, such as --endpoint, with their values. true: it takes
-   * none.
-   */
+  /** The global options before the cursor with their values, or `true` for a switch. */
   readonly globals: readonly (readonly [option: Option, value: string | true])[];
 }
 
 /** @param words - the words after the program; the last one, which may be empty, is completed */
-export function findCursorContext(program: Command, words: readonly string[]): CursorContext {
+export function findCompletionPosition(
+  program: Command,
+  words: readonly string[],
+): CompletionPosition {
   const line = new LineParser(program);
   for (const word of words.slice(0, -1)) line.readWord(word);
   return line.cursorContext(words.at(-1) ?? '');
@@ -43,7 +48,7 @@ class LineParser {
   constructor(program: Command) {
     this.#program = program;
     this.#command = program;
-    this.#options = collectOptions(program);
+    this.#options = optionsByFlag(program);
   }
 
   readWord(word: string): void {
@@ -64,7 +69,7 @@ class LineParser {
     }
   }
 
-  cursorContext(word: string): CursorContext {
+  cursorContext(word: string): CompletionPosition {
     const equals = word.indexOf('=');
     const flag = word.slice(0, equals + 1);
     const own = this.#haveOptionsEnded ? undefined : this.#find(flag.slice(0, -1));
@@ -80,7 +85,7 @@ class LineParser {
     };
   }
 
-  #wantedAt(word: string): CursorContext['wanted'] {
+  #wantedAt(word: string): CompletionPosition['wanted'] {
     if (this.#isVerbUnknown) return { type: 'nothing' };
     if (word.startsWith('-') && !this.#haveOptionsEnded) return { type: 'flag' };
     if (this.#wantsVerb()) return { type: 'verb' };
@@ -126,7 +131,7 @@ class LineParser {
 
   #readVerb(word: string): void {
     if (word === 'help' && this.#command === this.#program) return;
-    const implied = impliedVerb(this.#command, word);
+    const implied = implicitShowCommand(this.#command, word);
     if (implied !== null) this.#operands.push(word);
     const verb = implied ?? verbOf(this.#command, word);
     if (verb === null) this.#isVerbUnknown = true;
@@ -151,9 +156,9 @@ function takesValue(option: Option | undefined): boolean {
 
 function verbOf(command: Command, word: string): Command | null {
   try {
-    return subcommand(command, findVerb(command, word));
+    return findSubcommand(command, expandVerbPrefix(command, word));
   } catch {
-    // More than one verb begins like this.
+    // The abbreviated verb is ambiguous, so there is nothing to complete.
     return null;
   }
 }

@@ -1,20 +1,12 @@
+import type { Option } from 'commander';
+import type { ApiClient } from '@muster/client';
 import { accessRoles, desiredStates, isDown, parseUnitName } from '@muster/core';
 import { eventTypes } from '@muster/protocol';
-import type {
-  AbsentMachineBody,
-  CredentialListBody,
-  MachineBody,
-  ProjectsBody,
-  RevisionsBody,
-  UnitBody,
-  UnitStateBody,
-  UpdatesBody,
-} from '@muster/protocol';
-import type { Option } from 'commander';
+import type { AbsentMachineBody, MachineBody, UnitBody } from '@muster/protocol';
 import { matchesMachine } from '../connection/find-machine.ts';
-import { clusterNames } from '../connection/logins.ts';
-import { counted, printable } from '../output/plain-text.ts';
-import type { CursorContext } from './cursor-context.ts';
+import { savedClusterNames } from '../connection/logins.ts';
+import { pluralize, escapeControls } from '../output/plain-text.ts';
+import type { CompletionPosition } from './cursor-context.ts';
 
 /** The output formats of journalctl. @see journalctl(1), --output */
 const journalFormats = (
@@ -28,38 +20,34 @@ const unitStates = (
   'deactivating pending running exited dead auto-restart start-pre stop-sigterm waiting listening elapsed'
 ).split(' ');
 
-export interface Candidate {
+export interface Completion {
   readonly value: string;
   /** A short description; '' for none. */
   readonly about: string;
 }
 
 /** The lists from the API that completion uses. Each is requested at most once. */
-export interface Cluster {
-  readonly units: () => Promise<readonly UnitBody[]>;
-  readonly states: () => Promise<readonly UnitStateBody[]>;
+export interface CompletionListCache extends Pick<ApiClient, ListName> {
   readonly machines: () => Promise<readonly MachineBody[]>;
   readonly absent: () => Promise<readonly AbsentMachineBody[]>;
-  readonly projects: () => Promise<ProjectsBody>;
-  readonly credentials: () => Promise<CredentialListBody>;
-  readonly updates: () => Promise<UpdatesBody>;
-  readonly revisions: (project: string) => Promise<RevisionsBody>;
 }
 
+type ListName = 'units' | 'states' | 'projects' | 'credentials' | 'updates' | 'revisions';
+
 /** A source of candidates. A string stands for files, which the shell finds itself. */
-export type Source =
+export type CompletionSource =
   | 'file'
   | 'unit file'
   | ((
-      cluster: Cluster,
-      place: Pick<CursorContext, 'operands' | 'typed'>,
-    ) => Promise<readonly Candidate[]>);
+      cluster: CompletionListCache,
+      place: Pick<CompletionPosition, 'operands' | 'typed'>,
+    ) => Promise<readonly Completion[]>);
 
 /**
- * The sources for option values. The key is the long option, after the verb if verbs differ.
- * Options that are missing here take free text.
+ * Maps each option to its completions. The key is the long option, prefixed with the verb if verbs
+ * differ. Options that are missing here take free text.
  */
-const valueSources: Readonly<Record<string, Source>> = {
+const valueSources: Readonly<Record<string, CompletionSource>> = {
   '--machine': machines,
   '--project': projects,
   '--as-deployer': projects,
@@ -89,8 +77,11 @@ const valueSources: Readonly<Record<string, Source>> = {
   '--etcd-keyfile': 'file',
 };
 
-/** @returns undefined for free text */
-export function valueSourceOf(verb: string, { long = '' }: Option): Source | undefined {
+/** Returns the source of candidates for an option's value, or undefined if it is free text. */
+export function optionCompletionSource(
+  verb: string,
+  { long = '' }: Option,
+): CompletionSource | undefined {
   return valueSources[`${verb} ${long}`] ?? valueSources[long];
 }
 
@@ -98,14 +89,16 @@ export function valueSourceOf(verb: string, { long = '' }: Option): Source | und
  * The sources for the operands of each verb, in order. The last one applies to all further
  * operands.
  */
-export const operandSources: Readonly<Record<string, readonly (readonly Source[])[]>> = {
+export const operandCompletionSources: Readonly<
+  Record<string, readonly (readonly CompletionSource[])[]>
+> = {
   submit: [['unit file']],
   load: [['unit file', instances, units(isIdle)]],
   start: [['unit file', instances, stoppedUnits]],
   stop: [[units(({ desiredState }) => desiredState === 'launched')]],
   unload: [[units(({ desiredState }) => desiredState !== 'inactive')]],
   restart: [[units(({ desiredState }) => desiredState === 'launched')]],
-  scale: [['unit file', templates], []],
+  scale: [['unit file', units(({ name }) => parseUnitName(name).isTemplate)], []],
   destroy: [[units(() => true)]],
   plan: [['file']],
   apply: [['file']],
@@ -161,15 +154,15 @@ export const operandSources: Readonly<Record<string, readonly (readonly Source[]
   verify: [['unit file']],
 };
 
-async function logins(): Promise<readonly Candidate[]> {
-  return clusterNames(process.env).map((value) => ({ value, about: '' }));
+async function logins(): Promise<readonly Completion[]> {
+  return savedClusterNames(process.env).map((value) => ({ value, about: '' }));
 }
 
-function units(isWanted: (unit: UnitBody) => boolean): Source {
+function units(isWanted: (unit: UnitBody) => boolean): CompletionSource {
   return async (cluster) => (await cluster.units()).filter(isWanted).map(unitCandidate);
 }
 
-/** Templates are excluded, because only their instances can be started. */
+/** Checks for an inactive unit. Templates are excluded, because only instances can be started. */
 function isIdle({ name, desiredState }: UnitBody): boolean {
   return desiredState === 'inactive' && !parseUnitName(name).isTemplate;
 }
@@ -179,7 +172,7 @@ function isPlaced({ machines: places }: UnitBody): boolean {
 }
 
 /** Returns the units that `start` can change. These include launched units that are down. */
-async function stoppedUnits(cluster: Cluster): Promise<readonly Candidate[]> {
+async function stoppedUnits(cluster: CompletionListCache): Promise<readonly Completion[]> {
   const [all, states] = await Promise.all([cluster.units(), cluster.states()]);
   const down = new Set(states.filter(isDown).map(({ unit }) => unit));
   const isStopped = (unit: UnitBody): boolean =>
@@ -187,14 +180,8 @@ async function stoppedUnits(cluster: Cluster): Promise<readonly Candidate[]> {
   return all.filter(isStopped).map(unitCandidate);
 }
 
-async function templates(cluster: Cluster): Promise<readonly Candidate[]> {
-  return (await cluster.units())
-    .filter(({ name }) => parseUnitName(name).isTemplate)
-    .map(unitCandidate);
-}
-
 /** Returns the names of templates up to the `@`, so that the user can add an instance. */
-async function instances(cluster: Cluster): Promise<readonly Candidate[]> {
+async function instances(cluster: CompletionListCache): Promise<readonly Completion[]> {
   const templates = (await cluster.units()).filter(({ name }) => parseUnitName(name).isTemplate);
   return templates.map(({ name }) => ({
     value: name.slice(0, name.indexOf('@') + 1),
@@ -202,26 +189,26 @@ async function instances(cluster: Cluster): Promise<readonly Candidate[]> {
   }));
 }
 
-function unitCandidate({ name, desiredState, isGlobal }: UnitBody): Candidate {
+function unitCandidate({ name, desiredState, isGlobal }: UnitBody): Completion {
   if (parseUnitName(name).isTemplate) return { value: name, about: 'template' };
   return { value: name, about: isGlobal ? `${desiredState}, global` : desiredState };
 }
 
-async function updateGroups(cluster: Cluster): Promise<readonly Candidate[]> {
+async function updateGroups(cluster: CompletionListCache): Promise<readonly Completion[]> {
   return (await cluster.updates()).groups.map(({ name, paused }) => ({
     value: name,
     about: paused === null ? 'on' : 'paused',
   }));
 }
 
-async function credentials(cluster: Cluster): Promise<readonly Candidate[]> {
+async function credentials(cluster: CompletionListCache): Promise<readonly Completion[]> {
   return (await cluster.credentials()).credentials.map(({ name, units: users }) => ({
     value: name,
-    about: counted(users.length, 'unit'),
+    about: pluralize(users.length, 'unit'),
   }));
 }
 
-async function projects(cluster: Cluster): Promise<readonly Candidate[]> {
+async function projects(cluster: CompletionListCache): Promise<readonly Completion[]> {
   return (await cluster.projects()).projects.map(({ project, number, state }) => ({
     value: project,
     about: `revision ${number}, ${state}`,
@@ -229,16 +216,16 @@ async function projects(cluster: Cluster): Promise<readonly Candidate[]> {
 }
 
 async function revisions(
-  cluster: Cluster,
-  { operands: [project = ''] }: Pick<CursorContext, 'operands'>,
-): Promise<readonly Candidate[]> {
+  cluster: CompletionListCache,
+  { operands: [project = ''] }: Pick<CompletionPosition, 'operands'>,
+): Promise<readonly Completion[]> {
   return (await cluster.revisions(project)).revisions.map(({ number, state, subject }) => ({
     value: String(number),
-    about: subject === null ? state : `${state}, ${printable(subject)}`,
+    about: subject === null ? state : `${state}, ${escapeControls(subject)}`,
   }));
 }
 
-function machinesThat(isWanted: (machine: MachineBody) => boolean): Source {
+function machinesThat(isWanted: (machine: MachineBody) => boolean): CompletionSource {
   return (cluster, place) =>
     machines(
       { ...cluster, machines: async () => (await cluster.machines()).filter(isWanted) },
@@ -247,13 +234,13 @@ function machinesThat(isWanted: (machine: MachineBody) => boolean): Source {
 }
 
 /**
- * Offers host names. Ids replace those that are not unique. Once the user has typed something,
- * addresses and ids are offered as well.
+ * Completes machines by host name, or by id if the name is not unique. Once the user has typed
+ * something, addresses and ids are offered as well.
  */
 async function machines(
-  cluster: Cluster,
-  { typed }: Pick<CursorContext, 'typed'>,
-): Promise<readonly Candidate[]> {
+  cluster: CompletionListCache,
+  { typed }: Pick<CompletionPosition, 'typed'>,
+): Promise<readonly Completion[]> {
   const all = await cluster.machines();
   return all.flatMap(({ id, hostname, address }) => {
     const isUnique = all.filter((other) => other.hostname === hostname).length === 1;
@@ -266,14 +253,14 @@ async function machines(
   });
 }
 
-function absentMachines(isWanted: (machine: AbsentMachineBody) => boolean): Source {
+function absentMachines(isWanted: (machine: AbsentMachineBody) => boolean): CompletionSource {
   return async (cluster) =>
-    (await cluster.absent()).filter(isWanted).map(({ id, units }) => {
-      return { value: id, about: `absent, ${units} ${units === 1 ? 'unit' : 'units'}` };
-    });
+    (await cluster.absent())
+      .filter(isWanted)
+      .map(({ id, units }) => ({ value: id, about: `absent, ${pluralize(units, 'unit')}` }));
 }
 
-function metadataKeys(ending: string): Source {
+function metadataKeys(ending: string): CompletionSource {
   return async (cluster, { operands: [named = ''] }) => {
     const machine = (await cluster.machines()).find((each) => matchesMachine(each, named));
     const metadata = Object.entries(machine?.metadata ?? {});
@@ -284,17 +271,17 @@ function metadataKeys(ending: string): Source {
 }
 
 /** Returns the metadata of all machines as `key=value`. */
-async function metadataPairs(cluster: Cluster): Promise<readonly Candidate[]> {
+async function metadataPairs(cluster: CompletionListCache): Promise<readonly Completion[]> {
   const all = (await cluster.machines()).flatMap(({ metadata }) => Object.entries(metadata));
   const pairs = new Set(all.map(([key, value]) => `${key}=${value}`));
   return [...pairs].sort().map((value) => ({ value, about: '' }));
 }
 
-function words(values: readonly string[]): Source {
+function words(values: readonly string[]): CompletionSource {
   return async () => values.map((value) => ({ value, about: '' }));
 }
 
-async function keptUnits(cluster: Cluster): Promise<readonly Candidate[]> {
+async function keptUnits(cluster: CompletionListCache): Promise<readonly Completion[]> {
   const kept = (await cluster.states()).filter((state) => state.kept !== undefined);
   return [...new Set(kept.map(({ unit }) => unit))].map((value) => ({ value, about: '' }));
 }

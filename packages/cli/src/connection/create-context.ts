@@ -1,14 +1,17 @@
 import { userInfo } from 'node:os';
-import { createApiClient } from '@muster/client';
-import type { ApiClient, ApiClientOptions } from '@muster/client';
 import type { Command } from 'commander';
-import { chooseTarget } from './choose-target.ts';
+import { createApiClient } from '@muster/client';
+import type { ApiClient, ApiClientOptions, ConnectionTarget } from '@muster/client';
+import { caFingerprintOf } from '@muster/trust';
+import { UsageError } from '../args/errors.ts';
+import type { ConnectOptions, CommandContext } from './context.ts';
+import { chooseEndpoint, localApiSocket, readTlsFiles } from './endpoint-option.ts';
 import type { EndpointOptions } from './endpoint-option.ts';
-import { hostNameReader, wantsHostNames } from './host-names.ts';
+import { hostNameRefresher, shouldShowHostNames } from './host-names.ts';
+import { apiTargetOfLogin, readLogin, selectedCluster } from './logins.ts';
 import type { SshOptions } from './ssh-arguments.ts';
 import { openTunnel } from './tunnel.ts';
 import type { Tunnel } from './tunnel.ts';
-import type { ConnectOptions, Context } from './context.ts';
 
 /**
  * The timeouts of requests for shell completion. A tunnel needs more time, because ssh logs in
@@ -24,21 +27,21 @@ interface GlobalOptions extends EndpointOptions, SshOptions {
 }
 
 /** @param program - has the global options, once the command line is parsed */
-export function createContext(
+export function createCommandContext(
   program: Command,
-  given: Omit<Context, 'connect' | 'close'>,
-): Context {
+  given: Omit<CommandContext, 'connect' | 'close'>,
+): CommandContext {
   const tunnels: Tunnel[] = [];
   let connected: ApiClient | null = null;
   let showsHostNames = false;
   program.hook('preAction', (_, verb) => {
     const isGiven = (name: string): boolean => verb.getOptionValueSource(name) === 'cli';
-    showsHostNames = wantsHostNames(given, Object.keys(verb.opts()).filter(isGiven));
+    showsHostNames = shouldShowHostNames(given, Object.keys(verb.opts()).filter(isGiven));
   });
   const open = (options: GlobalOptions): ApiClient => {
-    // The names are read after an answer, so that an unreachable cluster is not waited for twice.
+    // Host names are fetched after the first response, so that an outage costs only one timeout.
     const readNames =
-      showsHostNames && options.isUnattended !== true ? hostNameReader() : undefined;
+      showsHostNames && options.isUnattended !== true ? hostNameRefresher() : undefined;
     if (options.tunnel === undefined)
       return createApiClient(clientOptions(options, given), readNames);
     const tunnel = openTunnel(options.tunnel, options);
@@ -60,10 +63,10 @@ export function createContext(
 
 function clientOptions(
   options: GlobalOptions,
-  given: Omit<Context, 'connect' | 'close'>,
+  given: Omit<CommandContext, 'connect' | 'close'>,
 ): ApiClientOptions {
   const { terminal, environment } = given;
-  const target = chooseTarget(options, given);
+  const target = chooseApiTarget(options, given);
   return {
     ...target,
     user: userName(environment),
@@ -77,7 +80,7 @@ function clientOptions(
 
 function optionsOf(program: Command, connectOptions?: ConnectOptions): GlobalOptions {
   const options = { ...program.opts<GlobalOptions>() };
-  // --cluster comes before what the environment says.
+  // --cluster overrides an endpoint or tunnel that is set in the environment.
   for (const name of options.cluster === undefined ? [] : (['endpoint', 'tunnel'] as const)) {
     if (program.getOptionValueSource(name) === 'env') delete options[name];
   }
@@ -86,7 +89,7 @@ function optionsOf(program: Command, connectOptions?: ConnectOptions): GlobalOpt
   return { ...options, timeout: ms / 1000, sshTimeout: ms / 1000, isUnattended: true };
 }
 
-function userName(environment: Context['environment']): string {
+function userName(environment: CommandContext['environment']): string {
   const behindSudo = environment['SUDO_USER'];
   if (behindSudo !== undefined) return behindSudo;
   try {
@@ -95,4 +98,36 @@ function userName(environment: Context['environment']): string {
     // The user has no entry in passwd(5), which is common in containers.
     return `uid-${process.getuid?.() ?? 'unknown'}`;
   }
+}
+
+/**
+ * Chooses the API to connect to. The order of precedence is: --endpoint, --cluster,
+ * MUSTER_ENDPOINT, this machine's socket if accessible, the selected cluster, the user's musterd.
+ * @param options - with --cluster, `endpoint` must come from the command line only
+ */
+function chooseApiTarget(
+  options: EndpointOptions,
+  context: Pick<CommandContext, 'environment' | 'programName' | 'terminal'>,
+): ConnectionTarget & Pick<ApiClientOptions, 'fallback'> {
+  const { environment, programName, terminal } = context;
+  const { cluster, endpoint, tunnel } = options;
+  if (cluster !== undefined) {
+    if (tunnel === undefined)
+      return apiTargetOfLogin(readLogin(cluster, environment), terminal, endpoint);
+    throw new UsageError('--cluster and --tunnel are two ways to a cluster: use one of them');
+  }
+  const tls = readTlsFiles(options);
+  const direct = { endpoint: chooseEndpoint(options, context), ...(tls === null ? {} : { tls }) };
+  if (tunnel !== undefined || programName === 'fleetctl') return direct;
+  if (endpoint === undefined && localApiSocket() === null) {
+    const selected = selectedCluster(environment);
+    if (selected !== null) return apiTargetOfLogin(readLogin(selected, environment), terminal);
+  }
+  const fallback = (fingerprint: string): ConnectionTarget | null => {
+    const selected = selectedCluster(environment);
+    if (selected === null) return null;
+    const login = readLogin(selected, environment);
+    return caFingerprintOf(login.tls.ca) === fingerprint ? apiTargetOfLogin(login, terminal) : null;
+  };
+  return { ...direct, fallback };
 }

@@ -2,12 +2,12 @@ import { accessSync, constants, existsSync } from 'node:fs';
 import path from 'node:path';
 import type { ClientTls } from '@muster/client';
 import { decodeLeniently } from '@muster/core';
-import type { Context } from './context.ts';
 import { UsageError } from '../args/errors.ts';
-import { fileProblem } from '../args/file-problem.ts';
-import { readLimited } from '../args/read-file.ts';
+import { describeFsError } from '../args/file-problem.ts';
 import type { ProgramName } from '../args/program-name.ts';
-import type { Destination } from './ssh-arguments.ts';
+import { readFileWithLimit } from '../args/read-file.ts';
+import type { CommandContext } from './context.ts';
+import type { SshDestination } from './ssh-arguments.ts';
 
 /** The options about the API that every verb accepts. They may stand before or after the verb. */
 export interface EndpointOptions {
@@ -16,13 +16,13 @@ export interface EndpointOptions {
   readonly caFile?: string;
   readonly certFile?: string;
   readonly keyFile?: string;
-  /** Only fleetctl has this option and those with `etcd`. */
+  /** This option and the three `etcd…` options below exist only for fleetctl. */
   readonly driver?: string;
   readonly etcdCafile?: string;
   readonly etcdCertfile?: string;
   readonly etcdKeyfile?: string;
   /** If present, the endpoint is on this remote host. */
-  readonly tunnel?: Destination;
+  readonly tunnel?: SshDestination;
 }
 
 const defaultEndpoint = 'unix:/run/muster/muster.sock';
@@ -42,10 +42,14 @@ export const defaultEndpoints: Readonly<Record<ProgramName, string>> = {
  */
 export function chooseEndpoint(
   { endpoint, driver, tunnel }: EndpointOptions,
-  { environment, programName, terminal }: Pick<Context, 'environment' | 'programName' | 'terminal'>,
+  {
+    environment,
+    programName,
+    terminal,
+  }: Pick<CommandContext, 'environment' | 'programName' | 'terminal'>,
 ): string {
   if (driver !== undefined) refuseDriver(driver);
-  // Through a tunnel it is unknown which sockets exist. musterd creates this one by default.
+  // The remote sockets cannot be probed through a tunnel, so use musterd's default path.
   if (endpoint === undefined && tunnel !== undefined) return defaultEndpoint;
   if (programName === 'musterctl') return endpoint ?? findSocket(environment);
   if (endpoint === undefined) {
@@ -59,7 +63,7 @@ export function chooseEndpoint(
 }
 
 /** Reads the certificates. Returns null if no option names any. @throws {UsageError} */
-export function readTls(options: EndpointOptions): ClientTls | null {
+export function readTlsFiles(options: EndpointOptions): ClientTls | null {
   const ca = options.caFile ?? options.etcdCafile;
   const cert = options.certFile ?? options.etcdCertfile;
   const key = options.keyFile ?? options.etcdKeyfile;
@@ -75,7 +79,7 @@ export function readTls(options: EndpointOptions): ClientTls | null {
 }
 
 /** Returns the socket of the system's musterd that gives this user the most rights, or null. */
-export function machineSocket(): string | null {
+export function localApiSocket(): string | null {
   return [defaultEndpoint, readEndpoint].find(mayUse) ?? null;
 }
 
@@ -89,9 +93,9 @@ function mayUse(endpoint: string): boolean {
 }
 
 /** Returns a socket of the system's musterd, or of the user's own if only that one can be used. */
-function findSocket(environment: Context['environment']): string {
+function findSocket(environment: CommandContext['environment']): string {
   const runtimeDir = environment['XDG_RUNTIME_DIR'];
-  const system = machineSocket();
+  const system = localApiSocket();
   if (runtimeDir === undefined || system !== null) return system ?? defaultEndpoint;
   const own = `unix:${path.join(runtimeDir, 'muster', 'muster.sock')}`;
   return socketExists(own) ? own : defaultEndpoint;
@@ -102,22 +106,17 @@ function socketExists(endpoint: string): boolean {
 }
 
 function refuseDriver(driver: string): void {
-  switch (driver.toLowerCase()) {
-    case 'api':
-      return;
-    case 'etcd':
-      throw new UsageError(
-        '--driver=etcd is not possible: muster keeps its data in another form; leave it away, and name the API with --endpoint',
-      );
-    default:
-      throw new UsageError(`unrecognized driver "${driver}"`);
-  }
+  if (driver.toLowerCase() === 'api') return;
+  if (driver.toLowerCase() !== 'etcd') throw new UsageError(`unrecognized driver "${driver}"`);
+  throw new UsageError(
+    '--driver=etcd is not possible: muster keeps its data in another form; leave it away, and name the API with --endpoint',
+  );
 }
 
 function readPem(file: string): string {
   try {
-    return decodeLeniently(readLimited(file));
+    return decodeLeniently(readFileWithLimit(file));
   } catch (cause) {
-    throw new UsageError(`cannot read ${file}: ${fileProblem(cause).text}`, { cause });
+    throw new UsageError(`cannot read ${file}: ${describeFsError(cause).text}`, { cause });
   }
 }

@@ -1,23 +1,23 @@
+import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import type { MachineBody, MachineNamesBody } from '@muster/protocol';
-import type { Command } from 'commander';
-import { OperationError } from '../args/errors.ts';
+import { CommandFailedError } from '../args/errors.ts';
+import { collectRepeatedOption } from '../args/option-values.ts';
 
 type KnownMachine = MachineNamesBody['machines'][number];
 type NamedMachine = Pick<KnownMachine, 'id' | 'names'>;
 type PresentMachine = Pick<MachineBody, 'id' | 'hostname' | 'address'>;
 
 /** The help text for the ways to name a machine. */
-export const machineWords = 'host name, address, or the beginning of the id';
+export const machineArgHelp = 'host name, address, or the beginning of the id';
 
 /** Adds the option --machine, which can be repeated. */
-export function withMachines(command: Command, description: string): Command {
-  return command.option('--machine <machine>', `${description}: ${machineWords}`, collect);
-}
-
-/** Collects the values of an option that can be repeated. */
-export function collect(value: string, before: readonly string[] | undefined): readonly string[] {
-  return [...(before ?? []), value];
+export function withMachineOption(command: Command, description: string): Command {
+  return command.option(
+    '--machine <machine>',
+    `${description}: ${machineArgHelp}`,
+    collectRepeatedOption,
+  );
 }
 
 /**
@@ -28,12 +28,12 @@ export function collect(value: string, before: readonly string[] | undefined): r
  */
 export async function findMachine(client: ApiClient, text: string): Promise<string> {
   const [id] = await findMachines(client, [text]);
-  if (id === undefined) throw new OperationError(`no machine is "${text}"`);
+  if (id === undefined) throw new CommandFailedError(`no machine is "${text}"`);
   return id;
 }
 
 /**
- * Does the same for several machines, and returns each id once.
+ * Resolves several names as `findMachine` does, and returns each id once.
  * @param present - the present machines, if the caller has read them already
  * @throws {OperationError}
  */
@@ -50,11 +50,11 @@ export async function findMachines(
 }
 
 /**
- * Finds machines for a verb that gives absent ones up. A present machine does not come first here,
- * so that a name that it shares with an absent one is refused.
+ * Resolves names for verbs that declare absent machines lost. Present machines get no priority
+ * here, so that a name shared by a present and an absent machine is rejected as ambiguous.
  * @throws {OperationError} if no machine or more than one matches a text
  */
-export async function findAbsent(
+export async function findAbsentMachines(
   client: ApiClient,
   texts: readonly string[],
 ): Promise<readonly string[]> {
@@ -63,7 +63,7 @@ export async function findAbsent(
 }
 
 /** Returns the present and absent machines that have this name, or once had it. */
-export async function machinesNamed(
+export async function machinesWithName(
   client: ApiClient,
   text: string,
 ): Promise<readonly KnownMachine[]> {
@@ -71,7 +71,7 @@ export async function machinesNamed(
 }
 
 /** Returns a function that gives the host name of a machine, or its id if it is not present. */
-export async function readHostnames(client: ApiClient): Promise<(id: string) => string> {
+export async function hostnameResolver(client: ApiClient): Promise<(id: string) => string> {
   const hostnames = new Map((await client.machines()).map(({ id, hostname }) => [id, hostname]));
   return (id) => hostnames.get(id) ?? id;
 }
@@ -83,7 +83,7 @@ export function matchesMachine(machine: PresentMachine, text: string): boolean {
 async function knownMachines(client: ApiClient): Promise<readonly KnownMachine[]> {
   const known = await client.machineNames();
   if (known !== null) return known.machines;
-  // An older musterd names absent machines only in the homes of sticky units.
+  // An older musterd knows the names of absent machines only from the homes of sticky units.
   const [{ machines, absent }, homes] = await Promise.all([client.allMachines(), client.homes()]);
   const names = new Map<string, string[]>(absent.map(({ id }) => [id, []]));
   for (const { machine, hostname } of homes)
@@ -95,7 +95,7 @@ async function knownMachines(client: ApiClient): Promise<readonly KnownMachine[]
   ];
 }
 
-/** @param groups - the first group in which a machine matches a text decides */
+/** Resolves each name to a machine id, using the first of `groups` that has a match. */
 function choose(
   texts: readonly string[],
   groups: readonly (readonly NamedMachine[])[],
@@ -105,9 +105,9 @@ function choose(
     const matches = groups.map((group) => group.filter((machine) => isNamed(machine, text)));
     const found = matches.find((group) => group.length > 0) ?? [];
     const [machine, ...others] = found;
-    if (machine === undefined) throw new OperationError(`no machine is "${text}"`);
+    if (machine === undefined) throw new CommandFailedError(`no machine is "${text}"`);
     if (others.length === 0) return machine.id;
-    throw new OperationError(
+    throw new CommandFailedError(
       `several machines are "${text}": ${found.map(({ id }) => id).join(', ')}`,
     );
   });
@@ -121,7 +121,7 @@ function withNames({ id, hostname, address }: PresentMachine): NamedMachine {
 function isNamed({ id, names }: NamedMachine, text: string): boolean {
   const start = idIn(text);
   if (start.length >= 4 && id.startsWith(start)) return true;
-  // A label on a terminal is `node-2/10.0.0.2`.
+  // Also accept labels as musterctl prints them, such as `node-2/10.0.0.2`.
   return names.includes(text) || text.split('/').every((part) => names.includes(part));
 }
 

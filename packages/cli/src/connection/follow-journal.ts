@@ -1,10 +1,10 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { UnreachableError } from '@muster/client';
 import type { ApiClient, JournalOptions } from '@muster/client';
-import { isUnavailable } from './is-unavailable.ts';
+import { realTimer } from '@muster/core';
 import type { Terminal } from '../output/terminal.ts';
+import { isUnavailableError } from './api-errors.ts';
 
-export interface FollowPlan {
+interface FollowJournalOptions {
   readonly unit: string;
   /** If `machine` is set, only the journal of that machine is shown, even if the unit moves. */
   readonly query: JournalOptions;
@@ -16,8 +16,8 @@ const checkIntervalMs = 2000;
 const retryMs = 1000;
 
 /**
- * The reason why one request for the journal ended. Up to `until`, in ms of performance.now(), its
- * output is complete; null means that the answer never began.
+ * Why one journal request ended. The output is complete up to `until`, a time from
+ * performance.now(), which is null if the response never began.
  */
 type Ended =
   | { readonly type: 'moved'; readonly until: number; readonly to: string }
@@ -32,7 +32,7 @@ type Ended =
 export async function followJournal(
   client: ApiClient,
   terminal: Terminal,
-  plan: FollowPlan,
+  plan: FollowJournalOptions,
 ): Promise<void> {
   const { unit, query, signal } = plan;
   const isFixed = query.machine !== undefined;
@@ -56,10 +56,10 @@ export async function followJournal(
       holder = ended.to;
       continue;
     }
-    if (completeUntil === null || !isUnavailable(ended.why)) throw ended.why;
+    if (completeUntil === null || !isUnavailableError(ended.why)) throw ended.why;
     if (!isOutageReported) terminal.printError(`-- ${ended.why.message}; trying again --`);
     isOutageReported = true;
-    await sleep(retryMs, undefined, { signal }).catch(() => {});
+    await realTimer.sleep(retryMs, signal);
     if (!isFixed) holder = (await findHolder(client, unit).catch(() => null)) ?? holder;
   }
 }
@@ -77,7 +77,7 @@ function sinceGap(completeUntil: number | null): Pick<JournalOptions, 'lines' | 
 async function showUntilEnd(
   client: ApiClient,
   terminal: Terminal,
-  { unit, query, signal }: FollowPlan,
+  { unit, query, signal }: FollowJournalOptions,
   isFixed: boolean,
 ): Promise<Ended> {
   const controller = new AbortController();
@@ -92,8 +92,7 @@ async function showUntilEnd(
       for await (const piece of client.journal(unit, { ...query, onBegin }, controller.signal)) {
         await terminal.write(piece);
       }
-      const why = new UnreachableError(`the journal of ${unit} ended`);
-      return { type: 'broken', until: until(), why };
+      throw new UnreachableError(`the journal of ${unit} ended`);
     } catch (why) {
       return { type: 'broken', until: until(), why };
     }
@@ -115,7 +114,7 @@ async function untilMoved(
 ): Promise<Ended> {
   let until = performance.now();
   while (!signal.aborted) {
-    await sleep(checkIntervalMs, undefined, { signal }).catch(() => {});
+    await realTimer.sleep(checkIntervalMs, signal);
     const now = performance.now();
     const to = signal.aborted ? null : await findHolder(client, unit).catch(() => null);
     if (to !== null && to !== holder) return { type: 'moved', until, to };

@@ -1,22 +1,31 @@
 import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
-import type { Credentials } from '@muster/protocol';
-import { fingerprintOf } from '@muster/trust';
-import { OperationError, UsageError } from '../args/errors.ts';
-import { fileProblem } from '../args/file-problem.ts';
-import { readLimited } from '../args/read-file.ts';
-import type { Context } from './context.ts';
+import { createApiClient } from '@muster/client';
+import type { ConnectionTarget } from '@muster/client';
+import type { IssuedCertificates } from '@muster/protocol';
+import {
+  certificateExpiryOf,
+  caFingerprintOf,
+  isBetterCertificate,
+  isRenewalDue,
+  serverName,
+} from '@muster/trust';
+import { CommandFailedError, UsageError } from '../args/errors.ts';
+import { describeFsError } from '../args/file-problem.ts';
+import { readFileWithLimit } from '../args/read-file.ts';
+import type { Terminal } from '../output/terminal.ts';
+import type { CommandContext } from './context.ts';
 
-type Environment = Context['environment'];
+type Environment = CommandContext['environment'];
 
 /** The credentials that `musterctl login` has written to a directory. */
-export interface Login {
+interface Login {
   readonly directory: string;
   readonly tls: { readonly ca: string; readonly cert: string; readonly key: string };
-  /** The URLs that the cluster has named. */
+  /** The server URLs that the cluster has reported. */
   readonly servers: readonly string[];
-  /** Other URLs that the user has named, such as that of a forwarded port. */
+  /** Additional URLs that the user has given, such as that of a forwarded port. */
   readonly addresses: readonly string[];
 }
 
@@ -31,7 +40,7 @@ export function loginDirectory(name: string, environment: Environment): string {
   return path.join(configDirectory(environment), 'clusters', name);
 }
 
-export function clusterNames(environment: Environment): string[] {
+export function savedClusterNames(environment: Environment): string[] {
   const parent = loginDirectory('', environment);
   if (!existsSync(parent)) return [];
   return readdirSync(parent)
@@ -42,24 +51,24 @@ export function clusterNames(environment: Environment): string[] {
 /** Returns null if no cluster is selected, or its directory was removed. */
 export function selectedCluster(environment: Environment): string | null {
   try {
-    const name = readLimited(path.join(configDirectory(environment), 'context'))
+    const name = readFileWithLimit(path.join(configDirectory(environment), 'context'))
       .toString()
       .trim();
     return name !== '' && existsSync(loginDirectory(name, environment)) ? name : null;
   } catch {
-    // The users of services often have no home directory, or may not read it.
+    // Service accounts often have no home directory, or no permission to read it.
     return null;
   }
 }
 
 export function selectCluster(name: string, environment: Environment): void {
-  replaceFile(path.join(configDirectory(environment), 'context'), `${name}\n`);
+  writeFileAtomically(path.join(configDirectory(environment), 'context'), `${name}\n`);
 }
 
 /** @param cluster - a name, or a directory if it has a slash @throws {UsageError} */
 export function readLogin(cluster: string, environment: Environment): Login {
   const isPath = cluster.includes('/');
-  if (!isPath && !clusterNames(environment).includes(cluster)) {
+  if (!isPath && !savedClusterNames(environment).includes(cluster)) {
     throw new UsageError(
       `you are not logged in to a cluster ${JSON.stringify(cluster)}: see "musterctl context"`,
     );
@@ -68,16 +77,16 @@ export function readLogin(cluster: string, environment: Environment): Login {
   const read = (name: string, check: (text: string) => unknown): string => {
     const file = path.join(directory, name);
     try {
-      const text = readLimited(file).toString();
+      const text = readFileWithLimit(file).toString();
       check(text);
       return text;
     } catch (cause) {
-      const { code, text } = fileProblem(cause);
+      const { code, text } = describeFsError(cause);
       const why = code === '' ? 'it is damaged' : text;
       throw new UsageError(`cannot read ${file}: ${why}; log in again`, { cause });
     }
   };
-  const pem = (name: string): string => read(name, fingerprintOf);
+  const pem = (name: string): string => read(name, caFingerprintOf);
   const urls = (name: string): string[] => read(name, () => true).match(/https:\/\/[^\s,]+/g) ?? [];
   return {
     directory,
@@ -87,10 +96,12 @@ export function readLogin(cluster: string, environment: Environment): Login {
   };
 }
 
-/** Whether a login for this cluster would overwrite keys or certificates of something else. */
-export function isTaken(directory: string, fingerprint: string): boolean {
+/** Checks whether the directory already holds keys or certificates of another cluster. */
+export function hasOtherClusterKeys(directory: string, fingerprint: string): boolean {
   try {
-    return fingerprintOf(readLimited(path.join(directory, 'ca.pem')).toString()) !== fingerprint;
+    return (
+      caFingerprintOf(readFileWithLimit(path.join(directory, 'ca.pem')).toString()) !== fingerprint
+    );
   } catch {
     return ['ca.pem', 'cert.pem', 'key.pem'].some((name) => existsSync(path.join(directory, name)));
   }
@@ -99,37 +110,94 @@ export function isTaken(directory: string, fingerprint: string): boolean {
 /** The CA is written first, so that a login that was interrupted can be repeated. */
 export function writeLogin(
   directory: string,
-  { ca, cert, servers }: Credentials,
+  { ca, cert, servers }: IssuedCertificates,
   { key, urls }: { readonly key: string; readonly urls: readonly string[] },
 ): void {
-  replaceFile(path.join(directory, 'ca.pem'), ca);
-  writeAddresses(directory, { servers, urls });
-  replaceFile(path.join(directory, 'key.pem'), key, 0o600);
-  replaceFile(path.join(directory, 'cert.pem'), cert);
+  writeFileAtomically(path.join(directory, 'ca.pem'), ca);
+  writeLoginAddresses(directory, { servers, urls });
+  writeFileAtomically(path.join(directory, 'key.pem'), key, 0o600);
+  writeFileAtomically(path.join(directory, 'cert.pem'), cert);
 }
 
-/** @param urls - what the user has named; `servers` is what the cluster has named */
-export function writeAddresses(
+/** Stores the cluster's `servers`, and separately those of the user's `urls` that differ. */
+export function writeLoginAddresses(
   directory: string,
   { servers, urls }: { readonly servers: readonly string[]; readonly urls: readonly string[] },
 ): void {
   const addresses = urls.filter((url) => !servers.includes(url));
-  writeUrls(path.join(directory, 'servers'), servers);
-  writeUrls(path.join(directory, 'addresses'), addresses);
+  writeUrlFile(path.join(directory, 'servers'), servers);
+  writeUrlFile(path.join(directory, 'addresses'), addresses);
 }
 
-export function writeUrls(file: string, urls: readonly string[]): void {
-  replaceFile(file, urls.map((url) => `${url}\n`).join(''));
+function writeUrlFile(file: string, urls: readonly string[]): void {
+  writeFileAtomically(file, urls.map((url) => `${url}\n`).join(''));
 }
 
-/** Other commands see the old file or the new one, never a part. @throws {OperationError} */
-export function replaceFile(file: string, text: string, mode = 0o644): void {
+/** Writes a file atomically, so that readers never see a part of it. @throws {OperationError} */
+function writeFileAtomically(file: string, text: string, mode = 0o644): void {
   const temporary = `${file}.${process.pid}-${Date.now()}`;
   try {
     mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
     writeFileSync(temporary, text, { mode, flag: 'wx', flush: true });
     renameSync(temporary, file);
   } catch (cause) {
-    throw new OperationError(`cannot write ${file}: ${fileProblem(cause).text}`, { cause });
+    throw new CommandFailedError(`cannot write ${file}: ${describeFsError(cause).text}`, { cause });
+  }
+}
+
+const renewalMs = 3000;
+const remedy = 'if the cluster has a new address, run "musterctl login ADDRESS"';
+
+/**
+ * Returns the connection target for a login. After the first response, the stored server list is
+ * updated and the certificate is renewed if it is due. Neither can fail the command.
+ * @param endpoint - replaces the servers of the login
+ */
+export function apiTargetOfLogin(
+  login: Login,
+  terminal: Terminal,
+  endpoint?: string,
+): ConnectionTarget {
+  const { directory, tls } = login;
+  assertLoginNotExpired(login);
+  const target = {
+    endpoint: endpoint ?? [...login.addresses, ...login.servers].join(','),
+    tls: { ...tls, servername: serverName },
+    ...(endpoint === undefined && { remedy }),
+  };
+  let isDone = false;
+  const onServers = (urls: readonly string[]): void => {
+    if (isDone) return;
+    isDone = true;
+    saveServers(login, urls);
+    if (!isRenewalDue(tls.cert, Date.now())) return;
+    createApiClient({ ...target, timeoutMs: renewalMs })
+      .renewCertificate()
+      .then(({ cert }) => {
+        const isBetter = isBetterCertificate(cert, tls.cert, Date.now());
+        return isBetter ? writeFileAtomically(path.join(directory, 'cert.pem'), cert) : undefined;
+      })
+      .catch((error: unknown) => {
+        terminal.printError(
+          `warning: the certificate was not renewed: ${describeFsError(error).text}`,
+        );
+      });
+  };
+  return { ...target, onServers };
+}
+
+/** @throws {OperationError} */
+export function assertLoginNotExpired({ directory, tls }: Login): void {
+  if (certificateExpiryOf(tls.cert) >= Date.now()) return;
+  throw new CommandFailedError(
+    `the certificate in ${directory} has expired: log in again with a new token`,
+  );
+}
+
+function saveServers({ directory, servers }: Login, urls: readonly string[]): void {
+  try {
+    if (urls.join() !== servers.join()) writeUrlFile(path.join(directory, 'servers'), urls);
+  } catch {
+    // Ignore write errors: the directory may be read-only, and the old server list still works.
   }
 }

@@ -1,15 +1,15 @@
 import type { ChildProcess, SpawnOptions } from 'node:child_process';
 import { existsSync, realpathSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { SetupMessage, SetupRequest } from '@muster/core';
 import type { Command } from 'commander';
-import { exitStatus, OperationError, UnitStatusError, UsageError } from '../args/errors.ts';
+import type { SetupMessage, SetupRequest } from '@muster/core';
+import { exitStatus, ExitStatusError, CommandFailedError, UsageError } from '../args/errors.ts';
 import { confirm } from '../output/confirm.ts';
-import type { Context } from './context.ts';
+import type { CommandContext } from './context.ts';
 
-/** Has musterd carry out `init`, `join` or `leave`, and shows what it reports. */
-export async function runSetup(
-  { terminal }: Context,
+/** Runs a setup command such as `init` in a `musterd setup` child, and relays its messages. */
+export async function spawnMusterdSetup(
+  { terminal }: CommandContext,
   command: Command,
   request: SetupRequest,
 ): Promise<void> {
@@ -23,18 +23,18 @@ export async function runSetup(
     else if (type === 'step' && options.debug === true) terminal.printError(`DEBUG ${text}`);
     else if (type === 'step') terminal.progress(text);
     else if (type === 'ask') await confirm(terminal, options, text).then(() => child.send('yes'));
-    else throw new UnitStatusError(exitStatus[type], text);
+    else throw new ExitStatusError(exitStatus[type], text);
   };
   try {
     await new Promise<void>((resolve, reject) => {
       child.on('message', (message: SetupMessage) => void show(message).catch(reject));
       child.on('error', ({ message }) =>
-        reject(new OperationError(`cannot run musterd: ${message}`)),
+        reject(new CommandFailedError(`cannot run musterd: ${message}`)),
       );
       child.once('close', (status, signal) => {
         if (status === 0) return resolve();
         const how = signal ?? `status ${status}`;
-        reject(new OperationError(`musterd has ended with ${how}; the same command continues`));
+        reject(new CommandFailedError(`musterd has ended with ${how}; the same command continues`));
       });
       child.send(request);
     });
@@ -44,14 +44,15 @@ export async function runSetup(
   }
 }
 
-/** Otherwise `musterctl --tunnel other leave` would take out the wrong machine. */
+/** Requires root and no remote target: `--tunnel other leave` would remove the local machine. */
 function assertLocal(command: Command): void {
   const verb = command.name();
   for (const option of ['endpoint', 'tunnel', 'cluster']) {
     if (command.getOptionValueSourceWithGlobals(option) !== 'cli') continue;
     throw new UsageError(`${verb} changes the machine that it runs on, so it takes no --${option}`);
   }
-  if (process.getuid?.() !== 0) throw new OperationError(`${verb} needs root: run it with sudo`);
+  if (process.getuid?.() !== 0)
+    throw new CommandFailedError(`${verb} needs root: run it with sudo`);
 }
 
 function startMusterd(): ChildProcess {
@@ -63,6 +64,6 @@ function startMusterd(): ChildProcess {
   const beside = join(dirname(realpathSync(process.argv[1] ?? '')), 'musterd.cjs');
   const script = [beside, '/usr/local/lib/muster/musterd.cjs'].find((path) => existsSync(path));
   if (script === undefined)
-    throw new OperationError(`musterd is not installed: there is no ${beside}`);
+    throw new CommandFailedError(`musterd is not installed: there is no ${beside}`);
   return spawn(process.execPath, [script, 'setup'], options);
 }

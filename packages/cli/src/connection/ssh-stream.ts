@@ -4,14 +4,14 @@ import type { Readable, Writable } from 'node:stream';
 
 export type SshProcess = ChildProcessByStdio<Writable, Readable, Readable>;
 
-/** The number of characters that are kept of standard error, and of bytes before the answer. */
+/** The limit for buffered error output, and for output that precedes the HTTP response. */
 const maxKept = 16 * 1024;
 
 /**
  * How long to wait for the end of standard error after ssh has ended. With ControlPersist, some
  * versions of ssh leave a process in the background that keeps it open.
  */
-const stderrLimitMs = 200;
+const stderrWaitMs = 200;
 
 /**
  * A stream over the standard input and output of an ssh process. It ends when ssh ends. If ssh
@@ -20,14 +20,14 @@ const stderrLimitMs = 200;
 export class SshStream extends Duplex {
   readonly #child: SshProcess;
   #errorOutput = '';
-  /** The output before the answer; null once the answer has begun. */
+  /** Buffers output, such as a login banner, until the response begins. It is null afterwards. */
   #skipped: Buffer | null;
   #idleMs = 0;
   #idleTimer: NodeJS.Timeout | undefined;
 
   /**
-   * @param skipTo - the first characters of the answer. Anything before them is skipped, because a
-   *   login may print text first. null: everything is part of the answer.
+   * @param skipTo - the first characters of the response. Anything before them is skipped, because
+   *   a login may print text first. If null, nothing is skipped.
    */
   constructor(child: SshProcess, { skipTo }: { readonly skipTo: string | null }) {
     super();
@@ -37,7 +37,7 @@ export class SshStream extends Duplex {
       this.#errorOutput = (this.#errorOutput + text).slice(-maxKept);
     });
     child.stdout.on('data', (piece: Buffer) => this.#receive(piece, skipTo ?? ''));
-    // The `close` event of ssh reports the reason.
+    // Write errors are ignored, because the child's `close` event reports the real reason.
     child.stdin.on('error', () => {});
     child.once('error', (error: NodeJS.ErrnoException) => {
       this.destroy(new Error(error.code === 'ENOENT' ? noProgram : error.message));
@@ -60,7 +60,7 @@ export class SshStream extends Duplex {
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     clearTimeout(this.#idleTimer);
-    endSsh(this.#child);
+    killSsh(this.#child);
     done(error);
   }
 
@@ -74,16 +74,16 @@ export class SshStream extends Duplex {
     return this;
   }
 
-  /** Node calls this method on sockets. A running ssh process keeps this program alive anyway. */
+  /** A no-op for Node's HTTP client, which expects a socket. ssh keeps the event loop alive. */
   ref(): this {
     return this;
   }
 
-  /** Ends the stream when ssh ends, not when its output does: only then is its status known. */
+  /** Ends the stream when ssh exits rather than at EOF, because only then is its status known. */
   #awaitEnd(child: SshProcess): void {
     let timer: NodeJS.Timeout | undefined;
     child.once('exit', () => {
-      timer = setTimeout(() => child.stderr.destroy(), stderrLimitMs);
+      timer = setTimeout(() => child.stderr.destroy(), stderrWaitMs);
     });
     child.once('close', (status) => {
       clearTimeout(timer);
@@ -124,10 +124,9 @@ export class SshStream extends Duplex {
 }
 
 /**
- * Ends ssh, if it was started. Without a pid the signal could go to the process group of this
- * program.
+ * Kills ssh if it was started. Without a pid, the signal could hit this program's process group.
  */
-export function endSsh(child: SshProcess): void {
+export function killSsh(child: SshProcess): void {
   if (child.pid !== undefined) child.kill();
 }
 
@@ -148,7 +147,7 @@ function firstLine(bytes: Buffer | null): string {
 
 /**
  * Explains why ssh has ended, with the last error message of ssh or of the remote command.
- * @param printed - the first line of output, if there was no answer
+ * @param printed - the first line of output, if there was no response
  */
 function explainEnd(status: number | null, errorOutput: string, printed: string): string {
   const lines = errorOutput.split(/\r?\n/).map((line) => line.trim());

@@ -1,13 +1,16 @@
 import { existsSync, opendirSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import type { Dirent, Stats } from 'node:fs';
 import path from 'node:path';
-import { readLimited } from '../args/read-file.ts';
-import { maxEntries } from './file-tree.ts';
-import type { FileTree, TreeEntry } from './file-tree.ts';
+import { readFileWithLimit } from '../args/read-file.ts';
+import { maxDirectoryEntries } from './file-tree.ts';
+import type { DirectoryEntry, FileSystemReader } from './file-tree.ts';
 
-/** @param directories - links may lead into these, and into the repositories that they are in */
-export function diskTree(directories: readonly string[]): FileTree {
-  const roots = directories.filter((each) => existsSync(each)).map(rootOf);
+/** Reads from the local disk. Links may point into `directories` and their git repositories. */
+export function diskFileReader(directories: readonly string[]): FileSystemReader {
+  const real = directories
+    .filter((each) => existsSync(each))
+    .map((each) => realpathSync.native(each));
+  const roots = real.map((each) => findRepositoryRoot(each) ?? each);
   return {
     list,
     follow: (link) => {
@@ -16,17 +19,18 @@ export function diskTree(directories: readonly string[]): FileTree {
       if (stats === undefined) return { type: 'missing', name, isOutside: false };
       const target = realpathSync.native(link);
       if (target === '/dev/null') return { type: 'null-device', name, isOutside: false };
-      return { type: typeOf(stats), name, isOutside: !roots.some((root) => isIn(root, target)) };
+      const isOutside = !roots.some((root) => isUnderRoot(root, target));
+      return { type: typeOf(stats), name, isOutside };
     },
-    read: readLimited,
+    read: readFileWithLimit,
   };
 }
 
-function list(directory: string): TreeEntry[] {
-  const entries: TreeEntry[] = [];
+function list(directory: string): DirectoryEntry[] {
+  const entries: DirectoryEntry[] = [];
   const open = opendirSync(directory, { bufferSize: 1024 });
   try {
-    while (entries.length <= maxEntries) {
+    while (entries.length <= maxDirectoryEntries) {
       const entry = open.readSync();
       if (entry === null) break;
       entries.push({ name: entry.name, type: entry.isSymbolicLink() ? 'link' : typeOf(entry) });
@@ -42,22 +46,16 @@ function typeOf(entry: Dirent | Stats): 'file' | 'directory' | 'other' {
   return entry.isDirectory() ? 'directory' : 'other';
 }
 
-/** Returns the top of the directory's repository, or else the directory. */
-function rootOf(directory: string): string {
-  const real = realpathSync.native(directory);
-  return repositoryOf(real) ?? real;
-}
-
-/** Returns the top of the repository that a path without links is in. This needs no git. */
-export function repositoryOf(real: string): string | null {
+/** Finds the root of the git repository around a resolved path, without running git. */
+export function findRepositoryRoot(real: string): string | null {
   for (let above = real; ; above = path.dirname(above)) {
     if (existsSync(path.join(above, '.git'))) return above;
     if (above === path.dirname(above)) return null;
   }
 }
 
-/** `.git` counts as outside: it is in no commit, and its configuration may hold a password. */
-export function isIn(root: string, file: string): boolean {
+/** Checks that a file is below `root`. `.git` is excluded, as its config may hold a password. */
+export function isUnderRoot(root: string, file: string): boolean {
   const parts = path.relative(root, file).split(path.sep);
   return parts[0] !== '..' && !parts.includes('.git');
 }

@@ -1,35 +1,35 @@
 import { join } from 'node:path';
-import { isUnitType, templateOf, quadletTypeOf, unsupportedQuadlet } from '@muster/core';
+import { isUnitType, quadletTypeOf, templateOf, unsupportedQuadlet } from '@muster/core';
 import { maxFileBytes } from '../args/read-file.ts';
 import {
-  compareNames,
-  hasType,
-  intendedUnitName,
-  settingsFileName,
+  compareByCodeUnit,
+  guessIntendedUnitName,
+  hasUnitType,
+  musterYamlFileName,
   unitNameOf,
 } from './file-names.ts';
-import { maxEntries } from './file-tree.ts';
-import type { FileTree, LinkTarget, TreeEntry } from './file-tree.ts';
-import type { Report } from './problems.ts';
-import { readText, unreadable } from './read-text.ts';
-import { unitsBelow } from './units-below.ts';
-import { isPartName } from './quadlet-files.ts';
+import { maxDirectoryEntries } from './file-tree.ts';
+import type { DirectoryEntry, FileSystemReader, LinkTarget } from './file-tree.ts';
+import type { ProblemCallback } from './problems.ts';
+import { isVolumeOrNetwork } from './quadlet-files.ts';
+import { readTextOrReport, unreadableFileProblem } from './read-text.ts';
+import { subdirectoryHint } from './subdirectory-hint.ts';
 
 export interface LayerFile {
   readonly path: string;
   /**
-   * `masked`: a link to /dev/null. `instance`: a link to the unit's own template. `refused`: it
-   * must not be read, and the reason has been reported.
+   * A `masked` file links to /dev/null, and an `instance` links to its own template. A `refused`
+   * file must not be read, because of a problem that has already been reported.
    */
   readonly type: 'file' | 'masked' | 'instance' | 'refused';
 }
 
-/** The files of one directory. */
-export interface Layer {
+/** The unit files of one directory. Several directories are stacked, and later ones override. */
+export interface DirectoryLayer {
   readonly path: string;
-  /** By the name of the unit. Volumes and networks are here under the names of their files. */
+  /** The unit files by unit name. Quadlet volumes and networks are keyed by file name. */
   readonly units: ReadonlyMap<string, LayerFile>;
-  /** By the name of the directory without `.d`. */
+  /** The drop-in directories, keyed by their name without `.d`. */
   readonly dropIns: ReadonlyMap<string, DropInDirectory>;
   /** The path of muster.yaml. */
   readonly settings: string | null;
@@ -37,21 +37,24 @@ export interface Layer {
 
 interface DropInDirectory {
   readonly path: string;
-  /** By the name of the file. */
+  /** The drop-ins, keyed by file name. */
   readonly files: ReadonlyMap<string, LayerFile>;
 }
 
-export interface Reading {
-  readonly tree: FileTree;
-  readonly report: Report;
-  /** Links out of the repository are followed. They are reported in any case. */
+export interface DirectoryReadContext {
+  readonly tree: FileSystemReader;
+  readonly report: ProblemCallback;
+  /** Whether links that leave the repository are followed. They are reported either way. */
   readonly followsAllLinks: boolean;
 }
 
-type Entry = TreeEntry & { readonly path: string };
+type Entry = DirectoryEntry & { readonly path: string };
 
-/** Finds the unit files, drop-ins and muster.yaml of a directory. Other files are passed over. */
-export function listLayer(directory: string, reading: Reading): Layer {
+/** Finds the unit files, drop-ins and muster.yaml of a directory. Other files are ignored. */
+export function listDirectoryLayer(
+  directory: string,
+  reading: DirectoryReadContext,
+): DirectoryLayer {
   const units = new Map<string, LayerFile>();
   const dropIns = new Map<string, DropInDirectory>();
   let settings: string | null = null;
@@ -60,13 +63,13 @@ export function listLayer(directory: string, reading: Reading): Layer {
     const { name, path } = entry;
     if (isOfOtherProgram(entry, reading)) continue;
     const unsupported = unsupportedQuadlet(name);
-    if (name === settingsFileName) {
+    if (name === musterYamlFileName) {
       if (fileOf(entry, reading).type === 'file') settings = path;
     } else if (unsupported !== null) {
       reading.report({ kind: 'invalid', path, line: null, message: unsupported });
-    } else if (isPartName(name)) {
+    } else if (isVolumeOrNetwork(name)) {
       units.set(name, fileOf(entry, reading));
-    } else if (hasType(name)) {
+    } else if (hasUnitType(name)) {
       const unit = unitNameOf(name);
       const other = units.get(unit);
       if (other !== undefined) {
@@ -76,50 +79,46 @@ export function listLayer(directory: string, reading: Reading): Layer {
       units.set(unit, fileOf(entry, reading));
     } else if (name.endsWith('.d') && entry.type !== 'file') {
       const stem = name.slice(0, -2);
-      if (hasType(stem) || isPartName(stem) || isUnitType(stem)) {
-        const owner = hasType(stem) ? unitNameOf(stem) : stem;
+      if (hasUnitType(stem) || isVolumeOrNetwork(stem) || isUnitType(stem)) {
+        const owner = hasUnitType(stem) ? unitNameOf(stem) : stem;
         const files = listDropIns(entry, reading);
-        // A unit can have both web.container.d and web.service.d.
+        // Merge the drop-ins, because a unit can have both web.container.d and web.service.d.
         for (const [file, other] of dropIns.get(owner)?.files ?? []) {
-          if (files.has(file))
-            reportUnused(
-              entry,
-              `its ${file} is hidden by ${other.path}: rename one of them`,
-              reading,
-            );
+          const message = `its ${file} is hidden by ${other.path}: rename one of them`;
+          if (files.has(file)) reportUnused(entry, message, reading);
           files.set(file, other);
         }
-        // git does not know empty directories, so they must not make a difference.
+        // Empty directories are ignored, because git does not track them.
         if (files.size > 0) dropIns.set(owner, { path, files });
       } else dropIns.set(stem, { path, files: new Map() });
     } else checkOtherFile(entry, reading);
   }
   const hasDropIns = [...dropIns.values()].some(({ files }) => files.size > 0);
   if (entries !== null && units.size === 0 && !hasDropIns && settings === null) {
-    const message = `it has no unit file, drop-in or ${settingsFileName}${unitsBelow([directory], reading.tree)}`;
+    const message = `it has no unit file, drop-in or ${musterYamlFileName}${subdirectoryHint([directory], reading.tree)}`;
     reading.report({ kind: 'empty', path: directory, line: null, message });
   }
   return { path: directory, units, dropIns, settings };
 }
 
-/** Other programs use some endings of Quadlet files too, as in `meson.build` and `manual.pod`. */
-function isOfOtherProgram({ name, type, path }: Entry, { tree }: Reading): boolean {
+/** Detects unrelated files with a Quadlet extension, such as `meson.build` or `manual.pod`. */
+function isOfOtherProgram({ name, type, path }: Entry, { tree }: DirectoryReadContext): boolean {
   if (quadletTypeOf(name.toLowerCase()) === null && unsupportedQuadlet(name) === null) return false;
   if (type !== 'file' || name.endsWith('.container')) return type === 'directory';
   try {
-    // Without zero bytes, a section is also found in UTF-16.
+    // NUL bytes are stripped, so that a section header is also recognized in UTF-16.
     const text = Buffer.from(tree.read(path, maxFileBytes))
       .toString()
       .replace(/[\uFEFF\uFFFD]/g, '')
       .replaceAll('\0', '');
     return /^[^\s#;]/m.test(text) && !/^[ \t]*\[[A-Z]/m.test(text);
   } catch (error) {
-    // A file that the system does not let us read may be a unit. A huge one is none.
+    // An I/O error may hide a real unit, whereas a file over the size limit is not one.
     return Reflect.get(Object(error), 'errno') === undefined;
   }
 }
 
-function listDropIns(directory: Entry, reading: Reading): Map<string, LayerFile> {
+function listDropIns(directory: Entry, reading: DirectoryReadContext): Map<string, LayerFile> {
   const files = new Map<string, LayerFile>();
   const target = resolve(directory, reading);
   if (target === null) return files;
@@ -130,7 +129,7 @@ function listDropIns(directory: Entry, reading: Reading): Map<string, LayerFile>
   }
   for (const entry of list(directory.path, reading) ?? []) {
     if (entry.name.endsWith('.conf')) files.set(entry.name, fileOf(entry, reading));
-    // Names such as 10-limits.conf.orig and 10-limits.conf~ are those of backups.
+    // Report a drop-in without `.conf`, unless it is a backup such as 10-limits.conf.orig.
     else if (!/\.conf(?:~|\.(?!txt$))/.test(entry.name) && hasUnitSection(entry, reading)) {
       reportUnused(entry, 'the name of a drop-in has to end in .conf', reading);
     }
@@ -138,26 +137,26 @@ function listDropIns(directory: Entry, reading: Reading): Map<string, LayerFile>
   return files;
 }
 
-/** Reports a misnamed file. Passing over it would look as if its unit had been removed. */
-function checkOtherFile(entry: Entry, reading: Reading): void {
+/** Reports a misnamed file. Silently ignoring it would look as if its unit had been removed. */
+function checkOtherFile(entry: Entry, reading: DirectoryReadContext): void {
   const { name, type } = entry;
-  const intended = type === 'directory' ? null : intendedUnitName(name);
+  const intended = type === 'directory' ? null : guessIntendedUnitName(name);
   if (/^muster\.ya?ml(?:\.txt)?$/i.test(name)) {
-    reportUnused(entry, `it is not read: rename it to ${settingsFileName}`, reading);
-  } else if (hasType(name.replace(/\.(?:wants|requires|upholds)$/, ''))) {
+    reportUnused(entry, `it is not read: rename it to ${musterYamlFileName}`, reading);
+  } else if (hasUnitType(name.replace(/\.(?:wants|requires|upholds)$/, ''))) {
     const advice = 'name the units in Wants=, Requires= or Upholds=';
     reportUnused(entry, `directories of dependencies are not supported: ${advice}`, reading);
   } else if (intended !== null) {
-    // Short types are close to many other endings, as .path is to .patch.
+    // Short types resemble unrelated extensions (.path, .patch), so check the content too.
     if (!intended.endsWith('.service') && !hasUnitSection(entry, reading)) return;
     const message = `its name does not end in the type of a unit: rename it to ${intended}`;
     reportUnused(entry, message, reading);
   }
 }
 
-function hasUnitSection({ type, path }: Entry, { tree }: Reading): boolean {
+function hasUnitSection({ type, path }: Entry, { tree }: DirectoryReadContext): boolean {
   if (type !== 'file') return false;
-  const [first = ''] = /^[ \t]*[^\s#;].*/m.exec(readText(tree, path, () => {}) ?? '') ?? [];
+  const [first = ''] = /^[ \t]*[^\s#;].*/m.exec(readTextOrReport(tree, path, () => {}) ?? '') ?? [];
   const section = /^\s*\[([\w-]+)\]/.exec(first)?.[1] ?? '';
   return (
     ['Unit', 'Install', 'X-Fleet', 'Container'].includes(section) ||
@@ -165,7 +164,7 @@ function hasUnitSection({ type, path }: Entry, { tree }: Reading): boolean {
   );
 }
 
-function fileOf(entry: Entry, reading: Reading): LayerFile {
+function fileOf(entry: Entry, reading: DirectoryReadContext): LayerFile {
   const { name, path } = entry;
   const target = resolve(entry, reading);
   if (target === null) return { path, type: 'refused' };
@@ -176,14 +175,14 @@ function fileOf(entry: Entry, reading: Reading): LayerFile {
   return { path, type: 'refused' };
 }
 
-/** The target may be missing, because the template can be in another layer. */
+/** Checks for a link to the instance's template, which may be missing or in another layer. */
 function isInstanceLink(name: string, target: LinkTarget): boolean {
   const isFileOrMissing = target.type === 'file' || target.type === 'missing';
-  return isFileOrMissing && hasType(name) && target.name === templateOf(name);
+  return isFileOrMissing && hasUnitType(name) && target.name === templateOf(name);
 }
 
-/** Returns null after it has reported why a link cannot be followed. */
-function resolve(entry: Entry, reading: Reading): LinkTarget | null {
+/** Resolves an entry that may be a link. If that fails, it reports why and returns null. */
+function resolve(entry: Entry, reading: DirectoryReadContext): LinkTarget | null {
   const { name, type, path } = entry;
   if (type !== 'link') return { type, name, isOutside: false };
   try {
@@ -198,26 +197,27 @@ function resolve(entry: Entry, reading: Reading): LinkTarget | null {
     reading.report({ kind: 'outside', path, line: null, message });
     return reading.followsAllLinks ? target : null;
   } catch (cause) {
-    reading.report(unreadable(path, cause));
+    reading.report(unreadableFileProblem(path, cause));
     return null;
   }
 }
 
-/** Leaves out hidden files, and those that Emacs saves automatically. */
-function list(directory: string, { tree, report }: Reading): Entry[] | null {
+/** Lists a directory in sorted order, without hidden files and Emacs auto-save files. */
+function list(directory: string, { tree, report }: DirectoryReadContext): Entry[] | null {
   try {
     const entries = tree.list(directory);
-    if (entries.length > maxEntries) throw new Error(`it has more than ${maxEntries} entries`);
+    if (entries.length > maxDirectoryEntries)
+      throw new Error(`it has more than ${maxDirectoryEntries} entries`);
     return entries
       .filter(({ name }) => !/^\.|^#.*#$/.test(name))
       .map((entry) => ({ ...entry, path: join(directory, entry.name) }))
-      .sort((a, b) => compareNames(a.name, b.name));
+      .sort((a, b) => compareByCodeUnit(a.name, b.name));
   } catch (cause) {
-    report(unreadable(directory, cause));
+    report(unreadableFileProblem(directory, cause));
     return null;
   }
 }
 
-function reportUnused({ path }: Entry, message: string, { report }: Reading): void {
+function reportUnused({ path }: Entry, message: string, { report }: DirectoryReadContext): void {
   report({ kind: 'unused', path, line: null, message });
 }

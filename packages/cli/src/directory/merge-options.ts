@@ -1,8 +1,9 @@
+import { groupBy } from '@muster/core';
 import type { UnitOption } from '@muster/core';
-import type { Place } from './problems.ts';
+import type { FileLocation } from './problems.ts';
 
-/** An option, and where it was written. */
-export interface PlacedOption extends UnitOption {
+/** An option with the file and line that it comes from. */
+export interface OptionWithLocation extends UnitOption {
   readonly path: string;
   readonly line: number;
 }
@@ -14,16 +15,10 @@ export interface PlacedOption extends UnitOption {
  * The files have to be parsed one by one. In joined texts, an open section or a backslash at the
  * end of one file would reach into the next.
  */
-export function mergeOptions(files: readonly (readonly PlacedOption[])[]): PlacedOption[] {
-  const sections = new Map<string, PlacedOption[]>();
-  for (const options of files) {
-    for (const option of options) {
-      const group = sections.get(option.section);
-      if (group === undefined) sections.set(option.section, [option]);
-      else group.push(option);
-    }
-  }
-  return [...sections.values()].flat();
+export function mergeDropInOptions(
+  files: readonly (readonly OptionWithLocation[])[],
+): OptionWithLocation[] {
+  return [...groupBy(files.flat(), ({ section }) => section).values()].flat();
 }
 
 /**
@@ -31,26 +26,26 @@ export function mergeOptions(files: readonly (readonly PlacedOption[])[]): Place
  * of its option, and the header of a section gives its first option.
  * @param line - from 1; null gives the unit file as a whole
  */
-export function placeOfLine(
-  unit: { readonly path: string; readonly options: readonly PlacedOption[] },
+export function locationOfMergedLine(
+  unit: { readonly path: string; readonly options: readonly OptionWithLocation[] },
   line: number | null,
-): Place {
+): FileLocation {
   const option = line === null ? undefined : optionsByLine(unit.options)[Math.max(0, line - 1)];
   return option === undefined
     ? { path: unit.path, line: null }
     : { path: option.path, line: option.line };
 }
 
-/** A file can have a finding in each line, and a search for each would take quadratic time. */
-let indexed: { options: readonly PlacedOption[]; byLine: PlacedOption[] } | undefined;
+/** Caches the last line index, because a search for each finding would take quadratic time. */
+let indexed: { options: readonly OptionWithLocation[]; byLine: OptionWithLocation[] } | undefined;
 
-function optionsByLine(options: readonly PlacedOption[]): readonly PlacedOption[] {
+function optionsByLine(options: readonly OptionWithLocation[]): readonly OptionWithLocation[] {
   if (indexed?.options === options) return indexed.byLine;
-  const byLine: PlacedOption[] = [];
+  const byLine: OptionWithLocation[] = [];
   let section: string | null = null;
   for (const option of options) {
     let lines = option.value.split('\n').length;
-    // Each header but the first has a blank line before it.
+    // Count the section header, and the blank line before each header but the first.
     if (option.section !== section) lines += section === null ? 1 : 2;
     section = option.section;
     for (; lines > 0; lines -= 1) byLine.push(option);

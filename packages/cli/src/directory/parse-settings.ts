@@ -1,56 +1,60 @@
+import type * as Yaml from 'yaml';
 import {
-  aliasTargets,
+  yamlAliasTargets,
   checkUnitName,
   desiredStates,
   maxProjectUnits,
-  maxUnitsAtOnce,
+  maxUnitsPerRequest,
   parseUnitName,
   projectNamePattern,
-  yamlExcess,
+  yamlLimitProblem,
 } from '@muster/core';
 import type { DesiredState } from '@muster/core';
-import type * as Yaml from 'yaml';
-import { LimitError } from './problems.ts';
-import type { Place, Report } from './problems.ts';
 import { fullUnitName } from './file-names.ts';
+import { DirectorySizeError } from './problems.ts';
+import type { FileLocation, ProblemCallback } from './problems.ts';
 
 /** The settings of one muster.yaml. */
-export interface Settings {
+export interface ProjectSettings {
   readonly project: string | null;
-  readonly units: ReadonlyMap<string, UnitSetting>;
+  readonly units: ReadonlyMap<string, MusterYamlUnitEntry>;
 }
 
-/** It has either a state or instances. */
-export interface UnitSetting {
-  readonly place: Place;
+/** The entry of one unit in muster.yaml. It sets either a desired state or instances. */
+export interface MusterYamlUnitEntry {
+  readonly place: FileLocation;
   readonly desiredState?: DesiredState;
   /** The full names of a template's instances. */
   readonly instances?: readonly string[];
 }
 
-/** An entry such as `web@: 3` has three. */
+/** Limits the size of muster.yaml. An entry such as `web@: 3` counts as three words. */
 const maxWords = 150_000;
 
-/** Parses a muster.yaml. What is wrong is reported and left out. @throws {LimitError} */
-export function parseSettings(path: string, text: string, report: Report): Settings {
+/** Parses a muster.yaml. Invalid entries are reported and skipped. @throws {DirectorySizeError} */
+export function parseProjectSettings(
+  path: string,
+  text: string,
+  report: ProblemCallback,
+): ProjectSettings {
   // The library is loaded on demand, because it takes a third of the start-up time.
   const yaml = require('yaml') as typeof Yaml;
   const unified = text.replace(/\r\n?/g, '\n');
-  const excess = yamlExcess(yaml, unified, maxWords);
-  if (excess !== null) throw new LimitError(path, excess);
+  const excess = yamlLimitProblem(yaml, unified, maxWords);
+  if (excess !== null) throw new DirectorySizeError(path, excess);
   return new SettingsParser(yaml, { path, text: unified }, report).parse();
 }
 
 class SettingsParser {
   readonly #yaml: typeof Yaml;
   readonly #path: string;
-  readonly #report: Report;
+  readonly #report: ProblemCallback;
   readonly #lines: Yaml.LineCounter;
   readonly #document: Yaml.Document;
   readonly #aliases: ReadonlyMap<unknown, Yaml.Node>;
   #instanceCount = 0;
 
-  constructor(yaml: typeof Yaml, file: { path: string; text: string }, report: Report) {
+  constructor(yaml: typeof Yaml, file: { path: string; text: string }, report: ProblemCallback) {
     this.#yaml = yaml;
     this.#path = file.path;
     this.#report = report;
@@ -58,17 +62,17 @@ class SettingsParser {
     this.#document = yaml.parseDocument(file.text, {
       // All values stay text, so that the instances 01 and 1.10 keep their names.
       schema: 'failsafe',
-      // The library's check takes quadratic time, and misses that `web` is `web.service`.
+      // The library's duplicate check is quadratic, and misses that `web` equals `web.service`.
       uniqueKeys: false,
       prettyErrors: false,
       lineCounter: this.#lines,
     });
-    this.#aliases = aliasTargets<Yaml.Document, Yaml.Node>(yaml, this.#document);
+    this.#aliases = yamlAliasTargets<Yaml.Document, Yaml.Node>(yaml, this.#document);
   }
 
-  parse(): Settings {
+  parse(): ProjectSettings {
     let project: string | null = null;
-    let units = new Map<string, UnitSetting>();
+    let units = new Map<string, MusterYamlUnitEntry>();
     const [error] = this.#document.errors;
     if (error !== undefined) {
       const reason = error.code === 'MULTIPLE_DOCS' ? 'a second document begins' : error.message;
@@ -83,7 +87,7 @@ class SettingsParser {
     return { project, units };
   }
 
-  #project(value: unknown, place: Place): string | null {
+  #project(value: unknown, place: FileLocation): string | null {
     const name = this.#text(value) ?? '';
     if (projectNamePattern.test(name)) return name;
     return this.#refuse(
@@ -92,8 +96,8 @@ class SettingsParser {
     );
   }
 
-  #units(node: unknown): Map<string, UnitSetting> {
-    const units = new Map<string, UnitSetting>();
+  #units(node: unknown): Map<string, MusterYamlUnitEntry> {
+    const units = new Map<string, MusterYamlUnitEntry>();
     for (const { key, value, place } of this.#pairs(node, 'web@: 3', fullUnitName)) {
       const setting = this.#unit(key, value, place);
       if (setting !== null) units.set(key, setting);
@@ -101,7 +105,7 @@ class SettingsParser {
     return units;
   }
 
-  #unit(name: string, value: unknown, place: Place): UnitSetting | null {
+  #unit(name: string, value: unknown, place: FileLocation): MusterYamlUnitEntry | null {
     const nameProblem = checkUnitName(name);
     if (nameProblem !== null) return this.#refuse(place, `${name}: ${nameProblem}`);
     const text = this.#text(value) ?? '';
@@ -128,8 +132,11 @@ class SettingsParser {
 
   #countInstances(more: number): void {
     this.#instanceCount += more;
-    if (this.#instanceCount <= maxUnitsAtOnce) return;
-    throw new LimitError(this.#path, `it asks for more than ${maxUnitsAtOnce} instances`);
+    if (this.#instanceCount <= maxUnitsPerRequest) return;
+    throw new DirectorySizeError(
+      this.#path,
+      `it asks for more than ${maxUnitsPerRequest} instances`,
+    );
   }
 
   #instances(items: readonly unknown[], nameOf: (instance: string) => string): string[] {
@@ -152,13 +159,13 @@ class SettingsParser {
     node: unknown,
     example: string,
     normalize = (key: string) => key,
-  ): Generator<{ key: string; value: unknown; place: Place }> {
+  ): Generator<{ key: string; value: unknown; place: FileLocation }> {
     if (node === null || ['', '~', 'null'].some((nothing) => nothing === this.#text(node))) return;
     if (!this.#yaml.isMap(node)) {
       this.#refuse(this.#placeOf(node), `lines such as "${example}" are expected here`);
       return;
     }
-    const seen = new Map<string, Place>();
+    const seen = new Map<string, FileLocation>();
     for (const pair of node.items) {
       const key = normalize(this.#text(pair.key) ?? '');
       const place = this.#placeOf(pair.key);
@@ -177,15 +184,15 @@ class SettingsParser {
     return this.#yaml.isScalar(node) && typeof node.value === 'string' ? node.value : null;
   }
 
-  #placeOf(node: unknown): Place {
+  #placeOf(node: unknown): FileLocation {
     return this.#placeAt(this.#yaml.isNode(node) ? (node.range?.[0] ?? 0) : 0);
   }
 
-  #placeAt(offset: number): Place {
+  #placeAt(offset: number): FileLocation {
     return { path: this.#path, line: this.#lines.linePos(offset).line };
   }
 
-  #refuse(place: Place, message: string): null {
+  #refuse(place: FileLocation, message: string): null {
     this.#report({ kind: 'invalid', ...place, message });
     return null;
   }

@@ -1,9 +1,9 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { basename, dirname, isAbsolute } from 'node:path';
-import { repositoryOf } from './disk-tree.ts';
-import { hasType, settingsFileName } from './file-names.ts';
+import { findRepositoryRoot } from './disk-tree.ts';
+import { hasUnitType, musterYamlFileName } from './file-names.ts';
 
-export interface Commit {
+interface GitCommit {
   /** At least 7 hex digits, and `-dirty` if the directories differ from the commit. */
   readonly id: string;
   /** The first line of the message, shortened and without control characters. */
@@ -15,10 +15,10 @@ const gitLimitMs = 5_000;
 const maxSubjectLength = 200;
 
 /**
- * Returns the commit that is checked out in the repository of the first directory. null if there is
- * no git, no repository or no commit.
+ * Returns the commit that is checked out in the repository of the first directory, or null if there
+ * is no git, no repository or no commit.
  */
-export async function readCommit(paths: readonly string[]): Promise<Commit | null> {
+export async function readCheckedOutCommit(paths: readonly string[]): Promise<GitCommit | null> {
   const directories = realPaths(paths);
   const [first] = directories;
   if (first === undefined) return null;
@@ -40,22 +40,22 @@ export async function readCommit(paths: readonly string[]): Promise<Commit | nul
 }
 
 /**
- * Marks a commit as dirty if the sources of units differ from it. Files that git ignores do not
- * count, because they are built.
+ * Marks a commit as dirty if the `Files=` sources have uncommitted changes. Files that git ignores
+ * do not count, because they are build output.
  */
-export async function withSources(
-  commit: Commit,
+export async function markDirtyIfSourcesChanged(
+  commit: GitCommit,
   directory: string,
   sources: readonly string[],
-): Promise<Commit> {
+): Promise<GitCommit> {
   if (sources.length === 0 || commit.id.endsWith(dirtyMark)) return commit;
   const status = await git(directory, ['status', '--porcelain', '-unormal', '--', ...sources]);
   return status === '' ? commit : { ...commit, id: commit.id + dirtyMark };
 }
 
 /**
- * Returns those paths in a source that git does not ignore. Builds put keys into the others.
- * @param source - a relative one is in a commit, and has no ignored files
+ * Filters out the paths that git ignores, because builds may write secrets into such files.
+ * @param source - the path of the source. A relative one is in a commit, where nothing is ignored.
  */
 export async function notIgnoredByGit(
   source: string | undefined,
@@ -64,22 +64,22 @@ export async function notIgnoredByGit(
   if (source === undefined || !isAbsolute(source) || paths.length === 0) return paths;
   const isFolder = existsSync(`${source}/.`);
   const cwd = isFolder ? source : dirname(source);
-  if (repositoryOf(cwd) === null) return paths;
-  // The files of an archive are as ignored as the archive.
+  if (findRepositoryRoot(cwd) === null) return paths;
+  // The members of an archive count as ignored if the archive itself is.
   const nameOf = (path: string): string => (isFolder ? path : basename(source));
   const list = ['ls-files', '-z', '--others', '--ignored', '--exclude-standard', '--'];
   const ignored = (await git(cwd, [...list, ...paths.map(nameOf)]))?.split('\0');
-  // If git fails, any file may be ignored.
+  // If git fails, all files are treated as ignored.
   return paths.filter((path) => ignored?.includes(nameOf(path)) === false);
 }
 
-/** A file that git ignores counts only if muster reads it. */
+/** Checks if a `git status` entry is a change. Ignored files count only if muster reads them. */
 function isChange(entry: string): boolean {
   if (!entry.startsWith('!! ')) return entry !== '';
-  return hasType(entry) || entry.endsWith('.conf') || entry.endsWith(settingsFileName);
+  return hasUnitType(entry) || entry.endsWith('.conf') || entry.endsWith(musterYamlFileName);
 }
 
-/** Returns none if a directory is missing, which the reader of directories reports. */
+/** Resolves the paths. Returns none if one is missing, which `readUnitDirectories` reports. */
 function realPaths(paths: readonly string[]): string[] {
   try {
     return paths.map((path) => realpathSync.native(path));
@@ -91,7 +91,7 @@ function realPaths(paths: readonly string[]): string[] {
 /** Returns the output, or null if git is missing or fails. */
 function git(cwd: string, args: readonly string[]): Promise<string | null> {
   const { execFile } = process.getBuiltinModule('node:child_process');
-  // In a hook, git sets these to paths that are only right for the hook's working directory.
+  // In a git hook, these variables hold paths relative to the hook's directory, so unset them.
   const env = {
     ...process.env,
     GIT_DIR: undefined,
@@ -99,12 +99,8 @@ function git(cwd: string, args: readonly string[]): Promise<string | null> {
     GIT_INDEX_FILE: undefined,
   };
   const words = ['-C', cwd, '--no-optional-locks', '--literal-pathspecs', ...args];
+  const options = { env, timeout: gitLimitMs, maxBuffer: 64 * 1024 * 1024 };
   return new Promise((resolve) => {
-    execFile(
-      'git',
-      words,
-      { env, timeout: gitLimitMs, maxBuffer: 64 * 1024 * 1024 },
-      (error, out) => resolve(error === null ? out : null),
-    );
+    execFile('git', words, options, (error, out) => resolve(error === null ? out : null));
   });
 }

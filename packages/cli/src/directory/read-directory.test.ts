@@ -3,13 +3,13 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { locateOptions } from '@muster/core';
+import { optionsWithLineNumbers } from '@muster/core';
 import { writeFiles } from '../testing/write-files.ts';
 import type { Files } from '../testing/write-files.ts';
-import type { FileTree } from './file-tree.ts';
-import { placeOfLine } from './merge-options.ts';
-import { readDirectories } from './read-directory.ts';
-import type { UnitDirectory } from './read-directory.ts';
+import type { FileSystemReader } from './file-tree.ts';
+import { locationOfMergedLine } from './merge-options.ts';
+import { readUnitDirectories } from './read-directory.ts';
+import type { ParsedUnitDirectory } from './read-directory.ts';
 
 let root: string;
 beforeEach(() => {
@@ -18,10 +18,10 @@ beforeEach(() => {
 afterEach(() => rmSync(root, { recursive: true }));
 
 /** Reads the layer `a`, and `b` if it has files. */
-function read(files: Files): Promise<UnitDirectory> {
+function read(files: Files): Promise<ParsedUnitDirectory> {
   writeFiles(root, files);
   const layers = Object.keys(files).some((name) => name.startsWith('b/')) ? ['a', 'b'] : ['a'];
-  return readDirectories(layers.map((layer) => path.join(root, layer)));
+  return readUnitDirectories(layers.map((layer) => path.join(root, layer)));
 }
 
 const problems = (files: Files): Promise<string[]> =>
@@ -266,8 +266,8 @@ test('each line of the merged text leads back to its file', async () => {
     'a/web.service.d/1.conf': '[Service]\nC=1\n[Unit]\nD=1\n',
   });
   const places = units.flatMap((unit) =>
-    [...locateOptions(unit.text ?? '')].map(({ name, line }) => {
-      const place = placeOfLine(unit, line);
+    [...optionsWithLineNumbers(unit.text ?? '')].map(({ name, line }) => {
+      const place = locationOfMergedLine(unit, line);
       return `${name} ${path.basename(place.path)}:${place.line}`;
     }),
   );
@@ -276,7 +276,7 @@ test('each line of the merged text leads back to its file', async () => {
 
 test('the layer for a cluster without root gives the example web server a loopback address', async () => {
   const layers = ['units/hello', 'units/hello/loopback'];
-  const { units } = await readDirectories(
+  const { units } = await readUnitDirectories(
     layers.map((each) => path.join(__dirname, '../../../..', each)),
   );
   expect(units.filter((unit) => unit.text === null).map(({ name }) => name)).toEqual([
@@ -334,18 +334,18 @@ describe('what is beyond a limit is refused with one sentence', () => {
     expect(await problems(files())).toEqual([expect.stringContaining(sentence)]);
   });
 
-  const treeOf = (count: number, content: string): FileTree => ({
+  const treeOf = (count: number, content: string): FileSystemReader => ({
     list: () => Array.from({ length: count }, (_, i) => ({ name: `u${i}.service`, type: 'file' })),
     follow: () => ({ type: 'missing', name: '', isOutside: false }),
     read: () => Buffer.from(content),
   });
 
   test('too many entries, and too many comments', async () => {
-    await expect(readDirectories(['a'], treeOf(500_001, ''))).rejects.toThrow(
+    await expect(readUnitDirectories(['a'], treeOf(500_001, ''))).rejects.toThrow(
       'a problem:\na: it has more than 500000 entries',
     );
     await expect(
-      readDirectories(['a'], treeOf(9, `${text(0)}#${'a'.repeat(15e6)}`)),
+      readUnitDirectories(['a'], treeOf(9, `${text(0)}#${'a'.repeat(15e6)}`)),
     ).rejects.toThrow('more than 128 MiB together');
   });
 

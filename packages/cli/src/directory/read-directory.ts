@@ -1,52 +1,57 @@
 import {
   checkUnitName,
-  locateOptions,
-  OptionTotal,
+  expandSpecifiers,
+  lastOption,
+  OptionSizeLimiter,
+  optionsToEmbed,
+  optionsWithLineNumbers,
+  optionValues,
+  parseRequirements,
   parseUnitName,
+  quadletTypeIn,
+  quadletUnitName,
   serializeUnitFile,
   templateOf,
   UnitFileSyntaxError,
-  embeddedOptions,
-  quadletTypeIn,
-  quadletUnitName,
 } from '@muster/core';
-import type { DesiredState, UnitOption } from '@muster/core';
-import { canLoadTemplate, defaultStates } from './default-states.ts';
-import { diskTree } from './disk-tree.ts';
-import { compareNames } from './file-names.ts';
-import type { FileTree } from './file-tree.ts';
-import { listLayer } from './list-layer.ts';
-import type { Reading } from './list-layer.ts';
-import { mergeOptions } from './merge-options.ts';
-import type { PlacedOption } from './merge-options.ts';
-import { parseSettings } from './parse-settings.ts';
-import type { Settings } from './parse-settings.ts';
-import { DirectoryError, LimitError } from './problems.ts';
-import type { DirectoryProblem, Report } from './problems.ts';
-import { readText } from './read-text.ts';
-import { stackLayers } from './stack-layers.ts';
-import type { StackedUnit } from './stack-layers.ts';
-import { unitsBelow } from './units-below.ts';
-import { isPartName, placeholdersFor } from './quadlet-files.ts';
+import type { DesiredState, UnitFile, UnitOption } from '@muster/core';
+import { diskFileReader } from './disk-tree.ts';
+import { compareByCodeUnit } from './file-names.ts';
+import type { FileSystemReader } from './file-tree.ts';
+import { resolveLayeredUnits } from './layered-units.ts';
+import type { LayeredUnit } from './layered-units.ts';
+import { listDirectoryLayer } from './list-layer.ts';
+import type { DirectoryReadContext } from './list-layer.ts';
+import { mergeDropInOptions } from './merge-options.ts';
+import type { OptionWithLocation } from './merge-options.ts';
+import { parseProjectSettings } from './parse-settings.ts';
+import type { ProjectSettings } from './parse-settings.ts';
+import { DirectoryError, DirectorySizeError } from './problems.ts';
+import type { DirectoryProblem, ProblemCallback } from './problems.ts';
+import { isVolumeOrNetwork, quadletPlaceholderOptions } from './quadlet-files.ts';
+import { readTextOrReport } from './read-text.ts';
+import { subdirectoryHint } from './subdirectory-hint.ts';
 
 /** The desired state, as read from one or more directories of unit files. */
-export interface UnitDirectory {
+export interface ParsedUnitDirectory {
   readonly project: string | null;
-  /** Sorted by name. Includes templates, and the instances that are asked for. */
+  /** The units, sorted by name. They include templates and the requested instances. */
   readonly units: readonly DirectoryUnit[];
 }
 
 export interface DirectoryUnit {
   readonly name: string;
-  /** Merged and normalised. null: an instance that has just the text of its template. */
+  /** The merged, normalised text. Null for an instance whose text equals its template's. */
   readonly text: string | null;
   readonly desiredState: DesiredState;
-  /** A template for which muster.yaml gives a number or a list of instances, even an empty one. */
+  /** Whether this is a template for which muster.yaml lists or counts instances, even zero. */
   readonly isCounted: boolean;
-  /** The unit file. For an instance without one, that of its template. */
+  /** The path of the unit file, or of the template if the instance has no file of its own. */
   readonly path: string;
-  /** In the order of the text, also if that is the template's. `placeOfLine` needs them. */
-  readonly options: readonly PlacedOption[];
+  /**
+   * The options in text order, with their files and lines. Set even if `text` is null.
+   */
+  readonly options: readonly OptionWithLocation[];
 }
 
 /**
@@ -54,103 +59,106 @@ export interface DirectoryUnit {
  * of unit files is checked, not what their options mean.
  * @throws {DirectoryError} with all problems
  */
-export async function readDirectories(
+export async function readUnitDirectories(
   paths: readonly string[],
-  tree: FileTree = diskTree(paths),
-): Promise<UnitDirectory> {
-  const { problems, ...directory } = inspectDirectories(paths, { tree });
+  tree: FileSystemReader = diskFileReader(paths),
+): Promise<ParsedUnitDirectory> {
+  const { problems, ...directory } = inspectUnitDirectories(paths, { tree });
   if (problems.length > 0) throw new DirectoryError(problems);
   return directory;
 }
 
-type Inspected = UnitDirectory & { readonly problems: readonly DirectoryProblem[] };
+type Inspected = ParsedUnitDirectory & { readonly problems: readonly DirectoryProblem[] };
 
-/** Like `readDirectories`, but returns the problems together with the units that could be read. */
-export function inspectDirectories(
+/** Like `readUnitDirectories`, but returns the problems together with the readable units. */
+export function inspectUnitDirectories(
   paths: readonly string[],
-  { tree = diskTree(paths), followsAllLinks = false }: Partial<Omit<Reading, 'report'>>,
+  {
+    tree = diskFileReader(paths),
+    followsAllLinks = false,
+  }: Partial<Omit<DirectoryReadContext, 'report'>>,
 ): Inspected {
   try {
     return inspect(paths, { tree, followsAllLinks });
   } catch (error) {
-    if (!(error instanceof LimitError)) throw error;
+    if (!(error instanceof DirectorySizeError)) throw error;
     return { project: null, units: [], problems: error.problems };
   }
 }
 
 function inspect(
   paths: readonly string[],
-  { tree, followsAllLinks }: Omit<Reading, 'report'>,
+  { tree, followsAllLinks }: Omit<DirectoryReadContext, 'report'>,
 ): Inspected {
   const problems: DirectoryProblem[] = [];
-  const report: Report = (problem) => void problems.push(problem);
+  const report: ProblemCallback = (problem) => void problems.push(problem);
   const reading = { tree, report, followsAllLinks };
-  const layers = paths.map((path) => listLayer(path, reading));
-  const settings: Settings[] = [];
+  const layers = paths.map((path) => listDirectoryLayer(path, reading));
+  const settings: ProjectSettings[] = [];
   for (const { settings: path } of layers) {
     if (path === null) continue;
-    settings.push(parseSettings(path, readText(tree, path, report) ?? '', report));
+    settings.push(parseProjectSettings(path, readTextOrReport(tree, path, report) ?? '', report));
   }
-  const merged = readUnits(stackLayers(layers, settings, report), reading);
+  const merged = readUnits(resolveLayeredUnits(layers, settings, report), reading);
   const units = describeUnits(embedNamedFiles(merged), report);
   if (units.length === 0 && problems.length === 0) {
-    const message = `there is no unit file, or all are taken away by links to /dev/null${unitsBelow(paths, tree)}`;
+    const message = `there is no unit file, or all are taken away by links to /dev/null${subdirectoryHint(paths, tree)}`;
     report({ kind: 'empty', path: paths.join(', '), line: null, message });
   }
-  problems.sort((a, b) => compareNames(a.path, b.path) || (a.line ?? 0) - (b.line ?? 0));
+  problems.sort((a, b) => compareByCodeUnit(a.path, b.path) || (a.line ?? 0) - (b.line ?? 0));
   const project = settings.findLast((each) => each.project !== null)?.project ?? null;
   return { project, units, problems };
 }
 
-type MergedUnit = StackedUnit & Pick<DirectoryUnit, 'options'>;
+type MergedUnit = LayeredUnit & Pick<DirectoryUnit, 'options'>;
 
-/** Reads each file once, and leaves out the units for which one of them has a problem. */
-function readUnits(units: readonly StackedUnit[], reading: Reading): MergedUnit[] {
+/** Parses and merges the files of each unit. Units with a broken file are left out. */
+function readUnits(units: readonly LayeredUnit[], reading: DirectoryReadContext): MergedUnit[] {
   const parsed = readFiles(units, reading);
-  const total = new OptionTotal('units');
+  const total = new OptionSizeLimiter('units');
   const merged = new Map<readonly string[], Pick<MergedUnit, 'path' | 'options'>>();
   for (const path of new Set(units.map((unit) => unit.path))) {
     if (parsed.get(path)?.length !== 0) continue;
-    // systemd takes an empty file as masked. Here a truncated file would then destroy its unit.
+    // systemd treats an empty file as masked. Reject it, or truncation would destroy the unit.
     const message = 'it has no options: to take a unit away, make its file a link to /dev/null';
     reading.report({ kind: 'invalid', path, line: null, message });
     parsed.delete(path);
   }
   return units.flatMap((unit) => {
-    const message = isPartName(unit.name) ? null : checkUnitName(unit.name);
+    const message = isVolumeOrNetwork(unit.name) ? null : checkUnitName(unit.name);
     if (message !== null) {
       reading.report({ kind: 'invalid', path: unit.path, line: null, message });
       return [];
     }
     const files = [unit.path, ...unit.dropIns].map((path) => parsed.get(path) ?? null);
     if (!files.every((file) => file !== null)) return [];
-    // The instances of a template share one array.
+    // Reuse merged options, because the instances of a template share one array of drop-ins.
     const known = merged.get(unit.dropIns);
-    const options = known?.path === unit.path ? known.options : mergeOptions(files);
+    const options = known?.path === unit.path ? known.options : mergeDropInOptions(files);
     merged.set(unit.dropIns, { path: unit.path, options });
     count(total, unit.path, options);
     return { ...unit, options };
   });
 }
 
-/** The values of options keep the whole text of their file in memory, with its comments. */
+/** Limits the total size of all files, because parsed values keep their whole file in memory. */
 const maxTextMebibytes = 128;
 
-/** @returns path → options; null if the file has a problem */
+/** Parses each file once, and maps its path to its options, or to null if it has a problem. */
 function readFiles(
-  units: readonly StackedUnit[],
-  { tree, report }: Reading,
-): Map<string, PlacedOption[] | null> {
+  units: readonly LayeredUnit[],
+  { tree, report }: DirectoryReadContext,
+): Map<string, OptionWithLocation[] | null> {
   const dropIns = [...new Set(units.map((unit) => unit.dropIns))].flat();
-  const parsed = new Map<string, PlacedOption[] | null>();
-  const total = new OptionTotal('files');
+  const parsed = new Map<string, OptionWithLocation[] | null>();
+  const total = new OptionSizeLimiter('files');
   let size = 0;
   for (const path of new Set([...units.map((unit) => unit.path), ...dropIns])) {
-    const text = readText(tree, path, report);
+    const text = readTextOrReport(tree, path, report);
     size += text?.length ?? 0;
     if (size > maxTextMebibytes * 1024 ** 2) {
       const message = `the unit files have more than ${maxTextMebibytes} MiB together: divide them`;
-      throw new LimitError(path, message);
+      throw new DirectorySizeError(path, message);
     }
     const options = text === null ? null : readOptions(path, text, report);
     count(total, path, options ?? []);
@@ -159,38 +167,42 @@ function readFiles(
   return parsed;
 }
 
-function count(total: OptionTotal, path: string, options: readonly UnitOption[]): void {
+function count(total: OptionSizeLimiter, path: string, options: readonly UnitOption[]): void {
   const excess = total.add(options);
-  if (excess !== null) throw new LimitError(path, excess);
+  if (excess !== null) throw new DirectorySizeError(path, excess);
 }
 
-/** Adds to each Quadlet file the files that it names. Volumes and networks are no units. */
+/** Embeds the files that each Quadlet file refers to, and drops volumes and networks as units. */
 function embedNamedFiles(files: readonly MergedUnit[]): MergedUnit[] {
   const byName = new Map(files.map((file) => [file.name, file]));
   const find = (name: string): MergedUnit | undefined => {
     const file = byName.get(quadletUnitName(name) ?? name);
-    return file === undefined || isPartName(name) || quadletTypeIn(file) !== null
+    return file === undefined || isVolumeOrNetwork(name) || quadletTypeIn(file) !== null
       ? file
       : undefined;
   };
-  const total = new OptionTotal('files');
+  const total = new OptionSizeLimiter('files');
   return files
-    .filter(({ name }) => !isPartName(name))
+    .filter(({ name }) => !isVolumeOrNetwork(name))
     .map((unit) => {
       if (quadletTypeIn(unit) === null) return unit;
-      // Each unit gets its own copy of the files that it names.
-      const embedded = embeddedOptions(unit, find);
+      // Embedded options count against the limit again, because each unit gets its own copy.
+      const embedded = optionsToEmbed(unit, find);
       count(total, unit.path, embedded);
       return { ...unit, options: [...unit.options, ...embedded] };
     });
 }
 
-function readOptions(path: string, text: string, report: Report): PlacedOption[] | null {
+function readOptions(
+  path: string,
+  text: string,
+  report: ProblemCallback,
+): OptionWithLocation[] | null {
   try {
-    const options = Array.from(locateOptions(text), ({ section, name, value, line }) => {
+    const options = Array.from(optionsWithLineNumbers(text), ({ section, name, value, line }) => {
       return { section, name, value, path, line };
     });
-    const added = placeholdersFor(path, text, options);
+    const added = quadletPlaceholderOptions(path, text, options);
     return [...options, ...added.map((option) => ({ ...option, path, line: 1 }))];
   } catch (error) {
     if (!(error instanceof UnitFileSyntaxError)) throw error;
@@ -199,9 +211,9 @@ function readOptions(path: string, text: string, report: Report): PlacedOption[]
   }
 }
 
-function describeUnits(units: readonly MergedUnit[], report: Report): DirectoryUnit[] {
+function describeUnits(units: readonly MergedUnit[], report: ProblemCallback): DirectoryUnit[] {
   const byName = new Map(units.map((unit) => [unit.name, unit]));
-  const defaultState = defaultStates(units);
+  const defaultState = defaultDesiredStates(units);
   return units.map((unit) => {
     const { name, path, options, setting } = unit;
     const isLoadedTemplate = setting?.desiredState === 'loaded' && parseUnitName(name).isTemplate;
@@ -224,4 +236,43 @@ function describeUnits(units: readonly MergedUnit[], report: Report): DirectoryU
       options,
     };
   });
+}
+
+type NamedFile = UnitFile & { readonly name: string };
+
+/**
+ * Returns a function that gives the desired state of a unit that muster.yaml does not mention:
+ * `loaded` if a timer, socket or path starts it, `inactive` for a template, and else `launched`.
+ */
+function defaultDesiredStates(units: readonly NamedFile[]): (unit: NamedFile) => DesiredState {
+  const names = new Set(units.map(({ name }) => name));
+  const triggered = new Set(
+    units
+      .map(unitStartedBy)
+      .filter((name) => name !== null)
+      .map((name) => (names.has(name) ? name : (templateOf(name) ?? name))),
+  );
+  return (unit) => {
+    const isTriggered = triggered.has(unit.name);
+    if (!parseUnitName(unit.name).isTemplate) return isTriggered ? 'loaded' : 'launched';
+    return isTriggered && canLoadTemplate(unit) ? 'loaded' : 'inactive';
+  };
+}
+
+/** Only a global template can be loaded on machines, where systemd starts its instances. */
+function canLoadTemplate(template: NamedFile): boolean {
+  return parseRequirements(template, template.name).requirements.isGlobal;
+}
+
+function unitStartedBy(unit: NamedFile): string | null {
+  const { prefix, stem, type, isTemplate } = parseUnitName(unit.name);
+  if (isTemplate) return null;
+  const orDefault = (named: string | null | undefined): string =>
+    expandSpecifiers(named ?? `${stem}.service`, unit.name);
+  // systemd ignores every Unit= but the first.
+  if (type === 'timer') return orDefault(optionValues(unit, 'Timer', 'Unit')[0]);
+  if (type === 'path') return orDefault(optionValues(unit, 'Path', 'Unit')[0]);
+  if (type !== 'socket') return null;
+  const accepts = /^(?:1|yes|y|true|t|on)$/i.test(lastOption(unit, 'Socket', 'Accept') ?? '');
+  return accepts ? `${prefix}@.service` : orDefault(lastOption(unit, 'Socket', 'Service'));
 }

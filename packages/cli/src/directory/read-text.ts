@@ -1,24 +1,28 @@
 import { decodeText, TextEncodingError } from '@muster/core';
-import { fileProblem } from '../args/file-problem.ts';
+import { describeFsError } from '../args/file-problem.ts';
 import { maxFileBytes } from '../args/read-file.ts';
-import type { FileTree } from './file-tree.ts';
-import type { DirectoryProblem, Report } from './problems.ts';
+import type { FileSystemReader } from './file-tree.ts';
+import type { DirectoryProblem, ProblemCallback } from './problems.ts';
 
-/** Returns null after it has reported why the file has no text. */
-export function readText(tree: FileTree, path: string, report: Report): string | null {
+/** Reads a text file. If that fails, it reports the problem and returns null. */
+export function readTextOrReport(
+  tree: FileSystemReader,
+  path: string,
+  report: ProblemCallback,
+): string | null {
   try {
     const text = decodeText(tree.read(path, maxFileBytes));
     if (!text.startsWith('version https://git-lfs.')) return text;
     const message = 'it is a pointer of Git LFS: keep the file in git itself';
     report({ kind: 'invalid', path, line: 1, message });
   } catch (cause) {
-    report(unreadable(path, cause));
+    report(unreadableFileProblem(path, cause));
   }
   return null;
 }
 
-export function unreadable(path: string, cause: unknown): DirectoryProblem {
+export function unreadableFileProblem(path: string, cause: unknown): DirectoryProblem {
   return cause instanceof TextEncodingError
     ? { kind: 'unreadable', path, line: cause.line, message: cause.reason }
-    : { kind: 'unreadable', path, line: null, message: fileProblem(cause).text };
+    : { kind: 'unreadable', path, line: null, message: describeFsError(cause).text };
 }

@@ -1,42 +1,43 @@
+import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
+import { structuredPatch } from 'diff';
 import type { ApiClient } from '@muster/client';
 import { selectedFiles, selectFiles } from '@muster/core/files';
 import type { Digest, FileEntry, Manifest } from '@muster/core/files';
-import { inflate, packFiles } from '@muster/files';
+import { inflate, gzipFileStream } from '@muster/files';
 import { notIgnoredByGit } from '../directory/read-commit.ts';
 import { mayHoldSecret } from '../files/content-checks.ts';
 import type { LocalTrees } from '../files/local-tree.ts';
-import { mostFiles } from './change-lines.ts';
-import { compareTrees, pairKey } from './compare-trees.ts';
-import type { FileChange, TreeChange, TreePair } from './compare-trees.ts';
-import { textDiff } from './text-diff.ts';
+import { maxListedFiles } from './change-lines.ts';
+import { compareTrees, treePairKey } from './compare-trees.ts';
+import type { FileChange, TreeChange, TreeDigestPair } from './compare-trees.ts';
 
-/** Where the trees of a plan are. Those that are not local are read from the cluster. */
-export interface TreeAccess {
+/** Gives access to a plan's trees. A tree that is not local is fetched from the cluster. */
+export interface PlanTreeSources {
   readonly local: LocalTrees;
   readonly cluster: Pick<ApiClient, 'treeManifest' | 'readTree'>;
-  /** After it has aborted, the cluster is not asked and no diff is made. */
+  /** Once this aborts, no more requests are made and no more diffs are computed. */
   readonly signal: AbortSignal;
 }
 
 const maxDiffBytes = 64 * 1024;
 
 /**
- * Describes each pair once. It never fails: a plan decides from digests, and has only less to show
- * if a tree cannot be had.
+ * Compares the trees of each distinct pair. It never fails: a plan is decided by digests alone, so
+ * an unavailable tree only means fewer details.
  */
 export async function readTreeChanges(
-  pairs: readonly TreePair[],
-  access: TreeAccess,
+  pairs: readonly TreeDigestPair[],
+  access: PlanTreeSources,
 ): Promise<TreeChange[]> {
   const changes: TreeChange[] = [];
-  for (const pair of new Map(pairs.map((each) => [pairKey(each), each])).values()) {
+  for (const pair of new Map(pairs.map((each) => [treePairKey(each), each])).values()) {
     changes.push(await readChange(pair, access));
   }
   return changes;
 }
 
-async function readChange(pair: TreePair, access: TreeAccess): Promise<TreeChange> {
+async function readChange(pair: TreeDigestPair, access: PlanTreeSources): Promise<TreeChange> {
   const { before, after } = pair;
   if (after === null) return { ...pair, source: null, size: null, comparison: null };
   const [older, newer] = await Promise.all([
@@ -47,12 +48,12 @@ async function readChange(pair: TreePair, access: TreeAccess): Promise<TreeChang
   const known = { ...pair, source, size: newer && { bytes: newer.bytes, files: newer.files } };
   if (newer === null || (older === null && before !== null)) return { ...known, comparison: null };
   const { files, unchanged } = compareTrees(older, newer);
-  // Without the source, as in an undo, it is not known which files are credentials or ignored by git.
+  // Show no diffs without the local source, as in an undo, because any file could be a secret.
   const local = access.local.get(after);
   if (older === null || local === undefined || local.isCredential === true)
     return { ...known, comparison: { files, unchanged } };
   const texts = files
-    .slice(0, mostFiles)
+    .slice(0, maxListedFiles)
     .filter(mayHaveDiff)
     .map(({ path }) => path);
   const paths = new Set(await notIgnoredByGit(local.path, texts));
@@ -63,7 +64,7 @@ async function readChange(pair: TreePair, access: TreeAccess): Promise<TreeChang
   const withDiffs = files.map((file) => {
     const [was, is] = [olds.get(file.path), news.get(file.path)];
     if (was === undefined || is === undefined) return file;
-    // A secret that may travel still does not belong in the journal, or in the log of a CI job.
+    // Show no diff of a possible secret, which would end up in the journal or in a CI log.
     const names = file.path === '' ? [pair.place, source ?? ''] : [file.path];
     if (names.some((name) => mayHoldSecret(name, was) || mayHoldSecret(name, is))) return file;
     const diff = textDiff(was, is);
@@ -77,18 +78,18 @@ function mayHaveDiff({ before, after }: FileChange): boolean {
   return before.sha256 !== after.sha256 && Math.max(before.size, after.size) <= maxDiffBytes;
 }
 
-async function manifestOf(digest: Digest, access: TreeAccess): Promise<Manifest | null> {
+async function manifestOf(digest: Digest, access: PlanTreeSources): Promise<Manifest | null> {
   const { local, cluster, signal } = access;
   const own = local.get(digest)?.manifest;
   if (own !== undefined || signal.aborted) return own ?? null;
   return cluster.treeManifest(digest, signal).catch(() => null);
 }
 
-/** Returns the contents by path; none unless all can be read and are what the manifest says. */
+/** Reads files by path. The result is empty if any is unreadable or fails its checksum. */
 async function contentsOf(
   manifest: Manifest,
   paths: ReadonlySet<string>,
-  { local, cluster, signal }: TreeAccess,
+  { local, cluster, signal }: PlanTreeSources,
 ): Promise<Map<string, Buffer>> {
   if (paths.size === 0 || signal.aborted) return new Map();
   const selection = selectFiles(manifest, ({ path }) => paths.has(path));
@@ -96,7 +97,7 @@ async function contentsOf(
   const read = local.get(manifest.digest)?.read;
   try {
     const chunks = read
-      ? packFiles(files, read)
+      ? gzipFileStream(files, read)
       : cluster.readTree(manifest.digest, selection, signal);
     return await unpack(files, chunks, signal);
   } catch {
@@ -124,4 +125,19 @@ async function unpack(
     rest = rest.subarray(size);
   }
   return contents;
+}
+
+/** Limits the changed lines, because diff time grows with file length times changed lines. */
+const maxEditLength = 500;
+const timeout = 500;
+
+/**
+ * Returns the lines of a unified diff without context. Each hunk begins with `@@ line N`. Returns
+ * null if either content is binary, or if they have too little in common.
+ */
+function textDiff(before: Buffer, after: Buffer): string[] | null {
+  if (![before, after].every((bytes) => isUtf8(bytes) && !bytes.includes(0))) return null;
+  const options = { context: 0, maxEditLength, timeout };
+  const patch = structuredPatch('', '', before.toString(), after.toString(), '', '', options);
+  return patch?.hunks.flatMap(({ newStart, lines }) => [`@@ line ${newStart}`, ...lines]) ?? null;
 }

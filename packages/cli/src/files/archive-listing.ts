@@ -1,28 +1,29 @@
 import { posix } from 'node:path';
+import type { ReadEntry } from 'tar/read-entry';
 import { formatBytes } from '@muster/core';
 import { treeLimits } from '@muster/core/files';
-import type { ReadEntry } from 'tar/read-entry';
-import { entryOf, maxRulesBytes, rulesName } from './listing.ts';
-import type { Listed, Listing } from './listing.ts';
-import { SourceError } from './local-tree.ts';
-import { parseArchive, unfitArchive } from './parse-archive.ts';
-import type { Progress } from './progress.ts';
-import { exceededLimit } from './read-tree.ts';
-import type { Spool } from './spool.ts';
+import { emptySourceEntry, ignoreFileName, maxIgnoreFileBytes } from './listing.ts';
+import type { FileSourceEntry, FileSourceListing } from './listing.ts';
+import { FileSourceError } from './local-tree.ts';
+import { parseArchive, unsupportedArchiveError } from './parse-archive.ts';
+import type { ByteChunks } from './parse-archive.ts';
+import { exceededTreeLimit } from './read-tree.ts';
+import type { SpoolFile } from './spool.ts';
+import type { TransferProgress } from './transfer-progress.ts';
 
-interface ArchiveOptions {
+export interface TarListingOptions {
   readonly kind: 'archive' | 'download';
   readonly label: string;
-  /** The folder to take, '' for all of the archive. */
+  /** The folder to extract, or '' for the whole archive. */
   readonly folder: string;
-  readonly spool: Spool;
-  readonly progress: Progress;
+  readonly spool: SpoolFile;
+  readonly progress: TransferProgress;
 }
 
-/** `offset` is where the content is in the spool. */
-type Member = Listed & { readonly offset: number };
+/** An archive entry, with the offset of its content in the spool file. */
+type Member = FileSourceEntry & { readonly offset: number };
 
-const types: Readonly<Partial<Record<ReadEntry['type'], Listed['type']>>> = {
+const types: Readonly<Partial<Record<ReadEntry['type'], FileSourceEntry['type']>>> = {
   File: 'file',
   OldFile: 'file',
   ContiguousFile: 'file',
@@ -37,10 +38,10 @@ const types: Readonly<Partial<Record<ReadEntry['type'], Listed['type']>>> = {
  * Reads a tar archive, plain or gzip. Its contents go to the spool, and its names stay in memory.
  * @throws {SourceError}
  */
-export async function archiveListing(
-  pieces: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
-  { kind, label, folder, spool, progress }: ArchiveOptions,
-): Promise<Listing> {
+export async function listTarArchive(
+  pieces: ByteChunks,
+  { kind, label, folder, spool, progress }: TarListingOptions,
+): Promise<FileSourceListing> {
   const all = new Members(label);
   await parseArchive(pieces, {
     label,
@@ -59,11 +60,12 @@ export async function archiveListing(
     kind,
     fileName: null,
     rules: () => {
-      const member = members.get(rulesName);
+      const member = members.get(ignoreFileName);
       if (member === undefined) return null;
       if (member.type !== 'file') throw new Error('it is not a regular file');
-      if (member.size > maxRulesBytes) throw new Error(`larger than ${formatBytes(maxRulesBytes)}`);
-      return Buffer.concat([...read(rulesName)]);
+      if (member.size > maxIgnoreFileBytes)
+        throw new Error(`larger than ${formatBytes(maxIgnoreFileBytes)}`);
+      return Buffer.concat([...read(ignoreFileName)]);
     },
     list: (isLeftOut) =>
       [...members.values()].filter(
@@ -73,11 +75,13 @@ export async function archiveListing(
   };
 }
 
-/** The files that tar would leave behind after it has unpacked the entries so far. */
+/** Tracks the files that `tar -x` would have created from the entries seen so far. */
 class Members {
-  readonly #byPath = new Map<string, Member>([['', { ...entryOf('', 'folder'), offset: 0 }]]);
+  readonly #byPath = new Map<string, Member>([
+    ['', { ...emptySourceEntry('', 'folder'), offset: 0 }],
+  ]);
   readonly #label: string;
-  /** Entries that later ones replace count too, so that no archive is read for ever. */
+  /** Overwritten entries count towards the limits too, so that an endless archive is rejected. */
   #entries = 0;
   #bytes = 0;
   #nameBytes = 0;
@@ -99,11 +103,11 @@ class Members {
     if (before !== undefined && (before.type === 'folder') !== (member.type === 'folder')) {
       this.#refuse(`has ${path || '.'} both as a folder and as something else`);
     }
-    for (const each of missing) this.#put({ ...entryOf(each, 'folder'), offset });
+    for (const each of missing) this.#put({ ...emptySourceEntry(each, 'folder'), offset });
     this.#put(member);
   }
 
-  /** Returns a folder and what is in it, by the paths from there. */
+  /** Returns a folder and its contents, keyed by paths relative to that folder. */
   below(folder: string): ReadonlyMap<string, Member> {
     if (folder === '') return this.#byPath;
     if (this.#byPath.get(folder)?.type !== 'folder') {
@@ -112,7 +116,7 @@ class Members {
         .map(({ path }) => path);
       const remedy =
         tops.length === 0 ? 'write just unpack' : `its top has ${tops.slice(0, 5).join(', ')}`;
-      throw new SourceError(`${this.#label} has no folder ${folder}: ${remedy}`);
+      throw new FileSourceError(`${this.#label} has no folder ${folder}: ${remedy}`);
     }
     const members = new Map<string, Member>();
     for (const member of this.#byPath.values()) {
@@ -127,12 +131,12 @@ class Members {
     const { path, size, mode = 0, linkpath = '' } = entry;
     const type = types[entry.type];
     if (type === 'file') {
-      return { ...entryOf(path, type), size, isExecutable: (mode & 0o100) !== 0, offset };
+      return { ...emptySourceEntry(path, type), size, isExecutable: (mode & 0o100) !== 0, offset };
     }
     if (size > 0 || (type === undefined && entry.type !== 'Link')) {
       this.#refuse(`has ${path} as a kind of entry that is not supported`);
     }
-    if (type !== undefined) return { ...entryOf(path, type), target: linkpath, offset };
+    if (type !== undefined) return { ...emptySourceEntry(path, type), target: linkpath, offset };
     const original = this.#byPath.get(this.#pathOf(linkpath));
     if (original !== undefined && original.type !== 'folder') return original;
     return this.#refuse(`has ${path} as a hard link to ${linkpath}, which is no file before it`);
@@ -146,8 +150,9 @@ class Members {
     const limit =
       this.#nameBytes > treeLimits.manifestBytes
         ? `${formatBytes(treeLimits.manifestBytes)} of names`
-        : exceededLimit(this.#entries, this.#bytes);
-    if (limit !== null) throw new SourceError(`${this.#label} has more than ${limit}: divide it`);
+        : exceededTreeLimit(this.#entries, this.#bytes);
+    if (limit !== null)
+      throw new FileSourceError(`${this.#label} has more than ${limit}: divide it`);
   }
 
   #pathOf(name: string): string {
@@ -162,7 +167,7 @@ class Members {
   }
 
   #refuse(problem: string): never {
-    throw unfitArchive(this.#label, problem);
+    throw unsupportedArchiveError(this.#label, problem);
   }
 }
 

@@ -1,29 +1,44 @@
-import { closeSync, constants, lstatSync, openSync, readdirSync, readlinkSync } from 'node:fs';
-import { readSync, realpathSync, statSync } from 'node:fs';
+import {
+  closeSync,
+  constants,
+  lstatSync,
+  openSync,
+  readdirSync,
+  readlinkSync,
+  readSync,
+  realpathSync,
+  statSync,
+} from 'node:fs';
 import type { Dirent, Stats } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { fileProblem } from '../args/file-problem.ts';
-import { readLimited } from '../args/read-file.ts';
-import { isIn, repositoryOf } from '../directory/disk-tree.ts';
-import { startsLikeProgram } from './content-checks.ts';
-import { entryOf, isUtf8, maxRulesBytes, pieceBytes, rulesName } from './listing.ts';
-import type { Listed, Listing, Origin } from './listing.ts';
-import { MissingSourceError, SourceError } from './local-tree.ts';
+import { describeFsError } from '../args/file-problem.ts';
+import { readFileWithLimit } from '../args/read-file.ts';
+import { findRepositoryRoot, isUnderRoot } from '../directory/disk-tree.ts';
+import { looksExecutable } from './content-checks.ts';
+import {
+  emptySourceEntry,
+  ignoreFileName,
+  isUtf8Name,
+  maxIgnoreFileBytes,
+  readChunkBytes,
+} from './listing.ts';
+import type { FileSourceEntry, FileSourceListing, FileSourceLocator } from './listing.ts';
+import { MissingSourceError, FileSourceError } from './local-tree.ts';
 
-/** @param isConfined - the sources of a file in a git repository have to lie inside it */
-export function diskOrigin(isConfined: boolean): Origin {
+/** Finds sources on disk. With `isConfined`, they must be inside the unit file's repository. */
+export function diskSourceLocator(isConfined: boolean): FileSourceLocator {
   return {
     folderOf: (file) => dirname(realpathSync.native(file)),
     find: (folder, source) => {
       const named = resolve(folder, source);
       const path = realPathOf(named, source);
-      const repository = isConfined ? repositoryOf(folder) : null;
-      if (repository !== null && !isIn(repository, path)) {
-        throw new SourceError(
+      const repository = isConfined ? findRepositoryRoot(folder) : null;
+      if (repository !== null && !isUnderRoot(repository, path)) {
+        throw new FileSourceError(
           `${source} is outside of the git repository ${repository}: move it inside, or name a URL`,
         );
       }
-      return { path, listing: diskListing(path, named) };
+      return { path, listing: listDiskSource(path, named) };
     },
   };
 }
@@ -32,9 +47,9 @@ function realPathOf(path: string, source: string): string {
   try {
     return realpathSync.native(path);
   } catch (cause) {
-    const { code, text } = fileProblem(cause);
+    const { code, text } = describeFsError(cause);
     if (code !== 'ENOENT' && code !== 'ENOTDIR') {
-      throw new SourceError(`${source} cannot be read (${text}): make it readable`);
+      throw new FileSourceError(`${source} cannot be read (${text}): make it readable`);
     }
     throw new MissingSourceError(
       `${source} does not exist (${path}): create it, or correct the path, which begins at the file with this line`,
@@ -43,23 +58,24 @@ function realPathOf(path: string, source: string): string {
 }
 
 /**
- * All calls are synchronous, because a promise for each file would cost more than reading it.
- * @param top - is no link
- * @param named - the path that led to it
+ * Lists a source on disk. All calls are synchronous, because a promise per file would cost more
+ * than reading it.
+ * @param top - the resolved path of the source
+ * @param named - the path as the unit file gives it, which may be a link
  */
-export function diskListing(top: string, named = top): Listing {
+export function listDiskSource(top: string, named = top): FileSourceListing {
   const isFolder = statSync(top).isDirectory();
   const full = (path: string): string => (path === '' ? top : `${top}/${path}`);
   return {
     kind: 'disk',
     fileName: isFolder ? null : basename(named),
     rules: () => {
-      const file = join(isFolder ? top : dirname(named), rulesName);
+      const file = join(isFolder ? top : dirname(named), ignoreFileName);
       const stats = lstatSync(file, { throwIfNoEntry: false });
       if (stats === undefined) return null;
-      // git does not follow a link in this place either.
+      // The ignore file must not be a link, just as git does not follow a linked .gitignore.
       if (!stats.isFile()) throw new Error('it is not a regular file');
-      return readLimited(file, maxRulesBytes);
+      return readFileWithLimit(file, maxIgnoreFileBytes);
     },
     *list(isLeftOut) {
       const waiting = [''];
@@ -76,41 +92,45 @@ export function diskListing(top: string, named = top): Listing {
   };
 }
 
-function inspect(path: string, full: string): { entry: Listed; children: readonly Dirent[] } {
-  // No call would find it under this name. The reader of the listing refuses it.
-  if (!isUtf8(path)) return { entry: entryOf(path, 'file'), children: [] };
+function inspect(
+  path: string,
+  full: string,
+): { entry: FileSourceEntry; children: readonly Dirent[] } {
+  // A name that is not UTF-8 cannot be passed back to the OS. `readTree` rejects it later.
+  if (!isUtf8Name(path)) return { entry: emptySourceEntry(path, 'file'), children: [] };
   try {
     const stats = lstatSync(full);
     const children = stats.isDirectory() ? readdirSync(full, { withFileTypes: true }) : [];
     return { entry: describe(path, full, stats), children };
   } catch (cause) {
-    const entry = { ...entryOf(path, 'unreadable'), problem: fileProblem(cause).text };
+    const entry = { ...emptySourceEntry(path, 'unreadable'), problem: describeFsError(cause).text };
     return { entry, children: [] };
   }
 }
 
-function describe(path: string, full: string, stats: Stats): Listed {
+function describe(path: string, full: string, stats: Stats): FileSourceEntry {
   if (stats.isFile()) {
-    // As in git, the owner's bit counts. On Windows, Node never reports it.
+    // As in git, the owner's executable bit counts. Windows has none, so check the content there.
     const isExecutable =
       process.platform === 'win32'
-        ? startsLikeProgram(piecesOf(full, stats.size, Buffer.alloc(4)))
+        ? looksExecutable(piecesOf(full, stats.size, Buffer.alloc(4)))
         : (stats.mode & 0o100) !== 0;
     return { path, type: 'file', size: stats.size, isExecutable, target: '', stamp: stats.ctimeMs };
   }
-  if (stats.isDirectory()) return entryOf(path, 'folder');
-  if (stats.isSymbolicLink()) return { ...entryOf(path, 'link'), target: readlinkSync(full) };
-  if (stats.isSocket()) return entryOf(path, 'socket');
-  return entryOf(path, stats.isFIFO() ? 'named pipe' : 'device');
+  if (stats.isDirectory()) return emptySourceEntry(path, 'folder');
+  if (stats.isSymbolicLink())
+    return { ...emptySourceEntry(path, 'link'), target: readlinkSync(full) };
+  if (stats.isSocket()) return emptySourceEntry(path, 'socket');
+  return emptySourceEntry(path, stats.isFIFO() ? 'named pipe' : 'device');
 }
 
-/** Yields at most one byte more than `size`, which shows that the file has grown. */
+/** Reads a file in chunks. It reads up to one byte beyond `size`, to reveal that it has grown. */
 function* piecesOf(file: string, size: number, shared?: Buffer): Generator<Uint8Array> {
-  // A link or a named pipe may have taken the place of the file.
+  // The flags guard against the file having been replaced by a link or a named pipe.
   const fd = openSync(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   try {
     for (let left = size + 1; left > 0;) {
-      const wanted = Math.min(left, shared?.length ?? pieceBytes);
+      const wanted = Math.min(left, shared?.length ?? readChunkBytes);
       const buffer = shared ?? Buffer.allocUnsafe(wanted);
       const count = readSync(fd, buffer, 0, wanted, null);
       if (count === 0) return;

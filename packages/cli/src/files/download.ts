@@ -3,21 +3,21 @@ import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { formatBytes } from '@muster/core';
 import { treeLimits } from '@muster/core/files';
-import { startsLikeProgram } from './content-checks.ts';
-import { entryOf } from './listing.ts';
-import type { Listing } from './listing.ts';
-import { SourceError } from './local-tree.ts';
-import type { Progress } from './progress.ts';
-import type { Spool } from './spool.ts';
+import { looksExecutable } from './content-checks.ts';
+import { emptySourceEntry } from './listing.ts';
+import type { FileSourceListing } from './listing.ts';
+import { FileSourceError } from './local-tree.ts';
+import type { SpoolFile } from './spool.ts';
+import type { TransferProgress } from './transfer-progress.ts';
 
 interface DownloadOptions {
   readonly label: string;
-  readonly spool: Spool;
-  readonly progress: Progress;
+  readonly spool: SpoolFile;
+  readonly progress: TransferProgress;
   readonly signal: AbortSignal | undefined;
 }
 
-export interface Download {
+interface Download {
   readonly sha256: string;
   readonly size: number;
   readonly read: (buffer?: Buffer) => Iterable<Uint8Array>;
@@ -26,14 +26,14 @@ export interface Download {
 const curlOptions = [
   ['--proto', '=https', '--proto-redir', '=https', '--location', '--globoff', '--netrc-optional'],
   ['--fail', '--silent', '--show-error'],
-  // These overrule ~/.curlrc, which could add to the content or send it to a file.
+  // These options override ~/.curlrc, which could add to the output or redirect it to a file.
   ['--output', '-', '--write-out', '%{stderr}%{http_code}'],
-  // A server that stalls must not hold up a command for ever.
+  // Time out on a stalled server instead of hanging forever.
   ['--connect-timeout', '30', '--speed-limit', '1', '--speed-time', '60'],
 ].flat();
 const maxAttempts = 3;
 
-/** Runs curl, which knows the user's proxies, CAs and logins. @throws {SourceError} */
+/** Downloads with curl, which honours the user's proxies, CAs and logins. @throws {SourceError} */
 export async function download(
   url: string,
   options: DownloadOptions,
@@ -55,7 +55,9 @@ export async function download(
   try {
     for await (const piece of child.stdout as AsyncIterable<Buffer>) {
       if (spool.size - offset + piece.length > treeLimits.bytes) {
-        throw new SourceError(`${label} has more than ${formatBytes(treeLimits.bytes)}: divide it`);
+        throw new FileSourceError(
+          `${label} has more than ${formatBytes(treeLimits.bytes)}: divide it`,
+        );
       }
       hash.update(piece);
       spool.append(piece);
@@ -68,12 +70,12 @@ export async function download(
   }
   const end = await ended;
   signal?.throwIfAborted();
-  // With 22, curl has written nothing. Its own retries would also repeat a part of the content.
+  // Retry on HTTP 5xx (status 22, no output yet). curl's --retry could duplicate partial output.
   if (end === 22 && /^5\d\d$/m.test(errors) && attempt < maxAttempts) {
     await sleep(attempt * 1_000, undefined, { signal });
     return download(url, options, attempt + 1);
   }
-  if (end !== 0) throw new SourceError(`cannot download ${label}: ${reasonOf(end, errors)}`);
+  if (end !== 0) throw new FileSourceError(`cannot download ${label}: ${reasonOf(end, errors)}`);
   const size = spool.size - offset;
   return { sha256: hash.digest('hex'), size, read: (buffer) => spool.read(offset, size, buffer) };
 }
@@ -82,19 +84,19 @@ function reasonOf(end: Error | number | null, errors: string): string {
   if (typeof end === 'object' && end !== null) {
     return `curl cannot be run (${end.message}); install it`;
   }
-  // This is curl's status for a protocol that it may not use.
+  // curl exits with 1 for a disallowed protocol, which here means a redirect away from https.
   if (end === 1) return 'it redirects to a URL without https; name another one';
   const reason = /^curl: \(\d+\) (.+?)\.?$/m.exec(errors)?.[1] ?? 'curl was ended';
   return `${reason}; check the URL (curl takes logins from ~/.netrc, and CAs from CURL_CA_BUNDLE)`;
 }
 
-export function downloadListing({ size, read }: Download): Listing {
-  const isExecutable = startsLikeProgram(read(Buffer.alloc(4)));
+export function listDownloadedFile({ size, read }: Download): FileSourceListing {
+  const isExecutable = looksExecutable(read(Buffer.alloc(4)));
   return {
     kind: 'download',
     fileName: 'download',
     rules: () => null,
-    list: () => [{ ...entryOf('', 'file'), size, isExecutable }],
+    list: () => [{ ...emptySourceEntry('', 'file'), size, isExecutable }],
     open: async () => (_, buffer) => read(buffer),
   };
 }

@@ -1,65 +1,67 @@
 import { createHash } from 'node:crypto';
 import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import { nullFor } from '@muster/client';
+import { nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { templateOf } from '@muster/core';
 import { downloadKey, makeManifest, selectFiles } from '@muster/core/files';
 import type { Digest, FileEntry, FileSource } from '@muster/core/files';
 import type { TreesBody } from '@muster/protocol';
 import type { Terminal } from '../output/terminal.ts';
-import { diskOrigin } from './disk-listing.ts';
-import { download, downloadListing } from './download.ts';
-import { isOfFinder } from './ignore-rules.ts';
-import { entryOf } from './listing.ts';
-import type { Listing, Origin } from './listing.ts';
-import { changedText, SourceError } from './local-tree.ts';
+import type { TarListingOptions } from './archive-listing.ts';
+import { diskSourceLocator } from './disk-listing.ts';
+import { download, listDownloadedFile } from './download.ts';
+import { isFinderMetadata } from './ignore-rules.ts';
+import { emptySourceEntry } from './listing.ts';
+import type { FileSourceListing, FileSourceLocator } from './listing.ts';
+import { changedWhileReadMessage, FileSourceError } from './local-tree.ts';
 import type { LocalTree } from './local-tree.ts';
-import { Progress } from './progress.ts';
+import type { ByteChunks } from './parse-archive.ts';
 import { readTree } from './read-tree.ts';
-import { nullIfForbidden } from './send-trees.ts';
-import { Spool } from './spool.ts';
+import { SpoolFile } from './spool.ts';
+import { TransferProgress } from './transfer-progress.ts';
+import { nullIfForbidden } from './upload-trees.ts';
 
-export interface SourceOptions {
+export interface FileSourceOptions {
   readonly terminal: Terminal;
-  /** null: no cluster is asked, and nothing is downloaded. */
+  /** Null in offline mode, where no cluster is contacted and nothing is downloaded. */
   readonly connect: (() => ApiClient) | null;
-  /** The sources belong to a project, so they have to lie inside its git repository. */
+  /** If true, the sources belong to a project and must be inside its git repository. */
   readonly isProject: boolean;
-  /** The default is the disk. */
-  readonly origin?: Origin;
+  /** Where to look for sources. The default is the local disk. */
+  readonly origin?: FileSourceLocator;
   readonly signal?: AbortSignal;
   /**
-   * Whether all units count as stored with these very texts, without `[X-Files]`, or none does.
-   * Absent: the cluster is asked for each.
+   * Overrides for all units whether the cluster already stores the same text without `[X-Files]`.
+   * If absent, the cluster is asked for each unit.
    */
   readonly isUnchanged?: boolean;
 }
 
-/** A tree, and what the user should know about it. */
+/** A tree, with the warnings that came up while it was read. */
 interface ReadSource {
   readonly tree: LocalTree;
   readonly warnings: readonly string[];
 }
 
-/** Reads the sources of one command, one after the other, and each of them once. */
-export class SourceReader {
-  readonly origin: Origin;
-  readonly #options: SourceOptions;
-  readonly #progress: Progress;
-  readonly #spool = new Spool();
+/** Reads the sources of one command sequentially, and caches each result. */
+export class FileSourceReader {
+  readonly origin: FileSourceLocator;
+  readonly #options: FileSourceOptions;
+  readonly #progress: TransferProgress;
+  readonly #spool = new SpoolFile();
   readonly #read = new Map<string, Promise<ReadSource>>();
   #stored: Promise<TreesBody | null> | undefined;
 
-  constructor(options: SourceOptions) {
+  constructor(options: FileSourceOptions) {
     this.#options = options;
-    this.origin = options.origin ?? diskOrigin(options.isProject);
-    this.#progress = new Progress(options.terminal, options.signal);
+    this.origin = options.origin ?? diskSourceLocator(options.isProject);
+    this.#progress = new TransferProgress(options.terminal, options.signal);
   }
 
   /**
-   * Downloads a URL, unless the cluster has what it gives.
-   * @param key - under which the cluster may have the tree that is made of it
+   * Downloads a URL, unless the cluster already has the resulting tree.
+   * @param key - the cache key under which the cluster may have that tree
    * @returns null if there is no cluster
    * @throws {SourceError}
    */
@@ -77,13 +79,10 @@ export class SourceReader {
     return { tree: { ...tree, downloads: [key] }, warnings };
   }
 
-  /**
-   * @param folder - where a relative path begins
-   * @throws {SourceError}
-   */
+  /** @param folder - the base directory for a relative path @throws {SourceError} */
   async readPath(source: FileSource, folder: string): Promise<ReadSource> {
     const { path, listing } = this.origin.find(folder, source.source);
-    // An older musterd is refused before anything large is read.
+    // This throws if musterd is too old for files, before anything large is read.
     await this.storedTrees();
     const key = JSON.stringify([path, source.sha256, source.unpack]);
     return this.#once(key, async (warn) => ({
@@ -92,41 +91,41 @@ export class SourceReader {
     }));
   }
 
-  /** Returns an empty file, which stands for an optional one that is missing. */
+  /** Returns a tree of one empty file, which replaces a missing optional file. */
   emptyFile(label: string): Promise<LocalTree> {
-    const listing: Listing = {
+    const listing: FileSourceListing = {
       kind: 'commit',
       fileName: 'empty',
       rules: () => null,
-      list: () => [entryOf('', 'file')],
+      list: () => [emptySourceEntry('', 'file')],
       open: async () => () => [],
     };
     return readTree(listing, { label, progress: this.#progress, warn: () => {} });
   }
 
-  /** Returns a tree that a machine has, and else null. That of a kept unit may have no record. */
+  /** Fetches a tree from the cluster, even an unrecorded one of a kept unit. Null if not found. */
   async storedTree(digest: Digest, label: string): Promise<LocalTree | null> {
     const { connect, signal } = this.#options;
     if (connect === null) return null;
-    // An older musterd is refused here, with a sentence that says so.
+    // This throws a clear error if musterd is too old for files.
     await this.storedTrees();
     const client = connect();
     const manifest = await client
       .treeManifest(digest, signal)
-      .catch(nullFor('not-found'))
+      .catch(nullOnErrorCode('not-found'))
       .catch(nullIfForbidden);
     if (manifest === null) return null;
     const read = ({ path }: FileEntry): AsyncIterable<Uint8Array> => {
       const selection = selectFiles(manifest, (each) => each.path === path);
-      // An error destroys the gzip stream, and so reaches its reader.
+      // The callback can ignore errors, because they destroy the stream and reach its reader.
       return pipeline(client.readTree(digest, selection, signal), createGunzip(), () => undefined);
     };
     return { manifest, label, read };
   }
 
   /**
-   * Earlier versions also sent the files of macOS's Finder. If nothing else differs, a unit keeps its
-   * stored tree, so that an upgrade of musterctl restarts no service and repeats no job.
+   * Keeps a unit's stored tree if the new one differs only in macOS Finder metadata, which earlier
+   * versions uploaded. That way, upgrading musterctl restarts no service and repeats no job.
    */
   async unlessOnlyFinderDiffers(tree: LocalTree, unit: string, place: string): Promise<LocalTree> {
     const isUsed = ({ usedBy }: TreesBody['trees'][number]): boolean =>
@@ -137,14 +136,14 @@ export class SourceReader {
     for (const candidate of used.filter((each) => each.files > files)) {
       const stored = await this.storedTree(candidate.digest, tree.label).catch(() => null);
       const kept = stored?.manifest.entries.filter(
-        (e) => e.type === 'folder' || !isOfFinder(e.path),
+        (e) => e.type === 'folder' || !isFinderMetadata(e.path),
       );
       if (stored && kept && makeManifest(kept).digest === digest) return { ...tree, ...stored };
     }
     return tree;
   }
 
-  /** Returns none to a reader, who then downloads each URL. @throws {ApiError} `older-version` */
+  /** Lists the cluster's trees. Empty for the `reader` role. @throws {ApiError} `older-version` */
   async storedTrees(): Promise<TreesBody['trees']> {
     const { connect } = this.#options;
     if (connect === null) return [];
@@ -163,11 +162,17 @@ export class SourceReader {
     return result;
   }
 
-  async #readListing(source: FileSource, listing: Listing, warn: Warn): Promise<LocalTree> {
+  async #readListing(
+    source: FileSource,
+    listing: FileSourceListing,
+    warn: Warn,
+  ): Promise<LocalTree> {
     const { source: label, sha256, unpack } = source;
     if (listing.fileName === null && (sha256 !== null || unpack !== null)) {
       const option = unpack === null ? 'sha256=' : 'unpack';
-      throw new SourceError(`${label} is a folder, and ${option} is for a file: leave that out`);
+      throw new FileSourceError(
+        `${label} is a folder, and ${option} is for a file: leave that out`,
+      );
     }
     const options = { label, warn, progress: this.#progress };
     const tree = await readTree(listing, options);
@@ -183,7 +188,8 @@ export class SourceReader {
       }
     })();
     const unpacked = await this.#unpack(pieces, { kind: 'archive', label, folder: unpack });
-    if (hash.digest('hex') !== top.sha256) throw new SourceError(changedText(label, ''));
+    if (hash.digest('hex') !== top.sha256)
+      throw new FileSourceError(changedWhileReadMessage(label, ''));
     return readTree(unpacked, options);
   }
 
@@ -194,21 +200,17 @@ export class SourceReader {
     assertChecksum(source, file.sha256);
     const listing =
       source.unpack === null
-        ? downloadListing(file)
+        ? listDownloadedFile(file)
         : await this.#unpack(file.read(), { kind: 'download', label, folder: source.unpack });
     return readTree(listing, { label, warn, progress });
   }
 
   async #unpack(
-    pieces: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
-    what: {
-      readonly kind: 'archive' | 'download';
-      readonly label: string;
-      readonly folder: string;
-    },
-  ): Promise<Listing> {
-    const { archiveListing } = await import('./archive-listing.ts');
-    return archiveListing(pieces, { ...what, spool: this.#spool, progress: this.#progress });
+    pieces: ByteChunks,
+    what: Pick<TarListingOptions, 'kind' | 'label' | 'folder'>,
+  ): Promise<FileSourceListing> {
+    const { listTarArchive } = await import('./archive-listing.ts');
+    return listTarArchive(pieces, { ...what, spool: this.#spool, progress: this.#progress });
   }
 }
 
@@ -224,7 +226,7 @@ function labelOf({ source, isUrl }: FileSource): string {
 
 function assertChecksum(source: FileSource, actual: string): void {
   if (source.sha256 === null || source.sha256 === actual) return;
-  throw new SourceError(
+  throw new FileSourceError(
     `${labelOf(source)} has the checksum ${actual}, not the one after sha256=: change that only if you trust the new content`,
   );
 }

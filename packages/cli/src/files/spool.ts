@@ -2,16 +2,16 @@ import { randomUUID } from 'node:crypto';
 import { accessSync, constants, openSync, readSync, unlinkSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileProblem } from '../args/file-problem.ts';
-import { pieceBytes } from './listing.ts';
-import { SourceError } from './local-tree.ts';
+import { describeFsError } from '../args/file-problem.ts';
+import { readChunkBytes } from './listing.ts';
+import { FileSourceError } from './local-tree.ts';
 
 /**
- * Keeps downloads and the contents of archives and commits, one after the other, in a temporary
- * file. That file has no name, so it is gone when the program ends, however it ends.
+ * An append-only temporary file for downloads and for the contents of archives and commits. It is
+ * unlinked at once, so it disappears however the program ends.
  */
-export class Spool {
-  /** Where the next bytes go. */
+export class SpoolFile {
+  /** The number of bytes written, which is also the offset of the next append. */
   size = 0;
   #fd: number | undefined;
 
@@ -23,16 +23,16 @@ export class Spool {
         at += writeSync(this.#fd, bytes, at, bytes.length - at, this.size + at);
       this.size += bytes.length;
     } catch (cause) {
-      throw new SourceError(
-        `cannot write a temporary file in ${folder()} (${fileProblem(cause).text}): set TMPDIR to a folder with room`,
+      throw new FileSourceError(
+        `cannot write a temporary file in ${folder()} (${describeFsError(cause).text}): set TMPDIR to a folder with room`,
       );
     }
   }
 
-  /** @param shared - as for `ReadPieces` */
+  /** Yields a range in chunks. If `shared` is given, that buffer is reused for each chunk. */
   *read(offset: number, size: number, shared?: Buffer): Generator<Uint8Array> {
     for (let at = 0; at < size && this.#fd !== undefined;) {
-      const wanted = Math.min(size - at, shared?.length ?? pieceBytes);
+      const wanted = Math.min(size - at, shared?.length ?? readChunkBytes);
       const buffer = shared ?? Buffer.allocUnsafe(wanted);
       const count = readSync(this.#fd, buffer, 0, wanted, offset + at);
       if (count === 0) return;
@@ -42,7 +42,7 @@ export class Spool {
   }
 }
 
-/** /tmp is often kept in memory. */
+/** Prefers /var/tmp unless TMPDIR is set, because /tmp is often kept in memory. */
 function folder(): string {
   try {
     accessSync('/var/tmp', constants.W_OK);

@@ -1,8 +1,8 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import type { Context } from '../connection/context.ts';
 import { NothingToDoError, UsageError } from '../args/errors.ts';
-import { readSwitch } from '../args/read-arguments.ts';
+import { parseBooleanOption } from '../args/normalize-arguments.ts';
+import type { CommandContext } from '../connection/context.ts';
 
 /**
  * The source that commander records for values of FLEETCTL_… variables. They override MUSTER_…
@@ -26,26 +26,21 @@ export function addFleetctlOptions(program: Command): void {
   add(program, '--etcd-key-prefix <prefix>', 'no effect');
   add(program, '--request-timeout <seconds>', 'no effect: use --timeout');
   add(program, '--experimental-api', 'no effect: the API is always used');
-  const ofVerbs: Readonly<Record<string, readonly (readonly [flags: string, why: string])[]>> = {
-    submit: [['--sign', 'no effect: units are not signed']],
-    load: [['--sign', 'no effect: units are not signed']],
-    start: [['--sign', 'no effect: units are not signed']],
-    status: [['--ssh-port <port>', 'no effect: ssh is not used']],
-    journal: [
-      ['--ssh-port <port>', 'no effect: ssh is not used'],
-      ['--sudo', 'no effect: musterd reads the journal'],
-    ],
-  };
-  for (const command of program.commands) {
-    for (const [flags, why] of ofVerbs[command.name()] ?? []) add(command, flags, why);
+  for (const verb of program.commands) {
+    const name = verb.name();
+    if (['submit', 'load', 'start'].includes(name))
+      add(verb, '--sign', 'no effect: units are not signed');
+    if (['status', 'journal'].includes(name))
+      add(verb, '--ssh-port <port>', 'no effect: ssh is not used');
+    if (name === 'journal') add(verb, '--sudo', 'no effect: musterd reads the journal');
   }
 }
 
-/** Scripts pass the output of another command to these verbs, and it may be empty. */
+/** The verbs that fleetctl allows without units, as scripts may pass them an empty list. */
 const fleetVerbs = ['submit', 'load', 'start', 'stop', 'unload', 'restart', 'destroy'];
 
-/** Lets these verbs succeed without arguments. They only print a message. */
-export function allowNoUnits(program: Command): void {
+/** Makes the verbs that change units succeed with a message if they get no arguments. */
+export function allowEmptyUnitArguments(program: Command): void {
   for (const verb of program.commands.filter((each) => fleetVerbs.includes(each.name()))) {
     for (const argument of verb.registeredArguments) argument.required = false;
     verb.hook('preAction', (_, { args }) => {
@@ -61,7 +56,7 @@ export function allowNoUnits(program: Command): void {
  */
 export function readFleetctlEnvironment(
   program: Command,
-  { environment, terminal }: Pick<Context, 'environment' | 'terminal'>,
+  { environment, terminal }: Pick<CommandContext, 'environment' | 'terminal'>,
 ): void {
   for (const option of program.options) {
     const name = option.long?.slice(2) ?? '';
@@ -79,6 +74,6 @@ export function readFleetctlEnvironment(
 }
 
 function readValue(option: Option, text: string): unknown {
-  if (option.isBoolean()) return readSwitch(option.long ?? option.flags, text);
+  if (option.isBoolean()) return parseBooleanOption(option.long ?? option.flags, text);
   return option.parseArg === undefined ? text : option.parseArg<unknown>(text, undefined);
 }

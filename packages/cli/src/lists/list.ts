@@ -1,20 +1,20 @@
-import type { Command } from 'commander';
 import { Option } from 'commander';
-import type { Context } from '../connection/context.ts';
-import { OperationError, UsageError } from '../args/errors.ts';
-import { printData } from '../output/print-data.ts';
+import type { Command } from 'commander';
+import { CommandFailedError, UsageError } from '../args/errors.ts';
 import type { ProgramName } from '../args/program-name.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { outputOption, printData } from '../output/print-data.ts';
 import { formatTabTable } from '../output/tab-table.ts';
-import { formatTable } from '../output/table.ts';
-import type { Cell } from '../output/table.ts';
+import { cellText, formatTable } from '../output/table.ts';
+import type { TableCell } from '../output/table.ts';
 
 type OutputFormat = 'table' | 'wide' | 'json' | 'yaml' | 'name';
 
 export interface ListOptions {
   readonly output: OutputFormat;
-  /** false: the table has no header. */
+  /** Whether the table has a header. */
   readonly legend: boolean;
-  /** true: ids and hashes are not shortened. */
+  /** Whether ids and hashes are shown in full. */
   readonly full?: boolean;
   /** The columns, separated by commas. If absent, the output format decides. */
   readonly fields?: string;
@@ -22,7 +22,7 @@ export interface ListOptions {
 
 /** The columns of a list. Their names are the possible values of --fields. */
 export interface Columns<T> {
-  readonly cells: Readonly<Record<string, (item: T) => Cell>>;
+  readonly cells: Readonly<Record<string, (item: T) => TableCell>>;
   readonly normal: readonly string[];
   readonly wide: readonly string[];
   readonly nameOf: (item: T) => string;
@@ -41,11 +41,7 @@ export class FieldsOption extends Option {
 /** Adds the options that all lists have. @param fields - the names of the columns */
 export function withListOptions(command: Command, fields: readonly string[]): Command {
   return command
-    .addOption(
-      new Option('-o, --output <format>', 'output format')
-        .choices(['table', 'wide', 'json', 'yaml', 'name'])
-        .default('table'),
-    )
+    .addOption(outputOption(['table', 'wide', 'json', 'yaml', 'name']))
     .addOption(new FieldsOption(fields))
     .option('-l, --full', 'do not shorten machine ids and hashes')
     .option('--no-legend', 'do not print the header');
@@ -67,7 +63,7 @@ export function chooseColumns<T>(
   const invalid = chosen.find((name) => !Object.hasOwn(columns.cells, name));
   if (invalid === undefined) return chosen;
   if (programName === 'fleetctl') {
-    throw new OperationError(
+    throw new CommandFailedError(
       options.fields === ''
         ? 'Must define output format'
         : `Invalid key in output format: ${JSON.stringify(invalid)}`,
@@ -77,34 +73,26 @@ export function chooseColumns<T>(
   throw new UsageError(`unknown field "${invalid}" in --fields; known are ${known}`);
 }
 
-/** @param items - printed unchanged as JSON or YAML */
+/** Prints a list in the chosen output format. For JSON and YAML, the items are not changed. */
 export async function printList<T>(
-  { terminal, programName }: Pick<Context, 'terminal' | 'programName'>,
+  { terminal, programName }: Pick<CommandContext, 'terminal' | 'programName'>,
   columns: Columns<T>,
   options: ListOptions,
   items: readonly T[],
 ): Promise<void> {
-  switch (options.output) {
-    case 'json':
-    case 'yaml':
-      return printData(terminal, options.output, items);
-    case 'name': {
-      const names = [...new Set(items.map(columns.nameOf))];
-      if (names.length > 0) terminal.print(names.join('\n'));
-      return;
-    }
-    case 'table':
-    case 'wide': {
-      const { header, rows } = tableLines({ terminal, programName }, columns, options, items);
-      const lines = [...header, ...rows];
-      if (lines.length > 0) terminal.print(lines.join('\n'));
-    }
-  }
+  const { output } = options;
+  if (output === 'json' || output === 'yaml') return printData(terminal, output, items);
+  const { header, rows } =
+    output === 'name'
+      ? { header: [], rows: new Set(items.map(columns.nameOf)) }
+      : tableLines({ terminal, programName }, columns, options, items);
+  const lines = [...header, ...rows];
+  if (lines.length > 0) terminal.print(lines.join('\n'));
 }
 
 /** Returns the lines of the table. The header has one line, or none. */
 export function tableLines<T>(
-  { terminal, programName }: Pick<Context, 'terminal' | 'programName'>,
+  { terminal, programName }: Pick<CommandContext, 'terminal' | 'programName'>,
   columns: Columns<T>,
   options: ListOptions,
   items: readonly T[],
@@ -117,12 +105,11 @@ export function tableLines<T>(
     : null;
   const lines =
     programName === 'fleetctl'
-      ? formatTabTable([...(header === null ? [] : [header]), ...rows.map(plainRow)])
+      ? formatTabTable([
+          ...(header === null ? [] : [header]),
+          ...rows.map((row) => row.map(cellText)),
+        ])
       : formatTable(header, rows, terminal.hasColour);
   const headerLines = header === null ? 0 : 1;
   return { header: lines.slice(0, headerLines), rows: lines.slice(headerLines) };
-}
-
-function plainRow(row: readonly Cell[]): string[] {
-  return row.map((cell) => (typeof cell === 'string' ? cell : cell.text));
 }

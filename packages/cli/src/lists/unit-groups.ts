@@ -1,28 +1,29 @@
-import { activityOf, parseUnitName, templateOf } from '@muster/core';
+import { processActivityOf, parseUnitName, templateOf } from '@muster/core';
 import type { StatesBody, UnitBody } from '@muster/protocol';
+import { pluralize } from '../output/plain-text.ts';
+import type { TableCell } from '../output/table.ts';
 import type { Columns } from './list.ts';
-import { isWell } from './unit-rows.ts';
-import type { Cell } from '../output/table.ts';
+import { isServingAndHealthy } from './unit-rows.ts';
 
 /**
  * All instances of a template, or a single unit that is not an instance. The numbers count units.
  * Each wanted unit counts as either `active`, `failed`, `pending` or `other`. Only a unit that
  * failed on one machine and waits for another counts twice.
  */
-export interface UnitGroup {
+export interface TemplateSummary {
   readonly group: string;
-  /** Units whose desired state is loaded or launched. */
+  /** The number of units whose desired state is loaded or launched. */
   readonly wanted: number;
-  /** Units that are active on all their machines, and pass their check if they have one. */
+  /** The number of units that are active on all their machines and pass any health check. */
   readonly active: number;
-  /** Units that have failed or are unhealthy on at least one machine. */
+  /** The number of units that have failed or are unhealthy on at least one machine. */
   readonly failed: number;
-  /** The part of `failed` that is unhealthy. Absent: none is. */
+  /** How many of the `failed` units are unhealthy. Absent if there are none. */
   readonly unhealthy?: number;
-  /** Units that are on no present machine. */
+  /** The number of units that are not on any present machine. */
   readonly pending: number;
   readonly other: number;
-  /** Units whose desired state is inactive. */
+  /** The number of units whose desired state is inactive. */
   readonly inactive: number;
   /** The ids of the machines with active units. */
   readonly machines: readonly string[];
@@ -43,18 +44,18 @@ interface Members {
 }
 
 /** Returns the name of the template for an instance, or else the name of the unit. */
-export function groupNameOf(unit: string): string {
+export function templateOrUnitName(unit: string): string {
   return templateOf(unit) ?? unit;
 }
 
 /** Returns all groups by name. Templates themselves are not counted. */
-export function groupsOf(
+export function groupUnitsByTemplate(
   units: readonly UnitBody[],
   { states, pending }: UnitStates,
-): ReadonlyMap<string, UnitGroup> {
+): ReadonlyMap<string, TemplateSummary> {
   const members = new Map<string, Members>();
   const membersOf = (unit: string): Members => {
-    const name = groupNameOf(unit);
+    const name = templateOrUnitName(unit);
     const known = members.get(name) ?? { units: [], states: [], pending: [] };
     members.set(name, known);
     return known;
@@ -69,20 +70,20 @@ export function groupsOf(
 }
 
 /** Returns a group without units. */
-export function emptyGroup(group: string): UnitGroup {
-  return summary(group, undefined);
+export function emptyTemplateSummary(group: string): TemplateSummary {
+  return summary(group);
 }
 
-function summary(group: string, members: Members | undefined): UnitGroup {
+function summary(group: string, members?: Members): TemplateSummary {
   const { units, states, pending } = members ?? { units: [], states: [], pending: [] };
   const wanted = new Set(
     units.filter(({ desiredState }) => desiredState !== 'inactive').map(({ name }) => name),
   );
   const own = states.filter(({ unit, isCurrent }) => isCurrent && wanted.has(unit));
   const sick = own.filter(({ check }) => check?.status === 'failing');
-  const broken = [...own.filter((state) => activityOf(state) === 'failed'), ...sick];
+  const broken = [...own.filter((state) => processActivityOf(state) === 'failed'), ...sick];
   const failed = namesOf(broken);
-  const down = namesOf(own.filter((state) => !isWell(state)));
+  const down = namesOf(own.filter((state) => !isServingAndHealthy(state)));
   const up = own.filter(({ unit }) => !down.has(unit));
   const active = namesOf(up).size;
   const waiting = pending.filter(({ unit }) => wanted.has(unit));
@@ -109,25 +110,15 @@ function namesOf(states: readonly { readonly unit: string }[]): Set<string> {
  * `web@.service: 3 of 5 instances are active, on 3 machines; 1 failed; 1 pending (no machine can
  * take it)`
  */
-export function templateLine(
+export function templateSummaryLine(
   template: string,
   units: readonly UnitBody[],
   unitStates: UnitStates,
 ): { readonly text: string; readonly areAllActive: boolean } {
-  const group = groupsOf(units, unitStates).get(template) ?? emptyGroup(template);
-  const {
-    wanted,
-    active,
-    failed,
-    pending,
-    other,
-    inactive,
-    machines,
-    failure,
-    unhealthy = 0,
-  } = group;
-  const count = machines.length;
-  const where = active === 0 ? '' : `, on ${count} ${count === 1 ? 'machine' : 'machines'}`;
+  const group =
+    groupUnitsByTemplate(units, unitStates).get(template) ?? emptyTemplateSummary(template);
+  const { wanted, active, failed, unhealthy = 0, pending, other, inactive, failure } = group;
+  const where = active === 0 ? '' : `, on ${pluralize(group.machines.length, 'machine')}`;
   const parts = [
     `${active} of ${wanted} instances are active${where}`,
     ...(failed === unhealthy ? [] : [`${failed - unhealthy} failed`]),
@@ -140,10 +131,10 @@ export function templateLine(
 }
 
 /** @param showsFailures - whether the default columns include `failure` */
-export function groupColumns(
+export function templateSummaryColumns(
   machineOf: (id: string) => string,
   showsFailures: boolean,
-): Columns<UnitGroup> {
+): Columns<TemplateSummary> {
   const counts = ['wanted', 'active', 'failed', 'pending', 'machines'];
   return {
     cells: {
@@ -164,6 +155,6 @@ export function groupColumns(
   };
 }
 
-function coloured(count: number, colour: 'green' | 'yellow' | 'red'): Cell {
+function coloured(count: number, colour: 'green' | 'yellow' | 'red'): TableCell {
   return count === 0 ? '0' : { text: String(count), colour };
 }

@@ -1,79 +1,132 @@
 import type { ApiClient } from '@muster/client';
 import type { StatesBody, UnitBody } from '@muster/protocol';
-import type { Context } from '../connection/context.ts';
-import { machineLabels } from '../output/machine-label.ts';
-import { machinesFor, statesOf } from './list-filters.ts';
-import type { FilterOptions, ListMachines } from './list-filters.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { machineLabeler } from '../output/machine-label.ts';
+import { filterByUnit } from '../units/select-units.ts';
+import { fetchMachinesForList, parseStateFilter } from './list-filters.ts';
+import type { FilterOptions, MachinesForList } from './list-filters.ts';
 import { chooseColumns } from './list.ts';
 import type { Columns, ListOptions } from './list.ts';
-import { emptyRow, unitColumns, unitRows, whyNotUp } from './unit-rows.ts';
+import {
+  emptyTemplateSummary,
+  groupUnitsByTemplate,
+  templateOrUnitName,
+  templateSummaryColumns,
+} from './unit-groups.ts';
+import type { TemplateSummary } from './unit-groups.ts';
+import { emptyUnitRow, failureColumnText, unitColumns, unitRows } from './unit-rows.ts';
 import type { UnitRow } from './unit-rows.ts';
+import type { ListWatchSpec } from './watch-list.ts';
 
 export interface UnitListOptions extends ListOptions, FilterOptions {
   readonly all?: boolean;
   readonly watch?: boolean;
 }
 
-/** The data that a list needs besides the states. */
-interface OtherBodies extends ListMachines {
-  /** null if the list does not need them. */
+/** The machines and units that a unit list needs in addition to the unit states. */
+interface MachinesAndUnits extends MachinesForList {
+  /** Null if the list does not need the units. */
   readonly units: readonly UnitBody[] | null;
 }
 
-/** A list of unit states with the arguments and options of one command line. */
-export interface ListOfStates<T> {
-  readonly others: (client: ApiClient) => Promise<OtherBodies>;
-  readonly select: (
-    states: StatesBody,
-    others: OtherBodies,
-  ) => { readonly columns: Columns<T>; readonly items: readonly T[] };
-  /** Identifies an item while its other fields change. */
-  readonly keyOf: (item: T) => string;
-  /** Returns the item that --watch shows once for an item that has disappeared. */
-  readonly goneOf: (item: T) => T;
+/** Fetches the machines and units that a unit list needs in addition to the unit states. */
+async function fetchMachinesAndUnits(
+  client: ApiClient,
+  options: FilterOptions,
+  showsMachines: boolean,
+  needsUnits: boolean,
+): Promise<MachinesAndUnits> {
+  const [machines, units] = await Promise.all([
+    fetchMachinesForList(client, showsMachines, options),
+    needsUnits ? client.units() : null,
+  ]);
+  return { ...machines, units };
 }
 
-export const unitFields = Object.keys(
-  unitColumns(() => '', { output: 'table', legend: true }).cells,
-);
+/** Defines how `list-units` fetches, filters and identifies its rows for one command line. */
+export interface UnitListSpec<T> extends Pick<ListWatchSpec<T>, 'keyOf' | 'goneOf'> {
+  readonly others: (client: ApiClient) => Promise<MachinesAndUnits>;
+  readonly select: (
+    states: StatesBody,
+    others: MachinesAndUnits,
+  ) => { readonly columns: Columns<T>; readonly items: readonly T[] };
+}
+
+export const unitColumnNames = Object.keys(unitColumns(() => '', {}).cells);
 
 /**
  * Lists units with one row for each machine that has the unit.
  * @param args - unit names and patterns; empty for all units
  * @throws {UsageError}
  */
-export function unitList(
-  { programName }: Context,
+export function unitListSpec(
+  { programName }: CommandContext,
   args: readonly string[],
   options: UnitListOptions,
-): ListOfStates<UnitRow> {
+): UnitListSpec<UnitRow> {
   const defaultColumns = unitColumns(() => '', options);
   const showsMachines = chooseColumns(defaultColumns, options, programName).includes('machine');
-  const wantedStates = statesOf(options);
-  // Programs that read the list rely on a machine in each row. They get pending units on request.
+  const wantedStates = parseStateFilter(options);
+  // Scripts expect a machine in each row, so data formats include pending units only on request.
   const isForPeople = options.output === 'table' || options.output === 'wide';
   const isAskedFor = options.all === true || wantedStates?.has('pending') === true;
   const showsPending = programName !== 'fleetctl' && (isForPeople || isAskedFor);
   return {
-    others: async (client) => {
-      const [machines, units] = await Promise.all([
-        machinesFor(client, showsMachines, options),
-        options.all === true ? client.units() : null,
-      ]);
-      return { ...machines, units };
-    },
+    others: (client) => fetchMachinesAndUnits(client, options, showsMachines, options.all === true),
     select: ({ states, pending }, { machines, chosenIds, units }) => {
       const items = unitRows(
         { states, units, pending: showsPending ? pending : [] },
         { args, machines: chosenIds, states: wantedStates },
       );
-      const machineOf = machineLabels(machines, options.full === true);
-      // With --watch the header is printed only once, so it has the column from the beginning.
-      const hasFailures = options.watch === true || items.some((row) => whyNotUp(row) !== null);
+      const machineOf = machineLabeler(machines, options.full === true);
+      // --watch prints the header only once, so it always includes the `failure` column.
+      const hasFailures =
+        options.watch === true || items.some((row) => failureColumnText(row) !== null);
       const showsFailures = hasFailures && programName !== 'fleetctl';
       return { columns: unitColumns(machineOf, options, showsFailures), items };
     },
     keyOf: ({ unit, machine }) => `${unit} ${machine}`,
-    goneOf: ({ unit, machine }) => ({ ...emptyRow(unit, machine), subState: 'gone' }),
+    goneOf: ({ unit, machine }) => ({ ...emptyUnitRow(unit, machine), subState: 'gone' }),
   };
+}
+
+export const templateColumnNames = Object.keys(templateSummaryColumns(() => '', false).cells);
+
+/**
+ * Lists each template with its instances in one row, and each other unit in a row of its own.
+ * Filters select the rows that have a matching unit. The counts of a row always include all its
+ * units.
+ * @throws {UsageError}
+ */
+export function templateListSpec(
+  { programName }: CommandContext,
+  args: readonly string[],
+  options: UnitListOptions,
+): UnitListSpec<TemplateSummary> {
+  const defaultColumns = templateSummaryColumns(() => '', false);
+  const showsMachines = chooseColumns(defaultColumns, options, programName).includes('places');
+  const wantedStates = parseStateFilter(options);
+  return {
+    others: (client) => fetchMachinesAndUnits(client, options, showsMachines, true),
+    select: (states, { machines, chosenIds, units }) => {
+      const filter = { args: [], machines: chosenIds, states: wantedStates };
+      const matching = unitRows({ ...states, units }, filter).map(({ unit }) => unit);
+      const chosen = chosenGroups(args, matching);
+      const items = [...groupUnitsByTemplate(units ?? [], states).values()].filter(({ group }) =>
+        chosen.has(group),
+      );
+      const machineOf = machineLabeler(machines, options.full === true);
+      const showsFailures = options.watch === true || items.some(({ failure }) => failure !== null);
+      return { columns: templateSummaryColumns(machineOf, showsFailures), items };
+    },
+    keyOf: ({ group }) => group,
+    goneOf: ({ group }) => emptyTemplateSummary(group),
+  };
+}
+
+/** Returns the template groups that the arguments select, by template name or instance name. */
+function chosenGroups(args: readonly string[], units: readonly string[]): ReadonlySet<string> {
+  const names = new Set(units.flatMap((unit) => [unit, templateOrUnitName(unit)]));
+  if (args.length === 0) return names;
+  return new Set(filterByUnit(args, [...names], (name) => name).map(templateOrUnitName));
 }

@@ -1,10 +1,10 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { Context } from '../connection/context.ts';
+import { realTimer } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
-import { isUnavailable } from '../connection/is-unavailable.ts';
+import { isUnavailableError } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { untilInterrupted } from '../progress/until-interrupted.ts';
 import { tableLines } from './list.ts';
 import type { Columns, ListOptions } from './list.ts';
-import { untilInterrupted } from '../progress/until-interrupted.ts';
 
 /** The contents of the list at one revision. */
 interface ListSnapshot<T> {
@@ -12,19 +12,19 @@ interface ListSnapshot<T> {
   readonly items: readonly T[];
   readonly columns: Columns<T>;
   /**
-   * The time since which etcd has not answered, in ms since the epoch; null if it answers. The
-   * items are from that time.
+   * When etcd stopped responding, in ms since the epoch, or null if it responds. The items are from
+   * that time.
    */
   readonly silentSince: number | null;
 }
 
-export interface WatchPlan<T> {
+export interface ListWatchSpec<T> {
   readonly options: ListOptions;
-  /** Resolves when there may be a newer revision, or after a timeout. */
+  /** Long-polls the list. Resolves when there may be a newer revision, or after a timeout. */
   readonly read: (newerThan: number, signal: AbortSignal) => Promise<ListSnapshot<T>>;
   /** Identifies an item while its other fields change. */
   readonly keyOf: (item: T) => string;
-  /** Returns the item that is shown once for an item that has disappeared. */
+  /** Returns the placeholder row that --watch prints once when an item has disappeared. */
   readonly goneOf: (item: T) => T;
 }
 
@@ -38,7 +38,7 @@ const minIntervalMs = 1000;
  * @throws {UsageError} for an output format that cannot show changes
  * @throws the error of the first request, if that fails
  */
-export async function watchList<T>(context: Context, plan: WatchPlan<T>): Promise<void> {
+export async function watchList<T>(context: CommandContext, plan: ListWatchSpec<T>): Promise<void> {
   const view = openView(context, plan);
   try {
     await untilInterrupted((signal) => follow(plan, view, signal));
@@ -47,17 +47,21 @@ export async function watchList<T>(context: Context, plan: WatchPlan<T>): Promis
   }
 }
 
-async function follow<T>(plan: WatchPlan<T>, view: View<T>, signal: AbortSignal): Promise<void> {
+async function follow<T>(
+  plan: ListWatchSpec<T>,
+  view: View<T>,
+  signal: AbortSignal,
+): Promise<void> {
   let revision: number | null = null;
-  /** The service that the last message reported as silent; null if all answer. */
+  /** The service that was last reported as unresponsive, or null if both respond. */
   let silentService: 'musterd' | 'etcd' | null = null;
   while (!signal.aborted) {
-    const pause = sleep(minIntervalMs, undefined, { signal }).catch(() => {});
+    const pause = realTimer.sleep(minIntervalMs, signal);
     try {
       const snapshot = await plan.read(revision ?? 0, signal);
       const isStale = snapshot.silentSince !== null;
       if (silentService !== null && !isStale) view.showMessage(`${silentService} answers again`);
-      // On a terminal, drawing the same list again would erase the message.
+      // Skip redrawing an unchanged stale list, because that would erase the outage message.
       if (!isStale || silentService !== 'etcd' || snapshot.revision !== revision) {
         view.show(snapshot);
         if (isStale) view.showMessage('etcd does not answer: this is what was known last');
@@ -66,7 +70,7 @@ async function follow<T>(plan: WatchPlan<T>, view: View<T>, signal: AbortSignal)
       ({ revision } = snapshot);
     } catch (error) {
       if (signal.aborted) return;
-      if (revision === null || !isUnavailable(error)) throw error;
+      if (revision === null || !isUnavailableError(error)) throw error;
       if (silentService === null) view.showMessage(`${error.message}; trying again`);
       silentService ??= 'musterd';
     }
@@ -80,7 +84,7 @@ interface View<T> {
   close(): void;
 }
 
-function openView<T>(context: Context, plan: WatchPlan<T>): View<T> {
+function openView<T>(context: CommandContext, plan: ListWatchSpec<T>): View<T> {
   const { output } = plan.options;
   if (output === 'json') {
     return changesView(context, plan, (items) => ({
@@ -114,8 +118,8 @@ type Format<T> = (items: readonly T[], columns: Columns<T>) => ReturnType<typeof
  * as `goneOf` returns it.
  */
 function changesView<T>(
-  { terminal }: Context,
-  { keyOf, goneOf, options }: WatchPlan<T>,
+  { terminal }: CommandContext,
+  { keyOf, goneOf, options }: ListWatchSpec<T>,
   format: Format<T>,
 ): View<T> {
   let before: ReadonlyMap<string, { readonly item: T; readonly text: string }> | null = null;
@@ -129,7 +133,7 @@ function changesView<T>(
       const after = new Map<string, { item: T; text: string }>();
       for (const [i, item] of all.entries()) {
         const row = rows[i] ?? '';
-        // The columns of a table may have become wider.
+        // Normalize spacing before comparing rows, because the columns may have become wider.
         const text = options.output === 'json' ? row : row.replace(/\s+/g, ' ');
         const isGoneJson = i >= items.length && options.output === 'json';
         if (isGoneJson || before?.get(keyOf(item))?.text !== text) terminal.print(row);

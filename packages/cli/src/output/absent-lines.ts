@@ -1,10 +1,11 @@
 import type { AbsentMachineBody, BrakeBody, UnitBody } from '@muster/protocol';
+import { pluralize } from './plain-text.ts';
 
 /** The maximum number of units that are listed for a machine. */
 const maxListedUnits = 10;
 
 /** The text output of `musterctl brake`. */
-export function brakeLines(brake: BrakeBody, absent: readonly AbsentMachineBody[]): string[] {
+export function brakeStatusLines(brake: BrakeBody, absent: readonly AbsentMachineBody[]): string[] {
   const since = brake.since === null ? '' : ` since ${new Date(brake.since).toISOString()}`;
   const reason = brake.reason === null ? '' : `, ${brake.reason}`;
   const head = brake.isOn
@@ -14,8 +15,11 @@ export function brakeLines(brake: BrakeBody, absent: readonly AbsentMachineBody[
 }
 
 /** The part of `musterctl status` about absent machines, and whether failover is stopped. */
-export function absentLines(brake: BrakeBody, absent: readonly AbsentMachineBody[]): string[] {
-  const [head = '', ...rest] = brakeLines(brake, absent);
+export function absentMachineLines(
+  brake: BrakeBody,
+  absent: readonly AbsentMachineBody[],
+): string[] {
+  const [head = '', ...rest] = brakeStatusLines(brake, absent);
   if (brake.isOn) return [`  ${head}`, ...rest.map((line) => `  ${line}`)];
   if (absent.length === 0) return [];
   return ['  Machines that are absent:', ...rest.map((line) => `  ${line}`)];
@@ -36,17 +40,14 @@ function absentLine({ id, units, isHeldBack, loss }: AbsentMachineBody): string 
   ].join(', ');
 }
 
-function lossText({
-  isForgotten,
-  hasShutDown,
-  origin,
-}: NonNullable<AbsentMachineBody['loss']>): string {
+function lossText(loss: NonNullable<AbsentMachineBody['loss']>): string {
+  const { isForgotten, hasShutDown, origin } = loss;
   if (isForgotten) return `is to be forgotten by ${origin.by}`;
   return hasShutDown === true ? 'shut down' : `accepted as lost by ${origin.by}`;
 }
 
-/** Lists the units of a machine that an operator is about to give up. */
-export function lossLines(
+/** Lists the units of an absent machine that the operator is about to declare lost. */
+export function lostMachineUnitLines(
   id: string,
   units: readonly Pick<UnitBody, 'name' | 'isGlobal' | 'home'>[],
 ): string[] {
@@ -62,6 +63,5 @@ export function lossLines(
 }
 
 function countOf(units: number): string {
-  if (units === 0) return 'no units';
-  return units === 1 ? '1 unit' : `${units} units`;
+  return units === 0 ? 'no units' : pluralize(units, 'unit');
 }

@@ -1,14 +1,14 @@
 import { firstFewSentences } from '@muster/core';
-import { votesPhrase } from '@muster/core/recovery';
-import type { Votes } from '@muster/core/recovery';
+import { describeQuorum } from '@muster/core/recovery';
+import type { QuorumStatus } from '@muster/core/recovery';
 import type { ClusterBody } from '@muster/protocol';
-import { absentLines } from './absent-lines.ts';
-import { rebalanceLines } from './rebalance-lines.ts';
-import { printable } from './plain-text.ts';
+import { absentMachineLines } from './absent-lines.ts';
 import { machineLabel } from './machine-label.ts';
+import { escapeControls } from './plain-text.ts';
+import { rebalanceStatusLines } from './rebalance-lines.ts';
 
 /** The text output of `musterctl status` without units. */
-export function clusterLines(cluster: ClusterBody, votes?: Votes): string[] {
+export function clusterStatusLines(cluster: ClusterBody, votes?: QuorumStatus): string[] {
   const { counts, leader, problems, corrupt } = cluster;
   const { closed = 0 } = counts;
   const away = counts.away === 0 ? '' : `, ${counts.away} of them away`;
@@ -18,13 +18,13 @@ export function clusterLines(cluster: ClusterBody, votes?: Votes): string[] {
   const lines = [
     `Cluster ${cluster.id} at revision ${cluster.revision}`,
     `  Leader: ${leader === null ? 'none: nothing is placed now' : leaderWords(leader)}`,
-    ...(votes === undefined ? [] : [`  ${votesPhrase(votes)}.`]),
+    ...(votes === undefined ? [] : [`  ${describeQuorum(votes)}.`]),
     `  Machines: ${counts.machines}${away}${kept}`,
     `  Units: ${launched} launched, ${loaded} loaded, ${inactive} inactive`,
     ...policyLines(cluster.policy),
     ...(failing === null ? [] : [`  Failing: ${failing}`]),
-    ...rebalanceLines(cluster.rebalance),
-    ...absentLines(cluster.brake, cluster.absent),
+    ...rebalanceStatusLines(cluster.rebalance),
+    ...absentMachineLines(cluster.brake, cluster.absent),
     ...hostsLines(cluster.hostsProblems),
   ];
   const ignored = cluster.ignoredByOlder ?? 'cordons and drains';
@@ -46,7 +46,7 @@ export function clusterLines(cluster: ClusterBody, votes?: Votes): string[] {
 }
 
 function leaderWords({ machine, hostname }: NonNullable<ClusterBody['leader']>): string {
-  return hostname === undefined ? machine : `${printable(hostname)} (${machine})`;
+  return hostname === undefined ? machine : `${escapeControls(hostname)} (${machine})`;
 }
 
 function hostsLines(problems: ClusterBody['hostsProblems'] = []): string[] {
@@ -54,7 +54,7 @@ function hostsLines(problems: ClusterBody['hostsProblems'] = []): string[] {
   return [
     '  Machines that cannot keep the names of units (set machine.hosts there to another file, or to off):',
     ...firstFewSentences(problems, ({ hostname, problem }) => `${hostname}: ${problem}`).map(
-      (line) => `    ${printable(line)}`,
+      (line) => `    ${escapeControls(line)}`,
     ),
   ];
 }
@@ -67,7 +67,7 @@ function policyLines({ placement, rebalance, origin }: ClusterBody['policy']): s
   ];
 }
 
-/** Returns null if no unit fails. */
+/** Summarizes the failed, flapping and unhealthy units. Returns null if there are none. */
 function failingWords({ failed, flapping, unhealthy = 0 }: ClusterBody['counts']): string | null {
   const words = [
     ...(failed > 0 ? [`${failed} failed`] : []),

@@ -1,11 +1,10 @@
-import type { DrainBody } from '@muster/protocol';
-import { withMachineLabels } from './machine-label.ts';
-import { printable } from './plain-text.ts';
+import type { DrainProgressBody } from '@muster/protocol';
+import { labelAndEscape, withMachineLabels } from './machine-label.ts';
 import { formatTable } from './table.ts';
 
-/** Shows what would become of the units of a machine that is drained. */
+/** Formats a table of what a drain would do with each unit of the machine. */
 export function drainPlanLines(
-  { units }: Pick<DrainBody, 'units'>,
+  { units }: Pick<DrainProgressBody, 'units'>,
   nameOf: (id: string) => string,
   hasColour: boolean,
 ): string[] {
@@ -13,26 +12,21 @@ export function drainPlanLines(
   const order = ['moves', 'goes', 'waits', 'held', 'failed', 'stays'];
   const rows = units
     .toSorted((a, b) => order.indexOf(a.type) - order.indexOf(b.type))
-    .map(({ unit, type, to, order: how, reason, runsAgain }) => [
-      unit,
-      to === null ? '-' : nameOf(to),
-      how ?? type,
-      withMachineLabels(
-        [reason, runsAgain === true ? repetition(to) : null].filter(Boolean).join('; '),
-        nameOf,
-      ),
-    ]);
+    .map(({ unit, type, to, order: how, reason, runsAgain }) => {
+      const note = [reason, runsAgain === true ? repetition(to) : null].filter(Boolean).join('; ');
+      return [unit, to === null ? '-' : nameOf(to), how ?? type, withMachineLabels(note, nameOf)];
+    });
   return formatTable(['UNIT', 'TO', 'ORDER', 'NOTE'], rows, hasColour);
 }
 
-/** Says what keeps a drain or a reboot from beginning, if anything does. */
-export function obstacleLines(
+/** Returns a line with the blocker of a drain or reboot, or no line if it can begin. */
+export function drainBlockerLines(
   what: 'drain' | 'reboot',
-  { obstacle = null }: DrainBody,
+  { obstacle = null }: DrainProgressBody,
   nameOf: (id: string) => string,
 ): string[] {
   if (obstacle === null) return [];
-  return [`The ${what} cannot begin now: ${printable(withMachineLabels(obstacle, nameOf))}`];
+  return [`The ${what} cannot begin now: ${labelAndEscape(obstacle, nameOf)}`];
 }
 
 function repetition(to: string | null): string {

@@ -1,37 +1,36 @@
-import { groupReasons, groupText, verdicts } from '@muster/core';
+import { groupByReason, representativeReason, machineVerdicts } from '@muster/core';
 import type { ExplanationBody } from '@muster/protocol';
 import { withMachineLabels } from './machine-label.ts';
 import { formatTable } from './table.ts';
-import type { Cell } from './table.ts';
+import type { TableCell } from './table.ts';
 
 /** Up to this many machines with the same reason get a line each. More share one line. */
 const maxSeparateLines = 3;
 /** The maximum number of table rows without --full. */
 const maxRows = 20;
 
-export interface LineOptions {
+interface ExplanationStyle {
   readonly machineOf: (id: string) => string;
-  /** true: each machine gets a line of its own. */
+  /** Whether each machine gets a line of its own. */
   readonly full: boolean;
   readonly hasColour: boolean;
 }
 
-/**
- * Formats the answer of `musterctl explain`: a sentence, notes, and a table of machines and
- * reasons.
- */
+/** Formats the output of `musterctl explain`: a summary, notes, and a table of machines. */
 export function explanationLines(
   { unit, status, reason, notes, machines }: ExplanationBody,
-  { machineOf, full, hasColour }: LineOptions,
+  { machineOf, full, hasColour }: ExplanationStyle,
 ): string[] {
   const state = status === 'template' ? 'a template' : status;
   const summary = [`${unit} is ${state}: ${reason}`, ...notes.map((note) => `  note: ${note}`)];
-  const rows = verdicts.flatMap((verdict) => {
-    const groups = groupReasons(machines.filter((each) => each.verdict === verdict));
+  const rows = machineVerdicts.flatMap((verdict) => {
+    const groups = groupByReason(machines.filter((each) => each.verdict === verdict));
     return groups.flatMap((group): Row[] => {
       const { length } = group.items;
       if (length > maxSeparateLines && !full) {
-        return [{ cells: [`${length} machines`, verdict, groupText(group)], machines: length }];
+        return [
+          { cells: [`${length} machines`, verdict, representativeReason(group)], machines: length },
+        ];
       }
       return group.items.map(({ machine, reason: why }) => {
         return { cells: [machineOf(machine), verdict, why], machines: 1 };
@@ -55,20 +54,15 @@ interface Row {
   readonly machines: number;
 }
 
-function coloured([machine = '', verdict = '', reason = '']: readonly string[]): Cell[] {
-  return [machine, verdictCell(verdict), reason];
+function coloured([machine = '', text = '', reason = '']: readonly string[]): TableCell[] {
+  const colour = verdictColours[text];
+  return [machine, colour === undefined ? text : { text, colour }, reason];
 }
 
-function verdictCell(verdict: string): Cell {
-  switch (verdict) {
-    case 'holds':
-    case 'takes':
-      return { text: verdict, colour: 'green' };
-    case 'absent':
-    case 'leaves':
-    case 'released':
-      return { text: verdict, colour: 'yellow' };
-    default:
-      return verdict;
-  }
-}
+const verdictColours: Readonly<Record<string, 'green' | 'yellow'>> = {
+  holds: 'green',
+  takes: 'green',
+  absent: 'yellow',
+  leaves: 'yellow',
+  released: 'yellow',
+};

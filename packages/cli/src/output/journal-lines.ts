@@ -1,7 +1,7 @@
 import type { JournalEntry, JournalLine } from '@muster/protocol';
-import { localDay, localMinute } from './local-time.ts';
+import { formatLocalDate, formatLocalDateTime, formatLocalIso } from './time-text.ts';
 
-export const mergedFormats = ['short', 'short-iso', 'cat', 'json'];
+export const mergedJournalFormats = ['short', 'short-iso', 'cat', 'json'];
 
 const months = 'Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec'.split(' ');
 
@@ -9,13 +9,13 @@ const months = 'Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec'.split(' ');
 const colourCode = /\x1b\[[\d;]*m/g;
 
 /** Formats an entry like journalctl, in the local time zone. */
-export function entryText(
+export function formatJournalEntry(
   { at, fields, machine }: JournalEntry,
   format: string,
   host: string,
 ): string {
   if (format === 'json') {
-    // JSON.stringify leaves DEL and the controls above it as they are.
+    // JSON.stringify does not escape DEL and the C1 control characters, so do that here.
     const json = JSON.stringify({ ...fields, MUSTER_MACHINE: machine });
     return json.replace(/\p{Cc}/gu, (control) => `\\u00${hex(control)}`);
   }
@@ -30,11 +30,11 @@ export function entryText(
   const program = first('SYSLOG_IDENTIFIER', '_COMM') || 'unknown';
   const pid = first('_PID', 'SYSLOG_PID');
   const head = escaped(`${timeText(at / 1000, format)} ${host} ${program}${pid && `[${pid}]`}: `);
-  // Further lines are indented, so that none of them passes for an entry of another machine.
+  // Continuation lines are indented, so that none can pose as an entry of another machine.
   return head + lines.join(`\n${' '.repeat(Math.min(head.length, 100))}`);
 }
 
-export function missingText(
+export function missingJournalMessage(
   { units, leftAt, code, message }: Extract<JournalLine, { type: 'missing' }>,
   host: string,
   now: number,
@@ -43,14 +43,14 @@ export function missingText(
   const stay =
     leftAt === null
       ? `has ${names}`
-      : `had ${names} until ${localMinute(leftAt).replace(`${localDay(now)} `, '')}`;
+      : `had ${names} until ${formatLocalDateTime(leftAt).replace(`${formatLocalDate(now)} `, '')}`;
   const isSilent = code === 'machine-silent' || code === 'machine-absent';
   return escaped(
     `warning: ${host} ${stay}${isSilent ? ' and does not answer' : `, but ${message}`}`,
   );
 }
 
-/** journalctl prints a value with control characters as its bytes, and a repeated field as a list. */
+/** Decodes a journalctl JSON field, which is a string, a byte array, or a list of values. */
 function textOf(value: unknown): string {
   if (!Array.isArray(value)) return typeof value === 'string' ? value : '';
   return value.every((each) => typeof each === 'number')
@@ -67,9 +67,7 @@ function hex(character: string): string {
 }
 
 function timeText(ms: number, format: string): string {
-  const date = new Date(ms);
-  const aheadMs = -date.getTimezoneOffset() * 60_000;
-  const local = new Date(ms + aheadMs).toISOString().slice(0, 19);
-  if (format === 'short') return `${months[date.getMonth()]} ${local.slice(8).replace('T', ' ')}`;
-  return `${local}${aheadMs < 0 ? '-' : '+'}${new Date(Math.abs(aheadMs)).toISOString().slice(11, 16)}`;
+  const iso = formatLocalIso(ms);
+  if (format !== 'short') return iso.replace(/\.\d+/, '');
+  return `${months[new Date(ms).getMonth()]} ${iso.slice(8, 19).replace('T', ' ')}`;
 }

@@ -1,18 +1,20 @@
+import { escapeControls } from './plain-text.ts';
+
 let hostNames: ReadonlyMap<string, string> = new Map();
 
-/** Makes all labels of this process show these host names instead of short ids. */
-export function labelMachinesBy(names: ReadonlyMap<string, string>): void {
+/** Sets the host names that `machineLabel` shows instead of short ids, for the whole process. */
+export function setMachineHostNames(names: ReadonlyMap<string, string>): void {
   hostNames = names;
 }
 
-/** Formats a machine as its host name or the first 8 digits of its id (all if `full`), and its address. */
+/** Formats a machine as its host name or short id (the whole id if `full`), and its address. */
 export function machineLabel(id: string, address: string | null, full: boolean): string {
   const shown = full ? id : (hostNames.get(id) ?? shortId(id));
   return address === null ? shown : `${shown}/${address}`;
 }
 
 /** Returns a function that formats machine ids. An absent machine is shown without an address. */
-export function machineLabels(
+export function machineLabeler(
   machines: readonly { readonly id: string; readonly address: string | null }[],
   full: boolean,
 ): (id: string) => string {
@@ -25,7 +27,12 @@ export function withMachineLabels(text: string, machineOf: (id: string) => strin
   return text.replace(/\b[0-9a-f]{32}\b/g, machineOf);
 }
 
-/** Formats a machine for a line that has its host name already. */
+/** Makes a text from the cluster ready to print: labels its machines and escapes its controls. */
+export function labelAndEscape(text: string, machineOf: (id: string) => string): string {
+  return escapeControls(withMachineLabels(text, machineOf));
+}
+
+/** Abbreviates a machine id to 8 digits. Unlike `machineLabel`, it never shows a host name. */
 export function shortId(id: string): string {
   return `${id.slice(0, 8)}...`;
 }

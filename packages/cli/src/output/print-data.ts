@@ -1,15 +1,18 @@
 import { Option } from 'commander';
 import type { Terminal } from './terminal.ts';
 
-export interface DataOptions {
+export interface OutputOptions {
   readonly output: 'text' | 'json' | 'yaml';
 }
 
+/** Creates the option -o. The first of the formats is the default. */
+export function outputOption(formats: readonly string[], description = 'output format'): Option {
+  return new Option('-o, --output <format>', description).choices(formats).default(formats[0]);
+}
+
 /** The option -o of verbs that print text rather than a table. */
-export function dataOption(): Option {
-  return new Option('-o, --output <format>', 'output format')
-    .choices(['text', 'json', 'yaml'])
-    .default('text');
+export function textFormatOption(): Option {
+  return outputOption(['text', 'json', 'yaml']);
 }
 
 export async function printData(
@@ -21,8 +24,8 @@ export async function printData(
   terminal.print(text);
 }
 
-/** Returns a function that prints one report after the other: a line of JSON, or an item of YAML. */
-export async function reportPrinter(
+/** Returns a function that prints each report as one line of JSON or as one YAML list item. */
+export async function jsonOrYamlItemPrinter(
   terminal: Terminal,
   format: 'json' | 'yaml',
 ): Promise<(report: object) => void> {

@@ -1,45 +1,45 @@
-import { some } from '@muster/core';
-import type { RestartsBody } from '@muster/protocol';
-import { OperationError } from '../args/errors.ts';
-import { printable } from '../output/plain-text.ts';
-import { followToEnd, messageIntervalMs } from './follow.ts';
-import type { Waiting } from './wait-for-restarts.ts';
+import { shortList } from '@muster/core';
+import type { CredentialRestartsBody } from '@muster/protocol';
+import { CommandFailedError } from '../args/errors.ts';
+import { escapeControls } from '../output/plain-text.ts';
+import { waitMessageIntervalMs, pollOperationOrThrow } from './poll-operation.ts';
+import type { RestartWaitContext } from './wait-for-restarts.ts';
 
-type Loading = NonNullable<RestartsBody['proxy']>;
+type Loading = NonNullable<CredentialRestartsBody['proxy']>;
 type Entry = Loading['machines'][number];
 
-/** In seconds. A proxy collects changes for 5 s, and puts a reload off for up to 60 s. */
-const defaultTimeout = 75;
+/** How long to wait for proxies, which batch changes for 5 s and may defer a reload for 60 s. */
+export const proxyTimeoutSeconds = 75;
 
 /**
- * Waits until the present proxies have loaded a credential, or says why none does.
- * @throws {OperationError} if one refuses it, or it takes longer than the limit
+ * Waits until the running proxies have loaded a credential, or explains why none uses it.
+ * @throws {OperationError} if a proxy rejects the credential, or on a timeout
  * @throws {InterruptedError}
  */
-export async function waitForProxies(name: string, waiting: Waiting): Promise<void> {
-  const { revision, print, terminal, timeout = defaultTimeout } = waiting;
+export async function waitForProxies(name: string, waiting: RestartWaitContext): Promise<void> {
+  const { revision, print, terminal, timeout = proxyTimeoutSeconds } = waiting;
   let status = 'waiting for musterd';
   let saidAt = performance.now();
-  await followToEnd({
+  await pollOperationOrThrow({
     ...waiting,
     timeout,
     isOver: ({ proxy }) => {
       if (proxy === undefined) return false;
       if (proxy.valueRevision !== revision)
-        throw new OperationError(`somebody has set another value of ${name} meanwhile`);
+        throw new CommandFailedError(`somebody has set another value of ${name} meanwhile`);
       const refused = proxy.machines.find(({ state }) => state === 'refused');
       if (refused !== undefined) {
         const refusal = `HAProxy on ${nameOf(refused)} refuses ${name}, and goes on as before until you correct or remove it: ${refused.reason}`;
-        throw new OperationError(printable(refusal));
+        throw new CommandFailedError(escapeControls(refusal));
       }
       const behind = proxy.machines.filter(({ state }) => state === 'waiting');
       if (behind.length === 0) {
-        for (const line of resultLines(proxy)) print(printable(line));
+        for (const line of resultLines(proxy)) print(escapeControls(line));
         return true;
       }
-      status = printable(`waiting for the proxy on ${some(behind.map(withReason))}`);
+      status = escapeControls(`waiting for the proxy on ${shortList(behind.map(withReason))}`);
       terminal.progress(status);
-      if (terminal.isLive || performance.now() - saidAt < messageIntervalMs) return false;
+      if (terminal.isLive || performance.now() - saidAt < waitMessageIntervalMs) return false;
       terminal.printError(status);
       saidAt = performance.now();
       return false;

@@ -1,48 +1,43 @@
-import type { RestartsBody } from '@muster/protocol';
-import { OperationError } from '../args/errors.ts';
-import { printable } from '../output/plain-text.ts';
-import type { Terminal } from '../output/terminal.ts';
-import { RestartProgress } from './restart-progress.ts';
-import { followToEnd, messageIntervalMs } from './follow.ts';
+import type { CredentialRestartsBody } from '@muster/protocol';
+import { CommandFailedError } from '../args/errors.ts';
+import { escapeControls } from '../output/plain-text.ts';
+import { waitMessageIntervalMs, pollOperationOrThrow } from './poll-operation.ts';
+import type { WaitContext } from './poll-operation.ts';
+import { CredentialRestartTracker } from './restart-progress.ts';
 
-export interface Waiting {
-  /** The revision of etcd at which the value was stored. */
-  readonly revision: number;
-  readonly ask: () => Promise<RestartsBody>;
+export interface RestartWaitContext extends WaitContext {
+  readonly ask: () => Promise<CredentialRestartsBody>;
   readonly print: (line: string) => void;
-  readonly terminal: Terminal;
-  /** The user's limit, in seconds. */
-  readonly timeout: number | undefined;
 }
 
 /**
- * Follows the restarts for a new credential, which the leader makes.
- * @throws {OperationError} if a unit fails, or it takes longer than the limit
+ * Waits while the leader restarts the units that use a changed credential.
+ * @throws {OperationError} if a unit fails, or on a timeout
  * @throws {InterruptedError}
  */
-export async function waitForRestarts(waiting: Waiting): Promise<void> {
+export async function awaitCredentialRestarts(waiting: RestartWaitContext): Promise<void> {
   const { print, terminal, timeout } = waiting;
-  const progress = new RestartProgress();
+  const progress = new CredentialRestartTracker();
   let status = 'waiting for musterd';
   let saidAt = performance.now();
   const say = (waitsFor: string): void => {
-    status = printable(`waiting for ${waitsFor}`);
+    status = escapeControls(`waiting for ${waitsFor}`);
     terminal.progress(status);
-    if (terminal.isLive || performance.now() - saidAt < messageIntervalMs) return;
+    if (terminal.isLive || performance.now() - saidAt < waitMessageIntervalMs) return;
     terminal.printError(status);
     saidAt = performance.now();
   };
-  await followToEnd({
+  await pollOperationOrThrow({
     ...waiting,
     isOver: ({ copies, rollback }) => {
       if (rollback !== undefined) {
         const text = `${rollback}, so the previous value is back. "musterctl credential undo --force" tries the new one again. Of values that belong together, set all but the last with --no-restart`;
-        throw new OperationError(printable(text));
+        throw new CommandFailedError(escapeControls(text));
       }
       const { lines, waitsFor, failure } = progress.next(copies, performance.now());
-      for (const line of lines) print(printable(line));
+      for (const line of lines) print(escapeControls(line));
       if (lines.length > 0) saidAt = performance.now();
-      if (failure !== null) throw new OperationError(printable(failure));
+      if (failure !== null) throw new CommandFailedError(escapeControls(failure));
       if (waitsFor !== null) say(waitsFor);
       return waitsFor === null;
     },

@@ -1,47 +1,47 @@
 import { UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { AppliedBody, RolloutBody } from '@muster/protocol';
-import { InterruptedError, OperationError } from '../args/errors.ts';
-import type { Context } from '../connection/context.ts';
-import { isUnavailable } from '../connection/is-unavailable.ts';
-import { storeWithTrees } from '../files/file-binder.ts';
+import type { ProjectAppliedBody, RolloutBody } from '@muster/protocol';
+import { InterruptedError, CommandFailedError } from '../args/errors.ts';
+import { isUnavailableError } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { storeAfterTreeUpload } from '../files/files-resolver.ts';
 import { confirm } from '../output/confirm.ts';
-import { withMachineLabels } from '../output/machine-label.ts';
-import { counted, printable } from '../output/plain-text.ts';
+import { shortNameList } from '../output/fold-names.ts';
+import { labelAndEscape } from '../output/machine-label.ts';
+import { pluralize, escapeControls } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';
-import { heldNotice } from '../units/change-units.ts';
-import { cutRequestsWarning } from './cut-requests.ts';
-import { FailedRuns, stuckText } from './failed-runs.ts';
-import type { LocatedPlan } from './located-plan.ts';
-import { explainRefusal, fetchPlan, printPlan, printRefusals } from './plan-project.ts';
-import type { Planned, ProjectChange } from './plan-project.ts';
+import { restoreHoldNotice } from '../units/change-units.ts';
+import { FailureLogCache, stuckRolloutMessage } from './failure-logs.ts';
+import type { PlanWithLocations } from './located-plan.ts';
+import { fetchPlan, printPlan, printPlanRefusals, throwUnitErrors } from './plan-project.ts';
+import type { FetchedPlan, DesiredProject } from './plan-project.ts';
 import type { ApplyOptions } from './project-options.ts';
-import { sourceText } from './rollout-lines.ts';
-import { RolloutProgress } from './rollout-progress.ts';
+import { revisionOriginText } from './rollout-lines.ts';
+import { RolloutProgressPrinter } from './rollout-progress.ts';
 import { waitForRollout } from './wait-for-rollout.ts';
-import type { RolloutEnd } from './wait-for-rollout.ts';
+import type { RolloutWaitResult } from './wait-for-rollout.ts';
 import { waitForRoutes } from './wait-for-routes.ts';
 
 /** Everything that the steps of one apply share. */
-interface Apply extends Context, ProjectChange, Planned {
+interface Apply extends CommandContext, DesiredProject, FetchedPlan {
   readonly client: ApiClient;
   readonly options: ApplyOptions;
 }
 
-/** The input for following a rollout. A retry has a plan without changes. */
+/** The input for waiting for a rollout. `rollout retry` passes a plan without changes. */
 type Following = Pick<Apply, 'terminal' | 'programName' | 'client' | 'project' | 'machineOf'> & {
   readonly request: Pick<Apply['request'], 'destroy'>;
-  readonly plan: Pick<LocatedPlan, 'changes'>;
+  readonly plan: Pick<PlanWithLocations, 'changes'>;
   readonly options: Pick<ApplyOptions, 'output' | 'timeout'>;
 };
 
-/** Shows the plan, asks, stores the revision and waits: for an apply, an undo or a destroy. */
+/** Runs an apply, undo or destroy: shows the plan, confirms, stores the revision, and waits. */
 export async function applyProject(
-  context: Context,
-  client: ApiClient,
-  change: ProjectChange,
+  context: CommandContext,
+  change: DesiredProject,
   options: ApplyOptions,
 ): Promise<void> {
+  const client = context.connect();
   const planned = await fetchPlan(context.terminal, client, change, options);
   const isHeld = planned.plan.isHeld === true;
   const block = options.block && !isHeld;
@@ -51,16 +51,16 @@ export async function applyProject(
   await assertAccepted(apply);
   const sender = { terminal, client, missing: planned.missing, isText: options.output === 'text' };
   if (!plan.hasChanges) {
-    // Trees that the cluster has lost are sent again. That changes no unit, so nobody is asked.
-    await storeWithTrees(sender, change.trees, async () => {});
+    // Re-upload trees that the cluster has lost. No unit changes, so no confirmation is needed.
+    await storeAfterTreeUpload(sender, change.trees, async () => {});
     return followUnfinished(apply);
   }
   await ask(apply);
-  const applied = await storeWithTrees(sender, change.trees, () => store(apply)).catch(
+  const applied = await storeAfterTreeUpload(sender, change.trees, () => store(apply)).catch(
     (error: unknown) => refused(apply, error),
   );
   if (block) return followRollout(apply, applied);
-  if (isHeld) terminal.printError(heldNotice);
+  if (isHeld) terminal.printError(restoreHoldNotice);
   if (options.output !== 'text') return printResult(apply, 'begun');
   terminal.print(
     `Revision ${applied.number} is stored. \`${programName} rollout ${project}\` shows how far it is.`,
@@ -73,18 +73,18 @@ async function assertAccepted(apply: Apply): Promise<void> {
   const isOther = options.plan !== undefined && options.plan !== plan.id;
   if (!isOther && plan.refusals.length === 0) return;
   await printResult(apply, 'refused');
-  printRefusals(terminal, apply);
+  printPlanRefusals(terminal, apply);
   const why = isOther ? `the plan is now ${plan.id}, not "${options.plan}": ` : '';
-  throw new OperationError(printable(`${why}nothing was changed`));
+  throw new CommandFailedError(escapeControls(`${why}nothing was changed`));
 }
 
 async function ask(apply: Apply): Promise<void> {
   const { terminal, options, request, plan, project } = apply;
   if (options.yes === true || options.plan !== undefined) return;
-  // An undo is what people run in an emergency, also through ssh or from a script.
+  // Without a terminal, an undo that destroys nothing needs no --yes, as it is for emergencies.
   if (!terminal.canPrompt && request.undo !== undefined && destroyedBy(plan) === 0) return;
   if (terminal.canPrompt && options.output !== 'text') printPlan(terminal, apply, options);
-  const units = counted(destroyedBy(plan), 'unit');
+  const units = pluralize(destroyedBy(plan), 'unit');
   const question =
     request.destroy === true
       ? `Destroy ${project} with ${units} and its history?`
@@ -92,17 +92,17 @@ async function ask(apply: Apply): Promise<void> {
   await confirm(terminal, options, question);
 }
 
-function destroyedBy({ changes }: LocatedPlan): number {
+function destroyedBy({ changes }: PlanWithLocations): number {
   return changes.filter(({ action }) => action === 'destroy').length;
 }
 
-async function store(apply: Apply): Promise<AppliedBody> {
+async function store(apply: Apply): Promise<ProjectAppliedBody> {
   const { client, terminal, project, request, plan, programName } = apply;
   terminal.progress(`Storing revision ${plan.number} of ${project}`);
   try {
     return await client.applyProject(project, { ...request, base: plan.base, plan: plan.id });
   } catch (error) {
-    if (isUnavailable(error)) {
+    if (isUnavailableError(error)) {
       throw new UnreachableError(
         `${error.message}; \`${programName} rollout\` shows whether revision ${plan.number} was stored`,
       );
@@ -114,12 +114,12 @@ async function store(apply: Apply): Promise<AppliedBody> {
 }
 
 async function refused(apply: Apply, error: unknown): Promise<never> {
-  if (isUnavailable(error)) throw error;
+  if (isUnavailableError(error)) throw error;
   await printResult(apply, 'refused');
-  return explainRefusal(apply.terminal, apply.locator, error);
+  return throwUnitErrors(apply.terminal, apply.locator, error);
 }
 
-/** An apply that is repeated must not succeed while the rollout of the first one has not. */
+/** Waits for an earlier rollout, so that a repeated apply does not report success too early. */
 async function followUnfinished(apply: Apply): Promise<void> {
   const { plan, options, client, project, request } = apply;
   if (!options.block || plan.base === 0) return printResult(apply, 'unchanged');
@@ -137,47 +137,51 @@ async function followUnfinished(apply: Apply): Promise<void> {
 /** Shows the progress of a rollout. @throws {OperationError} unless it is done in the end */
 export async function followRollout(
   apply: Following,
-  { number, revision }: Pick<AppliedBody, 'number' | 'revision'>,
+  { number, revision }: Pick<ProjectAppliedBody, 'number' | 'revision'>,
 ): Promise<void> {
   const { client, terminal, project, plan, machineOf, options } = apply;
   const isText = options.output === 'text';
   const isDestroying = apply.request.destroy === true;
-  const runs = new FailedRuns(client);
-  const progress = isText ? new RolloutProgress(terminal, plan, machineOf, runs) : null;
+  const runs = new FailureLogCache(client);
+  const progress = isText ? new RolloutProgressPrinter(terminal, plan, machineOf, runs) : null;
   const wait = { project, number, revision, isDestroying, timeout: options.timeout, progress };
   const end = await waitForRollout(client, wait).finally(() => progress?.close());
   if (end.result === 'done' && end.rollout !== null && !isDestroying) {
     const units = new Set(plan.changes.map(({ unit }) => unit));
     if (await untilServed(apply, end.rollout)) {
-      const warning = await cutRequestsWarning(client, units, revision);
-      if (warning !== null) terminal.printError(printable(warning));
+      const warning = await droppedRequestsWarning(client, units, revision);
+      if (warning !== null) terminal.printError(escapeControls(warning));
     }
   }
   if (!isText) await printResult(apply, end.result, end.rollout && (await runs.added(end.rollout)));
   if (end.result === 'interrupted') throw new InterruptedError('interrupted; the rollout goes on');
   if (end.result !== 'done') {
     const text = failureText(apply, number, end);
-    throw new OperationError(printable(withMachineLabels(text, machineOf)));
+    throw new CommandFailedError(labelAndEscape(text, machineOf));
   }
   progress?.showDestroyed();
   if (!isText) return;
   terminal.print(`Project ${project} is ${isDestroying ? 'destroyed' : `at revision ${number}`}.`);
 }
 
-/** Returns whether the project has routes. @throws {OperationError} if requests would fail */
+/**
+ * Waits until the routes are served, and returns whether there are any.
+ * @throws {OperationError}
+ */
 async function untilServed(apply: Following, rollout: RolloutBody): Promise<boolean> {
   const wait = { ...apply, revision: rollout.revision, timeout: apply.options.timeout };
   return waitForRoutes(wait).catch(async (error: unknown) => {
-    await printResult(
-      apply,
-      error instanceof InterruptedError ? 'interrupted' : 'unserved',
-      rollout,
-    );
+    const result = error instanceof InterruptedError ? 'interrupted' : 'unserved';
+    await printResult(apply, result, rollout);
     throw error;
   });
 }
 
-function failureText(apply: Following, number: number, { result, rollout }: RolloutEnd): string {
+function failureText(
+  apply: Following,
+  number: number,
+  { result, rollout }: RolloutWaitResult,
+): string {
   const { project, programName, options } = apply;
   const why = rollout?.why == null ? '' : `: ${rollout.why}`;
   if (result === 'timed-out') {
@@ -185,18 +189,38 @@ function failureText(apply: Following, number: number, { result, rollout }: Roll
   }
   if (rollout === null) return `${project} was destroyed before revision ${number} was done`;
   if (result === 'superseded') {
-    return `revision ${number} of ${project} was superseded by revision ${rollout.number}${sourceText(rollout)}, which ${rollout.origin.by} applied`;
+    return `revision ${number} of ${project} was superseded by revision ${rollout.number}${revisionOriginText(rollout)}, which ${rollout.origin.by} applied`;
   }
-  // An undo leaves new units alone, and they may hold the place of those that come back.
+  // Suggest --prune, because newly added units survive an undo and could block the restored ones.
   const needsPrune = apply.plan.changes.some(({ isFirst }) => isFirst);
-  return stuckText(rollout, programName, needsPrune);
+  return stuckRolloutMessage(rollout, programName, needsPrune);
 }
 
-/** Prints the one document of -o json or yaml. */
+/** Prints the final result for -o json or yaml. It prints nothing for text output. */
 async function printResult(
   { terminal, options: { output }, plan }: Following,
-  result: RolloutEnd['result'] | 'refused' | 'unchanged' | 'begun' | 'unserved',
+  result: RolloutWaitResult['result'] | 'refused' | 'unchanged' | 'begun' | 'unserved',
   rollout: RolloutBody | null = null,
 ): Promise<void> {
   if (output !== 'text') await printData(terminal, output, { result, plan, rollout });
+}
+
+const eventsTimeoutMs = 5_000;
+
+/** Returns a warning if stopping any of these units cut off requests since an etcd revision. */
+async function droppedRequestsWarning(
+  client: Pick<ApiClient, 'events'>,
+  units: ReadonlySet<string>,
+  revision: number,
+): Promise<string | null> {
+  const cut = new Set<string>();
+  const query = { after: String(revision), follow: false, types: ['requests-cut'] } as const;
+  try {
+    for await (const line of client.events(query, AbortSignal.timeout(eventsTimeoutMs)))
+      if (line.type === 'event' && units.has(line.event.unit ?? '')) cut.add(line.event.unit ?? '');
+  } catch {
+    // The warning is optional, and an older musterd does not know this event type.
+  }
+  if (cut.size === 0) return null;
+  return `warning: ${shortNameList([...cut])}: open requests were cut off by the stop; a longer DrainSec= counts from the next deploy on`;
 }

@@ -1,53 +1,56 @@
-import type { ProjectPlanBody, UnitChangeBody } from '@muster/protocol';
-import type { TreeChange, TreePair } from '../file-changes/compare-trees.ts';
+import type { ProjectPlanBody, PlannedUnitChangeBody } from '@muster/protocol';
+import type { TreeChange, TreeDigestPair } from '../file-changes/compare-trees.ts';
 
 /** A position in the user's files. */
-export interface Place {
-  /** null: no file has it, as with a removed option, or in an undo. */
+interface PlanFileLocation {
+  /** Null if there is no local file, as for a removed option or in an undo. */
   readonly path: string | null;
-  /** From 1. null: the file as a whole. */
+  /** The line, counted from 1, or null for the whole file. */
   readonly line: number | null;
 }
 
-type OptionChange = UnitChangeBody['options'][number];
+type OptionChange = PlannedUnitChangeBody['options'][number];
 
-/** Finds the files behind the merged texts, which are all that musterd knows. */
-export interface Locator {
-  /** @param line - of the text that was sent; null for the unit file as a whole */
-  ofLine(unit: string, line: number | null): Place;
+/** Maps positions in the merged texts that musterd sees back to the user's files and lines. */
+export interface SourceLineMapper {
+  /** @param line - a line of the text that was sent, or null for the unit file as a whole */
+  ofLine(unit: string, line: number | null): PlanFileLocation;
   /** Finds the option that a message names, or else the unit file. */
-  ofMessage(unit: string, message: string): Place;
-  ofOption(unit: string, option: OptionChange): Place;
+  ofMessage(unit: string, message: string): PlanFileLocation;
+  ofOption(unit: string, option: OptionChange): PlanFileLocation;
 }
 
-export type LocatedOption = OptionChange & Place;
+export type OptionChangeWithLine = OptionChange & PlanFileLocation;
 
-export interface LocatedChange extends Omit<UnitChangeBody, 'options'> {
+export interface UnitChangeWithPath extends Omit<PlannedUnitChangeBody, 'options'> {
   readonly path: string | null;
-  readonly options: readonly LocatedOption[];
-  /** The places whose files change. The plan's `trees` describe them. Absent: there are none. */
-  readonly trees?: readonly TreePair[];
+  readonly options: readonly OptionChangeWithLine[];
+  /** The destinations whose files change, if any. The plan's `trees` has the details. */
+  readonly trees?: readonly TreeDigestPair[];
 }
 
 /** A plan as `-o json` prints it. */
-export interface LocatedPlan extends Omit<ProjectPlanBody, 'changes'> {
-  readonly changes: readonly LocatedChange[];
-  /** Absent: no files change. */
+export interface PlanWithLocations extends Omit<ProjectPlanBody, 'changes'> {
+  readonly changes: readonly UnitChangeWithPath[];
+  /** The file changes. Absent if no files change. */
   readonly trees?: readonly TreeChange[];
-  /** The size of the files that the cluster lacks. Absent: there are none, or it is not known. */
+  /** The size of the files to upload. Absent if there are none, or if it is unknown. */
   readonly bytesToSend?: number;
 }
 
-export const nowhere: Place = { path: null, line: null };
+export const unknownLocation: PlanFileLocation = { path: null, line: null };
 
-/** For changes that do not come from a directory. */
-export const withoutFiles: Locator = {
-  ofLine: () => nowhere,
-  ofMessage: () => nowhere,
-  ofOption: () => nowhere,
+/** A locator that finds nothing, for changes that do not come from a directory. */
+export const nullLineMapper: SourceLineMapper = {
+  ofLine: () => unknownLocation,
+  ofMessage: () => unknownLocation,
+  ofOption: () => unknownLocation,
 };
 
-export function locatePlan(plan: ProjectPlanBody, locator: Locator): LocatedPlan {
+export function addFileLocations(
+  plan: ProjectPlanBody,
+  locator: SourceLineMapper,
+): PlanWithLocations {
   const changes = plan.changes.map((change) => ({
     ...change,
     path: locator.ofLine(change.unit, null).path,
@@ -57,6 +60,6 @@ export function locatePlan(plan: ProjectPlanBody, locator: Locator): LocatedPlan
 }
 
 /** Formats a place such as `units/web.service:12`. */
-export function placeText({ path, line }: Place): string | null {
+export function formatLocation({ path, line }: PlanFileLocation): string | null {
   return path === null || line === null ? path : `${path}:${line}`;
 }

@@ -1,27 +1,37 @@
-import { commonLength, excerpt } from '../output/excerpt.ts';
-import { printable, shorten } from '../output/plain-text.ts';
-import { placeText } from './located-plan.ts';
-import type { LocatedOption } from './located-plan.ts';
+import {
+  commonPrefixLength,
+  escapeControls,
+  excerptAroundDifference,
+  shorten,
+} from '../output/plain-text.ts';
+import { formatLocation } from './located-plan.ts';
+import type { OptionChangeWithLine } from './located-plan.ts';
 
-/** A change up to this length stands in one line with its place. */
+/** A change up to this many characters is shown on one line, as `old -> new`. */
 const shortChange = 50;
 const valueWidth = 70;
 const mostValues = 5;
 
 /**
- * Shows how an option changes: `[Service] MemoryMax=1G -> 2G`, or with long or several values a
- * line for each that goes (`-`) or comes (`+`).
+ * Formats an option change as `[Service] MemoryMax=1G -> 2G`. Long or multiple values get one line
+ * for each removed (`-`) or added (`+`) value.
  */
-export function optionLines(
-  option: LocatedOption,
+export function optionChangeLines(
+  option: OptionChangeWithLine,
   { isFull, isRestarted }: { readonly isFull: boolean; readonly isRestarted: boolean },
 ): string[] {
   const name = shorten(`[${option.section}] ${option.name}=`, isFull ? Infinity : valueWidth);
-  const notes = [placeText(option), isRestarted && !option.needsRestart ? 'needs no restart' : null]
+  const notes = [
+    formatLocation(option),
+    isRestarted && !option.needsRestart ? 'needs no restart' : null,
+  ]
     .filter((note) => note !== null)
     .join(', ');
   const end = notes === '' ? '' : `  (${notes})`;
-  const { gone, come } = changedValues(option.before.map(printable), option.after.map(printable));
+  const { gone, come } = diffOptionValues(
+    option.before.map(escapeControls),
+    option.after.map(escapeControls),
+  );
   if (gone.length + come.length === 0) return [`${name} has moved within the file${end}`];
   if (gone.length <= 1 && come.length <= 1) {
     const line = `${name}${changeText(gone[0], come[0])}`;
@@ -31,7 +41,7 @@ export function optionLines(
     if (isFull) return values.map((value) => `  ${sign} ${value}`);
     const shown = values
       .slice(0, mostValues)
-      .map((value, i) => excerpt(value, others[i] ?? '', valueWidth));
+      .map((value, i) => excerptAroundDifference(value, others[i] ?? '', valueWidth));
     if (values.length > mostValues) shown.push(`… and ${values.length - mostValues} more`);
     return shown.map((value) => `  ${sign} ${value}`);
   };
@@ -43,13 +53,13 @@ function changeText(gone: string | undefined, come: string | undefined): string 
   return come === undefined ? `${gone} is removed` : `${gone} -> ${come}`;
 }
 
-/** Leaves out the equal values at both ends. Those in between stay, because their order counts. */
-export function changedValues(
+/** Strips the common prefix and suffix of two lists. Equal values in between stay, for order. */
+export function diffOptionValues(
   before: readonly string[],
   after: readonly string[],
 ): { start: number; gone: string[]; come: string[] } {
-  const start = commonLength(before, after);
-  const end = commonLength(before.slice(start).reverse(), after.slice(start).reverse());
+  const start = commonPrefixLength(before, after);
+  const end = commonPrefixLength(before.slice(start).reverse(), after.slice(start).reverse());
   const middle = (values: readonly string[]): string[] =>
     values.slice(start, values.length - end).map((value) => (value === '' ? '(empty)' : value));
   return { start, gone: middle(before), come: middle(after) };

@@ -1,31 +1,31 @@
-import { parseIfValid, templateOf } from '@muster/core';
-import { mayHaveTrees } from '@muster/core/files';
-import type { ProjectRequest } from '@muster/protocol';
-import type { TreePair } from '../file-changes/compare-trees.ts';
-import type { TreeAccess } from '../file-changes/read-changes.ts';
-import { treePairs } from '../file-changes/tree-pairs.ts';
-import type { LocatedChange, LocatedPlan } from './located-plan.ts';
+import { tryParseUnitFile, templateOf } from '@muster/core';
+import { filesSection, mayHaveTrees, readTreeLine } from '@muster/core/files';
+import type { Digest } from '@muster/core/files';
+import type { ProjectApplyRequest } from '@muster/protocol';
+import type { TreeDigestPair } from '../file-changes/compare-trees.ts';
+import type { PlanTreeSources } from '../file-changes/read-changes.ts';
+import type { UnitChangeWithPath, PlanWithLocations } from './located-plan.ts';
 
-/** An undo is run in an emergency, and must not wait long for details. */
+/** The timeout for fetching file diffs. It is short, because an undo may be an emergency. */
 const detailsMs = 10_000;
 
-/** Adds to a plan which files change. */
+/** Adds the changed files and their diffs to a plan. */
 export async function withFileChanges(
-  plan: LocatedPlan,
-  { units = [] }: ProjectRequest,
-  access: Omit<TreeAccess, 'signal'>,
-): Promise<LocatedPlan> {
+  plan: PlanWithLocations,
+  { units = [] }: ProjectApplyRequest,
+  access: Omit<PlanTreeSources, 'signal'>,
+): Promise<PlanWithLocations> {
   const texts = new Map(units.map(({ name, file }) => [name, file]));
-  const ofText = new Map<string, TreePair[]>();
-  const pairsOf = ({ unit, action, options }: LocatedChange): TreePair[] => {
-    if (action !== 'create') return treePairs(options);
+  const ofText = new Map<string, TreeDigestPair[]>();
+  const pairsOf = ({ unit, action, options }: UnitChangeWithPath): TreeDigestPair[] => {
+    if (action !== 'create') return changedTreePairs(options);
     const text = texts.get(unit) ?? texts.get(templateOf(unit) ?? '') ?? '';
     if (!mayHaveTrees(text)) return [];
     const pairs = ofText.get(text) ?? pairsOfNew(text);
     ofText.set(text, pairs);
     return pairs;
   };
-  const changes = plan.changes.map((change): LocatedChange => {
+  const changes = plan.changes.map((change): UnitChangeWithPath => {
     const trees = pairsOf(change);
     return trees.length === 0 ? change : { ...change, trees };
   });
@@ -36,8 +36,8 @@ export async function withFileChanges(
   return { ...plan, changes, trees: await readTreeChanges(pairs, { ...access, signal }) };
 }
 
-/** Leaves the names of options and files in a plan, and takes their contents out. */
-export function withoutContents(plan: LocatedPlan): LocatedPlan {
+/** Redacts option values and file diffs from a plan for --no-diff, and keeps their names. */
+export function redactPlanContents(plan: PlanWithLocations): PlanWithLocations {
   const changes = plan.changes.map((change) => ({
     ...change,
     options: change.options.map((option) => ({
@@ -56,7 +56,30 @@ export function withoutContents(plan: LocatedPlan): LocatedPlan {
   return { ...plan, changes, ...(trees && { trees }) };
 }
 
-function pairsOfNew(text: string): TreePair[] {
-  const options = parseIfValid(text)?.options ?? [];
-  return treePairs(options.map(({ section, value }) => ({ section, before: [], after: [value] })));
+function pairsOfNew(text: string): TreeDigestPair[] {
+  const options = tryParseUnitFile(text)?.options ?? [];
+  return changedTreePairs(
+    options.map(({ section, value }) => ({ section, before: [], after: [value] })),
+  );
+}
+
+interface OptionValues {
+  readonly section: string;
+  readonly before: readonly string[];
+  readonly after: readonly string[];
+}
+
+/** Extracts the old and new tree of each destination from the changed options of a unit. */
+export function changedTreePairs(options: readonly OptionValues[]): TreeDigestPair[] {
+  const lines = options.filter(({ section }) => section === filesSection);
+  const olds = byPlace(lines.flatMap(({ before }) => before));
+  const news = byPlace(lines.flatMap(({ after }) => after));
+  return [...new Set([...news.keys(), ...olds.keys()])]
+    .map((place) => ({ place, before: olds.get(place) ?? null, after: news.get(place) ?? null }))
+    .filter(({ before, after }) => before !== after);
+}
+
+function byPlace(values: readonly string[]): Map<string, Digest> {
+  const lines = values.flatMap((value) => readTreeLine(value) ?? []);
+  return new Map(lines.map(({ place, digest }) => [place, digest]));
 }

@@ -1,35 +1,37 @@
-import { templateOf } from '@muster/core';
+import { parseUnitName, templateOf } from '@muster/core';
 import { filesSection } from '@muster/core/files';
 import { treeChangeLines } from '../file-changes/change-lines.ts';
-import { pairKey } from '../file-changes/compare-trees.ts';
+import { treePairKey } from '../file-changes/compare-trees.ts';
 import type { TreeChange } from '../file-changes/compare-trees.ts';
-import { foldNames, groupsOf, nameList } from '../output/fold-names.ts';
-import { withMachineLabels } from '../output/machine-label.ts';
-import { counted, printable, sizeText } from '../output/plain-text.ts';
+import { foldInstanceNames, groupInOrder, shortNameList } from '../output/fold-names.ts';
+import { labelAndEscape, withMachineLabels } from '../output/machine-label.ts';
+import { pluralize, escapeControls, formatByteSize } from '../output/plain-text.ts';
 import { paintCell } from '../output/table.ts';
-import { nowhere, placeText } from './located-plan.ts';
-import type { LocatedChange, LocatedOption, LocatedPlan } from './located-plan.ts';
-import { optionLines } from './option-lines.ts';
-import { planSections } from './plan-sections.ts';
-import type { PlanSection } from './plan-sections.ts';
+import { formatLocation, unknownLocation } from './located-plan.ts';
+import type {
+  UnitChangeWithPath,
+  OptionChangeWithLine,
+  PlanWithLocations,
+} from './located-plan.ts';
+import { optionChangeLines } from './option-lines.ts';
 import { revisionHeading } from './rollout-lines.ts';
 
-export interface PlanStyle {
+interface PlanStyle {
   readonly machineOf: (id: string) => string;
   readonly hasColour: boolean;
-  /** Each unit has an entry of its own, and nothing is shortened. */
+  /** With --full, each unit has an entry of its own, and nothing is shortened. */
   readonly isFull: boolean;
 }
 
 interface Style extends PlanStyle {
-  /** Long lists and values are shown whole, although units with the same change may be joined. */
+  /** Whether long lists and values are shown in full. Units with equal changes may still merge. */
   readonly isWhole: boolean;
-  /** By `pairKey`. Each is removed when it has been shown, and further units only refer to it. */
+  /** The tree changes not yet printed, by `treePairKey`. Repeated ones are shown as "as above". */
   readonly unshownTrees: Map<string, TreeChange>;
 }
 
 /** Units with the same change, which are shown as one. */
-type Entry = readonly [LocatedChange, ...LocatedChange[]];
+type Entry = readonly [UnitChangeWithPath, ...UnitChangeWithPath[]];
 
 const mostEntries = 15;
 const mostOptions = 10;
@@ -37,10 +39,10 @@ const mostMachines = 3;
 const lineWidth = 78;
 
 /** Formats a plan for people. */
-export function planLines(plan: LocatedPlan, style: PlanStyle): string[] {
+export function planLines(plan: PlanWithLocations, style: PlanStyle): string[] {
   const sections = planSections(plan.changes);
   const partsOf = (isWhole: boolean): string[][] => {
-    const unshownTrees = new Map(plan.trees?.map((tree) => [pairKey(tree), tree]));
+    const unshownTrees = new Map(plan.trees?.map((tree) => [treePairKey(tree), tree]));
     const own = { ...style, isWhole, unshownTrees };
     return [
       ...sections.map((section) => sectionLines(section, own)),
@@ -58,22 +60,22 @@ export function planLines(plan: LocatedPlan, style: PlanStyle): string[] {
   ];
 }
 
-/** Returns each warning once, with the units that it is about, and then the advice of a check. */
-export function warningLines({ changes }: Pick<LocatedPlan, 'changes'>): string[] {
+/** Returns each distinct warning with its units, and a note on units without a health check. */
+export function planWarningLines({ changes }: Pick<PlanWithLocations, 'changes'>): string[] {
   const all = changes.flatMap(({ unit, warnings }) => warnings.map((text) => ({ unit, text })));
-  const warnings = groupsOf(all, ({ text }) => text).map((group) =>
-    printable(`warning: ${nameList(group.map(({ unit }) => unit))}: ${group[0].text}`),
+  const warnings = groupInOrder(all, ({ text }) => text).map((group) =>
+    escapeControls(`warning: ${shortNameList(group.map(({ unit }) => unit))}: ${group[0].text}`),
   );
   const unchecked = changes.filter(({ lacksCheck }) => lacksCheck === true).map(({ unit }) => unit);
   if (unchecked.length === 0) return warnings;
   const advice =
     'with Check=/up or Check=tcp in [X-Fleet], a restart drops no request and a bad version is rolled back; Check=none hides this note';
-  return [...warnings, printable(`note: ${nameList(unchecked)}: ${advice}`)];
+  return [...warnings, escapeControls(`note: ${shortNameList(unchecked)}: ${advice}`)];
 }
 
-function summaryLine(plan: LocatedPlan, sections: readonly PlanSection[]): string {
+function summaryLine(plan: PlanWithLocations, sections: readonly PlanSection[]): string {
   const { bytesToSend } = plan;
-  const toSend = bytesToSend === undefined ? '' : `; ${sizeText(bytesToSend)} to send`;
+  const toSend = bytesToSend === undefined ? '' : `; ${formatByteSize(bytesToSend)} to send`;
   if (!plan.hasChanges) return toSend === '' ? 'Nothing to do.' : `No unit changes${toSend}`;
   const counts = sections
     .filter(({ kind }) => kind !== 'kept' && kind !== 'left')
@@ -83,45 +85,45 @@ function summaryLine(plan: LocatedPlan, sections: readonly PlanSection[]): strin
 }
 
 function sectionLines({ kind, heading, colour, changes }: PlanSection, style: Style): string[] {
-  // The plan has to name each unit whose end the user agrees to.
+  // Name all units that are stopped or destroyed, because the user has to approve that.
   const namesAll = style.isFull || kind === 'destroyed' || kind === 'stopped';
   const entries = entriesOf(changes, style);
   const shown = namesAll || style.isWhole ? entries : entries.slice(0, mostEntries);
   const lines = shown.flatMap((entry) => entryLines(entry, style, namesAll));
   const more = changes.length - shown.flat().length;
-  if (more > 0) lines.push(`… and ${counted(more, 'more unit')}`);
+  if (more > 0) lines.push(`… and ${pluralize(more, 'more unit')}`);
   const text = `${heading}:`;
   return [
     paintCell(colour === undefined ? text : { text, colour }, 0, style.hasColour),
-    ...lines.map((line) => `  ${printable(line)}`),
+    ...lines.map((line) => `  ${escapeControls(line)}`),
   ];
 }
 
-/** Joins instances with the same change. In a long section it also joins unrelated units. */
-function entriesOf(changes: readonly LocatedChange[], { isFull }: PlanStyle): Entry[] {
+/** Groups instances with the same change. A long section also groups unrelated units. */
+function entriesOf(changes: readonly UnitChangeWithPath[], { isFull }: PlanStyle): Entry[] {
   if (isFull) return changes.map((change) => [change]);
-  const byTemplate = groupsOf(
+  const byTemplate = groupInOrder(
     changes,
     (change) => `${templateOf(change.unit) ?? change.unit} ${signatureOf(change)}`,
   );
   if (byTemplate.length <= mostEntries) return byTemplate;
   const urgency = ([first]: Entry): number => Number(first.byHand !== null || isUnplaced(first));
-  return groupsOf(changes, signatureOf).sort((a, b) => urgency(b) - urgency(a));
+  return groupInOrder(changes, signatureOf).sort((a, b) => urgency(b) - urgency(a));
 }
 
-/** Is equal for changes that differ only in their units, files and machines. */
-function signatureOf(change: LocatedChange): string {
+/** Returns a grouping key that ignores a change's unit name, file paths and machines. */
+function signatureOf(change: UnitChangeWithPath): string {
   return JSON.stringify([
     phrasesOf(change),
     change.byHand,
     change.inheritsFrom === undefined,
-    change.options.map((option) => ({ ...option, ...nowhere })),
+    change.options.map((option) => ({ ...option, ...unknownLocation })),
     change.trees,
     isUnplaced(change) ? change.placement?.reason : change.placement === null,
   ]);
 }
 
-function isUnplaced({ placement }: LocatedChange): boolean {
+function isUnplaced({ placement }: UnitChangeWithPath): boolean {
   return placement?.machines.length === 0;
 }
 
@@ -131,16 +133,16 @@ function entryLines(entry: Entry, style: Style, namesAll: boolean): string[] {
   const { isWhole } = style;
   const units = entry.map(({ unit }) => unit);
   const names = namesAll
-    ? wrapList(foldNames(units))
-    : [nameList(units, isWhole ? Infinity : undefined)];
+    ? wrapList(foldInstanceNames(units))
+    : [shortNameList(units, isWhole ? Infinity : undefined)];
   const phrases = phrasesOf(first).join(', ');
   const hasFile = action === 'create' && path !== null && entry.every((c) => c.path === path);
   const options = sharedOptions(entry);
   const shown = isWhole ? options : options.slice(0, mostOptions);
   const more = options.length - shown.length;
   const details = [
-    ...shown.flatMap((option) => optionLines(option, { isFull: isWhole, isRestarted })),
-    ...(more === 0 ? [] : [`… and ${counted(more, 'more option')}`]),
+    ...shown.flatMap((option) => optionChangeLines(option, { isFull: isWhole, isRestarted })),
+    ...(more === 0 ? [] : [`… and ${pluralize(more, 'more option')}`]),
     ...treeLines(first, style),
     ...heirLines(entry, style),
     ...placementLines(entry, style),
@@ -153,29 +155,31 @@ function entryLines(entry: Entry, style: Style, namesAll: boolean): string[] {
   ];
 }
 
-/** Returns the reasons for a restart first. An option keeps its place if all units share it. */
-function sharedOptions(entry: Entry): LocatedOption[] {
-  const isShared = (option: LocatedOption, i: number): boolean =>
-    entry.every(({ options }) => placeText(options[i] ?? nowhere) === placeText(option));
+/** Returns the changed options, restart causes first. Locations stay only if all units agree. */
+function sharedOptions(entry: Entry): OptionChangeWithLine[] {
+  const isShared = (option: OptionChangeWithLine, i: number): boolean =>
+    entry.every(
+      ({ options }) => formatLocation(options[i] ?? unknownLocation) === formatLocation(option),
+    );
   return entry[0].options
-    .map((option, i) => (isShared(option, i) ? option : { ...option, ...nowhere }))
+    .map((option, i) => (isShared(option, i) ? option : { ...option, ...unknownLocation }))
     .filter(({ section }) => section !== filesSection)
     .sort((a, b) => Number(b.needsRestart) - Number(a.needsRestart));
 }
 
-function treeLines({ trees = [] }: LocatedChange, { unshownTrees, isWhole }: Style): string[] {
+function treeLines({ trees = [] }: UnitChangeWithPath, { unshownTrees, isWhole }: Style): string[] {
   return trees.flatMap((pair) => {
-    const change = unshownTrees.get(pairKey(pair));
-    unshownTrees.delete(pairKey(pair));
+    const change = unshownTrees.get(treePairKey(pair));
+    unshownTrees.delete(treePairKey(pair));
     return change === undefined ? `${pair.place}: as above` : treeChangeLines(change, isWhole);
   });
 }
 
-function isUntouched({ action }: LocatedChange): boolean {
+function isUntouched({ action }: UnitChangeWithPath): boolean {
   return action === 'keep' || action === 'leave';
 }
 
-function phrasesOf(change: LocatedChange): string[] {
+function phrasesOf(change: UnitChangeWithPath): string[] {
   const { action, from, to, byHand } = change;
   if (change.hasHeir === true) {
     return [
@@ -193,25 +197,25 @@ function phrasesOf(change: LocatedChange): string[] {
     change.isRestarted ? paceText(change) : null,
     change.isFirst ? 'early, as a new unit needs the place' : null,
   ].filter((phrase) => phrase !== null);
-  // This is so after an undo, for units that the undone revision had not reached.
+  // An update can be empty after an undo, if the unit never received the undone revision.
   const isSame = action === 'update' && phrases.length === 0 && change.options.length === 0;
   return isSame && !change.isRestarted ? ['the file in use stays the same'] : phrases;
 }
 
-function paceText({ unit, atOnce, isGlobal, way }: LocatedChange): string | null {
+function paceText({ unit, atOnce, isGlobal, way }: UnitChangeWithPath): string | null {
   if (atOnce === null) return null;
   const overlap = 'the old copy runs until the new one is up elsewhere';
   if (way !== undefined)
     return `${way.order === 'in-place' ? 'in place' : overlap}, because ${way.reason}`;
   if (atOnce === 0) return overlap;
-  if (isGlobal) return `${counted(atOnce, 'machine')} at a time`;
+  if (isGlobal) return `${pluralize(atOnce, 'machine')} at a time`;
   return templateOf(unit) === null ? null : `${atOnce} at a time`;
 }
 
 function heirLines(entry: Entry, { isWhole }: Style): string[] {
   const from = [...new Set(entry.flatMap(({ inheritsFrom = [] }) => inheritsFrom))];
   if (from.length === 0) return [];
-  const names = nameList(from, isWhole ? Infinity : undefined);
+  const names = shortNameList(from, isWhole ? Infinity : undefined);
   const end = from.length === 1 ? 'has' : 'have';
   return [
     entry.length === 1
@@ -232,17 +236,17 @@ function placementLines(entry: Entry, { machineOf, isFull }: PlanStyle): string[
   return [`${go} to ${where}${entry.length === 1 && ids.length === 1 ? `: ${reason}` : ''}`];
 }
 
-function otherLines(others: LocatedPlan['others'], { machineOf, isWhole }: Style): string[] {
+function otherLines(others: PlanWithLocations['others'], { machineOf, isWhole }: Style): string[] {
   const shown = isWhole ? others : others.slice(0, mostEntries);
   const lines = shown.map(({ unit, leaves, takes, reason }) => {
     const moves = [
       ...(leaves.length === 0 ? [] : [`leaves ${leaves.join(', ')}`]),
       ...(takes.length === 0 ? [] : [`goes to ${takes.join(', ')}`]),
     ];
-    return printable(withMachineLabels(`  ${unit} ${moves.join(' and ')}: ${reason}`, machineOf));
+    return labelAndEscape(`  ${unit} ${moves.join(' and ')}: ${reason}`, machineOf);
   });
   const more = others.length - shown.length;
-  if (more > 0) lines.push(`  … and ${counted(more, 'more unit')}`);
+  if (more > 0) lines.push(`  … and ${pluralize(more, 'more unit')}`);
   return ['Other units that move because of this:', ...lines];
 }
 
@@ -255,4 +259,53 @@ function wrapList(words: readonly string[]): string[] {
     else lines.push(`${last}, ${word}`);
   }
   return lines;
+}
+
+/** The sections of a plan, in order. Destroyed units come last, right above the prompt. */
+const kinds = [
+  { kind: 'new', heading: 'New', colour: 'green' },
+  { kind: 'started', heading: 'Started', colour: 'green' },
+  { kind: 'restarted', heading: 'Restarted', colour: 'yellow' },
+  { kind: 'changed without a restart', heading: 'Changed without a restart' },
+  { kind: 'kept', heading: 'Changed by hand, and kept so without --reset' },
+  { kind: 'left', heading: 'No longer wanted, but left without --prune' },
+  { kind: 'stopped', heading: 'Stopped', colour: 'red' },
+  { kind: 'destroyed', heading: 'Destroyed', colour: 'red' },
+] as const;
+
+interface PlanSection {
+  /** Identifies the section, and is also printed in the plan's summary line. */
+  readonly kind: (typeof kinds)[number]['kind'];
+  readonly heading: string;
+  readonly colour?: 'green' | 'yellow' | 'red';
+  readonly changes: readonly UnitChangeWithPath[];
+}
+
+/** Sorts changes into sections. A template is left out if its instances show the same change. */
+function planSections(changes: readonly UnitChangeWithPath[]): PlanSection[] {
+  const keyOf = (template: string | null, change: UnitChangeWithPath): string =>
+    JSON.stringify([template, change.action, change.options, change.isAdopted]);
+  const ofInstances = new Set(changes.map((change) => keyOf(templateOf(change.unit), change)));
+  const isImplied = (change: UnitChangeWithPath): boolean =>
+    (change.action === 'create' || change.action === 'update') &&
+    parseUnitName(change.unit).isTemplate &&
+    change.byHand === null &&
+    ofInstances.has(keyOf(change.unit, change));
+  const shown = changes.filter((change) => !isImplied(change));
+  return kinds
+    .map((each) => ({
+      ...each,
+      changes: shown.filter((change) => sectionKindOf(change) === each.kind),
+    }))
+    .filter((section) => section.changes.length > 0);
+}
+
+const kindByAction = { create: 'new', destroy: 'destroyed', leave: 'left', keep: 'kept' } as const;
+
+export function sectionKindOf(change: UnitChangeWithPath): PlanSection['kind'] {
+  const { action, from, to, isRestarted } = change;
+  if (action !== 'update') return kindByAction[action];
+  if (from !== to && to === 'launched') return 'started';
+  if (from !== to && (from === 'launched' || to === 'inactive')) return 'stopped';
+  return isRestarted ? 'restarted' : 'changed without a restart';
 }

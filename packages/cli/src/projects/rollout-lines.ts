@@ -1,17 +1,17 @@
 import type { ProjectsBody, RevisionsBody, RolloutBody } from '@muster/protocol';
-import { ageText } from '../output/age.ts';
-import { groupsOf, nameList } from '../output/fold-names.ts';
-import { machineLabels, withMachineLabels } from '../output/machine-label.ts';
-import { printable, shorten } from '../output/plain-text.ts';
+import { groupInOrder, shortNameList } from '../output/fold-names.ts';
+import { labelAndEscape, machineLabeler } from '../output/machine-label.ts';
+import { escapeControls, shorten } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
-import type { Cell } from '../output/table.ts';
+import type { TableCell } from '../output/table.ts';
+import { ageText } from '../output/time-text.ts';
 
 type Summary = ProjectsBody['projects'][number];
 type Source = Pick<Summary, 'origin' | 'subject' | 'restores'>;
 
-export interface RolloutStyle {
+export interface RolloutFormatOptions {
   readonly hasColour: boolean;
-  /** In ms since the epoch. */
+  /** The current time in ms since the epoch. */
   readonly now: number;
 }
 
@@ -22,19 +22,22 @@ const mostRows = 30;
 
 /** Formats a line such as `Project shop, revision 13, from 3f9a2c1 "web: more memory"`. */
 export function revisionHeading(body: Source & Pick<Summary, 'project' | 'number'>): string {
-  return `Project ${body.project}, revision ${body.number}${sourceText(body)}`;
+  return `Project ${body.project}, revision ${body.number}${revisionOriginText(body)}`;
 }
 
-/** Says where a revision comes from. The text is empty or begins with a comma. */
-export function sourceText(source: Source): string {
+/** Formats the undo target and commit of a revision. The text is empty or begins with a comma. */
+export function revisionOriginText(source: Source): string {
   const { origin, subject, restores } = source;
   const undo = restores === null ? '' : `, back to revision ${restores}`;
   if (origin.commit === undefined) return undo;
-  const quoted = subject === null ? '' : ` "${shorten(printable(subject), subjectWidth)}"`;
+  const quoted = subject === null ? '' : ` "${shorten(escapeControls(subject), subjectWidth)}"`;
   return `${undo}, from ${commitText(source)}${quoted}`;
 }
 
-export function projectLines(projects: readonly Summary[], style: RolloutStyle): string[] {
+export function projectTableLines(
+  projects: readonly Summary[],
+  style: RolloutFormatOptions,
+): string[] {
   const rows = projects.map((each) => [
     each.project,
     String(each.number),
@@ -45,16 +48,19 @@ export function projectLines(projects: readonly Summary[], style: RolloutStyle):
   return formatTable(['PROJECT', 'REVISION', 'COMMIT', 'STATE', 'SINCE'], rows, style.hasColour);
 }
 
-export function historyLines({ revisions }: RevisionsBody, style: RolloutStyle): string[] {
+export function revisionHistoryLines(
+  { revisions }: RevisionsBody,
+  style: RolloutFormatOptions,
+): string[] {
   const rows = revisions.map((each) => [
     String(each.number),
     commitText(each),
     stateCell(each.state),
     String(each.changed),
-    printable(each.origin.by),
+    escapeControls(each.origin.by),
     ageText(each.origin.at ?? null, style.now),
     each.restores === null
-      ? shorten(printable(each.subject ?? '-'), subjectWidth)
+      ? shorten(escapeControls(each.subject ?? '-'), subjectWidth)
       : `(back to revision ${each.restores})`,
   ]);
   const header = ['REVISION', 'COMMIT', 'STATE', 'CHANGED', 'BY', 'AGE', 'SUBJECT'];
@@ -64,38 +70,41 @@ export function historyLines({ revisions }: RevisionsBody, style: RolloutStyle):
 /** Shows one rollout with its units. */
 export function rolloutLines(
   rollout: RolloutBody,
-  style: RolloutStyle & { readonly machineOf: (id: string) => string; readonly isFull: boolean },
+  style: RolloutFormatOptions & {
+    readonly machineOf: (id: string) => string;
+    readonly isFull: boolean;
+  },
 ): string[] {
   const { machineOf } = style;
   const { units, origin } = rollout;
   const isGrouped = !style.isFull && units.length > mostRows;
-  const groups = groupsOf(units, ({ unit, to, state, reason }) =>
+  const groups = groupInOrder(units, ({ unit, to, state, reason }) =>
     isGrouped ? `${to} ${state} ${reason}` : unit,
   );
   const rows = groups.map((group) => [
-    nameList(group.map(({ unit }) => unit)),
+    shortNameList(group.map(({ unit }) => unit)),
     group[0].to ?? 'destroyed',
     stateCell(group[0].state),
-    machinesText([...new Set(group.flatMap(({ machines }) => machines))], machineOf) ?? '-',
-    printable(withMachineLabels(group[0].reason ?? '-', machineOf)),
+    machineNameOrCount([...new Set(group.flatMap(({ machines }) => machines))], machineOf) ?? '-',
+    labelAndEscape(group[0].reason ?? '-', machineOf),
   ]);
   const header = ['UNIT', 'TO BE', 'STATE', 'MACHINE', 'REASON'];
   const when = origin.at === undefined ? '' : `, ${ageText(origin.at, style.now)} ago`;
   return [
     revisionHeading(rollout),
-    `  Applied: by ${printable(origin.by)}${when}`,
+    `  Applied: by ${escapeControls(origin.by)}${when}`,
     `  State: ${stateText(rollout)}`,
     ...(rows.length === 0 ? [] : ['', ...formatTable(header, rows, style.hasColour)]),
   ];
 }
 
 /** The line of `musterctl status` for a rollout that is not done. */
-export function unfinishedLine(summary: Summary): string {
+export function unfinishedRolloutLine(summary: Summary): string {
   return `  Rollout of ${summary.project}, revision ${summary.number}: ${stateText(summary)}`;
 }
 
-/** Names one machine, and counts several. Returns null for none. */
-export function machinesText(
+/** Returns the label of a single machine, "N machines" for several, or null for none. */
+export function machineNameOrCount(
   ids: readonly string[],
   machineOf: (id: string) => string,
 ): string | null {
@@ -105,14 +114,14 @@ export function machinesText(
 
 function stateText({ state, why }: Summary): string {
   if (why === null) return state;
-  return `${state}: ${printable(withMachineLabels(why, machineLabels([], false)))}`;
+  return `${state}: ${labelAndEscape(why, machineLabeler([], false))}`;
 }
 
-function stateCell(state: string, text = state): Cell {
+function stateCell(state: string, text = state): TableCell {
   if (['stuck', 'failed', 'blocked'].includes(state)) return { text, colour: 'red' };
   return ['rolling', 'changing'].includes(state) ? { text, colour: 'yellow' } : text;
 }
 
 function commitText({ origin }: Source): string {
-  return printable(origin.commit?.replace(/^([0-9a-f]{7})[0-9a-f]*/, '$1') ?? '-');
+  return escapeControls(origin.commit?.replace(/^([0-9a-f]{7})[0-9a-f]*/, '$1') ?? '-');
 }

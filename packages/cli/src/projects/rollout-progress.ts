@@ -1,38 +1,38 @@
 import { parseUnitName } from '@muster/core';
 import type { RolloutBody } from '@muster/protocol';
-import { withMachineLabels } from '../output/machine-label.ts';
-import { printable } from '../output/plain-text.ts';
+import { labelAndEscape, withMachineLabels } from '../output/machine-label.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
-import { messageIntervalMs } from '../progress/follow.ts';
-import { indented } from '../progress/run-lines.ts';
-import type { FailedRuns } from './failed-runs.ts';
-import { rollbackLine } from './failed-runs.ts';
-import type { LocatedChange, LocatedPlan } from './located-plan.ts';
-import { kindOf } from './plan-sections.ts';
-import { machinesText } from './rollout-lines.ts';
+import { indentLogLines } from '../progress/invocation-log.ts';
+import { waitMessageIntervalMs } from '../progress/poll-operation.ts';
+import { rollbackLine } from './failure-logs.ts';
+import type { FailureLogCache } from './failure-logs.ts';
+import type { UnitChangeWithPath, PlanWithLocations } from './located-plan.ts';
+import { sectionKindOf } from './plan-lines.ts';
+import { machineNameOrCount } from './rollout-lines.ts';
 
 type UnitProgress = RolloutBody['units'][number];
 
 /** Prints a line for each unit that is done or has failed, and says what a rollout waits for. */
-export class RolloutProgress {
+export class RolloutProgressPrinter {
   readonly #terminal: Terminal;
   readonly #machineOf: (id: string) => string;
-  readonly #changes: ReadonlyMap<string, LocatedChange>;
+  readonly #changes: ReadonlyMap<string, UnitChangeWithPath>;
   /** The state that was last printed for each unit. */
   readonly #printed = new Map<string, UnitProgress['state']>();
-  readonly #reminder = setInterval(() => this.#remind(), messageIntervalMs).unref();
-  readonly #runs: FailedRuns;
-  /** Units that were seen to have failed, and whose failure was not stored then. */
+  readonly #reminder = setInterval(() => this.#remind(), waitMessageIntervalMs).unref();
+  readonly #runs: FailureLogCache;
+  /** The units with a failure that was seen in one poll, but that the leader has not stored yet. */
   readonly #suspects = new Set<string>();
-  /** The line about its rollback that was last printed for each unit. */
+  /** The last rollback message that was printed for each unit. */
   readonly #rollbacks = new Map<string, string>();
   #status: string | null = null;
 
   constructor(
     terminal: Terminal,
-    plan: Pick<LocatedPlan, 'changes'>,
+    plan: Pick<PlanWithLocations, 'changes'>,
     machineOf: (id: string) => string,
-    runs: FailedRuns,
+    runs: FailureLogCache,
   ) {
     this.#runs = runs;
     this.#terminal = terminal;
@@ -40,7 +40,7 @@ export class RolloutProgress {
     this.#changes = new Map(plan.changes.map((change) => [change.unit, change]));
   }
 
-  /** Fetches the journal lines that `show` prints with the failures of this answer. */
+  /** Prefetches the journal lines that `show` prints for the failures in this response. */
   prepare(rollout: RolloutBody): Promise<void> {
     return this.#runs.fetch(rollout);
   }
@@ -51,7 +51,8 @@ export class RolloutProgress {
     );
     for (const unit of shown) {
       if (this.#isFirstSight(unit)) continue;
-      // While others change, a blocked or skipped unit may still get a machine.
+      // Do not print `blocked` or `skipped` during the rollout, as the unit may still get a
+      // machine.
       if (unit.state === 'done' || unit.state === 'failed' || state !== 'rolling')
         this.#print(unit);
       this.#printRollback(unit);
@@ -61,7 +62,7 @@ export class RolloutProgress {
     this.setStatus(`${project}: ${done} of ${shown.length} units are done${waits}`);
   }
 
-  /** For a completed rollout, whose answer need not list the units that are gone. */
+  /** Prints the destroyed units at the end, because a completed rollout may not list them. */
   showDestroyed(): void {
     for (const { unit, action } of this.#changes.values()) {
       if (action !== 'destroy') continue;
@@ -70,7 +71,7 @@ export class RolloutProgress {
   }
 
   setStatus(text: string): void {
-    this.#status = printable(withMachineLabels(text, this.#machineOf));
+    this.#status = labelAndEscape(text, this.#machineOf);
     this.#terminal.progress(this.#status);
   }
 
@@ -83,7 +84,7 @@ export class RolloutProgress {
     if (!this.#terminal.isLive && this.#status !== null) this.#terminal.printError(this.#status);
   }
 
-  /** The leader stores a failure a moment after it has happened, with a fuller reason. */
+  /** Delays a new failure by one poll, because the leader soon stores it with a better reason. */
   #isFirstSight({ unit, failure }: UnitProgress): boolean {
     if (failure === undefined || failure.isStored === true || this.#suspects.has(unit))
       return false;
@@ -95,14 +96,14 @@ export class RolloutProgress {
     const line = rollbackLine(unit);
     if (line === null || this.#rollbacks.get(unit.unit) === line) return;
     this.#rollbacks.set(unit.unit, line);
-    this.#terminal.printError(printable(withMachineLabels(line, this.#machineOf)));
+    this.#terminal.printError(labelAndEscape(line, this.#machineOf));
   }
 
   #print({ unit, to, state, machines, reason, failure }: UnitProgress): void {
     if (state === 'changing' || state === 'waiting' || this.#printed.get(unit) === state) return;
     this.#printed.set(unit, state);
     this.#reminder.refresh();
-    const place = machinesText(machines, this.#machineOf);
+    const place = machineNameOrCount(machines, this.#machineOf);
     const where = place === null ? '' : ` on ${place}`;
     if (state === 'done') {
       const verb = this.#doneWord(unit) ?? to;
@@ -110,16 +111,16 @@ export class RolloutProgress {
       return;
     }
     const why = reason === null ? '' : `: ${withMachineLabels(reason, this.#machineOf)}`;
-    this.#terminal.printError(printable(`Unit ${unit} ${state}${where}${why}`));
-    for (const line of indented(this.#runs.linesOf(failure))) this.#terminal.printError(line);
+    this.#terminal.printError(escapeControls(`Unit ${unit} ${state}${where}${why}`));
+    for (const line of indentLogLines(this.#runs.linesOf(failure))) this.#terminal.printError(line);
   }
 
-  /** Returns null if the unit's desired state says best what has happened. */
+  /** Returns the verb for a finished unit, or null to print its desired state instead. */
   #doneWord(unit: string): string | null {
     const change = this.#changes.get(unit);
-    // An earlier revision that was not completed has written it, and a job does not run again.
+    // A unit missing from the plan was written by an unfinished earlier revision, and is not rerun.
     if (change === undefined && this.#changes.size > 0) return 'is unchanged';
     if (change?.action !== 'update' || change.from !== change.to) return null;
-    return kindOf(change) === 'restarted' ? 'restarted' : 'updated';
+    return sectionKindOf(change) === 'restarted' ? 'restarted' : 'updated';
   }
 }

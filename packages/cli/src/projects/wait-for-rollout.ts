@@ -1,32 +1,29 @@
-import { nullFor, UnreachableError } from '@muster/client';
+import { nullOnErrorCode, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { RolloutBody } from '@muster/protocol';
-import { isUnavailable } from '../connection/is-unavailable.ts';
-import { follow } from '../progress/follow.ts';
-import type { RolloutProgress } from './rollout-progress.ts';
+import { isUnavailableError } from '../connection/api-errors.ts';
+import { pollOperation } from '../progress/poll-operation.ts';
+import type { WaitContext } from '../progress/poll-operation.ts';
+import type { RolloutProgressPrinter } from './rollout-progress.ts';
 
-export interface RolloutWait {
+export interface RolloutWaitOptions extends Omit<WaitContext, 'terminal'> {
   readonly project: string;
-  /** The revision of the project. */
+  /** The number of the project revision to wait for. */
   readonly number: number;
-  /** A revision of etcd at which the project has it. */
-  readonly revision: number;
-  /** The rollout is done when the project is gone. */
+  /** If true, the rollout is done when the project no longer exists. */
   readonly isDestroying: boolean;
-  /** The user's limit, in seconds. */
-  readonly timeout: number | undefined;
-  /** For how long musterd or etcd may be unavailable; absent: the default of `follow`. */
-  readonly patienceMs?: number;
-  readonly progress: Pick<RolloutProgress, 'prepare' | 'show' | 'setStatus'> | null;
+  /** How long musterd or etcd may be unavailable. The default is a minute. */
+  readonly outageTimeoutMs?: number;
+  readonly progress: Pick<RolloutProgressPrinter, 'prepare' | 'show' | 'setStatus'> | null;
 }
 
-export interface RolloutEnd {
+export interface RolloutWaitResult {
   readonly result: 'done' | 'stuck' | 'superseded' | 'timed-out' | 'interrupted';
-  /** The last answer. null: there was none, or the project is gone. */
+  /** The last response. Null if there was none, or if the project is gone. */
   readonly rollout: RolloutBody | null;
 }
 
-/** A unit that its machine is about to start again makes a rollout look stuck for a moment. */
+/** How long a rollout must stay stuck, because a unit about to restart briefly looks stuck. */
 const stuckMs = 2000;
 
 type Client = Pick<ApiClient, 'rollout' | 'rolloutAfter'>;
@@ -35,7 +32,10 @@ type Client = Pick<ApiClient, 'rollout' | 'rolloutAfter'>;
  * Follows a rollout until it ends, or the user does not want to wait any longer.
  * @throws {UnreachableError} after a long outage
  */
-export async function waitForRollout(client: Client, wait: RolloutWait): Promise<RolloutEnd> {
+export async function waitForRollout(
+  client: Client,
+  wait: RolloutWaitOptions,
+): Promise<RolloutWaitResult> {
   const { project, revision, progress } = wait;
   let units = 0;
   let stuckSince: number | null = null;
@@ -45,13 +45,13 @@ export async function waitForRollout(client: Client, wait: RolloutWait): Promise
       isAtOnce
         ? client.rollout(project, Math.max(known, revision))
         : client.rolloutAfter(project, known, signal)
-    ).catch(nullFor('not-found'));
-    // A deployment that hangs is worse than one that fails, so a silent etcd uses up the patience.
+    ).catch(nullOnErrorCode('not-found'));
+    // Treat an etcd outage as a failed request, so that a deployment times out instead of hanging.
     if (rollout?.silentSince !== undefined) throw new UnreachableError('etcd does not answer');
     if (rollout?.number === wait.number) await progress?.prepare(rollout);
     return { revision: rollout?.revision ?? revision, rollout };
   };
-  const { result, last } = await follow({
+  const { result, last } = await pollOperation({
     ...wait,
     ask,
     isOver: ({ rollout }) => {
@@ -62,11 +62,11 @@ export async function waitForRollout(client: Client, wait: RolloutWait): Promise
       stuckSince = now === 'stuck' ? (stuckSince ?? performance.now()) : null;
       return now !== null && (stuckSince === null || performance.now() - stuckSince >= stuckMs);
     },
-    // musterd computes each answer for all units, so a large rollout is asked for less often.
+    // Poll a large rollout less often, because musterd computes each response for all units.
     pauseMs: (tookMs) => Math.min(3000, Math.max(250, units / 2)) - tookMs,
     onOutage: ({ message }) => progress?.setStatus(`${message}; trying again`),
   }).catch((error: unknown) => {
-    if (!isUnavailable(error)) throw error;
+    if (!isUnavailableError(error)) throw error;
     throw new UnreachableError(
       `${error.message}; the revision is stored, and its rollout needs no further command`,
     );
@@ -78,9 +78,9 @@ export async function waitForRollout(client: Client, wait: RolloutWait): Promise
 /** Returns null while the rollout is under way. */
 function resultOf(
   rollout: RolloutBody | null,
-  { number, isDestroying }: RolloutWait,
-): RolloutEnd['result'] | null {
-  // A lower number belongs to a new project of the same name.
+  { number, isDestroying }: RolloutWaitOptions,
+): RolloutWaitResult['result'] | null {
+  // A lower revision number means that the project was destroyed and created again.
   if (rollout === null || rollout.number < number) return isDestroying ? 'done' : 'superseded';
   if (rollout.number > number) return rollout.completed.includes(number) ? 'done' : 'superseded';
   if (rollout.state === 'stuck') return 'stuck';

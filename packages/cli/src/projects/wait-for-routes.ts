@@ -1,59 +1,52 @@
-import { nullFor } from '@muster/client';
+import { nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { some } from '@muster/core';
+import { shortList } from '@muster/core';
 import type { RoutesBody } from '@muster/protocol';
-import { OperationError } from '../args/errors.ts';
-import { withMachineLabels } from '../output/machine-label.ts';
-import { printable } from '../output/plain-text.ts';
-import type { Terminal } from '../output/terminal.ts';
-import { followToEnd } from '../progress/follow.ts';
+import { CommandFailedError } from '../args/errors.ts';
+import { labelAndEscape } from '../output/machine-label.ts';
+import { escapeControls } from '../output/plain-text.ts';
+import { pollOperationOrThrow } from '../progress/poll-operation.ts';
+import type { WaitContext } from '../progress/poll-operation.ts';
+import { proxyTimeoutSeconds } from '../progress/wait-for-proxies.ts';
 
-interface RoutesWait {
-  readonly terminal: Terminal;
+interface RoutesWait extends WaitContext {
   readonly client: Pick<ApiClient, 'routes'>;
   readonly project: string;
   readonly machineOf: (id: string) => string;
-  /** A revision of etcd at which the rollout is done. */
-  readonly revision: number;
-  /** The user's limit, in seconds. */
-  readonly timeout: number | undefined;
 }
 
 interface Verdict {
-  /** Why a request would fail now, although it should work soon. null: nothing is left to wait for. */
+  /** A temporary reason why requests would still fail, or null if there is nothing to wait for. */
   readonly waitsFor: string | null;
-  /** Why requests fail until somebody acts. */
+  /** A permanent reason why requests fail, which an operator has to fix. */
   readonly failure: string | null;
-  /** Hosts that have no certificate yet, and get none from the cluster itself. */
+  /** Hosts without a certificate that the internal CA does not provide either. */
   readonly uncertified: readonly string[];
 }
-
-/** In seconds. A proxy collects changes for 5 s, and puts a reload off for up to 60 s. */
-const defaultTimeout = 75;
 
 /**
  * Waits until the proxies serve the routes of a project whose rollout is done.
  * @returns whether the project has routes
- * @throws {OperationError} if a proxy cannot connect to a copy, or it takes longer than the limit
+ * @throws {OperationError} if a proxy cannot connect to a copy, or on a timeout
  * @throws {InterruptedError}
  */
 export async function waitForRoutes(wait: RoutesWait): Promise<boolean> {
-  const { terminal, client, project, machineOf, timeout = defaultTimeout } = wait;
-  const shown = (text: string): string => printable(withMachineLabels(text, machineOf));
+  const { terminal, client, project, machineOf, timeout = proxyTimeoutSeconds } = wait;
+  const shown = (text: string): string => labelAndEscape(text, machineOf);
   const done = `the units of ${project} are up`;
   const judge = (answer: { routes: RoutesBody | null } | null): Verdict =>
-    judgeRoutes(answer?.routes ?? { routes: [], proxies: [] }, project);
-  const last = await followToEnd({
+    evaluateRouteReadiness(answer?.routes ?? { routes: [], proxies: [] }, project);
+  const last = await pollOperationOrThrow({
     ...wait,
     timeout,
     ask: async () => {
       // An older musterd has no routes.
-      const routes = await client.routes().catch(nullFor('no-such-path'));
+      const routes = await client.routes().catch(nullOnErrorCode('no-such-path'));
       return { revision: routes?.revision ?? wait.revision, routes };
     },
     isOver: (answer) => {
       const { waitsFor, failure } = judge(answer);
-      if (failure !== null) throw new OperationError(shown(`${done}, but: ${failure}`));
+      if (failure !== null) throw new CommandFailedError(shown(`${done}, but: ${failure}`));
       if (waitsFor !== null) terminal.progress(shown(`waiting: ${waitsFor}`));
       return waitsFor === null;
     },
@@ -62,13 +55,13 @@ export async function waitForRoutes(wait: RoutesWait): Promise<boolean> {
     goesOn: done,
   });
   const { uncertified } = judge(last);
-  const note = `HTTPS for ${some(uncertified)} waits for a certificate; see musterctl routes`;
-  if (uncertified.length > 0) terminal.printError(printable(`warning: ${note}`));
+  const note = `HTTPS for ${shortList(uncertified)} waits for a certificate; see musterctl routes`;
+  if (uncertified.length > 0) terminal.printError(escapeControls(`warning: ${note}`));
   return last.routes?.routes.some((route) => route.project === project) ?? false;
 }
 
-/** A cluster without a proxy has nothing to wait for. The plan has warned of that. */
-export function judgeRoutes(
+/** Checks whether the proxies serve a project's routes. Without proxies, nothing is pending. */
+export function evaluateRouteReadiness(
   { routes: all, proxies, certificates }: Pick<RoutesBody, 'routes' | 'proxies' | 'certificates'>,
   project: string,
 ): Verdict {
@@ -79,7 +72,7 @@ export function judgeRoutes(
     return { waitsFor: null, failure: null, uncertified: [] };
   const units = new Set(routes.flatMap(({ copies }) => copies.map(({ unit }) => unit)));
   const cutOff = up.find(({ unreachable }) => unreachable?.some(({ unit }) => units.has(unit)));
-  // A proxy that refuses a certificate goes on with the last good one, and `status` says so.
+  // Do not wait for a proxy that rejected a certificate. It keeps the old one, as `status` shows.
   const behind = up.filter(({ machine, refused }) =>
     routes.some(
       ({ servedBy, certificate }) =>

@@ -1,54 +1,54 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { startsUnit } from '@muster/core/recovery';
-import type { RestoreBody } from '@muster/protocol';
-import { OperationError } from '../args/errors.ts';
-import { assertCurrent } from '../connection/assert-current.ts';
-import type { Context } from '../connection/context.ts';
+import { startsAfterAcceptance } from '@muster/core/recovery';
+import type { RestoreStatusBody } from '@muster/protocol';
+import { CommandFailedError } from '../args/errors.ts';
+import { assertFreshResponse } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
 import { confirm } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
 import { printData } from '../output/print-data.ts';
-import type { DataOptions } from '../output/print-data.ts';
-import { followToEnd } from '../progress/follow.ts';
-import { isOnHold, waitForEndOfHold } from '../progress/wait-for-hold.ts';
+import type { OutputOptions } from '../output/print-data.ts';
+import { pollOperationOrThrow } from '../progress/poll-operation.ts';
+import { isRestoreOnHold, waitForEndOfRestoreHold } from '../progress/wait-for-hold.ts';
 import { selectUnits } from '../units/select-units.ts';
 import {
-  effectTable,
-  holdNotes,
-  holdWarnings,
-  keptTable,
-  missingSentence,
-  staysKept,
+  restorePreviewTable,
+  keptCopiesTable,
+  missingMachinesMessage,
+  resumingWorkNotes,
+  acceptRestoreCaveats,
+  staysKeptAfterHold,
 } from './accept-lines.ts';
-import type { Copy } from './accept-lines.ts';
+import type { RestorePreviewRow } from './accept-lines.ts';
 import { saveKeptFiles } from './save-kept.ts';
-import type { SavedFile } from './save-kept.ts';
+import type { SavedUnitFile } from './save-kept.ts';
 
-export interface AcceptOptions extends ConfirmOptions, DataOptions {
+export interface AcceptRestoreOptions extends ConfirmOptions, OutputOptions {
   readonly save?: string;
   readonly replace?: true;
-  /** With `replace`: the units for which the backup wins. Empty: all kept ones. */
+  /** The kept units that --replace applies to. If empty, it applies to all of them. */
   readonly units: readonly string[];
   readonly dryRun?: boolean;
   /** The global option --timeout, in seconds. */
   readonly timeout?: number;
 }
 
-interface Run extends Context {
+interface Run extends CommandContext {
   readonly client: ApiClient;
-  readonly options: AcceptOptions;
-  /** Prints lines for people: on standard error with -o json or yaml. */
+  readonly options: AcceptRestoreOptions;
+  /** Prints messages, on standard error if the output format is JSON or YAML. */
   readonly say: (...lines: string[]) => void;
 }
 
-/** How often the question is asked while the preview keeps getting worse. */
+/** The most confirmation prompts, if the server keeps rejecting the preview as stale. */
 const maxQuestions = 5;
 
 /** Ends the hold after a restore, and lists, saves or replaces the kept units. */
 export async function acceptRestore(
-  context: Context,
-  first: RestoreBody,
-  options: AcceptOptions,
+  context: CommandContext,
+  first: RestoreStatusBody,
+  options: AcceptRestoreOptions,
 ): Promise<void> {
   const { terminal } = context;
   const { save, replace, dryRun = false, output } = options;
@@ -56,42 +56,36 @@ export async function acceptRestore(
     for (const line of lines) terminal[output === 'text' ? 'print' : 'printError'](line);
   };
   const run = { ...context, client: context.connect(), options, say };
-  assertCurrent(context, run.client);
-  // Nothing is replaced unless all files are saved.
+  assertFreshResponse(context);
+  // Save first. This throws if any file cannot be saved, so that nothing is replaced then.
   const saved = save === undefined ? {} : { saved: await saveFiles(run, first, save) };
   let body = first;
-  if (dryRun && (isOnHold(body) || replace !== undefined))
+  if (dryRun && (isRestoreOnHold(body) || replace !== undefined))
     showEffects(run, body, chosenCopies(run, body));
   else if (save === undefined || replace !== undefined) body = await carryOut(run, body);
   if (output !== 'text') await printData(terminal, output, { ...body, ...saved });
 }
 
-async function carryOut(run: Run, first: RestoreBody): Promise<RestoreBody> {
+async function carryOut(run: Run, first: RestoreStatusBody): Promise<RestoreStatusBody> {
   const { terminal, client, options, say } = run;
   let body = first;
-  let released: readonly Copy[] = [];
-  if (isOnHold(body)) {
-    const accepted = body.restore?.hold === 'held' ? await askAndAccept(run, body) : null;
-    if (accepted === null) released = await askAndRelease(run, body);
-    else released = accepted.released;
-    await release(client, released);
+  const accepted = body.restore?.hold === 'held' ? await askAndAccept(run, body) : null;
+  const released = accepted?.released ?? (await askAndRelease(run, body));
+  const places = released.flatMap(({ unit, machine }) =>
+    machine === null ? [] : { unit, machine },
+  );
+  if (places.length > 0) await client.releaseKept(places);
+  if (isRestoreOnHold(body)) {
     const { revision } = accepted ?? body;
-    body = await waitForEndOfHold(client, { revision, terminal, timeout: options.timeout });
+    body = await waitForEndOfRestoreHold(client, { revision, terminal, timeout: options.timeout });
     say('The hold is over.');
-  } else {
-    released = await askAndRelease(run, body);
-    await release(client, released);
   }
   if (released.length > 0) body = await waitForRelease(run, body, released);
-  // Right after the hold, a machine may not have reported yet that its unit is assigned to it.
-  const kept = isOnHold(first) ? body.copies.filter(staysKept) : body.copies;
-  if (kept.length === 0)
-    say(
-      isOnHold(first) || released.length > 0
-        ? 'No unit is kept.'
-        : 'There is nothing to accept, and no unit is kept.',
-    );
-  else say(...keptTable(body, kept), ...keptAdvice);
+  // Right after the hold ends, stale reports can still show copies as kept, so filter them out.
+  const kept = isRestoreOnHold(first) ? body.copies.filter(staysKeptAfterHold) : body.copies;
+  if (kept.length > 0) say(...keptCopiesTable(body, kept), ...keptAdvice);
+  else if (isRestoreOnHold(first) || released.length > 0) say('No unit is kept.');
+  else say('There is nothing to accept, and no unit is kept.');
   return body;
 }
 
@@ -103,17 +97,17 @@ const keptAdvice = [
 
 async function askAndAccept(
   run: Run,
-  first: RestoreBody,
-): Promise<{ readonly revision: number; readonly released: readonly Copy[] }> {
+  first: RestoreStatusBody,
+): Promise<{ readonly revision: number; readonly released: readonly RestorePreviewRow[] }> {
   const { terminal, client, options } = run;
   for (let body = first, asked = 1; ; body = await client.restore(), asked += 1) {
     const { restore, missing, copies, refusal } = body;
-    if (refusal !== null) throw new OperationError(refusal);
+    if (refusal !== null) throw new CommandFailedError(refusal);
     const released = chosenCopies(run, body);
     showEffects(run, body, released);
     const machines = missing.length === 1 ? 'Is this machine' : 'Are these machines';
     await confirm(terminal, options, missing.length === 0 ? 'End the hold?' : `${machines} off?`);
-    const starting = [...new Set(copies.filter(startsUnit).map(({ unit }) => unit))];
+    const starting = [...new Set(copies.filter(startsAfterAcceptance).map(({ unit }) => unit))];
     try {
       const seen = { restore: restore?.id ?? '', missing, starting };
       return { revision: (await client.acceptRestore(seen)).revision, released };
@@ -125,59 +119,59 @@ async function askAndAccept(
   }
 }
 
-async function askAndRelease(run: Run, body: RestoreBody): Promise<readonly Copy[]> {
+async function askAndRelease(
+  run: Run,
+  body: RestoreStatusBody,
+): Promise<readonly RestorePreviewRow[]> {
   const chosen = chosenCopies(run, body);
   if (chosen.length === 0) return [];
-  run.say(...effectTable(body, chosen.map(asReleased)));
+  run.say(...restorePreviewTable(body, chosen.map(asReleased)));
   await confirm(run.terminal, run.options, 'Let the backup win?');
   return chosen;
 }
 
-function showEffects({ say }: Run, body: RestoreBody, released: readonly Copy[]): void {
+function showEffects(
+  { say }: Run,
+  body: RestoreStatusBody,
+  released: readonly RestorePreviewRow[],
+): void {
   const chosen = new Set(released);
-  const all = isOnHold(body) ? body.copies : released;
-  const table = effectTable(
-    body,
-    all.map((copy) => (chosen.has(copy) ? asReleased(copy) : copy)),
-  );
-  const missing = missingSentence(body);
-  say(...table, ...holdNotes(body), ...(isOnHold(body) ? holdWarnings : []));
+  const all = isRestoreOnHold(body) ? body.copies : released;
+  const marked = all.map((copy) => (chosen.has(copy) ? asReleased(copy) : copy));
+  const table = restorePreviewTable(body, marked);
+  const missing = missingMachinesMessage(body);
+  say(...table, ...resumingWorkNotes(body), ...(isRestoreOnHold(body) ? acceptRestoreCaveats : []));
   const isUnderWay =
     body.rollouts.length > 0 || body.rolling !== undefined || body.undone !== undefined;
   if (missing !== null) say(missing);
   else if (table.length === 0 && !isUnderWay) say('No unit will be started or stopped.');
 }
 
-const asReleased = (copy: Copy): Copy => ({ ...copy, isReleased: true });
+const asReleased = (copy: RestorePreviewRow): RestorePreviewRow => ({ ...copy, isReleased: true });
 
 /** Returns the kept copies that --replace names. @throws {OperationError} for a name without one */
-function chosenCopies({ options }: Run, body: RestoreBody): readonly Copy[] {
+function chosenCopies({ options }: Run, body: RestoreStatusBody): readonly RestorePreviewRow[] {
   if (options.replace === undefined) return [];
-  const kept = isOnHold(body) ? body.copies.filter(staysKept) : body.copies;
+  const kept = isRestoreOnHold(body) ? body.copies.filter(staysKeptAfterHold) : body.copies;
   if (options.units.length === 0) return kept;
-  const { units, missing } = selectUnits(
-    options.units,
-    kept.map(({ unit: name }) => ({ name })),
-  );
+  const candidates = kept.map(({ unit: name }) => ({ name }));
+  const { units, missing } = selectUnits(options.units, candidates);
   if (missing.length > 0)
-    throw new OperationError(`${missing.join(', ')}: no such unit is kept, so nothing was changed`);
+    throw new CommandFailedError(
+      `${missing.join(', ')}: no such unit is kept, so nothing was changed`,
+    );
   const names = new Set(units.map(({ name }) => name));
   return kept.filter(({ unit }) => names.has(unit));
 }
 
-async function release(client: ApiClient, copies: readonly Copy[]): Promise<void> {
-  const places = copies.flatMap(({ unit, machine }) => (machine === null ? [] : { unit, machine }));
-  if (places.length > 0) await client.releaseKept(places);
-}
-
 function waitForRelease(
   { client, terminal, options: { timeout } }: Run,
-  { revision }: RestoreBody,
-  released: readonly Copy[],
-): Promise<RestoreBody> {
-  const keyOf = ({ unit, machine }: Copy): string => `${unit} ${machine}`;
+  { revision }: RestoreStatusBody,
+  released: readonly RestorePreviewRow[],
+): Promise<RestoreStatusBody> {
+  const keyOf = ({ unit, machine }: RestorePreviewRow): string => `${unit} ${machine}`;
   const keys = new Set(released.map(keyOf));
-  return followToEnd({
+  return pollOperationOrThrow({
     revision,
     terminal,
     timeout,
@@ -190,18 +184,18 @@ function waitForRelease(
 
 async function saveFiles(
   { client, terminal, say }: Run,
-  body: RestoreBody,
+  body: RestoreStatusBody,
   directory: string,
-): Promise<readonly SavedFile[]> {
+): Promise<readonly SavedUnitFile[]> {
   const { saved, problems } = await saveKeptFiles(client, body, directory);
   if (saved.length + problems.length === 0) say('No unit is kept.');
   if (saved.length > 0) {
-    const when = isOnHold(body) ? 'After "musterctl accept", these' : 'These';
+    const when = isRestoreOnHold(body) ? 'After "musterctl accept", these' : 'These';
     say(`${when} commands give the saved units back to the cluster, with their processes:`);
     for (const { verb, path } of saved) say(`  musterctl ${verb} ${forShell(path)}`);
   }
   for (const problem of problems) terminal.printError(problem);
-  if (problems.length > 0) throw new OperationError('not all files were saved');
+  if (problems.length > 0) throw new CommandFailedError('not all files were saved');
   return saved;
 }
 

@@ -2,57 +2,57 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { checkUnitName, groupBy, hashUnitFile, parseIfValid } from '@muster/core';
-import type { RestoreBody } from '@muster/protocol';
-import { OperationError } from '../args/errors.ts';
-import { fileProblem } from '../args/file-problem.ts';
-import { printable } from '../output/plain-text.ts';
-import { nameOf } from './accept-lines.ts';
+import { checkUnitName, groupBy, hashUnitFile, tryParseUnitFile } from '@muster/core';
+import type { RestoreStatusBody } from '@muster/protocol';
+import { CommandFailedError } from '../args/errors.ts';
+import { describeFsError } from '../args/file-problem.ts';
+import { escapeControls } from '../output/plain-text.ts';
+import { machineDisplayName } from './accept-lines.ts';
 
-export interface SavedFile {
+export interface SavedUnitFile {
   readonly unit: string;
   readonly machine: string;
   readonly path: string;
-  /** With which verb the cluster takes the unit over as it is. */
+  /** The musterctl verb that adopts the unit from this file in its current state. */
   readonly verb: 'start' | 'load';
 }
 
-export interface Saved {
-  readonly saved: readonly SavedFile[];
+interface SaveKeptFilesResult {
+  readonly saved: readonly SavedUnitFile[];
   /** One sentence for each file or machine that has failed. */
   readonly problems: readonly string[];
 }
 
 /**
- * Writes the files of all kept units into a directory, and changes no file that is there. If machines
+ * Writes the files of all kept units into a directory, without overwriting any. If machines
  * keep different files for one unit, each goes into a folder with the id of its machine.
  * @throws {OperationError} if the directory cannot be created
  */
 export async function saveKeptFiles(
   client: ApiClient,
-  body: RestoreBody,
+  body: RestoreStatusBody,
   directory: string,
-): Promise<Saved> {
+): Promise<SaveKeptFilesResult> {
   const copies = body.copies.flatMap(({ unit, machine, kept }) =>
     machine === null || kept === undefined ? [] : { unit, machine, ...kept },
   );
   if (copies.length > 0) makeDirectory(directory);
   const byUnit = groupBy(copies, ({ unit }) => unit);
-  const saved = new Map<string, SavedFile>();
+  const saved = new Map<string, SavedUnitFile>();
   const problems: string[] = [];
   for (const [machine, own] of groupBy(copies, (copy) => copy.machine)) {
-    const host = nameOf(body, machine);
+    const host = machineDisplayName(body, machine);
     const texts = await readTexts(client, machine);
     if (texts instanceof ApiError) {
-      problems.push(`${host} does not give its files: ${printable(texts.message)}`);
+      problems.push(`${host} does not give its files: ${escapeControls(texts.message)}`);
       continue;
     }
     for (const { unit, hash, desiredState } of own) {
       const text = texts.get(unit) ?? '';
-      // Both names come from the machine, and must not lead out of the directory.
+      // Validate the unit name and machine id, as they are untrusted and become path components.
       if (checkUnitName(unit) !== null || !/^[\w-]+$/.test(machine) || !hasHash(text, hash)) {
         problems.push(
-          `${host} does not have the file of ${printable(unit)}: see "systemctl cat" there`,
+          `${host} does not have the file of ${escapeControls(unit)}: see "systemctl cat" there`,
         );
         continue;
       }
@@ -71,7 +71,9 @@ function makeDirectory(directory: string): void {
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
   } catch (cause) {
-    throw new OperationError(`cannot create ${directory}: ${fileProblem(cause).text}`, { cause });
+    throw new CommandFailedError(`cannot create ${directory}: ${describeFsError(cause).text}`, {
+      cause,
+    });
   }
 }
 
@@ -88,18 +90,18 @@ async function readTexts(
 }
 
 function hasHash(text: string, hash: string): boolean {
-  const file = parseIfValid(text);
+  const file = tryParseUnitFile(text);
   return file !== null && hashUnitFile(file) === hash;
 }
 
-/** Returns why the file does not have the text. null: it has, perhaps from an earlier run. */
+/** Creates a file, or accepts an identical existing one. Returns an error message, or null. */
 function writeOnce(file: string, text: string): string | null {
   try {
     mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
     writeFileSync(file, text, { flag: 'wx', mode: 0o600 });
     return null;
   } catch (error) {
-    const { code, text: why } = fileProblem(error);
+    const { code, text: why } = describeFsError(error);
     if (code !== 'EEXIST') return `cannot write ${file}: ${why}`;
     return hasText(file, text) ? null : `${file} exists with other content: move it away`;
   }

@@ -9,36 +9,36 @@ import {
   lostAddressRemedy,
   noMajorityRemedy,
   stoppedMemberRemedy,
-  votesPhrase,
+  describeQuorum,
 } from '@muster/core/recovery';
 import type { ServersBody } from '@muster/protocol';
-import { ageText } from '../output/age.ts';
 import { machineLabel } from '../output/machine-label.ts';
-import { printable } from '../output/plain-text.ts';
-import type { Cell } from '../output/table.ts';
+import { escapeControls } from '../output/plain-text.ts';
+import type { TableCell } from '../output/table.ts';
+import { ageText } from '../output/time-text.ts';
 
 type Server = ServersBody['servers'][number];
 type Health = NonNullable<Server['health']>;
 
-const redIf = (isBad: boolean, text: string): Cell => (isBad ? { text, colour: 'red' } : text);
+const redIf = (isBad: boolean, text: string): TableCell => (isBad ? { text, colour: 'red' } : text);
 
-/** The columns of `musterctl servers`. An etcd that the operator runs has only the first ones. */
+/** The columns of `musterctl servers`. An externally managed etcd has fewer of them. */
 export function serverColumns(
   { isManaged, servers }: Omit<ServersBody, 'votes'>,
   { now, isFull = false }: { readonly now: number; readonly isFull?: boolean },
 ) {
   const reported =
-    (cell: (health: Health) => Cell) =>
-    ({ health }: Server): Cell =>
+    (cell: (health: Health) => TableCell) =>
+    ({ health }: Server): TableCell =>
       health === null ? '-' : cell(health);
-  const cells: Readonly<Record<string, (server: Server) => Cell>> = {
-    server: ({ name }) => printable(name),
+  const cells: Readonly<Record<string, (server: Server) => TableCell>> = {
+    server: ({ name }) => escapeControls(name),
     address: ({ address, health }) =>
-      health?.lacksAddress === true ? redIf(true, `${address} (lost)`) : printable(address),
+      health?.lacksAddress === true ? redIf(true, `${address} (lost)`) : escapeControls(address),
     vote: ({ member }) => (member?.isLearner === false ? 'yes' : 'no'),
     etcd: (server) => etcdCell(server, servers),
     database: databaseCell,
-    muster: reported(({ version }) => printable(version)),
+    muster: reported(({ version }) => escapeControls(version)),
     free: reported((health) =>
       health.freeBytes === null ? '-' : redIf(isDiskLow(health), formatBytes(health.freeBytes)),
     ),
@@ -63,15 +63,15 @@ export function serverColumns(
   return { cells, normal, wide: [...normal, ...more], nameOf: ({ name }: Server) => name };
 }
 
-function etcdCell({ member, health, busy }: Server, servers: readonly Server[]): Cell {
+function etcdCell({ member, health, busy }: Server, servers: readonly Server[]): TableCell {
   const isDown = member !== null && isMemberDown(member, servers);
   if (busy !== undefined && (isDown || member === null)) return { text: busy, colour: 'yellow' };
   if (member === null) return '-';
   if (isDown) return redIf(true, member.answers ? 'cut off' : 'down');
-  return printable(member.version ?? health?.member?.version ?? 'up');
+  return escapeControls(member.version ?? health?.member?.version ?? 'up');
 }
 
-function databaseCell({ member, health }: Server): Cell {
+function databaseCell({ member, health }: Server): TableCell {
   const bytes = member?.databaseBytes ?? health?.member?.databaseBytes;
   if (bytes === undefined) return '-';
   if (health?.member == null) return formatBytes(bytes);
@@ -79,17 +79,18 @@ function databaseCell({ member, health }: Server): Cell {
   return redIf(isDatabaseFull(health), text);
 }
 
-/** The lines below the table. */
-export function closingLines({ isManaged, votes, servers }: ServersBody): string[] {
+/** Returns the notes below the server table: the state of the quorum, and remedies. */
+export function serverTableNotes({ isManaged, votes, servers }: ServersBody): string[] {
   const moved = servers
     .filter(({ health }) => health?.lacksAddress === true)
-    .map(({ name }) => `${printable(name)} has lost its address. ${lostAddressRemedy}`);
+    .map(({ name }) => `${escapeControls(name)} has lost its address. ${lostAddressRemedy}`);
   const needsHelp = isManaged && lacksMajority(votes) && moved.length === 0;
   const stopped = servers
     .filter(hasStoppedMember)
     .map(
-      ({ name }) => `${printable(name)} runs, but its etcd does not answer. ${stoppedMemberRemedy}`,
+      ({ name }) =>
+        `${escapeControls(name)} runs, but its etcd does not answer. ${stoppedMemberRemedy}`,
     );
   const help = stopped.length === servers.length ? stopped : [...stopped, noMajorityRemedy];
-  return [`${votesPhrase(votes)}.`, ...moved, ...(needsHelp ? help : [])];
+  return [`${describeQuorum(votes)}.`, ...moved, ...(needsHelp ? help : [])];
 }

@@ -1,50 +1,50 @@
 import { posix } from 'node:path';
-import { fileProblem } from '../args/file-problem.ts';
-import { entryOf, maxRulesBytes, rulesName } from '../files/listing.ts';
-import type { Listed, Listing, Origin } from '../files/listing.ts';
-import { MissingSourceError, SourceError } from '../files/local-tree.ts';
-import { Spool } from '../files/spool.ts';
-import { maxLinkBytes } from './commit-tree.ts';
-import type { CommitTree, Entry } from './commit-tree.ts';
+import { describeFsError } from '../args/file-problem.ts';
+import { emptySourceEntry, ignoreFileName, maxIgnoreFileBytes } from '../files/listing.ts';
+import type { FileSourceEntry, FileSourceListing, FileSourceLocator } from '../files/listing.ts';
+import { MissingSourceError, FileSourceError } from '../files/local-tree.ts';
+import { SpoolFile } from '../files/spool.ts';
+import { maxSymlinkTargetBytes } from './commit-tree.ts';
+import type { GitCommitFiles, GitTreeEntry } from './commit-tree.ts';
 import type { Git } from './git.ts';
 
-interface Commit {
-  readonly tree: CommitTree;
-  readonly git: Git;
-  readonly spool: Spool;
-}
-
 /** Finds sources in a commit. No file of this machine is read. */
-export function commitOrigin(tree: CommitTree, git: Git): Origin {
-  const commit = { tree, git, spool: new Spool() };
+export function commitSourceLocator(tree: GitCommitFiles, git: Git): FileSourceLocator {
+  const spool = new SpoolFile();
   return {
     folderOf: (file) => posix.dirname(find(tree, file, file).path),
     find: (folder, source) => {
       const named = source.startsWith('/') ? source : posix.join(folder, source);
       const top = find(tree, named, source);
-      return { path: top.path, listing: commitListing(commit, top, named) };
+      return { path: top.path, listing: commitListing({ tree, git, spool }, top, named) };
     },
   };
 }
 
-function find(tree: CommitTree, path: string, source: string): Entry {
-  let found: ReturnType<CommitTree['resolve']>;
+function find(tree: GitCommitFiles, path: string, source: string): GitTreeEntry {
+  let found: ReturnType<GitCommitFiles['resolve']>;
   try {
     found = tree.resolve(path);
   } catch (cause) {
-    const reason = fileProblem(cause).text;
-    throw new SourceError(`${source} cannot be read (${reason}): commit its files, or name a URL`);
+    const reason = describeFsError(cause).text;
+    throw new FileSourceError(
+      `${source} cannot be read (${reason}): commit its files, or name a URL`,
+    );
   }
   if (typeof found === 'object') return found;
   if (found === 'missing') {
     throw new MissingSourceError(`${source} is not in the commit: commit it, or name a URL`);
   }
-  throw new SourceError(
+  throw new FileSourceError(
     `${source} is outside of the git repository: move it inside, or name a URL`,
   );
 }
 
-function commitListing({ tree, git, spool }: Commit, top: Entry, named: string): Listing {
+function commitListing(
+  { tree, git, spool }: { tree: GitCommitFiles; git: Git; spool: SpoolFile },
+  top: GitTreeEntry,
+  named: string,
+): FileSourceListing {
   const isFolder = top.type === 'directory';
   const entries = new Map([['', top]]);
   return {
@@ -52,13 +52,13 @@ function commitListing({ tree, git, spool }: Commit, top: Entry, named: string):
     fileName: isFolder ? null : posix.basename(named),
     rules: () => {
       const folder = isFolder ? top : find(tree, posix.dirname(named), named);
-      const file = folder.children?.get(rulesName);
+      const file = folder.children?.get(ignoreFileName);
       if (file === undefined) return null;
       if (file.type !== 'file') throw new Error('it is not a regular file');
-      return tree.read(file.path, maxRulesBytes);
+      return tree.read(file.path, maxIgnoreFileBytes);
     },
     list: (isLeftOut) => {
-      // The loop also reaches the entries that it adds.
+      // This walks the whole tree, because a Map iterator also visits entries added on the way.
       for (const [path, { children }] of entries) {
         for (const [name, child] of children ?? []) {
           const below = path === '' ? name : `${path}/${name}`;
@@ -79,28 +79,32 @@ function commitListing({ tree, git, spool }: Commit, top: Entry, named: string):
   };
 }
 
-function isReadableLink({ type, size }: Entry): boolean {
-  return type === 'link' && size <= maxLinkBytes;
+function isReadableLink({ type, size }: GitTreeEntry): boolean {
+  return type === 'link' && size <= maxSymlinkTargetBytes;
 }
 
-function describe(path: string, entry: Entry, targets: ReadonlyMap<string, Buffer>): Listed {
+function describe(
+  path: string,
+  entry: GitTreeEntry,
+  targets: ReadonlyMap<string, Buffer>,
+): FileSourceEntry {
   const { type, id, size, isExecutable } = entry;
-  if (type === 'file') return { ...entryOf(path, type), size, isExecutable };
-  if (type !== 'link') return entryOf(path, type === 'directory' ? 'folder' : type);
+  if (type === 'file') return { ...emptySourceEntry(path, type), size, isExecutable };
+  if (type !== 'link') return emptySourceEntry(path, type === 'directory' ? 'folder' : type);
   const target = targets.get(id)?.toString();
   return target === undefined
-    ? { ...entryOf(path, 'unreadable'), problem: 'its target is too long' }
-    : { ...entryOf(path, type), target };
+    ? { ...emptySourceEntry(path, 'unreadable'), problem: 'its target is too long' }
+    : { ...emptySourceEntry(path, type), target };
 }
 
 /**
  * Streams the contents of files into the spool, with one call of git.
- * @param sizes - by the ids of the files
- * @returns where each of them begins
+ * @param sizes - the size of each blob, by its git id
+ * @returns the offset of each blob in the spool
  */
 async function copyBlobs(
   git: Git,
-  spool: Spool,
+  spool: SpoolFile,
   sizes: ReadonlyMap<string, number>,
 ): Promise<Map<string, number>> {
   const offsets = new Map<string, number>();
@@ -114,6 +118,7 @@ async function copyBlobs(
     input: [...sizes.keys()].map((id) => `${id}\n`).join(''),
     write: (piece) => spool.append(piece),
   });
-  if (spool.size !== end) throw new SourceError('git lacks files of the commit: run this again');
+  if (spool.size !== end)
+    throw new FileSourceError('git lacks files of the commit: run this again');
   return offsets;
 }

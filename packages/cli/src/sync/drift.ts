@@ -1,25 +1,26 @@
-import type { ProjectPlanBody, UnitChangeBody } from '@muster/protocol';
-import { groupsOf, nameList } from '../output/fold-names.ts';
-import { printable } from '../output/plain-text.ts';
+import type { ProjectPlanBody, PlannedUnitChangeBody } from '@muster/protocol';
+import { groupInOrder, shortNameList } from '../output/fold-names.ts';
+import { escapeControls } from '../output/plain-text.ts';
 
-/** How the cluster differs from a commit that a sync has brought earlier. */
+/** How the cluster differs from a commit that an earlier sync has applied. */
 export interface Drift {
   /**
-   * - `undo`: a revision was undone. No sync changes that, or a timer would bring a bad commit back.
-   * - `by-hand`: another revision was applied, or units were changed.
-   * - `left`: the only difference is units that the commit does not have, and that were not pruned.
+   * Why the cluster differs:
+   * - `undo`: a revision was undone. Syncs respect that, or they would reapply a bad commit.
+   * - `by-hand`: another revision was applied, or units were changed manually.
+   * - `left`: the only difference is units that the commit lacks and that were not pruned.
    */
   readonly cause: 'undo' | 'by-hand' | 'left';
   readonly units: readonly { readonly unit: string; readonly difference: string }[];
 }
 
 /**
- * Returns null if the cluster is as the commit says, or is being made so by a rollout.
- * @param plan - for the units of the commit, without `prune`, `adopt` and `reset`
- * @param isUndo - whether the present revision is an undo. Only `plan` knows of earlier ones.
+ * Returns the drift, or null if the cluster matches the commit or a rollout is making it match.
+ * @param plan - the plan for the units of the commit, without `prune`, `adopt` and `reset`
+ * @param isUndo - whether the current revision is an undo. Earlier ones are in `plan.wasUndone`.
  */
-export function driftOf(plan: ProjectPlanBody, isUndo: boolean): Drift | null {
-  // A plan that needs no revision still lists what the present rollout has to do.
+export function detectDrift(plan: ProjectPlanBody, isUndo: boolean): Drift | null {
+  // A plan without changes still lists the pending steps of the current rollout. Ignore those.
   const changes = plan.changes.filter(
     ({ action }) => plan.hasChanges || action === 'keep' || action === 'leave',
   );
@@ -32,15 +33,15 @@ export function driftOf(plan: ProjectPlanBody, isUndo: boolean): Drift | null {
   return { cause: changes.some(({ action }) => action === 'keep') ? 'by-hand' : 'left', units };
 }
 
-function differenceOf({ action }: UnitChangeBody, revision: number): string {
+function differenceOf({ action }: PlannedUnitChangeBody, revision: number): string {
   const isInCommit = action === 'create' || action === 'update';
   return isInCommit ? `different in revision ${revision}` : 'not in the commit';
 }
 
 /** Returns a line for each kind of difference, and the remedy. */
 export function driftLines({ cause, units }: Drift): string[] {
-  const lines = groupsOf(units, ({ difference }) => difference).map((group) =>
-    printable(`  ${nameList(group.map(({ unit }) => unit))}: ${group[0].difference}`),
+  const lines = groupInOrder(units, ({ difference }) => difference).map((group) =>
+    escapeControls(`  ${shortNameList(group.map(({ unit }) => unit))}: ${group[0].difference}`),
   );
   const remedy =
     cause === 'left'

@@ -1,14 +1,14 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { formatBytes } from '@muster/core';
-import { OperationError } from '../args/errors.ts';
-import { printable } from '../output/plain-text.ts';
+import { CommandFailedError } from '../args/errors.ts';
+import { escapeControls } from '../output/plain-text.ts';
 
 const maxOutputBytes = 256 * 1024 ** 2;
-/** The list of a commit's files reaches this with about a million files. */
-const maxAnswerBytes = 128 * 1024 ** 2;
+/** Limits git's buffered output. The file list of a commit reaches it at a million files. */
+const maxStdoutTextBytes = 128 * 1024 ** 2;
 const keptErrorLength = 64 * 1024;
 const tooLate = 'it took too long; --timeout gives it more time';
-/** Set by git for its hooks. They would lead to the repository of a hook that calls `sync`. */
+/** Variables that git sets for hooks. They are removed, or git would use the hook's repository. */
 const localVariables =
   /^GIT_(?:DIR|WORK_TREE|INDEX_FILE|COMMON_DIR|NAMESPACE|SHALLOW_FILE|QUARANTINE_PATH|\w*OBJECT_DIRECTOR\w+)$/;
 
@@ -16,12 +16,12 @@ interface RunOptions {
   /** Further environment variables. */
   readonly env?: NodeJS.ProcessEnv;
   readonly input?: string;
-  /** Takes the output, which is then not returned. What it throws ends git. */
+  /** Receives the output instead of it being returned. If this throws, git is killed. */
   readonly write?: (piece: Buffer) => void;
 }
 
 /**
- * Runs the machine's git, with its settings, on a bare repository of this run. Nothing is ever
+ * Runs the installed git, with the user's settings, on a temporary bare repository. Nothing is
  * checked out, so that no hook, filter or submodule of the remote repository can run.
  */
 export class Git {
@@ -37,7 +37,7 @@ export class Git {
     SSH_ASKPASS_REQUIRE: 'never',
   };
 
-  /** @param signal - ends git with all that it has started */
+  /** @param signal - kills git and its child processes when it aborts */
   constructor(directory: string, signal: AbortSignal) {
     const settings = ['core.hooksPath=/dev/null', 'gc.auto=0', 'maintenance.auto=false'];
     this.#options = [`--git-dir=${directory}`, ...settings.flatMap((each) => ['-c', each])];
@@ -50,16 +50,19 @@ export class Git {
    */
   run(args: readonly string[], failure: string, options: RunOptions = {}): Promise<string> {
     const { env, input, write } = options;
+    const errorOf = (reason: string): Error => {
+      const text = reason === '' ? failure : `${failure}: ${reason}`;
+      return new CommandFailedError(escapeControls(redactUrlCredentials(text)));
+    };
+    if (this.#signal.aborted) return Promise.reject(errorOf(tooLate));
     return new Promise((resolve, reject) => {
-      if (this.#signal.aborted)
-        throw new OperationError(printable(withoutPasswords(`${failure}: ${tooLate}`)));
-      // In a session of its own, ssh has no terminal on which to ask for a password.
+      // `detached` starts a new session, so that ssh has no terminal to prompt for a password.
       const child = spawn('git', [...this.#options, ...args], {
         env: { ...this.#env, ...env },
         detached: true,
         stdio: 'pipe',
       });
-      // If git ends before it has read its input, its status says why.
+      // Write errors are ignored. If git exits early, its exit status says why.
       child.stdin.on('error', () => {}).end(input);
       let [out, err] = ['', ''];
       const end = (): void => {
@@ -71,7 +74,7 @@ export class Git {
       if (write === undefined) {
         child.stdout.setEncoding('utf8').on('data', (text: string) => {
           out += text;
-          if (out.length > maxAnswerBytes) end();
+          if (out.length > maxStdoutTextBytes) end();
         });
       } else {
         child.stdout.on('data', (piece: Buffer) => {
@@ -90,20 +93,18 @@ export class Git {
       child.on('error', (cause) => {
         const remedy =
           'install it, or keep this unit to machines that have it with MachineMetadata=';
-        reject(new OperationError(`git cannot be run (${cause.message}): ${remedy}`, { cause }));
+        reject(
+          new CommandFailedError(`git cannot be run (${cause.message}): ${remedy}`, { cause }),
+        );
       });
       child.on('close', (status) => {
         this.#signal.removeEventListener('abort', end);
-        const isTooLong = out.length > maxAnswerBytes;
+        const isTooLong = out.length > maxStdoutTextBytes;
         if (status === 0 && !this.#signal.aborted && !isTooLong) return resolve(out);
         let reason = reasonIn(err);
         if (this.#signal.aborted) reason = tooLate;
-        if (isTooLong) reason = `git's answer is larger than ${formatBytes(maxAnswerBytes)}`;
-        reject(
-          new OperationError(
-            printable(withoutPasswords(reason === '' ? failure : `${failure}: ${reason}`)),
-          ),
-        );
+        if (isTooLong) reason = `git's answer is larger than ${formatBytes(maxStdoutTextBytes)}`;
+        reject(errorOf(reason));
       });
     });
   }
@@ -130,8 +131,8 @@ export class Git {
 }
 
 /**
- * Returns the first line that git or the server has marked as an error, or else the last one that
- * says something. After a failure of ssh git adds general advice, which is left out.
+ * Extracts the failure reason from git's stderr: the first line marked as an error, or else the
+ * last meaningful line. The general advice that git adds after an ssh failure is dropped.
  */
 function reasonIn(errors: string): string {
   const [specific = ''] = errors.split('fatal: Could not read from remote repository');
@@ -140,13 +141,13 @@ function reasonIn(errors: string): string {
   return lines.find((line) => /^(?:remote: +)?(?:fatal|error):/i.test(line)) ?? lines.at(-1) ?? '';
 }
 
-/** GitLab frames its messages with empty lines and rulers. */
+/** Returns the lines with letters or digits, dropping GitLab's blank lines and rulers. */
 function linesWithWords(text: string): string[] {
   const lines = text.split('\n').map((line) => line.trim());
   return lines.filter((line) => /[\p{L}\p{N}]/u.test(line.replace(/^remote:/, '')));
 }
 
-/** Messages end in the journal, and a URL may contain a token. */
-export function withoutPasswords(text: string): string {
+/** Strips credentials from URLs in a message, because messages end up in the journal. */
+export function redactUrlCredentials(text: string): string {
   return text.replace(/(https?:\/\/)[^/\s]*@/gi, '$1');
 }

@@ -1,32 +1,34 @@
-import { OperationError } from '../args/errors.ts';
-import { printable } from '../output/plain-text.ts';
-import { CommitTree } from './commit-tree.ts';
-import { withoutPasswords } from './git.ts';
+import { CommandFailedError } from '../args/errors.ts';
+import { escapeControls } from '../output/plain-text.ts';
+import { GitCommitFiles } from './commit-tree.ts';
+import { redactUrlCredentials } from './git.ts';
 import type { Git } from './git.ts';
 
-/** The source that a sync follows. Without a branch, a tag and a commit, it is the default branch. */
-export interface Source {
+/**
+ * The git repository and ref to sync. Without a branch, tag or commit, the default branch is used.
+ */
+export interface GitSource {
   readonly url: string;
   readonly branch?: string;
   readonly tag?: string;
   /** The full id, in lower case. */
   readonly commit?: string;
-  /** Only a commit that `git verify-commit` accepts is read. */
+  /** If true, the commit is rejected unless `git verify-commit` accepts its signature. */
   readonly signed?: boolean;
 }
 
-export interface FetchedCommit {
+interface FetchedCommit {
   readonly id: string;
   readonly subject: string;
-  readonly tree: CommitTree;
+  readonly tree: GitCommitFiles;
 }
 
-/** Returns the id of the commit that a source stands for at present, without fetching it. */
-export async function readHead(git: Git, source: Source): Promise<string> {
+/** Resolves the branch or tag to its current commit id, without fetching the commit. */
+export async function resolveRemoteHead(git: Git, source: GitSource): Promise<string> {
   const { url, branch, tag, commit } = source;
   if (commit !== undefined) return commit;
   const ref = refOf(source);
-  // An annotated tag has an id of its own. That of its commit is listed under this name.
+  // For an annotated tag, git lists the id of the commit under the peeled name `TAG^{}`.
   const peeled = `${ref}^{}`;
   const lines = await git.run(
     ['ls-remote', '--', url, ref, peeled, ...(branch === undefined ? [] : [`refs/tags/${branch}`])],
@@ -44,14 +46,20 @@ export async function readHead(git: Git, source: Source): Promise<string> {
   if (tag !== undefined) missing = `tag ${tag} (${ref})`;
   if (branch !== undefined) missing = `branch ${branch} (${ref})`;
   const hint = ids.has(`refs/tags/${branch}`) ? ', but such a tag: --tag follows it' : '';
-  throw new OperationError(printable(withoutPasswords(`${url} has no ${missing}${hint}`)));
+  throw new CommandFailedError(
+    escapeControls(redactUrlCredentials(`${url} has no ${missing}${hint}`)),
+  );
 }
 
 /**
- * Fetches the commit that a source stands for. Its history plays no part.
- * @param head - the result of `readHead`. The source may have moved on since then.
+ * Makes a shallow fetch of the source's current commit.
+ * @param head - the result of `resolveRemoteHead`. The branch may have moved on since then.
  */
-export async function fetchCommit(git: Git, source: Source, head: string): Promise<FetchedCommit> {
+export async function fetchCommit(
+  git: Git,
+  source: GitSource,
+  head: string,
+): Promise<FetchedCommit> {
   const { url, signed } = source;
   // git fetches only between repositories with the same hash function. The variable is used
   // because versions before 2.28 would refuse --object-format.
@@ -77,10 +85,10 @@ export async function fetchCommit(git: Git, source: Source, head: string): Promi
       `commit ${id.slice(0, 7)} has no signature that git accepts here`,
     );
   const listing = await git.run(['ls-tree', '--full-tree', '-r', '-t', '-l', '-z', id], failure);
-  return { id, subject, tree: new CommitTree(listing, git) };
+  return { id, subject, tree: new GitCommitFiles(listing, git) };
 }
 
-function refOf({ branch, tag, commit }: Source): string {
+function refOf({ branch, tag, commit }: GitSource): string {
   if (tag !== undefined) return `refs/tags/${tag}`;
   return branch === undefined ? (commit ?? 'HEAD') : `refs/heads/${branch}`;
 }

@@ -5,62 +5,69 @@ import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { treesNamedIn } from '@muster/core/files';
 import type { ProjectsBody, RolloutBody } from '@muster/protocol';
-import { InterruptedError, OperationError } from '../args/errors.ts';
-import { assertCurrent, explainOldVersion } from '../connection/assert-current.ts';
-import type { Context } from '../connection/context.ts';
-import { readDirectories } from '../directory/read-directory.ts';
-import { loadSending, storeWithTrees } from '../files/file-binder.ts';
-import type { Sender } from '../files/send-trees.ts';
-import { machineLabels, withMachineLabels } from '../output/machine-label.ts';
-import { printable } from '../output/plain-text.ts';
+import { InterruptedError, CommandFailedError } from '../args/errors.ts';
+import { assertFreshResponse, throwUpgradeHint } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { readUnitDirectories } from '../directory/read-directory.ts';
+import { importTreeUploader, storeAfterTreeUpload } from '../files/files-resolver.ts';
+import type { UploadContext } from '../files/upload-trees.ts';
+import { machineLabeler, withMachineLabels } from '../output/machine-label.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
-import { waitForEndOfHold } from '../progress/wait-for-hold.ts';
-import { changeOf, requestedUnits } from '../projects/directory-change.ts';
-import { FailedRuns, stuckText } from '../projects/failed-runs.ts';
-import { withoutFiles } from '../projects/located-plan.ts';
-import type { LocatedPlan } from '../projects/located-plan.ts';
-import { explainRefusal, fetchPlan, printPlan, printRefusals } from '../projects/plan-project.ts';
-import type { ProjectChange } from '../projects/plan-project.ts';
+import { waitForEndOfRestoreHold } from '../progress/wait-for-hold.ts';
+import { FailureLogCache, stuckRolloutMessage } from '../projects/failure-logs.ts';
+import { nullLineMapper } from '../projects/located-plan.ts';
+import type { PlanWithLocations } from '../projects/located-plan.ts';
+import {
+  fetchPlan,
+  printPlan,
+  printPlanRefusals,
+  throwUnitErrors,
+} from '../projects/plan-project.ts';
+import type { DesiredProject } from '../projects/plan-project.ts';
+import { buildDesiredProject, requestedUnits } from '../projects/project-change.ts';
 import type { PlanOptions } from '../projects/project-options.ts';
-import { commitOrigin } from './commit-listing.ts';
-import { driftLines, driftOf } from './drift.ts';
+import { CommitCache, hashJson } from './commit-cache.ts';
+import type { UnitsFromCommit } from './commit-cache.ts';
+import { commitSourceLocator } from './commit-listing.ts';
+import { driftLines, detectDrift } from './drift.ts';
 import type { Drift } from './drift.ts';
 import { Git } from './git.ts';
-import { hashOf, LastRead } from './last-read.ts';
-import type { CommitContent } from './last-read.ts';
-import { fetchCommit, readHead } from './source.ts';
-import type { Source } from './source.ts';
+import { fetchCommit, resolveRemoteHead } from './source.ts';
+import type { GitSource } from './source.ts';
 
-export interface SyncOptions extends PlanOptions, Source {
+export interface SyncOptions extends PlanOptions, GitSource {
   readonly path?: readonly string[];
   /** The global option --timeout, in seconds. */
   readonly timeout?: number;
 }
 
-interface Sync extends Context {
+interface Sync extends CommandContext {
   readonly client: ApiClient;
   readonly options: SyncOptions;
   readonly signal: AbortSignal;
-  /** As they were before git was asked, so that the slower of two runs is refused. */
+  /**
+   * The projects as read before the fetch. They let musterd reject the slower of two racing syncs.
+   */
   readonly projects: ProjectsBody['projects'];
 }
 
-/** A git that hangs would keep the timer from ever starting the next run. */
+/** A timeout is needed, because a hanging git would keep the timer from starting the next sync. */
 const defaultTimeoutSeconds = 300;
 
-/** The notes of version 1 have texts without `[X-Files]`. */
-const noteVersion = 2;
+/** The version of the cache format. Version 1 stored unit files without `[X-Files]`. */
+const cacheVersion = 2;
 
 /**
- * Applies a commit. If its units are those that a sync brought last, it only compares them with the
- * cluster, unless `reset` is set. During the hold after a restore, it waits for its end.
+ * Applies a commit. If its units are those of the last sync, it only reports the drift, unless
+ * `reset` is set. During the hold after a restore, it first waits for the hold to end.
  */
-export async function syncProject(
-  context: Context,
-  client: ApiClient,
+export async function syncProjectFromGit(
+  context: CommandContext,
   options: SyncOptions,
 ): Promise<void> {
+  const client = context.connect();
   try {
     await syncOnce(context, client, options);
   } catch (error) {
@@ -68,7 +75,7 @@ export async function syncProject(
     const { terminal } = context;
     terminal.printError(`waiting: ${error.message}`);
     const { timeout = defaultTimeoutSeconds } = options;
-    await waitForEndOfHold(client, { revision: 1, terminal, timeout });
+    await waitForEndOfRestoreHold(client, { revision: 1, terminal, timeout });
     await syncOnce(context, client, options);
   }
 }
@@ -77,17 +84,19 @@ function isHeldError(error: unknown): error is ApiError {
   return error instanceof ApiError && error.code === 'restore-held';
 }
 
-async function syncOnce(context: Context, client: ApiClient, options: SyncOptions): Promise<void> {
-  const { projects } = await client.projects().catch(explainOldVersion);
-  assertCurrent(context, client);
+async function syncOnce(
+  context: CommandContext,
+  client: ApiClient,
+  options: SyncOptions,
+): Promise<void> {
+  const { projects } = await client.projects().catch(throwUpgradeHint);
+  assertFreshResponse(context);
   const directory = mkdtempSync(path.join(tmpdir(), 'muster-sync-'));
   const limit = AbortSignal.timeout(Math.ceil((options.timeout ?? defaultTimeoutSeconds) * 1000));
   try {
     const isInterrupted = await untilInterrupted((signal) => {
-      return follow(
-        { ...context, client, options, projects, signal },
-        new Git(directory, AbortSignal.any([signal, limit])),
-      );
+      const git = new Git(directory, AbortSignal.any([signal, limit]));
+      return syncHead({ ...context, client, options, projects, signal }, git);
     });
     if (isInterrupted) throw new InterruptedError('interrupted');
   } finally {
@@ -96,15 +105,16 @@ async function syncOnce(context: Context, client: ApiClient, options: SyncOption
   }
 }
 
-async function follow(sync: Sync, git: Git): Promise<void> {
+async function syncHead(sync: Sync, git: Git): Promise<void> {
   const { options, projects, terminal, connect, client, signal } = sync;
   const { url, branch, tag, signed, path: paths = ['.'] } = options;
-  const isKnown = ({ project, hash }: Pick<CommitContent, 'project' | 'hash'>): boolean =>
+  const isKnown = ({ project, hash }: Pick<UnitsFromCommit, 'project' | 'hash'>): boolean =>
     projects.some((each) => each.project === project && each.synced === hash);
-  const lastRead = new LastRead([noteVersion, url, branch, tag, signed, paths, options.project]);
+  const cacheKey = [cacheVersion, url, branch, tag, signed, paths, options.project];
+  const lastRead = new CommitCache(cacheKey);
   const last = lastRead.load();
   terminal.progress('Fetching the commit');
-  const head = await readHead(git, options);
+  const head = await resolveRemoteHead(git, options);
   const cached = last !== null && isKnown(last) && last.commit === head ? last : null;
   let drift: Drift | null = null;
   if (cached !== null) {
@@ -114,68 +124,68 @@ async function follow(sync: Sync, git: Git): Promise<void> {
   }
   const { id, subject, tree } = await fetchCommit(git, options, head);
   try {
-    const directory = await readDirectories(paths, tree);
-    // If a sync has brought these units without files, and they were undone, they stay undone.
+    const directory = await readUnitDirectories(paths, tree);
+    // Detect a commit that an older version synced without files, so that its undo is not reverted.
     const isUnchanged = isKnown({
       project: options.project ?? directory.project ?? '',
-      hash: hashOf(requestedUnits(directory.units)),
+      hash: hashJson(requestedUnits(directory.units)),
     });
-    const change = await changeOf(directory, { id: id.slice(0, 7), subject }, options, {
+    const change = await buildDesiredProject(directory, { id: id.slice(0, 7), subject }, options, {
       terminal,
       connect,
       signal,
-      origin: commitOrigin(tree, git),
+      origin: commitSourceLocator(tree, git),
       ...(isUnchanged && { isUnchanged }),
     });
     const { units = [] } = change.request;
-    const content = { commit: id, project: change.project, units, hash: hashOf(units) };
+    const content = { commit: id, project: change.project, units, hash: hashJson(units) };
     lastRead.save(content);
     drift = isKnown(content) ? (drift ?? (await readDrift(sync, content))) : null;
     const isDue = !isKnown(content) || shouldReset(drift, options);
-    // Trees that the cluster has lost are sent again, also if there is nothing else to do.
-    if (!isDue) await storeWithTrees(senderOf(sync), change.trees, async () => {});
+    // Re-upload trees that the cluster has lost, even if there is nothing to apply.
+    if (!isDue) await storeAfterTreeUpload(senderOf(sync), change.trees, async () => {});
     await report(sync, content, { plan: isDue ? await apply(sync, change, content) : null, drift });
   } catch (error) {
     if (isHeldError(error)) throw error;
-    terminal.printError(printable(`Cannot apply commit ${id.slice(0, 7)} "${subject}".`));
+    terminal.printError(escapeControls(`Cannot apply commit ${id.slice(0, 7)} "${subject}".`));
     if (options.path === undefined)
       terminal.printError('Without --path, its top directory is read.');
     throw error;
   }
 }
 
-async function lacksTrees(client: ApiClient, { units }: CommitContent): Promise<boolean> {
+async function lacksTrees(client: ApiClient, { units }: UnitsFromCommit): Promise<boolean> {
   const named = units.flatMap(({ file = '' }) => treesNamedIn(file));
   if (named.length === 0) return false;
-  const safe = await (await loadSending()).safeTrees(client);
+  const safe = await (await importTreeUploader()).fetchUploadedTrees(client);
   return named.some((digest) => !safe.has(digest));
 }
 
-function senderOf({ terminal, client, options, signal }: Sync): Sender {
+function senderOf({ terminal, client, options, signal }: Sync): UploadContext {
   return { terminal, client, signal, isText: options.output === 'text' };
 }
 
 async function readDrift(
   { terminal, client, projects }: Sync,
-  { project, units }: CommitContent,
+  { project, units }: UnitsFromCommit,
 ): Promise<Drift | null> {
   const plan = await client
     .planProject(project, { units })
-    .catch((error: unknown) => explainRefusal(terminal, withoutFiles, error));
+    .catch((error: unknown) => throwUnitErrors(terminal, nullLineMapper, error));
   const isUndo = projects.some((each) => each.project === project && each.restores !== null);
-  return driftOf(plan, isUndo);
+  return detectDrift(plan, isUndo);
 }
 
-/** A reset without a drift would give a rollout that is not done a new revision in each run. */
+/** --reset applies only if there is drift. Otherwise each sync would restart a running rollout. */
 function shouldReset(drift: Drift | null, { reset = false, prune = false }: SyncOptions): boolean {
   return reset && (drift?.cause === 'by-hand' || (drift?.cause === 'left' && prune));
 }
 
 async function apply(
   sync: Sync,
-  change: ProjectChange,
-  { hash }: CommitContent,
-): Promise<LocatedPlan> {
+  change: DesiredProject,
+  { hash }: UnitsFromCommit,
+): Promise<PlanWithLocations> {
   const { terminal, client, options, projects } = sync;
   const { number: base = 0, synced: before = null } =
     projects.find(({ project }) => project === change.project) ?? {};
@@ -183,48 +193,39 @@ async function apply(
   const planned = await fetchPlan(terminal, client, { ...change, request }, options);
   if (options.output === 'text') printPlan(terminal, planned, options);
   if (planned.plan.refusals.length > 0) {
-    printRefusals(terminal, planned);
-    throw new OperationError('nothing was changed');
+    printPlanRefusals(terminal, planned);
+    throw new CommandFailedError('nothing was changed');
   }
-  // Also without changes, the cluster has to note the hash: these units may be undone later.
+  // Apply even without changes, so that the cluster records the hash in case of a later undo.
   const store = () => client.applyProject(change.project, request);
   const sender = { ...senderOf(sync), missing: planned.missing };
-  await storeWithTrees(sender, change.trees, store).catch((error: unknown) =>
-    explainRefusal(terminal, change.locator, error),
+  await storeAfterTreeUpload(sender, change.trees, store).catch((error: unknown) =>
+    throwUnitErrors(terminal, change.locator, error),
   );
   return planned.plan;
 }
 
 interface Outcome {
-  /** null: nothing was applied. */
-  readonly plan: LocatedPlan | null;
-  /** As it was before this run. null also if the commit has new units. */
+  /** The applied plan, or null if nothing was applied. */
+  readonly plan: PlanWithLocations | null;
+  /** The drift before this sync. Null if there was none, or if the commit has new units. */
   readonly drift: Drift | null;
 }
 
 async function report(
   sync: Sync,
-  { commit, project }: CommitContent,
+  { commit, project }: UnitsFromCommit,
   { plan, drift }: Outcome,
 ): Promise<void> {
   const result = plan?.hasChanges === true ? 'begun' : 'unchanged';
-  const {
-    terminal,
-    client,
-    options: { output },
-  } = sync;
+  const { terminal, client } = sync;
+  const { output } = sync.options;
   const isStuck = sync.projects.some((each) => each.project === project && each.state === 'stuck');
   const stuck = isStuck && result === 'unchanged' ? await client.rollout(project) : null;
   if (output !== 'text') {
-    const rollout = stuck && (await new FailedRuns(client).added(stuck));
-    return printData(terminal, output, {
-      result,
-      project,
-      commit,
-      plan,
-      drift,
-      ...(rollout && { rollout }),
-    });
+    const rollout = stuck && (await new FailureLogCache(client).added(stuck));
+    const outcome = { result, project, commit, plan, drift };
+    return printData(terminal, output, { ...outcome, ...(rollout && { rollout }) });
   }
   if (stuck?.state === 'stuck') await printStuck(sync, stuck);
   if (plan !== null) {
@@ -241,15 +242,15 @@ async function report(
     );
 }
 
-/** A sync does not wait for its rollout, so the runs after it say if that has failed. */
+/** Reports a stuck rollout. A sync does not wait for its rollout, so later syncs do this. */
 async function printStuck(
   { terminal, client, programName }: Sync,
   rollout: RolloutBody,
 ): Promise<void> {
-  const machineOf = machineLabels(await client.machines(), false);
+  const machineOf = machineLabeler(await client.machines(), false);
   const needsPrune = rollout.units.some(({ to, state }) => to === null && state === 'done');
-  const last = withMachineLabels(stuckText(rollout, programName, needsPrune), machineOf);
-  for (const line of await new FailedRuns(client).report(rollout, machineOf))
+  const last = withMachineLabels(stuckRolloutMessage(rollout, programName, needsPrune), machineOf);
+  for (const line of await new FailureLogCache(client).report(rollout, machineOf))
     terminal.printError(line);
-  terminal.printError(printable(`warning: ${last}`));
+  terminal.printError(escapeControls(`warning: ${last}`));
 }

@@ -2,10 +2,10 @@ import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { createApiServer, createForwarder } from '@muster/api';
-import type { ApiServer, BackupSource } from '@muster/api';
+import { createApiServer } from '@muster/api';
+import type { ApiServer, BackupStreamFactory } from '@muster/api';
 import { createApiClient } from '@muster/client';
-import type { Inspector } from '@muster/core';
+import type { UnitInspector } from '@muster/core';
 import { TestKeepers } from '../../../api/src/testing/keepers.ts';
 import { KeptCopies } from '../../../api/src/testing/kept-copies.ts';
 import { ProcessRunner, until } from '../../../api/src/testing/process-runner.ts';
@@ -27,7 +27,7 @@ export const simple = '[Service]\nExecStart=/bin/sleep 1\n';
 
 export const clock = realClock();
 const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
-const inspectorOf = (actives: ReadonlyMap<string, string>): Inspector => ({
+const inspectorOf = (actives: ReadonlyMap<string, string>): UnitInspector => ({
   status: async (unit) => `● ${unit}\n   Active: ${actives.get(unit) ?? 'active (running)'}\n`,
   use: async (units) =>
     units.map((unit) => ({ unit, memoryBytes: 3 * 1024 ** 2, cpuNs: 0, tasks: 2 })),
@@ -62,7 +62,7 @@ export class CliCluster {
   /** The text after `Active:` in the status of a unit; the default is `active (running)`. */
   readonly actives = new Map<string, string>();
   /** It counts after `restartServer`. */
-  backups: BackupSource | null = null;
+  backups: BackupStreamFactory | null = null;
 
   private constructor() {
     this.dir = mkdtempSync(path.join(tmpdir(), 'muster-cli-'));
@@ -85,7 +85,7 @@ export class CliCluster {
   }
 
   /** Creates the API server of a machine. @param inspector - replaces its systemd and journal */
-  createServer(machineId: string, inspector: Inspector = inspectorOf(this.actives)): ApiServer {
+  createServer(machineId: string, inspector: UnitInspector = inspectorOf(this.actives)): ApiServer {
     return createApiServer({
       units: this.cluster.units,
       explainer: createExplainer(),
@@ -98,7 +98,6 @@ export class CliCluster {
       standing: () => `Machine ${machineId.slice(0, 8)}: as it stands`,
       clock,
       log,
-      forward: createForwarder(null),
       runner: this.runner,
       keptFiles: this.kept,
       trees: this.keepers.storeOf(machineId),

@@ -1,63 +1,68 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { parseUnitName } from '@muster/core';
-import type { UnitRequest, UnitResultBody, WaitTarget } from '@muster/protocol';
-import { waitLimitMs } from '../progress/block-options.ts';
-import type { BlockOptions } from '../progress/block-options.ts';
-import type { Context } from '../connection/context.ts';
-import { failureAfterReasons, NothingToDoError, OperationError } from '../args/errors.ts';
-import { programDefaults } from '../args/program-defaults.ts';
-import type { ProgramDefaults } from '../args/program-defaults.ts';
-import { printChangeNotice, rollingWait } from './change-notice.ts';
-import { knownOrKeptUnits } from './known-units.ts';
-import type { SelectableUnit } from './known-units.ts';
-import { ownUnits } from './own-units.ts';
-import { openReporter } from '../progress/report-option.ts';
-import { printProjectNotice } from './project-notice.ts';
-import { printWarnings } from './print-warnings.ts';
-import { selectUnits } from './select-units.ts';
-import { templateHint } from './template-hint.ts';
+import type { UnitWriteRequest, UnitWriteResultBody, AwaitedUnitState } from '@muster/protocol';
+import { alreadyReportedError, NothingToDoError, CommandFailedError } from '../args/errors.ts';
+import { behaviourByCliName } from '../args/program-name.ts';
+import type { ProgramName } from '../args/program-name.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { createUnitReporter, waitTimeoutMs } from '../progress/change-options.ts';
+import type { UnitWaitOptions } from '../progress/change-options.ts';
 import type { UnitReporter } from '../progress/unit-reporter.ts';
+import {
+  printFailedChangeNotice,
+  printManualChangeNotice,
+  printUnitWarnings,
+  rollingWaitField,
+} from './notices.ts';
+import { unitsOfThisProcess } from './own-units.ts';
+import { fetchUnitsIncludingKept, selectUnits } from './select-units.ts';
+import type { SelectableUnit } from './select-units.ts';
+import { instanceNeededHint } from './template-hint.ts';
 import { waitForUnits } from './wait-for-units.ts';
 
-export const heldNotice = 'The cluster was restored, so this takes effect with "musterctl accept".';
+export const restoreHoldNotice =
+  'The cluster was restored, so this takes effect with "musterctl accept".';
 
 /** The request for one unit, without its name. */
-type UnitChange = Omit<UnitRequest, 'name'>;
+type UnitChange = Omit<UnitWriteRequest, 'name'>;
 
 /** The request that a verb makes for a unit, or the reason why it makes none. */
-export type Choice =
+export type UnitRequestOrSkip =
   | {
       readonly type: 'request';
       readonly change: UnitChange;
-      /** true: no machine has the unit, so there is nothing to wait for. */
+      /** True if no machine has the unit, so that there is nothing to wait for. */
       readonly isUnplaced?: boolean;
-      /** true: the unit already has the requested state. fleetctl then treats it as unchanged. */
+      /** True if the unit already has the requested state. fleetctl treats it as unchanged. */
       readonly hasRequestedState?: boolean;
     }
   | { readonly type: 'inactive' }
   | { readonly type: 'refuse'; readonly message: string };
 
-export interface ChangePlan {
+interface UnitChangePlan {
   readonly verb: 'stop' | 'unload' | 'restart';
   readonly args: readonly string[];
-  readonly options: BlockOptions;
+  readonly options: UnitWaitOptions;
   /** @param isMatched - true if only a pattern selected the unit; a refusal is then not reported */
-  readonly choose: (unit: SelectableUnit, isMatched: boolean) => Choice;
+  readonly choose: (unit: SelectableUnit, isMatched: boolean) => UnitRequestOrSkip;
   /** Runs before anything is written, and may refuse by throwing. */
-  readonly approve?: (requests: readonly UnitRequest[]) => Promise<void>;
-  readonly until: WaitTarget;
+  readonly approve?: (requests: readonly UnitWriteRequest[]) => Promise<void>;
+  readonly until: AwaitedUnitState;
   /** Machine ids; null for all machines that have the units. */
   readonly machines?: readonly string[] | null;
 }
 
-/** Runs stop, unload or restart on existing units. One that is refused does not stop the others. */
-export async function changeUnits(context: Context, plan: ChangePlan): Promise<void> {
+/** Runs stop, unload or restart on existing units. A rejected unit does not block the others. */
+export async function stopUnloadOrRestart(
+  context: CommandContext,
+  plan: UnitChangePlan,
+): Promise<void> {
   const { terminal, programName } = context;
   const { verb, options, until, machines = null } = plan;
   const client = context.connect();
-  const reporter = await openReporter(context, options);
-  const chosen = await choose(client, { context, reporter }, plan);
+  const reporter = await createUnitReporter(context, options);
+  const chosen = await choose(context, reporter, plan);
   await plan.approve?.(chosen.requests);
   const written = await writeAccepted(client, reporter, chosen.requests);
   const { revision, isHeld } = written;
@@ -65,60 +70,57 @@ export async function changeUnits(context: Context, plan: ChangePlan): Promise<v
     const hasRequestedState = each.result === 'updated' && chosen.inRequestedState.has(each.name);
     return hasRequestedState ? { ...each, result: 'unchanged' as const } : each;
   });
-  if (verb === 'restart') printWarnings(context, results);
-  else printProjectNotice(context, results);
-  printChangeNotice(context, results);
-  const mayWait = ({ name }: UnitResultBody): boolean =>
+  if (verb === 'restart') printUnitWarnings(context, results);
+  else printManualChangeNotice(context, results);
+  printFailedChangeNotice(context, results);
+  const mayWait = ({ name }: UnitWriteResultBody): boolean =>
     options.block && !isHeld && !chosen.unplaced.has(name);
-  const { waited, triggered } = sortUnits(results, programDefaults[programName], mayWait);
+  const { waited, triggered } = splitWaitedAndTriggered(results, programName, mayWait);
   for (const unit of triggered) reporter.triggered(unit, verb);
-  if (isHeld) terminal.printError(heldNotice);
-  await waitForUnits(
-    client,
-    { terminal, reporter },
-    {
-      units: waited,
-      until,
-      machines,
-      ...rollingWait(results),
-      afterRevision: revision,
-      limitMs: waitLimitMs(options),
-    },
-  );
-  reportConflicts(results);
+  if (isHeld) terminal.printError(restoreHoldNotice);
+  await waitForUnits(context, reporter, {
+    units: waited,
+    until,
+    machines,
+    ...rollingWaitField(results),
+    afterRevision: revision,
+    limitMs: waitTimeoutMs(options),
+  });
+  throwOnConflicts(results);
   const problems = chosen.problems + written.problems;
   if (problems > 0) {
-    throw failureAfterReasons(programName, `${problems} of the arguments could not be done`);
+    throw alreadyReportedError(programName, `${problems} of the arguments could not be done`);
   }
   if (!isHeld) reporter.finished(waited, verb);
 }
 
 /** @throws {OperationError} if the server gave up on a unit because others kept changing it */
-export function reportConflicts(
+export function throwOnConflicts(
   results: readonly { readonly name: string; readonly result: string }[],
 ): void {
   const busy = results.filter(({ result }) => result === 'conflict').map(({ name }) => name);
   if (busy.length > 0) {
-    throw new OperationError(`others are changing ${busy.join(', ')}; try again`);
+    throw new CommandFailedError(`others are changing ${busy.join(', ')}; try again`);
   }
 }
 
 /**
- * Separates the units to wait for from those that are only reported as triggered. The latter
- * include the units that this program runs in.
+ * Separates the units to wait for from those that are only reported as triggered. A unit that this
+ * process runs in is never waited for.
  * @param mayWait - whether the program may wait for a changed unit
  */
-export function sortUnits<
+export function splitWaitedAndTriggered<
   T extends { readonly name: string; readonly isGlobal: boolean; readonly result: string },
 >(
   results: readonly T[],
-  { skipsUnchanged, waitsForGlobals }: ProgramDefaults,
+  programName: ProgramName,
   mayWait: (unit: T) => boolean,
 ): { waited: string[]; triggered: T[] } {
+  const { skipsUnchanged, waitsForGlobals } = behaviourByCliName[programName];
   const changed = results.filter(
     ({ result }) => result !== 'conflict' && !(skipsUnchanged && result === 'unchanged'),
   );
-  const own = ownUnits();
+  const own = unitsOfThisProcess();
   const isWaited = (unit: T): boolean =>
     mayWait(unit) && (waitsForGlobals || !unit.isGlobal) && !own.has(unit.name);
   return {
@@ -128,14 +130,14 @@ export function sortUnits<
 }
 
 /** Finds the units that the arguments name. Reports missing ones; `problems` is their number. */
-export async function chooseUnits(
-  client: ApiClient,
+export async function resolveUnitArguments(
+  context: CommandContext,
+  reporter: UnitReporter,
   args: readonly string[],
-  { context, reporter }: { readonly context: Context; readonly reporter: UnitReporter },
 ): Promise<ReturnType<typeof selectUnits<SelectableUnit>> & { readonly problems: number }> {
-  const selection = selectUnits(args, await knownOrKeptUnits(client, args));
+  const selection = selectUnits(args, await fetchUnitsIncludingKept(context.connect(), args));
   for (const name of selection.missing) reporter.missing(name);
-  if (!programDefaults[context.programName].forgivesMissing) {
+  if (!behaviourByCliName[context.programName].forgivesMissing) {
     return { ...selection, problems: selection.missing.length };
   }
   if (selection.units.length === 0) throw new NothingToDoError('Units not found in registry');
@@ -143,57 +145,52 @@ export async function chooseUnits(
 }
 
 async function choose(
-  client: ApiClient,
-  output: { readonly context: Context; readonly reporter: UnitReporter },
-  plan: ChangePlan,
+  context: CommandContext,
+  reporter: UnitReporter,
+  plan: UnitChangePlan,
 ): Promise<{
-  requests: readonly UnitRequest[];
+  requests: readonly UnitWriteRequest[];
   unplaced: ReadonlySet<string>;
   inRequestedState: ReadonlySet<string>;
   problems: number;
 }> {
-  const selection = await chooseUnits(client, plan.args, output);
+  const { programName } = context;
+  const selection = await resolveUnitArguments(context, reporter, plan.args);
   let { problems } = selection;
-  const requests: UnitRequest[] = [];
+  const requests: UnitWriteRequest[] = [];
   const unplaced = new Set<string>();
   const inRequestedState = new Set<string>();
   for (const unit of selection.units) {
     const isMatched = selection.matched.has(unit.name);
+    const { isTemplate } = parseUnitName(unit.name);
     // A template never runs, even if it is loaded.
-    const neverRuns = plan.verb !== 'unload' && parseUnitName(unit.name).isTemplate;
-    const choice: Choice = neverRuns ? { type: 'inactive' } : plan.choose(unit, isMatched);
+    const neverRuns = plan.verb !== 'unload' && isTemplate;
+    const choice: UnitRequestOrSkip = neverRuns
+      ? { type: 'inactive' }
+      : plan.choose(unit, isMatched);
     if (choice.type === 'request') {
       requests.push({ name: unit.name, ...choice.change });
       if (choice.isUnplaced === true) unplaced.add(unit.name);
       if (choice.hasRequestedState === true) inRequestedState.add(unit.name);
     } else if (!isMatched) {
-      const hint = choice.type === 'inactive' ? hintFor(unit, output.context, plan) : null;
-      if (hint !== null) output.reporter.refused(unit.name, hint);
-      else if (choice.type === 'inactive') output.reporter.inactive(unit.name, plan.verb);
-      else output.reporter.refused(unit.name, choice.message);
+      const isHinted = choice.type === 'inactive' && programName === 'musterctl' && isTemplate;
+      if (isHinted)
+        reporter.refused(unit.name, instanceNeededHint(`musterctl ${plan.verb}`, unit.name));
+      else if (choice.type === 'inactive') reporter.inactive(unit.name, plan.verb);
+      else reporter.refused(unit.name, choice.message);
       problems += 1;
     }
   }
   return { requests, unplaced, inRequestedState, problems };
 }
 
-/** Returns a hint for templates. fleetctl prints none, and other units need none. */
-function hintFor(
-  { name }: SelectableUnit,
-  { programName }: Context,
-  { verb }: ChangePlan,
-): string | null {
-  const isHinted = programName === 'musterctl' && parseUnitName(name).isTemplate;
-  return isHinted ? templateHint(`${programName} ${verb}`, name) : null;
-}
-
 /** Reports the units that the API refuses, and repeats the request without them. */
 async function writeAccepted(
   client: ApiClient,
   reporter: UnitReporter,
-  requests: readonly UnitRequest[],
+  requests: readonly UnitWriteRequest[],
 ): Promise<{
-  results: readonly UnitResultBody[];
+  results: readonly UnitWriteResultBody[];
   revision: number;
   problems: number;
   isHeld?: true;

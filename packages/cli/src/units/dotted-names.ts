@@ -1,17 +1,20 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { quadletUnitName } from '@muster/core';
 import type { Command } from 'commander';
-import type { Context } from '../connection/context.ts';
+import { quadletUnitName } from '@muster/core';
+import type { CommandContext } from '../connection/context.ts';
 import { selectUnits } from './select-units.ts';
 
 const unitOperands = new Set(['unit', 'target', 'template']);
 
 /**
- * `build.image` is the name of a Quadlet file, but also short for `build.image.service`. Where such
- * a service or its file exists, this makes the word mean that, as it did in the first release.
+ * Resolves ambiguous operands. `build.image` names a Quadlet file, but is also short for
+ * `build.image.service`. If that service or its file exists, it wins, as in the first release.
  */
-export async function preferDottedServices({ connect }: Context, command: Command): Promise<void> {
+export async function resolveDottedNames(
+  { connect }: CommandContext,
+  command: Command,
+): Promise<void> {
   let units: Promise<readonly { readonly name: string }[]> | undefined;
   const resolve = async (word: unknown): Promise<unknown> => {
     if (typeof word !== 'string' || quadletUnitName(path.basename(word)) === null) return word;

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 import {
   decodeText,
-  embeddedOptions,
+  optionsToEmbed,
   mayBeQuadlet,
   parseUnitFile,
   quadletTypeOf,
@@ -12,9 +12,9 @@ import {
 } from '@muster/core';
 import type { UnitFile } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
-import { fileProblem } from '../args/file-problem.ts';
-import { readLimited } from '../args/read-file.ts';
-import { placeholdersFor } from '../directory/quadlet-files.ts';
+import { describeFsError } from '../args/file-problem.ts';
+import { readFileWithLimit } from '../args/read-file.ts';
+import { quadletPlaceholderOptions } from '../directory/quadlet-files.ts';
 
 /**
  * Returns the text of a unit file. The files that a Quadlet file names are appended, so that its
@@ -25,11 +25,11 @@ export function readUnitFile(file: string): string {
   const text = readText(file);
   if (quadletTypeOf(file) === null && !mayBeQuadlet(text)) return text;
   const own = parse(text);
-  // The check of the text reports this error.
+  // A syntax error is reported later, when the text is validated.
   if (own instanceof UnitFileSyntaxError) return text;
   const options = [
-    ...placeholdersFor(file, text, own.options),
-    ...embeddedOptions(own, (name) => readNamed(path.join(path.dirname(file), name))),
+    ...quadletPlaceholderOptions(file, text, own.options),
+    ...optionsToEmbed(own, (name) => readNamed(path.join(path.dirname(file), name))),
   ];
   return `${text}\n\n${serializeUnitFile({ options })}`;
 }
@@ -41,7 +41,7 @@ function readNamed(file: string): UnitFile | undefined {
   if (parsed instanceof UnitFileSyntaxError) {
     throw new UsageError(`${file}:${parsed.line}: ${parsed.reason}`);
   }
-  const options = [...parsed.options, ...placeholdersFor(file, text, parsed.options)];
+  const options = [...parsed.options, ...quadletPlaceholderOptions(file, text, parsed.options)];
   if (options.length === 0) throw new UsageError(`${file} is empty: it needs at least its section`);
   return { options };
 }
@@ -57,12 +57,12 @@ function parse(text: string): UnitFile | UnitFileSyntaxError {
 
 function readText(file: string): string {
   try {
-    return decodeText(readLimited(file));
+    return decodeText(readFileWithLimit(file));
   } catch (cause) {
     const message =
       cause instanceof TextEncodingError
         ? `${file}:${cause.line}: ${cause.reason}`
-        : `cannot read ${file}: ${fileProblem(cause).text}`;
+        : `cannot read ${file}: ${describeFsError(cause).text}`;
     throw new UsageError(message, { cause });
   }
 }

@@ -1,44 +1,58 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { parseUnitName, serializeUnitFile } from '@muster/core';
+import {
+  decodeText,
+  optionsWithLineNumbers,
+  parseUnitName,
+  serializeUnitFile,
+  tryParseUnitFile,
+} from '@muster/core';
 import { treesNamedIn } from '@muster/core/files';
-import type { UnitRequest, UnitResultBody } from '@muster/protocol';
-import { waitLimitMs } from '../progress/block-options.ts';
-import type { BlockOptions } from '../progress/block-options.ts';
-import { printChangeNotice, rollingWait } from './change-notice.ts';
-import { reportConflicts, sortUnits } from './change-units.ts';
-import type { Context } from '../connection/context.ts';
-import { failureAfterReasons, OperationError, UsageError } from '../args/errors.ts';
-import { programDefaults } from '../args/program-defaults.ts';
-import { problemLine } from '../directory/problems.ts';
-import { FileBinder, loadSending, storeWithTrees } from '../files/file-binder.ts';
+import type { UnitWriteRequest, UnitWriteResultBody } from '@muster/protocol';
+import { alreadyReportedError, CommandFailedError, UsageError } from '../args/errors.ts';
+import { behaviourByCliName } from '../args/program-name.ts';
+import type { ProgramName } from '../args/program-name.ts';
+import { readFileWithLimit } from '../args/read-file.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { isUnitGlob } from '../directory/file-names.ts';
+import { locationOfMergedLine } from '../directory/merge-options.ts';
+import { formatProblem } from '../directory/problems.ts';
+import {
+  XFilesDigestWriter,
+  importTreeUploader,
+  storeAfterTreeUpload,
+} from '../files/files-resolver.ts';
 import type { LocalTrees } from '../files/local-tree.ts';
-import { knownUnits } from './known-units.ts';
-import { openReporter } from '../progress/report-option.ts';
-import { printProjectNotice } from './project-notice.ts';
-import { matchUnits } from './select-units.ts';
-import { describeRefusal } from './submit-refusal.ts';
-import { addTemplates, findSources, unreadDropIns } from './unit-sources.ts';
-import type { UnitSource } from './unit-sources.ts';
-import { waitForUnits } from './wait-for-units.ts';
-import { printWarnings } from './print-warnings.ts';
-import { askGenerator } from './ask-generator.ts';
+import { createUnitReporter, waitTimeoutMs } from '../progress/change-options.ts';
+import type { UnitWaitOptions } from '../progress/change-options.ts';
+import { splitWaitedAndTriggered, throwOnConflicts } from './change-units.ts';
+import { checkQuadlets } from './check-quadlets.ts';
+import {
+  printFailedChangeNotice,
+  printManualChangeNotice,
+  printUnitWarnings,
+  rollingWaitField,
+} from './notices.ts';
 import { readUnitFile } from './read-unit-file.ts';
-import { isPattern } from '../directory/file-names.ts';
+import { fetchUnitsForArguments, matchUnits } from './select-units.ts';
+import { instanceNeededHint } from './template-hint.ts';
+import { addTemplatesOfInstances, findUnitSources, ignoredDropInWarnings } from './unit-sources.ts';
+import type { UnitArgumentSource } from './unit-sources.ts';
+import { findLineOfMessage } from './verify-unit.ts';
+import { waitForUnits } from './wait-for-units.ts';
 
-export interface LaunchOptions extends BlockOptions {
-  readonly replace?: boolean;
+export interface LoadOrStartOptions extends UnitWaitOptions {
   readonly rolling?: boolean;
 }
 
-export interface Submission {
+interface UnitSubmission {
   readonly args: readonly string[];
-  readonly replace: boolean;
-  /** Running instances get the new content one after the other. */
+  readonly replace?: boolean;
+  /** Whether running instances are restarted with the new file one at a time (a rolling update). */
   readonly rolling?: boolean;
-  /** null: new units become inactive, and existing ones keep their state. */
+  /** If null, new units become inactive, and existing ones keep their state. */
   readonly desiredState: 'loaded' | 'launched' | null;
-  /** The option -o. */
+  /** The output format that was chosen with -o. */
   readonly output?: string;
 }
 
@@ -50,23 +64,20 @@ export interface Submission {
  * @throws {UsageError} if --replace is given for a unit without a file
  */
 export async function submitUnits(
-  context: Context,
-  submission: Submission,
+  context: CommandContext,
+  submission: UnitSubmission,
 ): Promise<{
   revision: number;
-  results: (UnitResultBody & { isStoredOnly: boolean })[];
+  results: (UnitWriteResultBody & { isStoredOnly: boolean })[];
   loadedOnly: ReadonlySet<string>;
 }> {
-  const send = (requests: readonly UnitRequest[], trees: LocalTrees) =>
+  const send = (requests: readonly UnitWriteRequest[], trees: LocalTrees) =>
     writeUnits(context, submission, requests, trees);
   const { answer, storedOnly, loadedOnly } = await sendUnits(context, submission, send);
   const { revision, units } = answer;
-  if (submission.replace)
-    printProjectNotice(
-      context,
-      units.filter(({ isNewContent }) => isNewContent),
-    );
-  printChangeNotice(context, units);
+  const replaced = units.filter(({ isNewContent }) => isNewContent);
+  if (submission.replace) printManualChangeNotice(context, replaced);
+  printFailedChangeNotice(context, units);
   return {
     revision,
     loadedOnly,
@@ -74,27 +85,27 @@ export async function submitUnits(
   };
 }
 
-/** Sends the trees that the requests name, and then the requests. */
+/** Uploads the trees that the requests refer to, and then writes the units. */
 async function writeUnits(
-  { terminal, connect }: Context,
-  { output = 'text' }: Submission,
-  requests: readonly UnitRequest[],
+  { terminal, connect }: CommandContext,
+  { output = 'text' }: UnitSubmission,
+  requests: readonly UnitWriteRequest[],
   read: LocalTrees,
 ): ReturnType<ApiClient['writeUnits']> {
   const client = connect();
   if (read.size === 0) return client.writeUnits(requests);
-  // fleetctl leaves out the files that differ from the stored ones.
+  // Upload only trees still in use, because fleetctl drops files that differ from stored ones.
   const named = new Set(requests.flatMap(({ file = '' }) => treesNamedIn(file)));
   const trees = new Map([...read].filter(([digest]) => named.has(digest)));
-  // Units that would be refused are refused before their files travel.
-  const unsent = await (await loadSending()).unsentTrees(client, trees);
+  // Do a dry run first, so that invalid units are rejected before their files are uploaded.
+  const unsent = await (await importTreeUploader()).treesNeedingUpload(client, trees);
   if (unsent.length > 0) await client.planUnits({ units: requests, destroy: [] });
   const sender = { terminal, client, isText: output === 'text' };
-  return storeWithTrees(sender, trees, () => client.writeUnits(requests));
+  return storeAfterTreeUpload(sender, trees, () => client.writeUnits(requests));
 }
 
-/** The API's answer to a request that was made from unit files and names. */
-export interface Sent<T> {
+/** The API's response to a request that was built from unit files and names. */
+interface SendUnitsResult<T> {
   readonly answer: T;
   /** The names of units that are not started, such as the template of an instance. */
   readonly storedOnly: ReadonlySet<string>;
@@ -107,20 +118,20 @@ export interface Sent<T> {
  * @throws the errors of submitUnits
  */
 export async function sendUnits<
-  T extends { readonly units: readonly Pick<UnitResultBody, 'name' | 'warnings'>[] },
+  T extends { readonly units: readonly Pick<UnitWriteResultBody, 'name' | 'warnings'>[] },
 >(
-  context: Context,
-  { args, replace, rolling = false, desiredState }: Submission,
-  send: (requests: readonly UnitRequest[], trees: LocalTrees) => Promise<T>,
-): Promise<Sent<T>> {
+  context: CommandContext,
+  { args, replace = false, rolling = false, desiredState }: UnitSubmission,
+  send: (requests: readonly UnitWriteRequest[], trees: LocalTrees) => Promise<T>,
+): Promise<SendUnitsResult<T>> {
   const client = context.connect();
   const found = readSources(context, await replacePatterns(client, args));
   if (rolling && !replace) throw new UsageError('--rolling has an effect with --replace only');
   if (replace) refuseWithoutContent(found);
   if (replace && desiredState === 'loaded') await refuseLaunched(context, client, found);
-  const { submitsTemplates } = programDefaults[context.programName];
+  const { submitsTemplates } = behaviourByCliName[context.programName];
   const sources = submitsTemplates
-    ? addTemplates(found)
+    ? addTemplatesOfInstances(found)
     : await copyTemplates(client, found, replace);
   const loadedOnly = await findLoadedOnly(client, desiredState === 'launched' ? sources : []);
   const { texts, trees } = await readTexts(context, sources, replace);
@@ -132,9 +143,10 @@ export async function sendUnits<
     }),
   );
   const answer = await sendOrExplain(context, (each) => send(each, trees), { requests, sources });
-  printWarnings(context, answer.units);
+  printUnitWarnings(context, answer.units);
   // This is only a warning, because the machines may have a newer podman.
-  for (const [name, refusal] of askGenerator(requests.map(({ name, file = '' }) => [name, file]))) {
+  const refusals = checkQuadlets(requests.map(({ name, file = '' }) => [name, file]));
+  for (const [name, refusal] of refusals) {
     context.terminal.printError(`warning: ${name}: ${refusal}`);
   }
   const storedOnly = new Set(
@@ -144,106 +156,93 @@ export async function sendUnits<
 }
 
 /**
- * Finds the units of the arguments. Unlike `apply`, these verbs remove nothing, so a file without
- * effect is only worth a warning, and links may lead anywhere.
+ * Finds the unit files that the arguments name. Unlike `apply`, these verbs remove nothing, so an
+ * ignored file causes only a warning, and links may point anywhere.
  */
 function readSources(
-  { terminal, programName }: Context,
+  { terminal, programName }: CommandContext,
   args: readonly string[],
-): readonly UnitSource[] {
-  const { sources, problems } = findSources(args);
+): readonly UnitArgumentSource[] {
+  const { sources, problems } = findUnitSources(args);
   for (const problem of problems) {
-    const text = problemLine(problem);
+    const text = formatProblem(problem);
     if (problem.kind === 'unreadable')
       throw new UsageError(problem.line === null ? `cannot read ${text}` : text);
     if (problem.kind === 'unused') terminal.printError(`warning: ${text}`);
     if (problem.kind === 'invalid') terminal.printError(text);
   }
   if (problems.some(({ kind }) => kind === 'invalid'))
-    throw failureAfterReasons(programName, 'nothing was stored');
+    throw alreadyReportedError(programName, 'nothing was stored');
   if (problems.length > 0 && sources.length === 0)
     throw new UsageError(`there is no unit file in ${args.join(', ')}`);
-  for (const warning of unreadDropIns(sources)) terminal.printError(warning);
+  for (const warning of ignoredDropInWarnings(sources)) terminal.printError(warning);
   return sources;
 }
 
-/** A unit that is launched already stays so, because `start` must not stop anything. */
+/** Returns the units that `start` should only load. Launched ones are excluded, to keep running. */
 async function findLoadedOnly(
   client: ApiClient,
-  sources: readonly UnitSource[],
+  sources: readonly UnitArgumentSource[],
 ): Promise<Set<string>> {
   const names = new Set(
     sources.filter(({ merged }) => merged?.desiredState === 'loaded').map(({ name }) => name),
   );
-  for (const { name, desiredState } of await knownUnits(client, [...names])) {
+  for (const { name, desiredState } of await fetchUnitsForArguments(client, [...names])) {
     if (desiredState === 'launched') names.delete(name);
   }
   return names;
 }
 
+export interface LaunchPlan {
+  readonly args: readonly string[];
+  readonly desiredState: 'loaded' | 'launched';
+  readonly options: LoadOrStartOptions;
+}
+
 /** Implements load and start: stores the units, then waits until each has the desired state. */
-export async function launchUnits(
-  context: Context,
-  plan: {
-    readonly verb: 'load' | 'start';
-    readonly args: readonly string[];
-    readonly desiredState: 'loaded' | 'launched';
-    readonly options: LaunchOptions;
-  },
-): Promise<void> {
-  const { terminal, programName } = context;
-  const { verb, args, desiredState, options } = plan;
-  const client = context.connect();
-  const reporter = await openReporter(context, options);
-  const { replace = false, rolling = false } = options;
-  const submission = { args, replace, rolling, desiredState, output: options.output };
+export async function loadOrStartUnits(context: CommandContext, plan: LaunchPlan): Promise<void> {
+  const { programName } = context;
+  const { args, desiredState, options } = plan;
+  const verb = desiredState === 'loaded' ? 'load' : 'start';
+  const reporter = await createUnitReporter(context, options);
+  const submission = { ...options, args, desiredState };
   const { revision, results, loadedOnly } = await submitUnits(context, submission);
   const named = results.filter(({ isStoredOnly }) => !isStoredOnly);
   for (const unit of named) reporter.stored(unit, { isOnly: false });
   const unchanged = named.filter(({ result }) => result === 'unchanged');
-  const { waited, triggered } = sortUnits(named, programDefaults[programName], () => options.block);
+  const { waited, triggered } = splitWaitedAndTriggered(named, programName, () => options.block);
   for (const unit of triggered) reporter.triggered(unit, loadedOnly.has(unit.name) ? 'load' : verb);
-  const limitMs = waitLimitMs(options);
+  const limitMs = waitTimeoutMs(options);
   const wait = (units: readonly string[], until: 'loaded' | 'launched', spentMs: number) =>
-    waitForUnits(
-      client,
-      { terminal, reporter },
-      {
-        units,
-        until,
-        unchanged: new Set(unchanged.map(({ name }) => name)),
-        ...rollingWait(results),
-        afterRevision: revision,
-        limitMs: limitMs === null ? null : Math.max(Math.min(1, limitMs), limitMs - spentMs),
-      },
-    );
+    waitForUnits(context, reporter, {
+      units,
+      until,
+      unchanged: new Set(unchanged.map(({ name }) => name)),
+      ...rollingWaitField(results),
+      afterRevision: revision,
+      limitMs: limitMs === null ? null : Math.max(Math.min(1, limitMs), limitMs - spentMs),
+    });
   const began = Date.now();
-  await wait(
-    waited.filter((name) => !loadedOnly.has(name)),
-    desiredState,
-    0,
-  );
-  await wait(
-    waited.filter((name) => loadedOnly.has(name)),
-    'loaded',
-    Date.now() - began,
-  );
-  reportConflicts(results);
+  const toStart = waited.filter((name) => !loadedOnly.has(name));
+  const toLoad = waited.filter((name) => loadedOnly.has(name));
+  await wait(toStart, desiredState, 0);
+  await wait(toLoad, 'loaded', Date.now() - began);
+  throwOnConflicts(results);
 }
 
 /** Reads the unit files, and the sources that they name. */
 async function readTexts(
-  { terminal, connect }: Context,
-  sources: readonly UnitSource[],
+  { terminal, connect }: CommandContext,
+  sources: readonly UnitArgumentSource[],
   replace: boolean,
-): Promise<{ texts: Map<UnitSource, string>; trees: LocalTrees }> {
-  const binder = new FileBinder({
+): Promise<{ texts: Map<UnitArgumentSource, string>; trees: LocalTrees }> {
+  const binder = new XFilesDigestWriter({
     terminal,
     connect,
     isProject: false,
     ...(replace && { isUnchanged: false }),
   });
-  const texts = new Map<UnitSource, string>();
+  const texts = new Map<UnitArgumentSource, string>();
   for (const source of sources) {
     const { name, path, merged } = source;
     if (path === null) continue;
@@ -254,10 +253,10 @@ async function readTexts(
 }
 
 function requestFor(
-  { name, isStoredOnly }: UnitSource,
+  { name, isStoredOnly }: UnitArgumentSource,
   file: string | undefined,
-  { replace, rolling, desiredState }: Pick<Submission, 'replace' | 'rolling' | 'desiredState'>,
-): UnitRequest {
+  { replace, rolling, desiredState }: Pick<UnitSubmission, 'replace' | 'rolling' | 'desiredState'>,
+): UnitWriteRequest {
   return {
     name,
     ...(file === undefined ? {} : { file }),
@@ -268,7 +267,7 @@ function requestFor(
   };
 }
 
-function refuseWithoutContent(sources: readonly UnitSource[]): void {
+function refuseWithoutContent(sources: readonly UnitArgumentSource[]): void {
   const withoutFile = sources.find(({ path, template }) => path === null && template === null);
   if (withoutFile === undefined) return;
   throw new UsageError(`--replace: there is no file ${withoutFile.name} to replace the unit with`);
@@ -276,13 +275,13 @@ function refuseWithoutContent(sources: readonly UnitSource[]): void {
 
 /** Refuses `load --replace` for a launched unit, because it would also stop the unit. */
 async function refuseLaunched(
-  { terminal }: Context,
+  { terminal }: CommandContext,
   client: ApiClient,
-  sources: readonly UnitSource[],
+  sources: readonly UnitArgumentSource[],
 ): Promise<void> {
   const names = sources.filter(({ isStoredOnly }) => !isStoredOnly).map(({ name }) => name);
   const requested = new Set(names);
-  const launched = (await knownUnits(client, names)).filter(
+  const launched = (await fetchUnitsForArguments(client, names)).filter(
     ({ name, desiredState }) => requested.has(name) && desiredState === 'launched',
   );
   if (launched.length === 0) return;
@@ -291,19 +290,19 @@ async function refuseLaunched(
       `Unit ${name} is launched, and load would stop it: use start --replace, or stop it first`,
     );
   }
-  throw new OperationError('nothing was stored');
+  throw new CommandFailedError('nothing was stored');
 }
 
 /** Replaces each pattern by the matching units of the cluster, except templates. */
 async function replacePatterns(client: ApiClient, args: readonly string[]): Promise<string[]> {
-  if (!args.some(isPattern)) return [...args];
+  if (!args.some(isUnitGlob)) return [...args];
   const units = await client.units();
   return args.flatMap((argument) => {
-    if (!isPattern(argument)) return [argument];
+    if (!isUnitGlob(argument)) return [argument];
     const names = matchUnits(argument, units)
       .map(({ name }) => name)
       .filter((name) => !parseUnitName(name).isTemplate);
-    if (names.length === 0) throw new OperationError(`no unit matches "${argument}"`);
+    if (names.length === 0) throw new CommandFailedError(`no unit matches "${argument}"`);
     return names;
   });
 }
@@ -315,12 +314,12 @@ async function replacePatterns(client: ApiClient, args: readonly string[]): Prom
  */
 async function copyTemplates(
   client: ApiClient,
-  sources: readonly UnitSource[],
+  sources: readonly UnitArgumentSource[],
   replace: boolean,
-): Promise<UnitSource[]> {
+): Promise<UnitArgumentSource[]> {
   const instances = sources.filter(({ template }) => template !== null);
   const names = instances.flatMap(({ name, template }) => [name, template?.name ?? name]);
-  const known = new Set((await knownUnits(client, names)).map(({ name }) => name));
+  const known = new Set((await fetchUnitsForArguments(client, names)).map(({ name }) => name));
   return sources.map((source) => {
     const { name, template } = source;
     if (template === null) return source;
@@ -330,9 +329,9 @@ async function copyTemplates(
 }
 
 async function sendOrExplain<T>(
-  context: Context,
-  send: (requests: readonly UnitRequest[]) => Promise<T>,
-  batch: { requests: readonly UnitRequest[]; sources: readonly UnitSource[] },
+  context: CommandContext,
+  send: (requests: readonly UnitWriteRequest[]) => Promise<T>,
+  batch: { requests: readonly UnitWriteRequest[]; sources: readonly UnitArgumentSource[] },
 ): Promise<T> {
   const { terminal, programName } = context;
   try {
@@ -345,11 +344,98 @@ async function sendOrExplain<T>(
     const { lines, kept } = describeRefusal(error.units, batch.sources, { programName, verb });
     for (const line of lines) terminal.printError(line);
     if (kept === null) {
-      throw failureAfterReasons(programName, 'nothing was stored', { cause: error });
+      throw alreadyReportedError(programName, 'nothing was stored', { cause: error });
     }
     const requests = batch.requests.map(({ file, ...request }) =>
       file === undefined || kept.has(request.name) ? request : { file, ...request },
     );
     return sendOrExplain(context, send, { ...batch, requests });
   }
+}
+
+type Problem = ApiError['units'][number];
+
+/** The messages about units that the API refused, and whether the other units can still be sent. */
+interface SubmitRefusal {
+  readonly lines: readonly string[];
+  /** The units to resend without their file, keeping the stored one. Null means do not retry. */
+  readonly kept: ReadonlySet<string> | null;
+}
+
+/** @param sources - the units of the refused request */
+function describeRefusal(
+  problems: readonly Problem[],
+  sources: readonly UnitArgumentSource[],
+  { programName, verb }: { readonly programName: ProgramName; readonly verb: 'load' | 'start' },
+): SubmitRefusal {
+  const byName = new Map(sources.map((source) => [source.name, source]));
+  const others = problems.filter(({ code }) => code !== 'other-content');
+  if (behaviourByCliName[programName].keepsOtherContent && others.length === 0) {
+    return {
+      lines: problems.map((problem) => differenceText(problem, byName.get(problem.name))),
+      kept: new Set(problems.map(({ name }) => name)),
+    };
+  }
+  const text = programName === 'fleetctl' ? fleetText : problemText;
+  const reported = programName === 'fleetctl' ? others : problems;
+  const lines = reported.map((problem) => {
+    const source = byName.get(problem.name);
+    const description = text(problem, source);
+    if (problem.code !== 'template') return description;
+    const hint = instanceNeededHint(`${programName} ${verb}`, source?.path ?? problem.name);
+    if (programName === 'fleetctl') return `${description}: ${hint}`;
+    return verb === 'load'
+      ? `${hint}; the template itself can be loaded when it has Global=true in [X-Fleet]`
+      : hint;
+  });
+  // Deduplicate, because each instance reports the errors of its template.
+  return { lines: [...new Set(lines)], kept: null };
+}
+
+function problemText(problem: Problem, source: UnitArgumentSource | undefined): string {
+  const { code, message, reason } = problem;
+  const hint = code === 'other-content' ? '; add --replace to overwrite it' : '';
+  return isAboutFile(problem) ? `${placeOf(problem, source)}: ${reason}` : `${message}${hint}`;
+}
+
+/** Formats a position such as `units/web.service:12`. */
+function placeOf({ name, line, reason }: Problem, source: UnitArgumentSource | undefined): string {
+  const { merged, path = null } = source ?? {};
+  const text = merged === undefined ? path && textIfValid(path) : serializeUnitFile(merged);
+  const at = line ?? findLineOfMessage(reason, [...optionsWithLineNumbers(text ?? '')]);
+  const place =
+    merged === undefined ? { path: path ?? name, line: at } : locationOfMergedLine(merged, at);
+  return place.line === null ? place.path : `${place.path}:${place.line}`;
+}
+
+/** Rereads a file to find an error's line. Returns null if it has become unreadable or invalid. */
+function textIfValid(path: string): string | null {
+  try {
+    const text = decodeText(readFileWithLimit(path));
+    return tryParseUnitFile(text) && text;
+  } catch {
+    return null;
+  }
+}
+
+function isAboutFile({ code }: Problem): boolean {
+  return code === 'unit-file' || code === 'unit-file-syntax';
+}
+
+function differenceText({ name }: Problem, source: UnitArgumentSource | undefined): string {
+  const what = source?.template === null ? 'unit file' : 'template unit file';
+  return `WARNING: Unit ${name} in registry differs from local ${what} ${source?.path ?? name}. Add --replace to override.`;
+}
+
+function fleetText(problem: Problem, source: UnitArgumentSource | undefined): string {
+  const { name, code, message, reason } = problem;
+  const prefix = 'Error creating units: ';
+  if (isAboutFile(problem)) {
+    return `${prefix}failed getting Unit(${name}) from file: ${placeOf(problem, source)}: ${reason}`;
+  }
+  if (code !== 'not-found') return `${prefix}failed creating unit ${name}: ${message}`;
+  const template = source?.template ?? null;
+  return template === null
+    ? `${prefix}unable to find Unit(${name}) in Registry or on filesystem`
+    : `${prefix}failed getting Unit(${name}) from template: unable to find template Unit(${template.name}) in Registry or on filesystem`;
 }

@@ -9,38 +9,38 @@ import {
   unsupportedQuadlet,
 } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
-import { expandRanges } from '../args/expand-ranges.ts';
-import { fileProblem } from '../args/file-problem.ts';
-import { diskTree } from '../directory/disk-tree.ts';
-import { fileNameOf, hasType, unitNameOf } from '../directory/file-names.ts';
+import { expandBraces } from '../args/expand-braces.ts';
+import { describeFsError } from '../args/file-problem.ts';
+import { diskFileReader } from '../directory/disk-tree.ts';
+import { hasUnitType, unitFileNameOf, unitNameOf } from '../directory/file-names.ts';
 import type { DirectoryProblem } from '../directory/problems.ts';
-import { inspectDirectories } from '../directory/read-directory.ts';
+import { isVolumeOrNetwork } from '../directory/quadlet-files.ts';
+import { inspectUnitDirectories } from '../directory/read-directory.ts';
 import type { DirectoryUnit } from '../directory/read-directory.ts';
-import { unitsBelow } from '../directory/units-below.ts';
-import { isPartName } from '../directory/quadlet-files.ts';
+import { subdirectoryHint } from '../directory/subdirectory-hint.ts';
 
 /** A unit that the command line names, and where its content comes from. */
-export interface UnitSource {
+export interface UnitArgumentSource {
   readonly name: string;
   /** The unit file; null if the unit has to exist in the cluster already. */
   readonly path: string | null;
   /**
-   * For an instance without a file, its template; the template's path is null if it has no file
-   * either. null for all other units.
+   * The template of an instance that has no file, and null for all other units. `path` is null if
+   * the template has no file either.
    */
   readonly template: { readonly name: string; readonly path: string | null } | null;
   /**
-   * true: the unit is stored, but not started. This is so for a template that an instance needs,
-   * and for a unit that is inactive in its directory.
+   * Whether the unit is stored but not started. This applies to a template that an instance needs,
+   * and to a unit that is inactive in its directory.
    */
   readonly isStoredOnly: boolean;
-  /** For a unit of a directory: its content with drop-ins, and its state there. */
+  /** Set for a unit from a directory: its content merged with drop-ins, and its desired state. */
   readonly merged?: DirectoryUnit;
 }
 
-export interface FoundSources {
-  /** Each unit once. */
-  readonly sources: readonly UnitSource[];
+interface FoundUnitSources {
+  /** The units, without duplicates. */
+  readonly sources: readonly UnitArgumentSource[];
   /** The problems in the directories. Units that could not be read are not in `sources`. */
   readonly problems: readonly DirectoryProblem[];
   /** The project that the directories name. */
@@ -53,18 +53,18 @@ export interface FoundSources {
  * The directories are layers.
  * @throws {UsageError} if a path does not exist, or if two files are for the same unit
  */
-export function findSources(args: readonly string[]): FoundSources {
-  const given = withoutParts(args.flatMap(expandRanges)).map(sourceOrDirectory);
+export function findUnitSources(args: readonly string[]): FoundUnitSources {
+  const given = withoutParts(args.flatMap(expandBraces)).map(sourceOrDirectory);
   const directories = given.filter((each) => typeof each === 'string');
   const { units, problems, project } =
     directories.length === 0
       ? { units: [], problems: [], project: null }
-      : inspectDirectories(directories, { followsAllLinks: true });
+      : inspectUnitDirectories(directories, { followsAllLinks: true });
   for (const { kind, path: directory, message } of problems) {
     if (kind === 'empty') {
       const empty = directories.includes(directory) ? [directory] : directories;
       throw new UsageError(
-        `there is no unit file in ${directory}${unitsBelow(empty, diskTree(empty))}`,
+        `there is no unit file in ${directory}${subdirectoryHint(empty, diskFileReader(empty))}`,
       );
     }
     if (directories.includes(directory))
@@ -78,7 +78,7 @@ export function findSources(args: readonly string[]): FoundSources {
 }
 
 /** Returns a warning for each directory of drop-ins beside a file that is read on its own. */
-export function unreadDropIns(sources: readonly UnitSource[]): string[] {
+export function ignoredDropInWarnings(sources: readonly UnitArgumentSource[]): string[] {
   const merged = new Set(sources.map((source) => source.merged?.path));
   const files = sources.flatMap(({ name, path: file, template }) => {
     if (file !== null) return merged.has(file) ? [] : [file];
@@ -98,7 +98,9 @@ export function unreadDropIns(sources: readonly UnitSource[]): string[] {
 }
 
 /** Adds the template files of instances. Each template comes before its instances. */
-export function addTemplates(sources: readonly UnitSource[]): UnitSource[] {
+export function addTemplatesOfInstances(
+  sources: readonly UnitArgumentSource[],
+): UnitArgumentSource[] {
   return eachOnce(
     sources.flatMap((source) => {
       const { template } = source;
@@ -111,8 +113,8 @@ export function addTemplates(sources: readonly UnitSource[]): UnitSource[] {
   );
 }
 
-function eachOnce(sources: readonly UnitSource[]): UnitSource[] {
-  const found = new Map<string, UnitSource>();
+function eachOnce(sources: readonly UnitArgumentSource[]): UnitArgumentSource[] {
+  const found = new Map<string, UnitArgumentSource>();
   for (const source of sources) {
     const known = found.get(source.name);
     found.set(source.name, known === undefined ? source : combine(known, source));
@@ -120,38 +122,38 @@ function eachOnce(sources: readonly UnitSource[]): UnitSource[] {
   return [...found.values()];
 }
 
-/** Makes one source of two for the same unit. */
-function combine(first: UnitSource, second: UnitSource): UnitSource {
+/** Merges two sources that name the same unit. */
+function combine(first: UnitArgumentSource, second: UnitArgumentSource): UnitArgumentSource {
   refuseTwoFiles(first, second);
   const [one, other] = second.merged === undefined ? [first, second] : [second, first];
   // A unit that the command line names has precedence over the same unit as a mere dependency.
   if (one.merged === undefined) return one.isStoredOnly && !other.isStoredOnly ? other : one;
   if (other.merged !== undefined || other.isStoredOnly) return one;
-  // It keeps the drop-ins of its directory, but is started whatever that says.
+  // A unit also named explicitly keeps its directory's drop-ins, but is always launched.
   return { ...one, isStoredOnly: false, merged: { ...one.merged, desiredState: 'launched' } };
 }
 
-function refuseTwoFiles(known: UnitSource, { name, path: file }: UnitSource): void {
+function refuseTwoFiles(known: UnitArgumentSource, { name, path: file }: UnitArgumentSource): void {
   const before = known.path;
   if (before === null || file === null || path.resolve(before) === path.resolve(file)) return;
   throw new UsageError(`${before} and ${file} are both the unit ${name}`);
 }
 
-/** Leaves out volumes and networks, which `shop/*` names together with their containers. */
+/** Drops Quadlet volume and network files, which a shell glob such as `shop/*` also matches. */
 function withoutParts(args: readonly string[]): string[] {
   for (const argument of args) {
     const unsupported = unsupportedQuadlet(argument);
     if (unsupported !== null && isFile(argument))
       throw new UsageError(`${argument}: ${unsupported}`);
   }
-  const units = args.filter((argument) => !(isPartName(argument) && isFile(argument)));
+  const units = args.filter((argument) => !(isVolumeOrNetwork(argument) && isFile(argument)));
   if (units.length > 0 || args.length === 0) return units;
   throw new UsageError(
     `${args[0]} is not a unit: it is made where a container that names it starts`,
   );
 }
 
-/** Returns the path of a file. For the name of a service, that may be a Quadlet file. */
+/** Finds a unit's file in a directory, or null. For a service, this may be a Quadlet file. */
 function findFile(directory: string, name: string): string | null {
   const others = quadletUnitTypes.flatMap((type) => quadletFileName(name, type) ?? []);
   const [file = null, second] = [name, ...others]
@@ -161,12 +163,12 @@ function findFile(directory: string, name: string): string | null {
   throw new UsageError(`${file} and ${second} are both the unit ${name}`);
 }
 
-/** Returns the argument itself if it is a directory. */
-function sourceOrDirectory(argument: string): UnitSource | string {
+/** Resolves an argument to a unit source, or returns it unchanged if it is a directory. */
+function sourceOrDirectory(argument: string): UnitArgumentSource | string {
   const directory = path.dirname(argument);
   const name = unitNameOf(argument);
-  const fileName = fileNameOf(path.basename(argument));
-  if (hasType(argument) && isFile(argument)) {
+  const fileName = unitFileNameOf(path.basename(argument));
+  if (hasUnitType(argument) && isFile(argument)) {
     return { name, path: path.normalize(argument), template: null, isStoredOnly: false };
   }
   const file = findFile(directory, fileName);
@@ -194,14 +196,14 @@ function sourceOrDirectory(argument: string): UnitSource | string {
  */
 function refuseMisnamed(argument: string): void {
   const [, unitFileName] = /^(.+\.([a-z]+))\.[^.]+$/i.exec(path.basename(argument)) ?? [];
-  if (unitFileName === undefined || !hasType(unitFileName) || !isFile(argument)) return;
+  if (unitFileName === undefined || !hasUnitType(unitFileName) || !isFile(argument)) return;
   throw new UsageError(
-    `the name of the file ${argument} does not end in the type of a unit: rename it to ${fileNameOf(unitFileName)}`,
+    `the name of the file ${argument} does not end in the type of a unit: rename it to ${unitFileNameOf(unitFileName)}`,
   );
 }
 
-/** Templates come first. */
-function sourcesOfDirectory(units: readonly DirectoryUnit[]): UnitSource[] {
+/** Converts the units of a directory to sources, with templates first. */
+function sourcesOfDirectory(units: readonly DirectoryUnit[]): UnitArgumentSource[] {
   const isTemplate = ({ name }: DirectoryUnit): boolean => parseUnitName(name).isTemplate;
   return [...units.filter(isTemplate), ...units.filter((unit) => !isTemplate(unit))].map(
     (unit) => ({
@@ -227,7 +229,7 @@ function readStats(file: string): Stats | null {
   try {
     return statSync(file);
   } catch (cause) {
-    const { code, text } = fileProblem(cause);
+    const { code, text } = describeFsError(cause);
     if (code === 'ENOENT' || code === 'ENOTDIR' || code === 'ENAMETOOLONG') return null;
     // The current directory is not readable, but the argument may still name a unit of the cluster.
     if (code === 'EACCES' && path.dirname(file) === '.') return null;

@@ -2,25 +2,25 @@ import {
   checkUnitFile,
   checkUnitName,
   companionWarnings,
-  onceMisuses,
+  optionsWithLineNumbers,
+  onceJobMisuses,
   parseRequirements,
-  locateOptions,
   parseUnitFile,
   reservedNameProblem,
-  unknownFleetOptions,
   UnitFileSyntaxError,
+  unknownFleetOptions,
 } from '@muster/core';
-import type { KnownUnit, SystemdFinding, UnitOption } from '@muster/core';
+import type { CompanionUnit, SystemdFinding, UnitOption } from '@muster/core';
 
 /** An error or a warning about a unit file. */
-export interface Finding {
+export interface LintFinding {
   /** The line, counted from 1; null if the finding is not about one line. */
   readonly line: number | null;
-  /** An error means that the cluster or systemd refuses the file, or muster ignores a part of it. */
+  /** An error means that the cluster or systemd refuses the file, or muster ignores a part. */
   readonly severity: 'error' | 'warning';
   /** The rule of a confined project that is broken. Other findings have no code. */
   readonly code?: string;
-  /** One sentence without a full stop. */
+  /** The message, as one sentence without a full stop. */
   readonly message: string;
 }
 
@@ -29,9 +29,9 @@ interface KnownOthers {
   readonly systemdFindings?: readonly SystemdFinding[] | undefined;
   /** Why the local podman refuses a Quadlet file. */
   readonly podmanRefusal?: string | undefined;
-  /** As from `partedContainers`. */
+  /** Warnings that containers on a shared network may be placed on different machines. */
   readonly networkWarnings?: readonly string[] | undefined;
-  readonly findUnit?: (name: string) => KnownUnit | null;
+  readonly findUnit?: (name: string) => CompanionUnit | null;
 }
 
 type Located = UnitOption & { readonly line: number };
@@ -43,33 +43,21 @@ type Located = UnitOption & { readonly line: number };
  *   only ignores is a warning, because the machines may run a newer version.
  * @returns the errors, then the warnings, each sorted by line
  */
-export function verifyUnit(
-  name: string,
-  text: string,
-  {
-    systemdFindings = [],
-    findUnit = () => null,
-    podmanRefusal,
-    networkWarnings = [],
-  }: KnownOthers = {},
-): Finding[] {
+export function verifyUnit(name: string, text: string, others: KnownOthers = {}): LintFinding[] {
+  const { systemdFindings = [], findUnit = () => null, networkWarnings = [] } = others;
   const nameProblem = checkUnitName(name) ?? reservedNameProblem(name);
   const nameErrors = nameProblem === null ? [] : [error(null, nameProblem)];
   try {
-    const located = [...locateOptions(text)];
+    const located = [...optionsWithLineNumbers(text)];
     const file = parseUnitFile(text);
     const { problems, warnings, systemdRefusals } = checkUnitFile(file, name);
     const unknown = new Set(unknownFleetOptions(file));
-    const lineFor = (message: string): number | null => lineOf(message, located);
-    const misuses = onceMisuses(file, name, (unit) => {
+    const lineFor = (message: string): number | null => findLineOfMessage(message, located);
+    const misuses = onceJobMisuses(file, name, (unit) => {
       const known = findUnit(unit);
       return known && parseRequirements(known.file, unit).requirements.isOnce;
     });
-    const refusals = [
-      ...problems,
-      ...misuses,
-      ...(podmanRefusal === undefined ? [] : [podmanRefusal]),
-    ];
+    const refusals = [...problems, ...misuses].concat(others.podmanRefusal ?? []);
     const ownWarnings = [
       ...warnings,
       ...companionWarnings(file, name, findUnit),
@@ -81,11 +69,11 @@ export function verifyUnit(
       ...systemdFindings.map(({ line, message, isRefusal }) =>
         (isRefusal === true ? error : warning)(line, message),
       ),
-    ];
+    ].sort((a, b) => (a.line ?? 0) - (b.line ?? 0));
     return [
       ...nameErrors,
-      ...sortByLine(findings.filter(({ severity }) => severity === 'error')),
-      ...sortByLine(findings.filter(({ severity }) => severity === 'warning')),
+      ...findings.filter(({ severity }) => severity === 'error'),
+      ...findings.filter(({ severity }) => severity === 'warning'),
     ];
   } catch (thrown) {
     if (!(thrown instanceof UnitFileSyntaxError)) throw thrown;
@@ -94,12 +82,12 @@ export function verifyUnit(
 }
 
 /**
- * Finds the line that a message is about. This is the line that it begins with, the first option that
- * it names, or else the first line of a section that it names. If the message has a word after `=`, an option with
- * that word in its value is preferred.
+ * Finds the line that a message is about: the line that the message begins with, the first option
+ * that it names, or else the first line of a section that it names. If the message has a word
+ * after `=`, an option with that word in its value is preferred.
  */
-export function lineOf(message: string, options: readonly Located[]): number | null {
-  // A drop-in can override an option with a value that begins with the same word.
+export function findLineOfMessage(message: string, options: readonly Located[]): number | null {
+  // Prefer the longest quoted value, because a drop-in's value may extend an earlier one.
   const quoted = options
     .filter(({ name, value }) => message.startsWith(`${name}=${value} `))
     .sort((a, b) => a.value.length - b.value.length)
@@ -121,14 +109,10 @@ export function lineOf(message: string, options: readonly Located[]): number | n
   return options.find(({ section }) => sections.includes(section))?.line ?? null;
 }
 
-function error(line: number | null, message: string): Finding {
+function error(line: number | null, message: string): LintFinding {
   return { line, severity: 'error', message };
 }
 
-function warning(line: number | null, message: string): Finding {
+function warning(line: number | null, message: string): LintFinding {
   return { line, severity: 'warning', message };
-}
-
-function sortByLine(findings: readonly Finding[]): Finding[] {
-  return [...findings].sort((a, b) => (a.line ?? 0) - (b.line ?? 0));
 }

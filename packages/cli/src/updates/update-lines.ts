@@ -1,24 +1,24 @@
 import { formatTimeSpan } from '@muster/core';
-import type { UpdatesBody } from '@muster/protocol';
-import { ageText } from '../output/age.ts';
-import { machineLabel, withMachineLabels } from '../output/machine-label.ts';
-import { printable } from '../output/plain-text.ts';
+import type { OsUpdatesBody } from '@muster/protocol';
+import { labelAndEscape, machineLabel } from '../output/machine-label.ts';
+import { escapeControls } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
-import type { Cell } from '../output/table.ts';
+import type { TableCell } from '../output/table.ts';
+import { ageText } from '../output/time-text.ts';
 
-export type MachineUpdate = UpdatesBody['machines'][number];
-type Group = UpdatesBody['groups'][number];
+export type MachineOsUpdateRow = OsUpdatesBody['machines'][number];
+type Group = OsUpdatesBody['groups'][number];
 
 /** The output of `musterctl updates`: a table of groups, and one of machines. */
-export function updateLines(body: UpdatesBody, now: number, hasColour: boolean): string[] {
+export function osUpdateStatusLines(
+  body: OsUpdatesBody,
+  now: number,
+  hasColour: boolean,
+): string[] {
   const { groups, machines, absent = [] } = body;
-  const nameOf = hostnamesOf(body);
-  const names = [
-    ...new Set([
-      ...groups.map(({ name }) => name),
-      ...[...machines, ...absent].flatMap(({ group }) => group ?? []),
-    ]),
-  ].sort();
+  const nameOf = hostnameLookup(body);
+  const inUse = [...machines, ...absent].flatMap(({ group }) => group ?? []);
+  const names = [...new Set([...groups.map(({ name }) => name), ...inUse])].sort();
   const groupRows = names.map((name) => {
     const group = groups.find((each) => each.name === name);
     const own = machines.filter((each) => each.group === name);
@@ -35,11 +35,11 @@ export function updateLines(body: UpdatesBody, now: number, hasColour: boolean):
     ...ifSeveral(each.group),
     stateCell(each),
     ageText(each.since, now),
-    printable(
+    escapeControls(
       `${each.version ?? '-'}${each.nextVersion === null ? '' : ` -> ${each.nextVersion}`}`,
     ),
-    printable(each.kernel ?? '-'),
-    whyText(each, nameOf),
+    escapeControls(each.kernel ?? '-'),
+    osUpdateReasonText(each, nameOf),
   ]);
   const absentRows = absent.map(({ machine, group }) => [
     nameOf(machine),
@@ -50,26 +50,26 @@ export function updateLines(body: UpdatesBody, now: number, hasColour: boolean):
     '-',
     '',
   ]);
+  const header = ['MACHINE', ...ifSeveral('GROUP'), 'STATE', 'SINCE', 'VERSION', 'KERNEL', 'WHY'];
   return [
     ...formatTable(['GROUP', 'SLOTS', 'WINDOW', 'STATE'], groupRows, hasColour),
     '',
-    ...formatTable(
-      ['MACHINE', ...ifSeveral('GROUP'), 'STATE', 'SINCE', 'VERSION', 'KERNEL', 'WHY'],
-      [...rows, ...absentRows],
-      hasColour,
-    ),
+    ...formatTable(header, [...rows, ...absentRows], hasColour),
   ];
 }
 
 /** The lines of `musterctl status` for machines that are being rebooted. */
-export function rebootLines(body: UpdatesBody): string[] {
-  const nameOf = hostnamesOf(body);
+export function rebootStatusLines(body: OsUpdatesBody): string[] {
+  const nameOf = hostnameLookup(body);
   return body.machines
     .filter(({ task, state }) => task === 'reboot' && state !== 'waiting')
-    .map((each) => `  Reboot of ${nameOf(each.machine)}: ${each.state}, ${whyText(each, nameOf)}`);
+    .map(
+      (each) =>
+        `  Reboot of ${nameOf(each.machine)}: ${each.state}, ${osUpdateReasonText(each, nameOf)}`,
+    );
 }
 
-export function settingsLines(name: string, group: Group | null): string[] {
+export function updateGroupLines(name: string, group: Group | null): string[] {
   if (group === null)
     return [`Updates of the group ${name} are off: no machine of it is rebooted unasked.`];
   const { slots, zone, window, settleMs, paused, windowState } = group;
@@ -85,29 +85,29 @@ export function settingsLines(name: string, group: Group | null): string[] {
   ];
 }
 
-export function hostnamesOf({ machines, absent = [] }: UpdatesBody): (id: string) => string {
+export function hostnameLookup({ machines, absent = [] }: OsUpdatesBody): (id: string) => string {
   const names = new Map(
     [...machines, ...absent].map(({ machine, hostname }) => [machine, hostname]),
   );
-  return (id) => printable(names.get(id) ?? machineLabel(id, null, false));
+  return (id) => escapeControls(names.get(id) ?? machineLabel(id, null, false));
 }
 
-export function whyText(
-  { why, problem, ailment, moved, of }: MachineUpdate,
+export function osUpdateReasonText(
+  { why, problem, ailment, moved, of }: MachineOsUpdateRow,
   nameOf: (id: string) => string,
 ): string {
   const progress =
     of === 0 ? null : `${moved} of ${of} ${of === 1 ? 'unit has' : 'units have'} moved`;
   const parts = [problem, progress, why === ailment ? null : why];
-  return printable(withMachineLabels(parts.filter((part) => part !== null).join('; '), nameOf));
+  return labelAndEscape(parts.filter((part) => part !== null).join('; '), nameOf);
 }
 
 function groupState(
   group: Group | undefined,
-  machines: readonly MachineUpdate[],
+  machines: readonly MachineOsUpdateRow[],
   absent: number,
   nameOf: (id: string) => string,
-): Cell {
+): TableCell {
   const current = machines.filter(({ state }) => state === 'updated').length;
   const count = `${current} of ${machines.length + absent} current${absent === 0 ? '' : `, ${absent} absent`}`;
   const unwell = machines.find(({ problem }) => problem !== null);
@@ -119,8 +119,8 @@ function groupState(
     : { text: `${count}, paused by ${group.paused.by}`, colour: 'yellow' };
 }
 
-function stateCell({ state, problem, task }: MachineUpdate): Cell {
-  // All that is known is that the machine needs no reboot. It may never have had an update.
+function stateCell({ state, problem, task }: MachineOsUpdateRow): TableCell {
+  // Say "current", because `updated` only means that no reboot is needed.
   if (state === 'updated') return 'current';
   if (problem !== null) return { text: state, colour: 'red' };
   return task === 'reboot' && state !== 'waiting' ? { text: state, colour: 'yellow' } : state;

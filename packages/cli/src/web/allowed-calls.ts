@@ -1,16 +1,16 @@
-import type { UnitRequest } from '@muster/protocol';
-import { refusal } from './refusal.ts';
+import type { UnitWriteRequest } from '@muster/protocol';
+import { httpError } from './guards.ts';
 
 /*
- * All that the page can ask of musterd. A new route of the API is closed until it is listed here.
- * Even a page that an attacker has taken over cannot bring a program into the cluster.
+ * The allowlist of API calls that the web page may make. A new route is denied until it is listed
+ * here, so that even a compromised page cannot bring a program into the cluster.
  */
 
 interface AllowedRead {
   readonly path: RegExp;
-  /** The answer may take long or never end. */
+  /** Whether the response is a stream, which may be slow or endless. */
   readonly isStream?: true;
-  /** The answer can contain secrets, and is not for readers. */
+  /** Whether the response can contain secrets. If so, the `reader` role may not request it. */
   readonly isSensitive?: true;
 }
 
@@ -28,15 +28,21 @@ const reads: readonly AllowedRead[] = [
   { path: new RegExp(`^/v1/units/${unit}/journal$`), isStream: true, isSensitive: true },
 ];
 
-export function allowedRead(path: string): AllowedRead | null {
+export function findAllowedWebRead(path: string): AllowedRead | null {
   return reads.find((read) => read.path.test(path)) ?? null;
 }
 
-/** Builds a request from the fields that the page may set. @throws {ApiError} for any other */
-export function allowedWrite(body: unknown): UnitRequest {
-  const { units, ...otherParts } = fieldsOf(body);
+/** Validates a write from the page. @throws {ApiError} unless it only starts, stops or restarts */
+export function parseAllowedWebWrite(body: unknown): UnitWriteRequest {
+  const { units, ...otherParts } = asPlainObject(body);
   const only: unknown = Array.isArray(units) && units.length === 1 ? units[0] : null;
-  const { name, desiredState, restart = false, startFailed = false, ...others } = fieldsOf(only);
+  const {
+    name,
+    desiredState,
+    restart = false,
+    startFailed = false,
+    ...others
+  } = asPlainObject(only);
   if (
     Object.keys({ ...otherParts, ...others }).length > 0 ||
     typeof name !== 'string' ||
@@ -44,7 +50,7 @@ export function allowedWrite(body: unknown): UnitRequest {
     typeof startFailed !== 'boolean' ||
     (desiredState !== undefined && desiredState !== 'loaded' && desiredState !== 'launched')
   ) {
-    throw refusal(403, 'the page can only start, stop or restart one unit; use musterctl');
+    throw httpError(403, 'the page can only start, stop or restart one unit; use musterctl');
   }
   return {
     name,
@@ -54,6 +60,6 @@ export function allowedWrite(body: unknown): UnitRequest {
   };
 }
 
-export function fieldsOf(value: unknown): Record<string, unknown> {
+export function asPlainObject(value: unknown): Record<string, unknown> {
   return typeof value === 'object' ? { ...value } : {};
 }

@@ -1,42 +1,42 @@
-import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { ApiClient } from '@muster/client';
-import type { Context } from '../connection/context.ts';
+import { untilAborted } from '@muster/core';
+import type { CommandContext } from '../connection/context.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
-import { answerRequest } from './answer-request.ts';
-import { personalGuard, teamGuard } from './guards.ts';
-import { Links } from './links.ts';
+import { loopbackGuard, reverseProxyGuard } from './guards.ts';
+import { handleWebRequest } from './handle-request.ts';
+import { LoginLinks } from './links.ts';
 import { listenOnPort, listenOnSocket } from './listen.ts';
-import { pageFiles } from './page-files.ts';
-import { trustedUsers } from './peer-user.ts';
+import { webAssets } from './page-files.ts';
+import { trustedUids } from './peer-user.ts';
 
 export interface WebOptions {
   readonly readOnly?: boolean;
   readonly port?: number;
-  /** The path of a unix socket. */
+  /** The path of a unix socket to listen on instead of a port. */
   readonly listen?: string;
 }
 
-/** Serves the page until Ctrl-C. Nothing listens before the cluster has answered once. */
-export async function runWeb(
-  { terminal, environment }: Context,
+/** Serves the web page until Ctrl-C. It starts listening only after the API has responded once. */
+export async function runWebServer(
+  { terminal, environment }: CommandContext,
   client: ApiClient,
   { readOnly = false, port = 0, listen }: WebOptions,
 ): Promise<void> {
-  const files = pageFiles();
+  const files = webAssets();
   // An older musterd has no roles, and lets every caller do everything.
   const { role = 'admin', project } = await client.version();
   const canInspect = role === 'admin' || project !== undefined;
   const isForTeam = listen !== undefined;
-  const links = new Links(Date.now);
+  const links = new LoginLinks(Date.now);
   const site = {
     client,
     files,
     rights: { canInspect, canWrite: canInspect && !readOnly && !isForTeam, project },
     links: isForTeam ? null : links,
-    guard: isForTeam ? teamGuard : personalGuard(trustedUsers(environment)),
+    guard: isForTeam ? reverseProxyGuard : loopbackGuard(trustedUids(environment)),
   };
-  const server = createServer((req, res) => void answerRequest(site, req, res));
+  const server = createServer((req, res) => void handleWebRequest(site, req, res));
   await untilInterrupted(async (signal) => {
     if (isForTeam) {
       await listenOnSocket(server, listen);
@@ -52,10 +52,10 @@ export async function runWeb(
       process.stdin.on('data', (typed) => {
         if (typed.includes('\n')) printLink();
       });
-      // Under nohup(1), standard input cannot be read. The page is served all the same.
+      // Ignore read errors on standard input, which occur under nohup(1).
       process.stdin.on('error', () => {});
     }
-    if (!signal.aborted) await once(signal, 'abort');
+    await untilAborted(signal);
   });
   process.stdin.destroy();
   server.close();

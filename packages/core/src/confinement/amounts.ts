@@ -7,7 +7,6 @@ import { parseUnitName } from '../unit-file/unit-name.ts';
  * Parses a size strictly. systemd ignores an amount that it cannot read, leaving the unit without a
  * limit, and reads a leading zero as octal. So only unambiguous spellings are accepted.
  */
-
 export function parseStrictBytes(text: string): number | null {
   const bytes = /^(?:0|[1-9]\d*)(?:(?:\.\d{1,3})?[KMGT])?$/.test(text) ? parseBytes(text) : null;
   return bytes !== null && bytes >= 1024 ** 2 ? bytes : null;
@@ -22,14 +21,14 @@ export function isPositiveIntegerUpTo(text: string, most: number): boolean {
 }
 
 /** These amounts count against the quota of a project. */
-export interface QuotaUse {
+export interface QuotaUsage {
   readonly memoryBytes: number;
   readonly milliCpus: number;
   readonly units: number;
 }
 
 /** Returns a confined unit's share of the quota, even if it is stopped. Templates use none. */
-export function quotaUseOf(name: string, file: UnitFile): QuotaUse {
+export function quotaUsageOf(name: string, file: UnitFile): QuotaUsage {
   if (parseUnitName(name).isTemplate) return { memoryBytes: 0, milliCpus: 0, units: 0 };
   return {
     memoryBytes: parseStrictBytes(lastOption(file, 'Service', 'MemoryMax') ?? '') ?? 0,

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { UnitFile } from '../unit-file/parser.ts';
-import { hostPaths } from './host-paths.ts';
+import { hostPathsInUnitFile } from './host-paths.ts';
 import { isDigest } from './manifest.ts';
 
 /** A file, folder or URL that is shipped with a unit: a `Files=` line, or a relative host path. */
@@ -44,7 +44,7 @@ const architectures = [
 const example = 'an example is Files=../dist:/opt/shop';
 
 /** Reads a unit's `Files=` sources. The result is the same for a template and its instances. */
-export function readSources(file: UnitFile): ParsedFileSources {
+export function readFileSources(file: UnitFile): ParsedFileSources {
   const byPlace = new Map<string, FileSource>();
   let problems: string[] = [];
   for (const [index, { section, name, value }] of file.options.entries()) {
@@ -58,7 +58,7 @@ export function readSources(file: UnitFile): ParsedFileSources {
     if (typeof read === 'string') problems.push(`Files=${value} ${read}`);
     else byPlace.set(`${read.architecture} ${read.destination}`, read);
   }
-  for (const { index, option, path, isRelative } of hostPaths(file)) {
+  for (const { index, option, path, isRelative } of hostPathsInUnitFile(file)) {
     if (!isRelative || byPlace.has(path)) continue;
     if (path.includes('%')) {
       problems.push(
@@ -75,7 +75,7 @@ export function readSources(file: UnitFile): ParsedFileSources {
 }
 
 /** Returns a source's name: its destination, or else its path. Architectures share the name. */
-export function placeOf({ destination, source }: FileSource): string {
+export function fileSourceName({ destination, source }: FileSource): string {
   return destination ?? source;
 }
 
@@ -99,8 +99,9 @@ function readLine(line: string, index: number): FileSource | string {
   const options = readOptions(list === undefined ? [] : list.split(','));
   if (typeof options === 'string') return options;
   const isUrl = /^[a-z][a-z0-9+]*:\/\//i.test(source);
-  const problem =
-    (isUrl ? urlProblem(source, options) : pathProblem(source)) ?? destinationProblem(destination);
+  if (!isUrl && source.includes('%'))
+    return 'has a specifier in its source; only the destination may';
+  const problem = (isUrl ? urlProblem(source, options) : null) ?? destinationProblem(destination);
   return problem ?? { index, option: 'Files', source, isUrl, destination, ...options };
 }
 
@@ -134,10 +135,6 @@ function urlProblem(source: string, { sha256 }: Options): string | null {
     return 'has a login in its URL, which every reader could see: put that into ~/.netrc';
   }
   return sha256 === null ? 'needs the checksum of the URL: add :sha256=HEX' : null;
-}
-
-function pathProblem(source: string): string | null {
-  return source.includes('%') ? 'has a specifier in its source; only the destination may' : null;
 }
 
 function destinationProblem(destination: string): string | null {

@@ -4,22 +4,22 @@ import { quadletTypeIn } from '../quadlet/stored-text.ts';
 import { lastOption } from '../unit-file/parser.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
-import { serviceBooleanOption } from './mounts.ts';
-import type { Layout, TreePath } from './mounts.ts';
+import { isServiceOptionOn } from './mounts.ts';
+import type { MountLayout, TreePath } from './mounts.ts';
 import { joinPaths } from './paths.ts';
 
 /** A container image inside a tree. podman cannot look it up by path, so it is given a name. */
-export interface StoredImage {
+export interface ImageInTree {
   /** `oci:PATH` or `oci-archive:PATH`, perhaps with a reference. */
   readonly source: string;
   /** The name for podman, whose tag begins with the digest of the tree. */
   readonly name: string;
 }
 
-export const storedImageRepository = 'localhost/muster-files';
+export const treeImageRepository = 'localhost/muster-files';
 
 /** The machine-specific values that are needed to mount `Files=` into a unit. */
-export interface Placement {
+export interface MountContext {
   readonly unit: string;
   /** Returns the digest of a source's tree, and the tree's path in the local store. */
   readonly treeAt: (place: string) => { readonly digest: Digest; readonly path: string };
@@ -31,19 +31,19 @@ export interface Placement {
 }
 
 /** Rewrites a stored unit file so that systemd or podman mounts its trees from the local store. */
-export function placeFiles(
+export function addTreeMounts(
   file: UnitFile,
-  layout: Layout,
-  placement: Placement,
-): { file: UnitFile; image: StoredImage | null } {
+  layout: MountLayout,
+  placement: MountContext,
+): { file: UnitFile; image: ImageInTree | null } {
   const options = [...file.options];
-  let image: StoredImage | null = null;
+  let image: ImageInTree | null = null;
   // Paths are replaced back to front, so that the offsets of others in the line stay valid.
   for (const found of layout.paths.toReversed()) {
     const option = options[found.index];
     if (option === undefined) continue;
     const [before, after] = [option.value.slice(0, found.start), option.value.slice(found.end)];
-    let value = withSharedLabel(option.name, before + storePath(found, placement) + after);
+    let value = withSharedSelinuxLabel(option.name, before + storePath(found, placement) + after);
     if (option.name === 'Image') {
       const reference = expandSpecifiers(after.replace('"', ''), placement.unit);
       image = storedImage(before.replace('"', ''), found, reference, placement);
@@ -62,12 +62,12 @@ export function placeFiles(
 
 type Line = readonly [option: string, value: string];
 
-function storePath({ place, inside }: TreePath, { treeAt }: Placement): string {
+function storePath({ place, inside }: TreePath, { treeAt }: MountContext): string {
   return joinPaths(treeAt(place).path.replaceAll('%', '%%'), inside);
 }
 
 /** Makes a volume's SELinux label shared, as a private one would lock other containers out. */
-export function withSharedLabel(option: string, value: string): string {
+export function withSharedSelinuxLabel(option: string, value: string): string {
   if (option !== 'Volume' && option !== 'Mount') return value;
   return value
     .replace(/(?<=[:,])Z(?=[,"]|$)/g, 'z')
@@ -78,18 +78,21 @@ function storedImage(
   transport: string,
   { place, inside }: TreePath,
   reference: string,
-  { treeAt }: Placement,
-): StoredImage {
+  { treeAt }: MountContext,
+): ImageInTree {
   const { digest, path } = treeAt(place);
   // One tree can contain several images, so the tag also identifies the image within the tree.
   const part = createHash('sha256').update(`${inside} ${reference}`).digest('hex').slice(0, 12);
   return {
     source: transport + joinPaths(path, inside.replaceAll('%%', '%')) + reference,
-    name: `${storedImageRepository}:${digest}${inside + reference === '' ? '' : `-${part}`}`,
+    name: `${treeImageRepository}:${digest}${inside + reference === '' ? '' : `-${part}`}`,
   };
 }
 
-function destinationsOf({ mounts }: Layout, placement: Placement): { from: string; to: string }[] {
+function destinationsOf(
+  { mounts }: MountLayout,
+  placement: MountContext,
+): { from: string; to: string }[] {
   return mounts.flatMap(({ what, destination }) =>
     typeof what === 'object' && destination !== undefined
       ? { from: storePath(what, placement), to: destination }
@@ -97,28 +100,21 @@ function destinationsOf({ mounts }: Layout, placement: Placement): { from: strin
   );
 }
 
-function containerLines(layout: Layout, placement: Placement, hasImage: boolean): Line[] {
+function containerLines(layout: MountLayout, placement: MountContext, hasImage: boolean): Line[] {
   const flags = placement.isNoexec ? 'ro,z,exec' : 'ro,z';
-  return [
-    ...destinationsOf(layout, placement).map(({ from, to }): Line => [
-      'Volume',
-      `${from}:${to}:${flags}`,
-    ]),
-    // The image is in no registry, so podman must not pull it, whatever `Pull=` says.
-    ...(hasImage ? [['PodmanArgs', '--pull=never'] as const] : []),
-  ];
+  const destinations = destinationsOf(layout, placement);
+  const lines = destinations.map(({ from, to }): Line => ['Volume', `${from}:${to}:${flags}`]);
+  // The image is in no registry, so podman must not pull it, whatever `Pull=` says.
+  if (hasImage) lines.push(['PodmanArgs', '--pull=never']);
+  return lines;
 }
 
-function serviceLines(file: UnitFile, layout: Layout, placement: Placement): Line[] {
+function serviceLines(file: UnitFile, layout: MountLayout, placement: MountContext): Line[] {
   const destinations = destinationsOf(layout, placement);
   const lines = destinations.map(({ from, to }): Line => ['BindReadOnlyPaths', `${from}:${to}`]);
   lines.push(...rootLines(file, layout, placement));
   if (lines.length === 0) return [];
-  const hasUsers = lastOption(file, 'Service', 'PrivateUsers') !== null;
-  if (
-    placement.isUserManager &&
-    (!hasUsers || serviceBooleanOption(file, 'PrivateUsers') === false)
-  )
+  if (placement.isUserManager && !isServiceOptionOn(file, 'PrivateUsers'))
     lines.push(['PrivateUsers', 'yes']);
   if (placement.isNoexec) {
     const paths = [...(layout.root === null ? [] : ['/']), ...destinations.map(({ to }) => to)];
@@ -127,7 +123,7 @@ function serviceLines(file: UnitFile, layout: Layout, placement: Placement): Lin
   return lines;
 }
 
-function rootLines(file: UnitFile, layout: Layout, { hostsFile }: Placement): Line[] {
+function rootLines(file: UnitFile, layout: MountLayout, { hostsFile }: MountContext): Line[] {
   const { root, mounts } = layout;
   if (root === null) return [];
   // `ProtectSystem=strict` would leave /root and /home writable, in spite of `ReadOnlyPaths=+/`.
@@ -143,7 +139,7 @@ function rootLines(file: UnitFile, layout: Layout, { hostsFile }: Placement): Li
 }
 
 /** Whether the unit's root directory is a tree, and it does not mount its own `/etc/hosts`. */
-export function needsHostsFile({ root, mounts }: Layout): boolean {
+export function needsHostsFile({ root, mounts }: MountLayout): boolean {
   return (
     root !== null && mounts.some(({ line, target }) => line === null && target === '/etc/hosts')
   );

@@ -1,11 +1,11 @@
 import { MusterError } from '../runtime/errors.ts';
-import type { Holder } from '../model/access.ts';
+import type { Identity } from '../model/access.ts';
 import type { Assignment } from '../model/assignment.ts';
 import type { Brake, Leader, Policy } from '../model/cluster.ts';
-import type { Change } from '../model/change.ts';
+import type { RollingChange } from '../model/change.ts';
 import type { Credential } from '../model/credential.ts';
-import type { Home } from '../model/home.ts';
-import type { Loss, Machine, MachineSettings } from '../model/machine.ts';
+import type { StickyHome } from '../model/home.ts';
+import type { MachineLoss, Machine, OperatorMetadata } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Origin, Revision, Unit } from '../model/unit.ts';
@@ -19,7 +19,7 @@ import type { Restore } from '../recovery/restore.ts';
  * stored under `audit` in the same transaction, and overwritten by the next entry, so earlier
  * entries are in etcd's history. A `musterctl run` has no record, and is logged here too.
  */
-export type AuditEntry =
+export type RemovalAuditEntry =
   | {
       readonly type: 'run';
       readonly id: string;
@@ -60,22 +60,22 @@ export type RecordChange = { readonly index: number } & (
   | BeforeAndAfter<'assignment', Assignment, 'unit' | 'machine'>
   | BeforeAndAfter<'state', UnitState, 'unit' | 'machine'>
   | BeforeAndAfter<'machine', Machine, 'machine'>
-  | BeforeAndAfter<'settings', MachineSettings, 'machine'>
+  | BeforeAndAfter<'settings', OperatorMetadata, 'machine'>
   | BeforeAndAfter<'credential', Credential, 'name'>
-  | BeforeAndAfter<'home', Home, 'unit'>
-  | BeforeAndAfter<'change', Change, 'name'>
-  | BeforeAndAfter<'holder', Holder>
+  | BeforeAndAfter<'home', StickyHome, 'unit'>
+  | BeforeAndAfter<'change', RollingChange, 'name'>
+  | BeforeAndAfter<'holder', Identity>
   | BeforeAndAfter<'leader', Leader>
   | BeforeAndAfter<'brake', Brake>
   | BeforeAndAfter<'policy', Policy>
   | BeforeAndAfter<'rebalance', Rebalance>
   | BeforeAndAfter<'restore', Restore>
-  | BeforeAndAfter<'loss', Loss, 'machine'>
+  | BeforeAndAfter<'loss', MachineLoss, 'machine'>
   | BeforeAndAfter<'maintenance', Maintenance, 'machine'>
   | BeforeAndAfter<'project', Project, 'project'>
   | BeforeAndAfter<'revision', ProjectRevision>
   | BeforeAndAfter<'updates', UpdateGroup, 'group'>
-  | { readonly type: 'audit'; readonly entries: readonly AuditEntry[] }
+  | { readonly type: 'audit'; readonly entries: readonly RemovalAuditEntry[] }
   /** The transaction wrote a record that cannot be parsed. */
   | { readonly type: 'corrupt'; readonly key: string; readonly problem: string }
 );

@@ -6,21 +6,21 @@ import type { CheckState, Crash } from '../model/check-state.ts';
  * Keeps on disk which etcd this machine belongs to. With it musterd recognises an etcd that was
  * wiped, restored or exchanged, also after a reboot.
  */
-export interface StoreIdentityStore {
+export interface EtcdIdentityStore {
   /**
    * Returns null if this machine never joined a cluster, or if an operator accepts another etcd.
    */
-  load(): Promise<StoreIdentityRecord | null>;
+  load(): Promise<EtcdIdentityRecord | null>;
   /** Writes the record atomically. */
-  save(identity: StoreIdentityRecord): Promise<void>;
+  save(identity: EtcdIdentityRecord): Promise<void>;
 }
 
-export interface StoreIdentityRecord {
+export interface EtcdIdentityRecord {
   readonly clusterId: string;
   /** The highest revision that this machine has seen. It can be some seconds old. */
   readonly revision: Revision;
   /** Absent if etcd does not report its raft log, or an older musterd wrote this record. */
-  readonly log?: StoreLogRecord;
+  readonly log?: RaftLogIdentity;
   /**
    * The revision at which this machine accepted a restored or replaced etcd, if it ever had to.
    * Units from before then are kept if etcd would stop or restart them. No `MUSTER_EPOCH` is lower.
@@ -38,7 +38,7 @@ export interface StoreIdentityRecord {
 }
 
 /** Identifies etcd's raft log. An etcd that was restored from a backup starts a new log. */
-export interface StoreLogRecord {
+export interface RaftLogIdentity {
   /** The id that etcd gave its own cluster. */
   readonly etcdCluster: string;
   /** Number of log entries minus the revision. It shrinks only if a backup is restored. */
@@ -70,7 +70,7 @@ export interface LeaseRecord {
  * Keeps this machine's assignments on disk. The agent starts the units from there if the machine
  * boots while etcd cannot be reached.
  */
-export interface AssignmentStore {
+export interface AssignmentDiskStore {
   /**
    * Reads the file. Returns null if there is none, if it is damaged, or if it belongs to another
    * cluster or machine. The log says which.
@@ -157,17 +157,17 @@ export interface UnitCheckpoint {
   /** How the last job ended, see `JobEnd`. Null if there was none, or it has not ended yet. */
   readonly jobResult: string | null;
   /**
-   * The `StoreIdentityRecord.acceptedAt` of the etcd that issued the assignment. Another value
+   * The `EtcdIdentityRecord.acceptedAt` of the etcd that issued the assignment. Another value
    * means that the unit predates a restore. Absent if the machine keeps no units. Plans need not
    * copy it.
    */
   readonly acceptedAt?: Revision;
   /** Only the checkpoint store uses this field. Plans neither read nor copy it. */
-  readonly note?: RunNote;
+  readonly note?: InvocationNote;
 }
 
 /** The agent's observations of the runs of a service. Times are boot-clock ms. */
-export interface RunNote {
+export interface InvocationNote {
   /** The run that was active at the last observation, unless muster has stopped it since. */
   readonly active?:
     | {
@@ -184,10 +184,10 @@ export interface RunNote {
   readonly crash?: Crash | undefined;
   /** The health check results of a run. `key` identifies the definition of the check. */
   readonly check?:
-    (CheckTally & { readonly invocationId: string; readonly key: string }) | undefined;
+    (HealthCheckTally & { readonly invocationId: string; readonly key: string }) | undefined;
 }
 
-export interface CheckTally {
+export interface HealthCheckTally {
   readonly state: CheckState;
   /** When the current status began, in boot-clock ms. */
   readonly since: number;

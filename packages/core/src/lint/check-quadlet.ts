@@ -1,5 +1,5 @@
-import { hostPaths } from '../files/host-paths.ts';
-import { layoutOf } from '../files/mounts.ts';
+import { hostPathsInUnitFile } from '../files/host-paths.ts';
+import { mountLayoutOf } from '../files/mounts.ts';
 import { pathExpander } from '../files/paths.ts';
 import type { Requirements } from '../options/requirements.ts';
 import { quadletFileName, quadletSections, unsupportedQuadlet } from '../quadlet/file-names.ts';
@@ -7,11 +7,11 @@ import type { QuadletUnitType } from '../quadlet/file-names.ts';
 import { splitArguments } from '../quadlet/images.ts';
 import {
   declaredQuadletTypes,
-  followQuadletReferences,
+  followQuadletRefs,
   lastOptionUnquoted,
   mountSources,
-  referencedQuadletFiles,
-  splitFiles,
+  referencedQuadlets,
+  splitEmbedded,
   unquote,
 } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
@@ -39,26 +39,20 @@ export function checkQuadlet(
     const problem = `section [${quadletSections[wrong]}] belongs into a .${wrong} file of its own`;
     return { problems: [problem], warnings: [] };
   }
-  return {
-    problems: [
-      ...optionProblems(file, name, type),
-      ...fileProblems(file, fileName),
-      ...(requirements.onPartition === 'stop' ? cgroupProblems(file) : []),
-    ],
-    // Only the template gets these warnings, so that they are not repeated for each instance.
-    warnings:
-      templateOf(name) !== null
-        ? []
-        : [
-            ...imageWarnings(file, section),
-            ...containerWarnings(file, name),
-            ...timeoutWarnings(file),
-            ...unreadableCredentials(file),
-            ...(type === 'pod' && requirements.onPartition === 'stop'
-              ? ['OnPartition=stop of a pod does not kill its containers: each needs it as well']
-              : []),
-          ],
-  };
+  const stopsOnPartition = requirements.onPartition === 'stop';
+  const problems = [...optionProblems(file, name, type), ...fileProblems(file, fileName)];
+  if (stopsOnPartition) problems.push(...cgroupProblems(file));
+  // Only the template gets the warnings, so that they are not repeated for each instance.
+  if (templateOf(name) !== null) return { problems, warnings: [] };
+  const warnings = [
+    ...imageWarnings(file, section),
+    ...containerWarnings(file, name),
+    ...timeoutWarnings(file),
+    ...unreadableCredentials(file),
+  ];
+  if (type === 'pod' && stopsOnPartition)
+    warnings.push('OnPartition=stop of a pod does not kill its containers: each needs it as well');
+  return { problems, warnings };
 }
 
 function optionProblems(file: UnitFile, name: string, type: QuadletUnitType): string[] {
@@ -93,13 +87,13 @@ function cgroupProblems(file: UnitFile): string[] {
 }
 
 function fileProblems(file: UnitFile, fileName: string): string[] {
-  const { embedded } = splitFiles(file);
-  const missing = [...followQuadletReferences(file, (name) => embedded.get(name))]
+  const { embedded } = splitEmbedded(file);
+  const missing = [...followQuadletRefs(file, (name) => embedded.get(name))]
     .filter(([, part]) => part === undefined)
     .map(([name]) => name);
   // Most relative paths become `Files=` sources. The rest would be meaningless on a machine.
   const sources = new Set(
-    hostPaths(file).flatMap(({ path, isRelative }) => (isRelative ? path : [])),
+    hostPathsInUnitFile(file).flatMap(({ path, isRelative }) => (isRelative ? path : [])),
   );
   const relative = [
     ...mountSources(file)
@@ -125,10 +119,11 @@ function fileProblems(file: UnitFile, fileName: string): string[] {
 
 function imageWarnings(file: UnitFile, section: string): string[] {
   const given = lastOptionUnquoted(file, section, 'Image');
-  const named = splitFiles(file).embedded.get(given);
+  const named = splitEmbedded(file).embedded.get(given);
   const image = named === undefined ? given : lastOptionUnquoted(named, 'Image', 'Image');
-  if (layoutOf(file, pathExpander(null)).paths.some(({ option }) => option === 'Image')) return [];
-  if (image === '' || referencedQuadletFiles(file).includes(image)) return [];
+  if (mountLayoutOf(file, pathExpander(null)).paths.some(({ option }) => option === 'Image'))
+    return [];
+  if (image === '' || referencedQuadlets(file).includes(image)) return [];
   if (/\$|%[^nNpi]/.test(image)) {
     return [
       `Image=${image} is known only when the container starts, so it is not pulled before the old one is stopped`,

@@ -37,13 +37,11 @@ export function knowsFeature(
  * Returns the ids of the machines whose musterd is too old for a feature, and would ignore its
  * records as the leader. The leader is checked separately, as it has no presence without an agent.
  */
-export function olderMachines(
-  {
-    machines,
-    leader,
-  }: { readonly machines: ReadonlyMap<string, Machine>; readonly leader: Leader | null },
+export function machinesTooOldFor(
+  cluster: { readonly machines: ReadonlyMap<string, Machine>; readonly leader: Leader | null },
   feature: Feature,
 ): readonly string[] {
+  const { machines, leader } = cluster;
   const old = [...machines.values()]
     .filter((each) => !knowsFeature(each, feature))
     .map(({ id }) => id);

@@ -22,15 +22,12 @@ export interface LeaseDeadlines {
  * Both deadlines pass before etcd can end the lease, at `sentAt + ttlMs` or later.
  * docs/internals/partition-proof.md proves from this that such a unit never runs twice.
  */
-export function leaseDeadlines({
-  sentAt,
-  ttlMs,
-}: Pick<LeaseTerm, 'sentAt' | 'ttlMs'>): LeaseDeadlines {
+export function leaseDeadlines({ sentAt, ttlMs }: LeaseTerm): LeaseDeadlines {
   return { stopAt: sentAt + ttlMs / 2, killAt: sentAt + ttlMs * 0.8 };
 }
 
 /** Returns the earlier `stopAt` and the earlier `killAt` of the two. */
-export function earlier(a: LeaseDeadlines, b: LeaseDeadlines): LeaseDeadlines {
+export function earlierDeadlines(a: LeaseDeadlines, b: LeaseDeadlines): LeaseDeadlines {
   return { stopAt: Math.min(a.stopAt, b.stopAt), killAt: Math.min(a.killAt, b.killAt) };
 }
 
@@ -39,6 +36,6 @@ export function earlier(a: LeaseDeadlines, b: LeaseDeadlines): LeaseDeadlines {
  * units with `OnPartition=stop` be up.
  * @param now - boot-clock ms
  */
-export function isHeld(term: LeaseTerm | null, now: number): boolean {
+export function hasLease(term: LeaseTerm | null, now: number): boolean {
   return term !== null && now < leaseDeadlines(term).stopAt;
 }

@@ -4,7 +4,7 @@
  * machine is shown by its id.
  * @param machines - the first entry with a host name counts for each id
  */
-export function machineNames(
+export function machineDisplayNames(
   machines: Iterable<{ readonly id: string; readonly hostname?: string | null }>,
 ): ReadonlyMap<string, string> {
   const names = new Map<string, string>();
@@ -18,9 +18,7 @@ export function machineNames(
   }
   const isLikeId = (name: string): boolean =>
     name.includes('...') || (/^[\da-f]{4,}$/.test(name) && ids.some((id) => id.startsWith(name)));
-  return new Map(
-    [...names].filter(
-      ([, name]) => counts.get(name) === 1 && /^\w[\w.-]*$/.test(name) && !isLikeId(name),
-    ),
-  );
+  const isUsable = (name: string): boolean =>
+    counts.get(name) === 1 && /^\w[\w.-]*$/.test(name) && !isLikeId(name);
+  return new Map([...names].filter(([, name]) => isUsable(name)));
 }

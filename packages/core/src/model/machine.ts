@@ -1,5 +1,5 @@
 import type { Origin, Revision } from './unit.ts';
-import type { MachineSystem } from './update.ts';
+import type { MachineOsStatus } from './update.ts';
 
 export type Metadata = Readonly<Record<string, string>>;
 
@@ -61,7 +61,7 @@ export interface Machine {
   readonly address: string | null;
   /** URL under which other daemons reach its API. Null if the API has no TCP listener. */
   readonly apiUrl: string | null;
-  /** From the machine's configuration. `MachineSettings` can override single keys. */
+  /** From the machine's configuration. `OperatorMetadata` can override single keys. */
   readonly metadata: Metadata;
   readonly capacity: Capacity;
   readonly version: string;
@@ -106,7 +106,7 @@ export interface Machine {
    */
   readonly isRetiring?: true;
   /** Absent if its musterd cannot reboot the machine, as with a user's systemd. */
-  readonly system?: MachineSystem;
+  readonly system?: MachineOsStatus;
   /** When this record last changed, in ms since the epoch. Absent if it was not recorded. */
   readonly at?: number;
   readonly modRevision: Revision;
@@ -125,7 +125,7 @@ export interface ClockSkew {
  * Metadata that an operator set for a machine, stored under `machine-settings/<id>`. It stays when
  * the machine is absent.
  */
-export interface MachineSettings {
+export interface OperatorMetadata {
   readonly machine: string;
   /** Null removes a key that the machine's configuration sets. */
   readonly metadata: Readonly<Record<string, string | null>>;
@@ -141,7 +141,7 @@ export interface MachineSettings {
  * The API writes the record for an operator, and a machine writes its own at the end of a shutdown.
  * The machine removes it on registering again, and the leader once nothing is assigned there.
  */
-export interface Loss {
+export interface MachineLoss {
   readonly machine: string;
   /**
    * The leader removes everything that is stored about the machine, even assignments of units that

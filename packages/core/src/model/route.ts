@@ -4,7 +4,7 @@ import type { Revision } from './unit.ts';
 export const autoPort = 0;
 
 /** The range for `Ports=auto`, which lies below the ephemeral ports of Linux. */
-export const autoPorts = { first: 20_000, last: 29_999 } as const;
+export const autoPortRange = { first: 20_000, last: 29_999 } as const;
 
 export interface RoutePath {
   /** The path prefix: `/`, or segments without a trailing slash, like `/api/v1`. */
@@ -38,7 +38,7 @@ export interface RouteHost {
 }
 
 /** The claim of host names that accompanies each write of units with `Route=` or `Proxy=`. */
-export interface HostClaim {
+export interface RouteClaimWrite {
   /** The expected mod revision of `last-claim`. Any later claim causes a conflict. */
   readonly lastClaim: Revision;
   /** The new `RouteHost.project` of each host whose record has to be written. */

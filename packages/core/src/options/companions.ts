@@ -4,16 +4,16 @@ import type { UnitFile } from '../unit-file/parser.ts';
 import { reservedNameProblem } from '../unit-file/reserved-names.ts';
 import {
   expandSpecifiers,
-  groupNameOf,
+  templateOrName,
   parseUnitName,
   templateOf,
 } from '../unit-file/unit-name.ts';
-import { isPeer, readPeer } from './machine-of.ts';
-import { readUnitNames, unique } from './option-values.ts';
+import { namesUnit } from './machine-of.ts';
+import { readUnitListOption, unique } from './option-values.ts';
 import { parseRequirements } from './requirements.ts';
 
 /** Another unit that is in the cluster, or that is checked in the same command. */
-export interface KnownUnit {
+export interface CompanionUnit {
   readonly file: UnitFile;
   /** The unit is loaded or launched, so its file is on a machine. */
   readonly isWanted: boolean;
@@ -35,12 +35,9 @@ interface Companion {
 }
 
 /** Returns the units that `companionWarnings` will pass to `find`. */
-export function companionNames(file: UnitFile, name: string): string[] {
-  return unique(
-    companionsOf(file, name).flatMap(({ unit, template }) =>
-      [unit, template].filter((each) => each !== null),
-    ),
-  );
+export function companionUnitNames(file: UnitFile, name: string): string[] {
+  const names = companionsOf(file, name).flatMap(({ unit, template }) => [unit, template]);
+  return unique(names.filter((each) => each !== null));
 }
 
 /**
@@ -51,19 +48,32 @@ export function companionNames(file: UnitFile, name: string): string[] {
 export function companionWarnings(
   file: UnitFile,
   name: string,
-  find: (unit: string) => KnownUnit | null,
+  find: (unit: string) => CompanionUnit | null,
 ): string[] {
   const companions = companionsOf(file, name);
   if (companions.length === 0) return [];
   const { machineOf, isGlobal, machineId } = parseRequirements(file, name).requirements;
-  const peers = machineOf.map(readPeer);
-  const own = { name, machineId };
+  /** Whether the other unit is certainly on this unit's machine. */
+  const isBeside = (unit: string | null): boolean => {
+    const known = unit === null ? null : find(unit);
+    if (unit === null || known === null || !known.isWanted) return false;
+    const other = parseRequirements(known.file, unit).requirements;
+    // MachineID= can be the whole machine-id, or only its first 8 digits.
+    const isPinnedAlike =
+      machineId !== null && other.machineId?.slice(0, 8) === machineId.slice(0, 8);
+    return other.isGlobal || isPinnedAlike || namesUnit(other.machineOf, name);
+  };
   const missing = companions.filter(({ unit, template }) => {
-    const isFollowed = unit !== null && peers.some((peer) => isPeer(peer, unit));
-    return !isFollowed && !isBeside(unit, own, find) && !isBeside(template, own, find);
+    const isFollowed = unit !== null && namesUnit(machineOf, unit);
+    return !isFollowed && !isBeside(unit) && !isBeside(template);
   });
-  // A global unit cannot have MachineOf=, so its companions have to be global as well.
-  return firstFewSentences(missing, (each) => (isGlobal ? handlerWarning(each) : warningFor(each)));
+  return firstFewSentences(missing, ({ unit, template, kind, option }) => {
+    const needed = template ?? unit;
+    // A global unit cannot have MachineOf=, so its companions have to be global as well.
+    return isGlobal || kind === 'handler'
+      ? `${option} needs ${needed} on the same machine: add Global=true to its [X-Fleet], and load it with "musterctl load ${needed}"`
+      : `${option} starts ${unit}, which has to be on the same machine: add MachineOf=${unit} to [X-Fleet], and load ${unit} as well`;
+  });
 }
 
 /** Returns the unit that a timer, path unit or socket starts, or null for other unit types. */
@@ -76,12 +86,12 @@ export function triggeredUnit(file: UnitFile, name: string): string | null {
  * Finds triggers of, and dependencies on, a `Once=yes` job that cannot work with such a job.
  * @param isOnce - returns null if the unit is not known
  */
-export function onceMisuses(
+export function onceJobMisuses(
   file: UnitFile,
   name: string,
   isOnce: (unit: string) => boolean | null,
 ): string[] {
-  const isJob = (unit: string): boolean => isOnce(unit) ?? isOnce(groupNameOf(unit)) ?? false;
+  const isJob = (unit: string): boolean => isOnce(unit) ?? isOnce(templateOrName(unit)) ?? false;
   const started = triggeredUnit(file, name);
   return [
     ...(started !== null && isJob(started)
@@ -89,7 +99,7 @@ export function onceMisuses(
       : []),
     ...['BindsTo', 'Requisite'].flatMap((option) =>
       firstFewSentences(
-        readUnitNames(file, name, 'Unit', [option]).filter(isJob),
+        readUnitListOption(file, name, 'Unit', [option]).filter(isJob),
         (job) =>
           `${option}=${job} of ${name} needs an active unit, and a job with Once=yes is inactive after a reboot: use Requires=`,
       ),
@@ -97,34 +107,9 @@ export function onceMisuses(
   ];
 }
 
-/** Returns whether the other unit is certainly on this unit's machine. */
-function isBeside(
-  unit: string | null,
-  { name, machineId }: { readonly name: string; readonly machineId: string | null },
-  find: (unit: string) => KnownUnit | null,
-): boolean {
-  const known = unit === null ? null : find(unit);
-  if (unit === null || known === null || !known.isWanted) return false;
-  const { isGlobal, machineOf, machineId: id } = parseRequirements(known.file, unit).requirements;
-  // MachineID= can be the whole machine-id, or only its first 8 digits.
-  const isPinnedAlike = id !== null && id.slice(0, 8) === machineId?.slice(0, 8);
-  return isGlobal || isPinnedAlike || machineOf.some((peer) => isPeer(readPeer(peer), name));
-}
-
-function warningFor(companion: Companion): string {
-  const { unit, kind, option } = companion;
-  if (kind === 'handler') return handlerWarning(companion);
-  return `${option} starts ${unit}, which has to be on the same machine: add MachineOf=${unit} to [X-Fleet], and load ${unit} as well`;
-}
-
-function handlerWarning({ unit, template, option }: Companion): string {
-  const needed = template ?? unit;
-  return `${option} needs ${needed} on the same machine: add Global=true to its [X-Fleet], and load it with "musterctl load ${needed}"`;
-}
-
 function companionsOf(file: UnitFile, name: string): Companion[] {
   const handlers = ['OnFailure', 'OnSuccess'].flatMap((option) =>
-    readUnitNames(file, name, 'Unit', [option])
+    readUnitListOption(file, name, 'Unit', [option])
       .filter((unit) => !isOfHost(unit) && unit !== name)
       .map((unit): Companion => {
         return { unit, template: templateOf(unit), kind: 'handler', option: `${option}=${unit}` };
@@ -141,7 +126,7 @@ const triggers: ReadonlyMap<string, readonly [section: string, option: string]> 
 ]);
 
 /** Whether the unit is a timer, a path unit or a socket, which exist to start another unit. */
-export function isTrigger(name: string): boolean {
+export function isTriggerUnit(name: string): boolean {
   return triggers.has(name.slice(name.lastIndexOf('.') + 1));
 }
 

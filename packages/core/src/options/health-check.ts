@@ -1,6 +1,6 @@
-import type { ProbeTarget, Probe } from '../model/check-state.ts';
+import type { Probe, ProbeTarget } from '../model/check-state.ts';
 import { autoPort } from '../model/route.ts';
-import { lastOptionUnquoted, quadletTypeIn, splitFiles } from '../quadlet/stored-text.ts';
+import { lastOptionUnquoted, quadletTypeIn, splitEmbedded } from '../quadlet/stored-text.ts';
 import { formatTimeSpan, parseTimeSpan } from '../text/time-span.ts';
 import { hasAutoPort } from '../unit-file/auto-port.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
@@ -15,7 +15,7 @@ import { readResources } from './resources.ts';
 import { isOneshot } from './service-type.ts';
 
 /** A health check: the probe of `Check=`, with its intervals and timeouts. */
-export interface Check {
+export interface HealthCheck {
   readonly probe: Probe;
   readonly intervalMs: number;
   /** The file sets `CheckIntervalSec=`, so even a failed probe is not retried sooner. */
@@ -74,7 +74,7 @@ interface Source {
 export function readHealthCheck(
   source: Source,
   valueOf: (option: string) => string | null,
-): UnitFileFindings & { check: Check | null } {
+): UnitFileFindings & { check: HealthCheck | null } {
   const problems: string[] = [];
   const span = timeSpanOptionReader(valueOf, problems);
   // A command keeps its quotes and specifiers, which `valueOf` would resolve.
@@ -106,7 +106,7 @@ export function readHealthCheck(
 }
 
 /** Whether the unit has a network name and could have a health check, but has none configured. */
-export function lacksCheck(file: UnitFile, name: string): boolean {
+export function lacksHealthCheck(file: UnitFile, name: string): boolean {
   const ports = reachablePorts(name, readResources(file, name).resources);
   const isSilent = ['Check', 'Route'].every((option) => lastFleetLine(file, option) === null);
   return ports.length > 0 && isSilent && typeProblem(file, name) === null;
@@ -114,16 +114,15 @@ export function lacksCheck(file: UnitFile, name: string): boolean {
 
 /** Whether the unit is a template whose ports depend on the instance (`%i`). */
 export function portsDependOnInstance({ options }: UnitFile, name: string): boolean {
-  return (
-    options.some(
-      (o) => /^(?:Ports|PublishPort|Listen\w+)$/.test(o.name) && o.value.includes('%i'),
-    ) && parseUnitName(name).isTemplate
+  const ofPorts = options.filter(
+    (o) => o.value.includes('%i') && /^(?:Ports|PublishPort|Listen\w+)$/.test(o.name),
   );
+  return ofPorts.length > 0 && parseUnitName(name).isTemplate;
 }
 
 /** Returns the ports that a container's pod publishes, or null if the unit is not in a pod. */
-export function portsOfPod(file: UnitFile, name: string): readonly PortClaim[] | null {
-  const pod = splitFiles(file).embedded.get(lastOptionUnquoted(file, 'Container', 'Pod'));
+export function enclosingPodPorts(file: UnitFile, name: string): readonly PortClaim[] | null {
+  const pod = splitEmbedded(file).embedded.get(lastOptionUnquoted(file, 'Container', 'Pod'));
   return pod === undefined ? null : (readResources(pod, name).resources?.ports ?? []);
 }
 
@@ -245,7 +244,7 @@ function readListener(
   { file, name, ports }: Source,
   example: (port: number) => string,
 ): ProbeTarget | string {
-  const ofPod = portsOfPod(file, name);
+  const ofPod = enclosingPodPorts(file, name);
   const claims = [...ports, ...(ofPod ?? [])].filter(({ protocol }) => protocol === 'tcp');
   const [first] = claims;
   const isAuto = hasAutoPort(file);

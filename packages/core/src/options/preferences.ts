@@ -3,14 +3,14 @@ import { hasAutoPort } from '../unit-file/auto-port.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
-import { readMetadata } from './metadata.ts';
+import { readMetadataOption } from './metadata.ts';
 import { isValidMetadataKey } from './metadata-expression.ts';
-import type { MetadataTest } from './metadata-expression.ts';
+import type { MetadataConditions, MetadataTest } from './metadata-expression.ts';
 import {
   fleetSection,
-  fleetValues,
+  fleetOptionValues,
   lastFleetValue,
-  readUnitNames,
+  readUnitListOption,
   unique,
 } from './option-values.ts';
 
@@ -25,11 +25,11 @@ export interface Preferences {
   readonly avoid: readonly MetadataTest[];
   /** Globs of units that should not be on the machine. Each matching unit there counts. */
   readonly avoidUnits: readonly string[];
-  readonly spread: Spread | null;
+  readonly spread: SpreadPreference | null;
 }
 
 /** Spreads units evenly over the values of a metadata key, for example over zones. */
-export interface Spread {
+export interface SpreadPreference {
   readonly key: string;
   /** Globs of the units to count. If there are none: all instances of the unit's template. */
   readonly units: readonly string[];
@@ -55,11 +55,13 @@ export function readPreferences(file: UnitFile, name: string, isFixed: boolean):
   );
   const implied = impliedAvoidance(file, name);
   if (given.length + implied.length === 0) return { preferences: null, problems: [], warnings: [] };
-  const [prefer, avoid] = (['PreferMetadata', 'AvoidMetadata'] as const).map((option) =>
-    readMetadata(option, fleetValues(file, name, option)),
+  const prefer = readMetadataOption(
+    'PreferMetadata',
+    fleetOptionValues(file, name, 'PreferMetadata'),
   );
-  const avoidUnits = readUnitNames(file, name, fleetSection, ['AvoidUnits']);
-  const spreadUnits = readUnitNames(file, name, fleetSection, ['SpreadUnits']);
+  const avoid = readMetadataOption('AvoidMetadata', fleetOptionValues(file, name, 'AvoidMetadata'));
+  const avoidUnits = readUnitListOption(file, name, fleetSection, ['AvoidUnits']);
+  const spreadUnits = readUnitListOption(file, name, fleetSection, ['SpreadUnits']);
   const key = lastFleetValue(file, name, 'Spread');
   const isKey = key !== null && isValidMetadataKey(key);
   const preferences: Preferences = {
@@ -69,16 +71,16 @@ export function readPreferences(file: UnitFile, name: string, isFixed: boolean):
     spread: isKey ? { key, units: spreadUnits } : null,
   };
   const problems = [
-    ...(prefer?.problems ?? []),
-    ...(avoid?.problems ?? []),
+    ...prefer.problems,
+    ...avoid.problems,
     ...(key === null || isKey ? [] : [`Spread=${key} is not the name of a metadata key`]),
     ...tooManyPatterns({ AvoidUnits: avoidUnits, SpreadUnits: spreadUnits }),
   ];
   const warnings = isFixed
     ? given.map((option) => `${option} has no effect with Global= or MachineID=`)
     : [
-        ...(prefer?.warnings ?? []),
-        ...(avoid?.warnings ?? []),
+        ...prefer.warnings,
+        ...avoid.warnings,
         ...malformedPatternWarnings([...avoidUnits, ...spreadUnits]),
         ...spreadWarnings(name, key, spreadUnits),
       ];
@@ -95,8 +97,7 @@ function impliedAvoidance(file: UnitFile, name: string): string[] {
 /**
  * Several plain values of one key are one preference: `disk=ssd` and `disk=nvme` are equally good.
  */
-function testsOf(read: ReturnType<typeof readMetadata> | undefined): MetadataTest[] {
-  if (read === undefined) return [];
+function testsOf(read: MetadataConditions): MetadataTest[] {
   const pairs = [...read.metadata].map(([key, values]) => ({ type: 'in' as const, key, values }));
   return [...pairs, ...read.metadataTests];
 }

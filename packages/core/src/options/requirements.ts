@@ -3,10 +3,10 @@ import type { FileRequirements } from '../files/file-needs.ts';
 import type { OnPartition } from '../model/assignment.ts';
 import { newestQuadletTypeUsed } from '../quadlet/podman-version.ts';
 import type { PodmanRequirements } from '../quadlet/podman-version.ts';
-import { joinedUnits, quadletTypeIn } from '../quadlet/stored-text.ts';
+import { joinedPodAndNetworkUnits, quadletTypeIn } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
 import { compileGlob, escapeGlob } from '../text/glob.ts';
-import { closestWithin, closestWord } from '../text/suggestions.ts';
+import { closestWordWithin, closestWord } from '../text/suggestions.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { reservedNameProblem } from '../unit-file/reserved-names.ts';
@@ -14,34 +14,34 @@ import { parseUnitName, withDefaultSuffix } from '../unit-file/unit-name.ts';
 import { availabilityOptions, availabilityWarnings, readAvailability } from './availability.ts';
 import type { AvailabilityPolicy } from './availability.ts';
 import { healthCheckOptions, portsDependOnInstance, readHealthCheck } from './health-check.ts';
-import type { Check } from './health-check.ts';
-import { isPeer, readPeer } from './machine-of.ts';
-import { readMetadata } from './metadata.ts';
+import type { HealthCheck } from './health-check.ts';
+import { matchesMachineOf, parseMachineOf } from './machine-of.ts';
+import { readMetadataOption } from './metadata.ts';
 import type { MetadataConditions } from './metadata-expression.ts';
 import { reachablePorts } from './network-name.ts';
 import { readOnPartition } from './on-partition.ts';
 import {
   fleetSection,
-  fleetValues,
+  fleetOptionValues,
   isMisspeltFleetSection,
   lastFleetValue,
   misplacedOptions,
   misspeltFleetSections,
-  readUnitNames,
+  readUnitListOption,
   singleFleetValue,
   unique,
 } from './option-values.ts';
 import { malformedPatternWarnings, preferenceOptions, readPreferences } from './preferences.ts';
 import type { Preferences } from './preferences.ts';
-import { readReplacement, replacementOptions } from './replacement.ts';
-import type { ReplacementPolicy } from './replacement.ts';
+import { readDrainAndRollback, drainAndRollbackOptions } from './replacement.ts';
+import type { DrainAndRollbackPolicy } from './replacement.ts';
 import { readReschedule, rescheduleOptions } from './reschedule.ts';
-import type { Reschedule } from './reschedule.ts';
+import type { ReschedulePolicy } from './reschedule.ts';
 import { readResources, resourceOptions } from './resources.ts';
-import type { Resources } from './resources.ts';
+import type { UnitResources } from './resources.ts';
 import { checkImpliedByRoute, readRouting, routingOptions } from './routing.ts';
 import type { UnitRouting } from './routing.ts';
-import { endsWhenDone, isOneshot, readOnceOption } from './service-type.ts';
+import { isInactiveWhenDone, isOneshot, readOnceOption } from './service-type.ts';
 import { readStickyOption } from './sticky.ts';
 
 /** What a unit file says about the machines that can run the unit. Specifiers are expanded. */
@@ -67,15 +67,15 @@ export interface Requirements
   /** `Once=`: the unit is a job that runs once in the cluster for each content. */
   readonly isOnce: boolean;
   /** Null if a failed unit stays on its machine, as it always does if no other is allowed. */
-  readonly reschedule: Reschedule | null;
+  readonly reschedule: ReschedulePolicy | null;
   readonly onPartition: OnPartition;
   readonly availability: AvailabilityPolicy;
   /** The health check. Without one, muster knows only whether the unit is active. */
-  readonly check: Check | null;
-  readonly replacement: ReplacementPolicy;
+  readonly check: HealthCheck | null;
+  readonly replacement: DrainAndRollbackPolicy;
   readonly preferences: Preferences | null;
   /** Null if the unit reserves nothing. */
-  readonly resources: Resources | null;
+  readonly resources: UnitResources | null;
 }
 
 interface ParsedRequirements extends UnitFileFindings {
@@ -91,9 +91,11 @@ interface ParsedRequirements extends UnitFileFindings {
  * Reads the requirements of the unit `name` from `[X-Fleet]` and from the dependencies in `[Unit]`.
  */
 export function parseRequirements(file: UnitFile, name: string): ParsedRequirements {
-  const metadata = readMetadata(
+  const metadata = readMetadataOption(
     'MachineMetadata',
-    ['X-ConditionMachineMetadata', 'MachineMetadata'].flatMap((o) => fleetValues(file, name, o)),
+    ['X-ConditionMachineMetadata', 'MachineMetadata'].flatMap((o) =>
+      fleetOptionValues(file, name, o),
+    ),
   );
   const machineIds = readMachineIds(file, name);
   // Most units do not have these options. This lookup is faster than searching the file for each.
@@ -101,49 +103,46 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   const valueOf = (option: string): string | null =>
     given.has(option) ? singleFleetValue(file, name, option) : null;
   const { reschedule, ...rescheduleFindings } = readReschedule(valueOf);
-  const resources = readResources(file, name);
-  const hasNetworkName = reachablePorts(name, resources.resources).length > 0;
+  const { resources, ...reserving } = readResources(file, name);
+  const hasNetworkName = reachablePorts(name, resources).length > 0;
   const isGlobal = isTruthy(lastFleetValue(file, name, 'Global'));
-  const { routing, ...routed } = readRouting(
-    { file, name, resources: resources.resources },
-    isGlobal,
-  );
+  const { routing, ...routed } = readRouting({ file, name, resources }, isGlobal);
   const isRouted = (routing.routes ?? routing.proxy) !== undefined;
   const availability = readAvailability(valueOf, hasNetworkName || isRouted);
   const machineId = machineIds[0] ?? null;
-  const fleetConflicts = readUnitNames(file, name, fleetSection, ['X-Conflicts', 'Conflicts']);
-  const unitConflicts = readUnitNames(file, name, 'Unit', ['Conflicts']);
+  const fleetConflicts = readUnitListOption(file, name, fleetSection, ['X-Conflicts', 'Conflicts']);
+  const unitConflicts = readUnitListOption(file, name, 'Unit', ['Conflicts']);
   const partition = readOnPartition(lastFleetValue(file, name, 'OnPartition'), name);
   const isFixed = isGlobal || machineId !== null;
   const needsQuadlet = name.endsWith('.service') && quadletTypeIn(file) !== null;
   const laterType = needsQuadlet ? newestQuadletTypeUsed(file) : undefined;
   const machineOf = unique([
-    ...readUnitNames(file, name, fleetSection, ['X-ConditionMachineOf', 'MachineOf']),
-    ...(needsQuadlet && !isFixed ? joinedUnits(file) : []),
+    ...readUnitListOption(file, name, fleetSection, ['X-ConditionMachineOf', 'MachineOf']),
+    ...(needsQuadlet && !isFixed ? joinedPodAndNetworkUnits(file) : []),
   ]);
-  const peers = machineOf.slice(0, maxNames).map(readPeer);
-  const isOfPeers = (unit: string): boolean => peers.some((peer) => isPeer(peer, unit));
+  const peers = machineOf.slice(0, maxNames).map(parseMachineOf);
+  const isOfPeers = (unit: string): boolean => peers.some((peer) => matchesMachineOf(peer, unit));
   const { preferences, ...preferenceFindings } = readPreferences(file, name, isFixed);
   const { isSticky, ...sticky } = readStickyOption(valueOf('Sticky'), isGlobal);
-  const { isOnce, ...once } = readOnceOption(file, name, {
-    isGlobal,
-    reschedules: reschedule !== null,
-  });
-  const ports = resources.resources?.ports ?? [];
+  const reschedules = reschedule !== null;
+  const { isOnce, ...once } = readOnceOption(file, name, { isGlobal, reschedules });
+  const ports = resources?.ports ?? [];
   const implied = checkImpliedByRoute(routing);
   const { check, ...checking } = readHealthCheck({ file, name, ports, implied }, valueOf);
   const isJob = name.endsWith('.service') && isOneshot(file);
-  const { replacement, ...replacing } = readReplacement(valueOf, {
+  const ownsData = isSticky || partition.onPartition === 'stop';
+  const hasToStopFirst = isFixed || ownsData || parseUnitName(name).type !== 'service';
+  const { replacement, ...replacing } = readDrainAndRollback(valueOf, {
     hasCheck: check !== null,
     isRouted,
-    ownsData: isSticky || partition.onPartition === 'stop',
+    ownsData,
     isService: name.endsWith('.service') && !isJob,
     isOneshot: isJob,
-    endsWhenDone: isJob && endsWhenDone(file),
+    endsWhenDone: isJob && isInactiveWhenDone(file),
     mayHaveName: hasNetworkName || portsDependOnInstance(file, name),
     minReadyMs: availability.availability.minReadyMs,
   });
-  const disregarded = [resources, availability, sticky, once, routed, checking, replacing].flatMap(
+  const disregarded = [reserving, availability, sticky, once, routed, checking, replacing].flatMap(
     ({ problems }) => problems,
   );
   const requirements: Requirements = {
@@ -155,7 +154,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
       ...fleetConflicts,
       ...unitConflicts.filter((unit) => !isOfPeers(unit)).map(escapeGlob),
     ]),
-    replaces: readUnitNames(file, name, fleetSection, ['Replaces']),
+    replaces: readUnitListOption(file, name, fleetSection, ['Replaces']),
     isGlobal,
     isSticky,
     isOnce,
@@ -165,7 +164,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
     check,
     replacement,
     preferences,
-    resources: resources.resources,
+    resources,
     ...(given.has('Tree') ? readFileRequirements(file) : {}),
     ...routing,
     needsQuadlet,
@@ -190,20 +189,14 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
       ...globalWarnings(lastFleetValue(file, name, 'Global')),
       ...metadata.warnings,
       ...rescheduleFindings.warnings,
-      ...(reschedule === null ? [] : rescheduleWarnings(requirements)),
+      ...(reschedules ? rescheduleWarnings(requirements) : []),
       ...machineOfWarnings(requirements, name),
       ...globWarnings(requirements),
       ...replacesWarnings(requirements, name),
       ...partition.warnings,
-      ...availabilityWarnings(
-        requirements.availability,
-        isFixed ||
-          isSticky ||
-          partition.onPartition === 'stop' ||
-          parseUnitName(name).type !== 'service',
-      ),
+      ...availabilityWarnings(requirements.availability, hasToStopFirst),
       ...preferenceFindings.warnings,
-      ...resources.warnings,
+      ...reserving.warnings,
       ...sticky.warnings,
       ...routed.warnings,
       ...checking.warnings,
@@ -228,7 +221,7 @@ const fleetOptions = [
   'OnPartition',
   ...availabilityOptions,
   ...healthCheckOptions,
-  ...replacementOptions,
+  ...drainAndRollbackOptions,
   ...preferenceOptions,
   ...resourceOptions,
   ...routingOptions,
@@ -245,7 +238,7 @@ const legacyOptions: readonly string[] = [
 /** Returns the values of `MachineID=`, or else of its legacy names. Only the first one counts. */
 function readMachineIds(file: UnitFile, name: string): string[] {
   for (const option of ['MachineID', 'X-ConditionMachineID', 'X-ConditionMachineBootID']) {
-    const values = fleetValues(file, name, option);
+    const values = fleetOptionValues(file, name, option);
     if (values.length > 0) return unique(values);
   }
   return [];
@@ -261,10 +254,7 @@ function contradictions(required: Requirements): string[] {
   // The list is truncated to bound the cost. `tooManyNames` refuses longer lists anyway.
   const machineOf = required.machineOf.slice(0, maxNames);
   const problems: string[] = [];
-  for (const [kind, patterns] of [
-    ['conflict', conflicts],
-    ['replace', replaces],
-  ] as const) {
+  for (const [kind, patterns] of Object.entries({ conflict: conflicts, replace: replaces })) {
     const globs = patterns.slice(0, maxNames).map(compileGlob);
     for (const peer of machineOf) {
       for (const glob of globs) {
@@ -330,7 +320,7 @@ export function misspeltOptions(file: UnitFile): string[] {
   const isTypo = ({ section, name }: UnitOption): boolean =>
     section === fleetSection
       ? !name.startsWith('X-') &&
-        closestWithin(name, fleetOptions, name.length > 4 ? 2 : 1) !== null
+        closestWordWithin(name, fleetOptions, name.length > 4 ? 2 : 1) !== null
       : isMisspeltFleetSection(section);
   return unknownFleetOptions({ options: file.options.filter(isTypo) });
 }
@@ -362,7 +352,7 @@ function rescheduleWarnings({ isGlobal, isSticky, machineId }: Requirements): st
 function machineOfWarnings({ machineOf }: Requirements, name: string): string[] {
   if (parseUnitName(name).isTemplate) return [];
   return machineOf
-    .filter((peer) => readPeer(peer).type === 'name')
+    .filter((peer) => parseMachineOf(peer).type === 'name')
     .filter((peer) => parseUnitName(peer).isTemplate || withDefaultSuffix(peer) !== peer)
     .map((peer) =>
       parseUnitName(peer).isTemplate
@@ -372,7 +362,7 @@ function machineOfWarnings({ machineOf }: Requirements, name: string): string[] 
 }
 
 function globWarnings({ machineOf, conflicts, replaces }: Requirements): string[] {
-  const peers = machineOf.filter((peer) => readPeer(peer).type === 'glob');
+  const peers = machineOf.filter((peer) => parseMachineOf(peer).type === 'glob');
   return malformedPatternWarnings([...conflicts, ...replaces, ...peers]);
 }
 
@@ -399,7 +389,7 @@ function dependencyWarnings(
   isOfPeers: (unit: string) => boolean,
 ): string[] {
   return ['Requires', 'BindsTo'].flatMap((option) => {
-    const loose = readUnitNames(file, name, 'Unit', [option])
+    const loose = readUnitListOption(file, name, 'Unit', [option])
       .filter((unit) => !isOfPeers(unit) && unit !== name)
       .filter((unit) => !hostUnits.test(unit) && reservedNameProblem(unit) === null);
     return firstFewSentences(

@@ -8,12 +8,12 @@ import {
   parseMilliCpus,
   parsePermyriad,
 } from '../text/quantities.ts';
-import type { Amount } from '../text/quantities.ts';
+import type { ResourceAmount } from '../text/quantities.ts';
 import { hasAutoPort, portsOptionWords } from '../unit-file/auto-port.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
 import { isSystemdTrue, lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
-import { expandSpecifiers, parseUnitName } from '../unit-file/unit-name.ts';
+import { expandSpecifiers, parseUnitName, sectionOfType } from '../unit-file/unit-name.ts';
 import { parseListenAddress, parsePorts } from './ports.ts';
 import type { PortClaim, PortRange } from './ports.ts';
 
@@ -22,17 +22,17 @@ export const resourceKinds = ['memory', 'cpu', 'disk', 'tasks'] as const;
 export type ResourceKind = (typeof resourceKinds)[number];
 
 /** The amount of one resource that the scheduler reserves for a unit on its machine. */
-export interface Need {
+export interface ResourceNeed {
   readonly kind: ResourceKind;
-  readonly amount: Amount;
+  readonly amount: ResourceAmount;
   /** The line of the unit file that the amount comes from: `MemoryMax=1G`. */
   readonly option: string;
 }
 
 /** The resources of a machine that a unit uses. */
-export interface Resources {
+export interface UnitResources {
   /** At most one for each kind, without zeros. */
-  readonly needs: readonly Need[];
+  readonly needs: readonly ResourceNeed[];
   /** The CPUs of `AllowedCPUs=`, which the machine must have. Null if any will do. */
   readonly allowedCpus: { readonly numbers: readonly number[]; readonly option: string } | null;
   readonly ports: readonly PortClaim[];
@@ -44,7 +44,7 @@ export interface Resources {
 
 interface ParsedResources extends UnitFileFindings {
   /** Null if the unit uses none of these resources. */
-  readonly resources: Resources | null;
+  readonly resources: UnitResources | null;
 }
 
 const reservations = {
@@ -65,7 +65,7 @@ export const resourceOptions = [
 const limits: readonly {
   readonly kind: ResourceKind;
   readonly option: string;
-  readonly parse: (text: string) => Amount | null;
+  readonly parse: (text: string) => ResourceAmount | null;
   readonly besides?: true;
 }[] = [
   { kind: 'memory', option: 'MemoryHigh', parse: parseByteAmount },
@@ -76,15 +76,10 @@ const limits: readonly {
 ];
 
 /**
- * Unit types with processes, and their sections. The limits of a slice do not count, because the
- * units in it have their own.
+ * The unit types whose limits count. Those of a slice do not, because the units in it have their
+ * own.
  */
-const sections: ReadonlyMap<string, string> = new Map([
-  ['service', 'Service'],
-  ['socket', 'Socket'],
-  ['mount', 'Mount'],
-  ['swap', 'Swap'],
-]);
+const typesWithProcesses: readonly string[] = ['service', 'socket', 'mount', 'swap'];
 
 const maxPorts = 256;
 
@@ -96,7 +91,9 @@ export function readResources(file: UnitFile, name: string): ParsedResources {
   const problems: string[] = [];
   const warnings: string[] = [];
   const reserved = readReservations(file, name, problems);
-  const limited = readLimits(file, name, warnings);
+  const { type } = parseUnitName(name);
+  const section = typesWithProcesses.includes(type) ? sectionOfType(type) : null;
+  const limited = section === null ? [] : readLimits(file, section, warnings);
   const needs = [...reserved.values(), ...limited.filter(({ kind }) => !reserved.has(kind))];
   const ports = [...readPorts(file, name, problems), ...readListens(file, name, warnings)];
   if (ports.length > maxPorts) {
@@ -104,7 +101,7 @@ export function readResources(file: UnitFile, name: string): ParsedResources {
   }
   ports.push(...readPublished(file, name, warnings));
   warnings.push(...tooSmallLimits(reserved, limited));
-  const allowedCpus = readAllowedCpus(file, name, warnings);
+  const allowedCpus = section === null ? null : readAllowedCpus(file, section, warnings);
   const nonZero = needs.filter(({ amount }) => amountIn(amount) > 0);
   const auto = hasAutoPort(file) ? ({ hasAutoPort: true } as const) : null;
   if (nonZero.length === 0 && allowedCpus === null && ports.length === 0 && auto === null) {
@@ -125,7 +122,7 @@ const relevant: readonly string[] = [
   'PublishPort',
 ];
 
-function amountIn(amount: Amount): number {
+function amountIn(amount: ResourceAmount): number {
   return amount.type === 'count' ? amount.count : amount.permyriad;
 }
 
@@ -133,8 +130,8 @@ function readReservations(
   file: UnitFile,
   name: string,
   problems: string[],
-): Map<ResourceKind, Need> {
-  const found = new Map<ResourceKind, Need>();
+): Map<ResourceKind, ResourceNeed> {
+  const found = new Map<ResourceKind, ResourceNeed>();
   for (const [option, { kind, parse, like }] of Object.entries(reservations)) {
     const text = expanded(lastOption(file, 'X-Fleet', option), name);
     if (text === null) continue;
@@ -160,12 +157,10 @@ function dependsOnInstance(value: string, name: string): boolean {
 /**
  * Returns at most one limit of each kind. Like systemd, it ignores invalid values with a warning.
  */
-function readLimits(file: UnitFile, name: string, warnings: string[]): Need[] {
-  const section = sections.get(parseUnitName(name).type);
-  if (section === undefined) return [];
-  const found = new Map<ResourceKind, Need>();
+function readLimits(file: UnitFile, section: string, warnings: string[]): ResourceNeed[] {
+  const found = new Map<ResourceKind, ResourceNeed>();
   for (const { kind, option, parse, besides } of limits) {
-    let last: Need | null = null;
+    let last: ResourceNeed | null = null;
     for (const text of optionValues(file, section, option)) {
       const amount = parse(text);
       if (text === 'infinity') last = null;
@@ -181,39 +176,36 @@ function readLimits(file: UnitFile, name: string, warnings: string[]): Need[] {
 }
 
 /** A percentage and an absolute amount are not comparable without knowing the machine's size. */
-function isLess({ amount: a }: Need, { amount: b }: Need): boolean {
+function isLess({ amount: a }: ResourceNeed, { amount: b }: ResourceNeed): boolean {
   return a.type === b.type && amountIn(a) < amountIn(b);
 }
 
-function parseCpuAmount(text: string): Amount | null {
+function parseCpuAmount(text: string): ResourceAmount | null {
   const count = parseMilliCpus(text);
   return count === null ? null : { type: 'count', count };
 }
 
 /** `CPUQuota=` accepts only a percentage of one CPU. */
-function parseQuota(text: string): Amount | null {
+function parseQuota(text: string): ResourceAmount | null {
   return parsePermyriad(text) === null ? null : parseCpuAmount(text);
 }
 
 function tooSmallLimits(
-  reserved: ReadonlyMap<ResourceKind, Need>,
-  limited: readonly Need[],
+  reserved: ReadonlyMap<ResourceKind, ResourceNeed>,
+  limited: readonly ResourceNeed[],
 ): string[] {
   return limited.flatMap((limit) => {
     const need = reserved.get(limit.kind);
-    if (need === undefined || need.amount.type !== limit.amount.type) return [];
-    if (amountIn(need.amount) <= amountIn(limit.amount)) return [];
+    if (need === undefined || !isLess(limit, need)) return [];
     return [`${need.option} is more than the unit may use: ${limit.option}`];
   });
 }
 
 function readAllowedCpus(
   file: UnitFile,
-  name: string,
+  section: string,
   warnings: string[],
-): Resources['allowedCpus'] {
-  const section = sections.get(parseUnitName(name).type);
-  if (section === undefined) return null;
+): UnitResources['allowedCpus'] {
   const all = new Set<number>();
   const values = optionValues(file, section, 'AllowedCPUs');
   for (const text of values) {
@@ -288,7 +280,9 @@ function readListens(file: UnitFile, name: string, warnings: string[]): PortClai
     return [];
   const isShared = isSystemdTrue(socketSays('ReusePort'));
   const isIpv6Only = socketSays('BindIPv6Only') === 'ipv6-only';
-  const protocol = socketSays('SocketProtocol');
+  const special = (['sctp', 'udplite'] as const).find(
+    (each) => each === socketSays('SocketProtocol'),
+  );
   const claims = new Map<string, PortClaim>();
   for (const { option, text } of listensOf(file)) {
     const value = expandSpecifiers(text, name);
@@ -303,19 +297,9 @@ function readListens(file: UnitFile, name: string, warnings: string[]): PortClai
       continue;
     }
     const address = place.address === null && isIpv6Only ? '::' : place.address;
-    const claim: PortClaim = {
-      protocol:
-        protocol === 'sctp' || protocol === 'udplite'
-          ? protocol
-          : option === 'ListenStream'
-            ? 'tcp'
-            : 'udp',
-      port: place.port,
-      address,
-      isShared,
-      option: `${option}=${value}`,
-    };
-    claims.set(claim.option, claim);
+    const protocol = special ?? (option === 'ListenStream' ? 'tcp' : 'udp');
+    const line = `${option}=${value}`;
+    claims.set(line, { protocol, port: place.port, address, isShared, option: line });
   }
   return [...claims.values()];
 }

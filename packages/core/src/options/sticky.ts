@@ -1,8 +1,8 @@
 import { directorySpecifiers } from '../files/paths.ts';
 import { splitArguments } from '../quadlet/images.ts';
-import { containerCommandMounts, quadletMounts } from '../quadlet/mounts.ts';
+import { containerRunMounts, quadletMounts } from '../quadlet/mounts.ts';
 import type { WritableMount } from '../quadlet/mounts.ts';
-import { some } from '../text/first-few.ts';
+import { shortList } from '../text/first-few.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
 import {
   isSystemdTrue,
@@ -47,7 +47,7 @@ export function localDataMounts(file: UnitFile, name: string): WritableMount[] {
   );
   return [
     ...serviceDirectories(file),
-    ...commands.flatMap(containerCommandMounts),
+    ...commands.flatMap(containerRunMounts),
     ...quadletMounts(file),
   ]
     .map(({ option, source }) => ({ option, source: normalised(source, name) }))
@@ -89,6 +89,6 @@ export function localDataWarnings(
   const options = [...new Set(localDataMounts(file, name).map(({ option }) => option))];
   if (options.length === 0) return [];
   return [
-    `the data of ${some(options)} stay on the machine, and elsewhere it begins empty: Sticky=yes in [X-Fleet] keeps the unit with them, and Sticky=no says that they may be lost`,
+    `the data of ${shortList(options)} stay on the machine, and elsewhere it begins empty: Sticky=yes in [X-Fleet] keeps the unit with them, and Sticky=no says that they may be lost`,
   ];
 }

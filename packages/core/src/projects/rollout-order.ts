@@ -1,17 +1,17 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
-import { isPeer, readPeer } from '../options/machine-of.ts';
+import { namesUnit } from '../options/machine-of.ts';
 import { stronglyConnectedComponents } from '../runtime/strongly-connected.ts';
 import { globMatches } from '../text/glob.ts';
-import { storedFacts } from '../unit-facts/unit-facts.ts';
+import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import type { UnitFacts } from '../unit-facts/unit-facts.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
-import type { DueUnit, DueUnits } from './pending-writes.ts';
-import { predecessorsOf } from './renamed-units.ts';
+import type { DueUnitWrite, DueUnitWrites } from './pending-writes.ts';
+import { previousDataOwners } from './renamed-units.ts';
 import { lastCompletedRevision } from './rollout-scope.ts';
 
-interface Rollout extends DueUnits {
+interface Rollout extends DueUnitWrites {
   readonly project: Project;
   readonly revision: ProjectRevision;
   /** The units that this rollout has written, and that have not been up for `MinReadySec=` yet. */
@@ -24,7 +24,7 @@ interface Rollout extends DueUnits {
  * for each other as well.
  * @returns for each waiting unit, the unit that it waits for
  */
-export function heldUnits(
+export function unitsWaitingForOrder(
   snapshot: ClusterSnapshot,
   rollout: Rollout,
 ): ReadonlyMap<string, string> {
@@ -41,10 +41,11 @@ export function heldUnits(
       const [own, first] = [facts.get(name), facts.get(other)];
       if (own === undefined || first === undefined) continue;
       // A migration with `MachineOf=web` has no machine until a new `web` has one.
-      const needsPlace =
-        follows(first, name) && (unit.current?.desiredState ?? 'inactive') === 'inactive';
+      const isFollowed = namesUnit(first.requirements.machineOf, name);
+      const needsPlace = isFollowed && (unit.current?.desiredState ?? 'inactive') === 'inactive';
       // A sidecar that `MachineOf=` ties to a service is restarted together with that service.
-      const isTied = !first.isOneshot && (follows(own, other) || follows(first, name));
+      const isTied =
+        !first.isOneshot && (isFollowed || namesUnit(own.requirements.machineOf, other));
       const isOpen =
         changing.has(other) || rollout.blocked.has(other) || rollout.unproven.has(other);
       if (changing.has(other) && (needsPlace || isTied)) {
@@ -75,11 +76,11 @@ function holdRenamedInstances(
   held: Map<string, string>,
 ): void {
   const renamed = [...snapshot.homes.keys()].filter(
-    (name) => revision.units.has(name) && predecessorsOf(snapshot, name).length > 0,
+    (name) => revision.units.has(name) && previousDataOwners(snapshot, name).length > 0,
   );
   const dropped = [...revision.dropped.keys()].filter((name) => snapshot.assignments.has(name));
   const replacers = (dropped.length === 0 ? [] : due).filter(({ name, hash }) =>
-    storedFacts(snapshot, name, hash).requirements.replaces.some((pattern) =>
+    unitFactsIn(snapshot, name, hash).requirements.replaces.some((pattern) =>
       dropped.some((other) => globMatches(pattern, other)),
     ),
   );
@@ -97,20 +98,14 @@ function holdRenamedInstances(
   }
 }
 
-/** Whether the `MachineOf=` in these facts matches `unit`. */
-function follows({ requirements }: UnitFacts, unit: string): boolean {
-  return requirements.machineOf.some((peer) => isPeer(readPeer(peer), unit));
-}
-
 /** Whether a unit waits for `After=`. A return to the last completed revision's file never does. */
 function hasToBeOrdered(
   { projectRevisions }: ClusterSnapshot,
   { project, revision }: Rollout,
-  unit: DueUnit,
+  unit: DueUnitWrite,
 ): boolean {
-  const worked = projectRevisions
-    .get(project.name)
-    ?.get(lastCompletedRevision(project, revision))?.units;
+  const lastDone = lastCompletedRevision(project, revision);
+  const worked = projectRevisions.get(project.name)?.get(lastDone)?.units;
   const before = worked?.get(unit.name) ?? worked?.get(templateOf(unit.name) ?? '');
   if (unit.current?.desiredState !== unit.desiredState) return true;
   return unit.current.hash !== unit.hash && before?.hash !== unit.hash;
@@ -127,13 +122,13 @@ function factsByName(
     .map(([name, { hash }]) => ({ name, hash }));
   const written = [...unproven].flatMap((name) => snapshot.units.get(name) ?? []);
   const all: Pick<Unit, 'name' | 'hash'>[] = [...listed, ...written, ...due];
-  return new Map(all.map((unit) => [unit.name, storedFacts(snapshot, unit.name, unit.hash)]));
+  return new Map(all.map((unit) => [unit.name, unitFactsIn(snapshot, unit.name, unit.hash)]));
 }
 
 /** Returns the units that `After=` and `Before=` order ahead of each changing unit. */
 function earlierUnits(
   facts: ReadonlyMap<string, UnitFacts>,
-  changing: ReadonlyMap<string, DueUnit>,
+  changing: ReadonlyMap<string, DueUnitWrite>,
 ): ReadonlyMap<string, ReadonlySet<string>> {
   const earlier = new Map(
     [...changing.keys()].map((name) => [name, new Set(facts.get(name)?.order.after)]),
@@ -141,17 +136,10 @@ function earlierUnits(
   for (const [name, { order }] of facts)
     for (const later of order.before) earlier.get(later)?.add(name);
   for (const [name, others] of earlier) others.delete(name);
-  for (const cycle of stronglyConnectedComponents(
-    earlier.keys(),
-    (name) => earlier.get(name) ?? [],
-  )) {
-    const members = new Set(cycle);
-    for (const name of cycle) {
-      earlier.set(
-        name,
-        new Set([...(earlier.get(name) ?? [])].filter((other) => !members.has(other))),
-      );
-    }
+  const cycles = stronglyConnectedComponents(earlier.keys(), (name) => earlier.get(name) ?? []);
+  for (const members of cycles.map((cycle) => new Set(cycle))) {
+    for (const others of [...members].flatMap((name) => earlier.get(name) ?? []))
+      for (const other of others) if (members.has(other)) others.delete(other);
   }
   return earlier;
 }

@@ -2,10 +2,10 @@ import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
 import {
-  followQuadletReferences,
+  followQuadletRefs,
   isPodmanTrue,
   quadletTypeIn,
-  splitFiles,
+  splitEmbedded,
   unquote,
 } from './stored-text.ts';
 
@@ -52,10 +52,10 @@ export function neededImages(
   if (lastOption(file, 'Service', 'User') !== null) return [];
   const expand = (text: string): string =>
     text.replace(/%./g, (each) => specifiers[each] ?? expandSpecifiers(each, unit));
-  const { own, embedded } = splitFiles(file);
+  const { own, embedded } = splitEmbedded(file);
   const ownImage = readImage(own, expand);
   // An embedded pod or container is a unit of its own, which pulls its own images.
-  const named = followQuadletReferences(own, (name) =>
+  const named = followQuadletRefs(own, (name) =>
     /\.(?:image|volume)$/.test(name) ? embedded.get(name) : undefined,
   );
   const images = named.has(ownImage.source) ? [] : [ownImage];

@@ -13,7 +13,7 @@ import type { QuadletType, QuadletUnitType } from './file-names.ts';
  * A Quadlet file is stored as the content of its service. The files that it names are embedded in
  * the same text, each of their sections as `[X-File data.volume Volume]`.
  */
-export const embeddedPrefix = 'X-File ';
+export const embeddedSectionPrefix = 'X-File ';
 
 /** Whether a unit file may be a Quadlet file. This quick test avoids parsing it. */
 export function mayBeQuadlet(text: string): boolean {
@@ -37,7 +37,7 @@ export function quadletTypeIn(file: UnitFile): QuadletUnitType | null {
 }
 
 /** Returns an option without effect. It keeps an empty section in the normalised text. */
-export function placeholderOption(type: QuadletType): UnitOption {
+export function quadletPlaceholderOption(type: QuadletType): UnitOption {
   const name = type === 'volume' || type === 'network' ? 'Label' : 'PodmanArgs';
   return { section: quadletSections[type], name, value: '' };
 }
@@ -51,7 +51,7 @@ export function mountSources(file: UnitFile): string[] {
 }
 
 /** Returns the Quadlet files that this file references directly, including unsupported types. */
-export function referencedQuadletFiles(file: UnitFile): string[] {
+export function referencedQuadlets(file: UnitFile): string[] {
   const names = [
     ...valuesOf(file, 'Image')
       .slice(-1)
@@ -89,18 +89,18 @@ export function unquote(value: string): string {
 }
 
 /** Returns the units whose pod or network the container joins. */
-export function joinedUnits(file: UnitFile): string[] {
-  return referencedQuadletFiles(file)
+export function joinedPodAndNetworkUnits(file: UnitFile): string[] {
+  return referencedQuadlets(file)
     .filter((name) => quadletTypeOf(name) !== 'image')
     .flatMap((name) => quadletUnitName(name) ?? []);
 }
 
 /** Returns the file as it was written, and the embedded files by their names. */
-export function splitFiles(file: UnitFile): { own: UnitFile; embedded: Map<string, UnitFile> } {
+export function splitEmbedded(file: UnitFile): { own: UnitFile; embedded: Map<string, UnitFile> } {
   const own: UnitOption[] = [];
   const embedded = new Map<string, { options: UnitOption[] }>();
   for (const option of file.options) {
-    if (!option.section.startsWith(embeddedPrefix)) {
+    if (!option.section.startsWith(embeddedSectionPrefix)) {
       own.push(option);
       continue;
     }
@@ -116,16 +116,16 @@ export function splitFiles(file: UnitFile): { own: UnitFile; embedded: Map<strin
  * Follows the references to other Quadlet files transitively.
  * @returns each name once, with the result of `read`
  */
-export function followQuadletReferences<T extends UnitFile>(
+export function followQuadletRefs<T extends UnitFile>(
   file: UnitFile,
   read: (name: string) => T | undefined,
 ): Map<string, T | undefined> {
   const found = new Map<string, T | undefined>();
-  const names = new Set(referencedQuadletFiles(file));
+  const names = new Set(referencedQuadlets(file));
   for (const name of names) {
     const named = unsupportedQuadlet(name) === null ? read(name) : undefined;
     found.set(name, named);
-    for (const next of named === undefined ? [] : referencedQuadletFiles(named)) names.add(next);
+    for (const next of named === undefined ? [] : referencedQuadlets(named)) names.add(next);
   }
   return found;
 }
@@ -134,17 +134,18 @@ export function followQuadletReferences<T extends UnitFile>(
  * Returns the options to append to a file for the files that it names and does not contain yet.
  * @param read - returns undefined for a missing file; `checkUnitFile` then refuses the unit
  */
-export function embeddedOptions<T extends UnitOption>(
+export function optionsToEmbed<T extends UnitOption>(
   file: UnitFile,
   read: (name: string) => { readonly options: readonly T[] } | undefined,
 ): T[] {
-  const { embedded } = splitFiles(file);
+  const { embedded } = splitEmbedded(file);
   return [
-    ...followQuadletReferences(file, (name) => (embedded.has(name) ? undefined : read(name))),
+    ...followQuadletRefs(file, (name) => (embedded.has(name) ? undefined : read(name))),
   ].flatMap(([name, named]) =>
-    (named?.options ?? [])
-      .filter(isEmbedded)
-      .map((option) => ({ ...option, section: `${embeddedPrefix}${name} ${option.section}` })),
+    (named?.options ?? []).filter(isEmbedded).map((option) => ({
+      ...option,
+      section: `${embeddedSectionPrefix}${name} ${option.section}`,
+    })),
   );
 }
 

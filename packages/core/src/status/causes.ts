@@ -1,34 +1,34 @@
 import { knowsFeature } from '../model/feature-versions.ts';
-import { isHeld } from '../recovery/restore.ts';
-import { some } from '../text/first-few.ts';
+import { isRestorePending } from '../recovery/restore.ts';
+import { shortList } from '../text/first-few.ts';
 import { findFailedChanges } from './change-causes.ts';
-import { findUnderReplicatedTrees, findLostTrees } from './file-causes.ts';
+import { findLostTrees, findUnderReplicatedTrees } from './file-causes.ts';
 import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
 import {
   findAbsentMachines,
   findSkewedClocks,
-  findStoppedUpdates,
+  findHaltedOsUpdates,
   findUnwritableDisks,
 } from './machine-causes.ts';
 import {
-  findPendingRestore,
-  findKeptUnits,
-  findStrayMachines,
   findDuplicateCluster,
+  findKeptUnits,
+  findPendingRestore,
+  findStrayMachines,
 } from './restore-causes.ts';
 import {
-  findExpiredRouteCertificates,
-  findExpiringRouteCertificates,
-  findMissingRouteCertificates,
+  findExpiredRouteCerts,
+  findExpiringRouteCerts,
   findMissingProxy,
+  findMissingRouteCerts,
+  findProxiesWithoutMusterd,
   findProxyProblems,
   findRefusedProxyCredentials,
-  findProxiesWithoutMusterd,
   findUnreachableCopies,
 } from './route-causes.ts';
 import {
   findDownServers,
-  findExpiringServerCertificates,
+  findExpiringServerCerts,
   findFailingBackups,
   findFullDatabases,
   findLostServerAddresses,
@@ -38,7 +38,7 @@ import {
 import {
   finderForCondition,
   findFailedTimerJobs,
-  findCopiesSkippedAfterBeingUp,
+  findNewlySkippedUnits,
   findUnplacedUnits,
 } from './unit-causes.ts';
 
@@ -47,17 +47,16 @@ export const compactionRemedy =
 
 /** The finder for each cause code, in display order. Codes are stable across versions. */
 const finders = {
-  'etcd-silent': ({ silentSince: since }) =>
-    since === null
-      ? []
-      : [
-          {
-            title: 'etcd does not answer',
-            why: 'All else is what was known last.',
-            remedy: 'See which of its members answer: musterctl servers',
-            since,
-          },
-        ],
+  'etcd-silent': ({ silentSince: since }) => {
+    if (since === null) return [];
+    const remedy = 'See which of its members answer: musterctl servers';
+    return {
+      title: 'etcd does not answer',
+      why: 'All else is what was known last.',
+      remedy,
+      since,
+    };
+  },
   'two-clusters': findDuplicateCluster,
   'server-down': findDownServers,
   'server-address': findLostServerAddresses,
@@ -67,39 +66,39 @@ const finders = {
       : [],
   'limits-ignored': ({ snapshot: { leader, limits } }) => {
     if (leader === null || limits.size === 0 || knowsFeature(leader, 'limits')) return [];
-    const why = `Its musterd is older, and may put the units of ${some([...limits.keys()].sort())} on any machine.`;
+    const why = `Its musterd is older, and may put the units of ${shortList([...limits.keys()].sort())} on any machine.`;
     const remedy = `Upgrade muster on ${leader.machine}, or stop its musterd.`;
-    return [{ title: 'The leader ignores limits', why, remedy, machines: [leader.machine] }];
+    return { title: 'The leader ignores limits', why, remedy, machines: [leader.machine] };
   },
   'restore-held': findPendingRestore,
   'brake-on': ({ snapshot: { brake }, absent }) => {
     if (brake?.isOn !== true) return [];
     const machines = absent.filter(({ isHeldBack }) => isHeldBack).map(({ id }) => id);
-    const why = `${brake.reason}\nThe units of ${some(machines) || 'absent machines'} wait for them, or for musterctl brake release.`;
-    return [{ title: 'The brake has stopped failover', why, machines, since: brake.at }];
+    const why = `${brake.reason}\nThe units of ${shortList(machines) || 'absent machines'} wait for them, or for musterctl brake release.`;
+    return { title: 'The brake has stopped failover', why, machines, since: brake.at };
   },
   'records-corrupt': ({ snapshot: { corrupt } }) => {
     if (corrupt.length === 0) return [];
     const records = corrupt.length === 1 ? '1 record' : `${corrupt.length} records`;
     const problems = corrupt.map(({ key, problem }) => `${key}: ${problem}`);
-    return [{ title: `${records} in etcd cannot be read`, why: some(problems, 2) }];
+    return { title: `${records} in etcd cannot be read`, why: shortList(problems, 2) };
   },
   'compaction-refused': ({ snapshot: { leader } }) => {
     if (leader?.isCompactionRefused !== true) return [];
     const why = 'It keeps all old revisions, and grows until it is full.';
-    return [{ title: 'etcd refuses to be compacted', why, remedy: compactionRemedy }];
+    return { title: 'etcd refuses to be compacted', why, remedy: compactionRemedy };
   },
   'database-full': findFullDatabases,
   'disk-low': findLowDisks,
-  'certificate-expiring': findExpiringServerCertificates,
+  'certificate-expiring': findExpiringServerCerts,
   'backup-failing': findFailingBackups,
   'notify-failing': ({ snapshot: { notified } }) => {
     if (notified?.failure === undefined) return [];
     const remedy = 'The leader tries again. Check the receiver: musterctl notify test';
-    return [{ title: 'Notifications are not delivered', ...notified.failure, remedy }];
+    return { title: 'Notifications are not delivered', ...notified.failure, remedy };
   },
   'maintenance-waits': findStuckEtcdMaintenance,
-  'update-stopped': findStoppedUpdates,
+  'update-stopped': findHaltedOsUpdates,
   'machine-stray': findStrayMachines,
   'machine-absent': findAbsentMachines,
   'disk-unwritable': findUnwritableDisks,
@@ -111,24 +110,18 @@ const finders = {
   'proxy-problem': findProxyProblems,
   'proxy-cannot-connect': findUnreachableCopies,
   'proxy-refuses': findRefusedProxyCredentials,
-  'route-certificate-missing': findMissingRouteCertificates,
-  'route-certificate-expired': findExpiredRouteCertificates,
-  'route-certificate-expiring': findExpiringRouteCertificates,
+  'route-certificate-missing': findMissingRouteCerts,
+  'route-certificate-expired': findExpiredRouteCerts,
+  'route-certificate-expiring': findExpiringRouteCerts,
   'units-kept': findKeptUnits,
-  'unit-failed': finderForCondition('failed', ['has failed', 'have failed']),
-  'unit-refused': finderForCondition('failed', ['has failed', 'have failed'], { isRefused: true }),
-  'unit-flapping': finderForCondition('flapping', ['is flapping', 'are flapping']),
-  'unit-unhealthy': finderForCondition('unhealthy', ['is unhealthy', 'are unhealthy']),
-  'unit-restarting': finderForCondition('restarting', [
-    'waits for a restart',
-    'wait for a restart',
-  ]),
-  'unit-ended': finderForCondition('ended', ['has ended', 'have ended']),
-  'unit-unknown': finderForCondition('unknown', [
-    'has an unknown result',
-    'have an unknown result',
-  ]),
-  'unit-skipped': findCopiesSkippedAfterBeingUp,
+  'unit-failed': finderForCondition('failed'),
+  'unit-refused': finderForCondition('failed', { isRefused: true }),
+  'unit-flapping': finderForCondition('flapping'),
+  'unit-unhealthy': finderForCondition('unhealthy'),
+  'unit-restarting': finderForCondition('restarting'),
+  'unit-ended': finderForCondition('ended'),
+  'unit-unknown': finderForCondition('unknown'),
+  'unit-skipped': findNewlySkippedUnits,
   'job-failed': findFailedTimerJobs,
   'unit-pending': findUnplacedUnits,
   'credential-rolled-back': ({ snapshot: { credentials } }) =>
@@ -201,8 +194,8 @@ interface Cause extends Omit<CauseFinding, 'subject' | 'causedBy'> {
 export function causesOf(evidence: CauseEvidence): Cause[] {
   const causes: Cause[] = [];
   for (const [code, find] of Object.entries<CauseFinder>(finders)) {
-    if (isHeld(evidence.snapshot.restore) && hiddenInHold.has(code)) continue;
-    for (const { subject = '', causedBy, ...found } of find(evidence)) {
+    if (isRestorePending(evidence.snapshot.restore) && hiddenInHold.has(code)) continue;
+    for (const { subject = '', causedBy, ...found } of [find(evidence)].flat()) {
       const at = causedBy ? causes.findIndex(({ units }) => units?.includes(causedBy)) : -1;
       const first = causes[at];
       if (first === undefined) causes.push({ code, key: `${code} ${subject}`.trim(), ...found });

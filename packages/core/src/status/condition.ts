@@ -2,7 +2,7 @@ import type { Assignment } from '../model/assignment.ts';
 import type { CheckState } from '../model/check-state.ts';
 import { execFailedExitStatus } from '../model/exit-status.ts';
 import type { UnitState } from '../model/unit-state.ts';
-import { activityOf, isActive } from './activity.ts';
+import { processActivityOf, isActive } from './activity.ts';
 import type { SystemdState } from './activity.ts';
 
 /**
@@ -65,8 +65,8 @@ export function conditionOf(
   desiredState: Assignment['desiredState'] | null,
   facts?: Ending,
 ): Condition {
-  const activity = activityOf(state);
-  if (activity === 'failed' || refusalOf(state) !== null) return 'failed';
+  const activity = processActivityOf(state);
+  if (activity === 'failed' || unitRefusalReason(state) !== null) return 'failed';
   if (state.flapping != null) return 'flapping';
   switch (activity) {
     case 'running':
@@ -103,26 +103,26 @@ export function isServing(
 }
 
 /** Whether an active copy fails its health check, after passing it earlier in the same run. */
-export function hasLapsed(state: UnitState | null): boolean {
+export function hasBecomeUnhealthy(state: UnitState | null): boolean {
   return isActive(state) && state?.check?.status === 'failing' && state.check.hasPassed;
 }
 
 /** Whether this condition counts as a failure, which needs an operator's attention. */
-export function isWrong(condition: Condition): boolean {
+export function isFailureCondition(condition: Condition): boolean {
   return outcomes[condition] === 'failed';
 }
 
 /** Returns why muster or systemd refuses the unit on this machine, or null if neither does. */
-export function refusalOf({ problem, loadState }: ReportedUnitState): string | null {
+export function unitRefusalReason({ problem, loadState }: ReportedUnitState): string | null {
   if (problem !== null) return problem;
   const isBad = loadState === 'error' || loadState === 'bad-setting' || loadState === 'masked';
   return isBad ? `systemd says of its file: ${loadState}` : null;
 }
 
 /** The outcome of changing a copy. `open` means that it is still in progress. */
-export type Outcome = 'done' | 'open' | 'failed';
+export type ChangeOutcome = 'done' | 'open' | 'failed';
 
-const outcomes: Readonly<Record<Condition, Outcome>> = {
+const outcomes: Readonly<Record<Condition, ChangeOutcome>> = {
   failed: 'failed',
   flapping: 'failed',
   unhealthy: 'failed',
@@ -145,19 +145,16 @@ export function outcomeOf(
   state: ReportedUnitState,
   { desiredState, wasUp }: Pick<Assignment, 'desiredState' | 'wasUp'>,
   facts?: Ending,
-): Outcome {
+): ChangeOutcome {
   if (desiredState === 'loaded') {
     // A timer or socket may run a loaded unit, but those runs do not affect the outcome.
-    if (refusalOf(state) !== null) return 'failed';
-    return activityOf(state) === 'stopping' ? 'open' : 'done';
+    if (unitRefusalReason(state) !== null) return 'failed';
+    return processActivityOf(state) === 'stopping' ? 'open' : 'done';
   }
   const { check } = state;
   const checkCounts = check != null && check.isAdvisory !== true && check.isOutdated !== true;
-  const condition = conditionOf(
-    checkCounts ? state : { ...state, check: null },
-    desiredState,
-    facts,
-  );
+  const judged = checkCounts ? state : { ...state, check: null };
+  const condition = conditionOf(judged, desiredState, facts);
   if (condition === 'up' && check?.isOutdated === true) return 'open';
   // Otherwise a wrong `Condition…=` line would take down one instance after the other.
   return condition === 'skipped' && wasUp === true ? 'failed' : outcomes[condition];

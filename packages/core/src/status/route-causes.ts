@@ -1,5 +1,5 @@
 import { groupBy } from '../runtime/group-by.ts';
-import { some } from '../text/first-few.ts';
+import { shortList } from '../text/first-few.ts';
 import type { CertificateStatus } from './certificate-status.ts';
 import { isRecent } from './finding.ts';
 import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
@@ -23,14 +23,12 @@ const maxNotes = 5;
 export const findMissingProxy: CauseFinder = (evidence) => {
   const { routes, proxies, proxyUnit, note } = statusOf(evidence);
   if (routes.length === 0 || hasProxy(evidence) || isProxyNew(evidence, startingMs)) return [];
-  return [
-    {
-      title: `No proxy serves ${some([...new Set(routes.map(({ host }) => host))])}`,
-      why: note ?? linesOf(proxies.flatMap(({ notes }) => notes)),
-      ...(note === null && { remedy: `See how it is: musterctl status ${proxyUnit}` }),
-      machines: proxies.map(({ machine }) => machine),
-    },
-  ];
+  return {
+    title: `No proxy serves ${shortList([...new Set(routes.map(({ host }) => host))])}`,
+    why: note ?? linesOf(proxies.flatMap(({ notes }) => notes)),
+    ...(note === null && { remedy: `See how it is: musterctl status ${proxyUnit}` }),
+    machines: proxies.map(({ machine }) => machine),
+  };
 };
 
 export const findProxiesWithoutMusterd: CauseFinder = (evidence) =>
@@ -87,7 +85,7 @@ export const findRefusedProxyCredentials: CauseFinder = (evidence) => {
 };
 
 /** Finds hosts without a certificate. If there is no proxy, only that is reported. */
-export const findMissingRouteCertificates: CauseFinder = (evidence) => {
+export const findMissingRouteCerts: CauseFinder = (evidence) => {
   if (!hasProxy(evidence)) return [];
   const { units } = evidence.snapshot;
   const isNew = ({ copies }: RouteStatus): boolean =>
@@ -99,29 +97,27 @@ export const findMissingRouteCertificates: CauseFinder = (evidence) => {
   return certificatesThatAre('missing', overdue, 'There is no certificate for');
 };
 
-export const findExpiredRouteCertificates: CauseFinder = (evidence) =>
+export const findExpiredRouteCerts: CauseFinder = (evidence) =>
   certificatesThatAre('expired', statusOf(evidence).routes, 'The certificate has expired for');
 
-export const findExpiringRouteCertificates: CauseFinder = (evidence) =>
+export const findExpiringRouteCerts: CauseFinder = (evidence) =>
   certificatesThatAre('expiring', statusOf(evidence).routes, 'The certificate expires soon for');
 
 function certificatesThatAre(
   state: CertificateStatus['state'],
   routes: readonly RouteStatus[],
   title: string,
-): CauseFinding[] {
+): CauseFinding | [] {
   const byHost = new Map<string, CertificateStatus>();
   for (const { host, certificate } of routes)
     if (certificate?.state === state) byHost.set(host, certificate);
   if (byHost.size === 0) return [];
   const certificates = [...byHost.values()];
-  return [
-    {
-      title: `${title} ${some([...byHost.keys()])}`,
-      why: linesOf(certificates.flatMap(({ note }) => note ?? [])),
-      remedy: linesOf([...new Set(certificates.map(remedyFor))]),
-    },
-  ];
+  return {
+    title: `${title} ${shortList([...byHost.keys()])}`,
+    why: linesOf(certificates.flatMap(({ note }) => note ?? [])),
+    remedy: linesOf([...new Set(certificates.map(remedyFor))]),
+  };
 }
 
 function remedyFor({ source, credential, order }: CertificateStatus): string {

@@ -71,7 +71,7 @@ export function templateOf(name: string): string | null {
 }
 
 /** Returns the template of an instance, or else the unit's own name. */
-export function groupNameOf(unit: string): string {
+export function templateOrName(unit: string): string {
   return templateOf(unit) ?? unit;
 }
 
@@ -96,6 +96,12 @@ export function expandSpecifiers(value: string, name: string): string {
     '%%': '%',
   };
   return value.replace(/%[nNpi%]/g, (specifier) => replacements[specifier] ?? specifier);
+}
+
+/** Returns the section of a unit type's own options, like `Timer`, or null if it has none. */
+export function sectionOfType(type: string): string | null {
+  const hasSection = /^(?:automount|mount|path|service|slice|socket|swap|timer)$/.test(type);
+  return hasSection ? type.charAt(0).toUpperCase() + type.slice(1) : null;
 }
 
 export function isUnitType(type: string): type is UnitType {

@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Machine } from '../model/machine.ts';
 import type { RebootTask } from '../model/maintenance.ts';
-import { defaultUpdateGroup, updateGroupKey } from '../model/update.ts';
+import { defaultUpdateGroup, updateGroupMetadataKey } from '../model/update.ts';
 
 type Records = Pick<ClusterSnapshot, 'settings' | 'updateGroups'>;
 
@@ -19,7 +19,7 @@ type RebootFacts = Pick<
   | 'nextVersion'
 >;
 
-export function rebootFacts(records: Records, machine: Machine): RebootFacts {
+export function rebootFactsOf(records: Records, machine: Machine): RebootFacts {
   const { etcdMembers, version, kernel, rebootNeed, nextVersion } = machine.system ?? {};
   const group = updateGroupOf(records, machine);
   const key = records.updateGroups.get(group)?.zone;
@@ -38,14 +38,10 @@ export function rebootFacts(records: Records, machine: Machine): RebootFacts {
 }
 
 export function updateGroupOf(records: Records, machine: Machine): string {
-  return valueOf(records, machine, updateGroupKey) ?? defaultUpdateGroup;
+  return valueOf(records, machine, updateGroupMetadataKey) ?? defaultUpdateGroup;
 }
 
-function valueOf(
-  { settings }: Records,
-  { id, metadata }: Machine,
-  key: string,
-): string | undefined {
-  const sources = [settings.get(id)?.metadata ?? {}, metadata];
+function valueOf({ settings }: Records, machine: Machine, key: string): string | undefined {
+  const sources = [settings.get(machine.id)?.metadata ?? {}, machine.metadata];
   return sources.find((each) => Object.hasOwn(each, key))?.[key] ?? undefined;
 }

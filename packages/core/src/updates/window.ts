@@ -1,4 +1,4 @@
-import type { Period, UpdateGroup } from '../model/update.ts';
+import type { TimeInterval, UpdateGroup } from '../model/update.ts';
 import { parseTimeSpan } from '../text/time-span.ts';
 
 /** A time of the week or of the day in which updates may reboot machines. */
@@ -22,7 +22,7 @@ const dayMs = 86_400_000;
  * Parses `[DAYS] HH:MM/LENGTH [TIME-ZONE]`. Without days it is daily, and without a zone in UTC.
  * @returns the problem, as a phrase, if the text is no window
  */
-export function parseWindow(text: string): UpdateWindow | string {
+export function parseUpdateWindow(text: string): UpdateWindow | string {
   const [, dayList, hour, minute, length = '', timeZone = 'UTC'] =
     /^(?:([a-z,.-]+) +)?([01]?\d|2[0-3]):([0-5]\d)\/(\S+)(?: +(\S+))?$/i.exec(text.trim()) ?? [];
   if (hour === undefined) return 'it has to look like "Sat 02:00/4h Europe/Berlin"';
@@ -34,17 +34,12 @@ export function parseWindow(text: string): UpdateWindow | string {
   const offsetAt = offsetsOf(timeZone);
   if (offsetAt === null)
     return 'its time zone is not known; `timedatectl list-timezones` has the names';
-  return {
-    days,
-    opensMs: (Number(hour) * 60 + Number(minute)) * minuteMs,
-    lengthMs,
-    timeZone,
-    offsetAt,
-  };
+  const opensMs = (Number(hour) * 60 + Number(minute)) * minuteMs;
+  return { days, opensMs, lengthMs, timeZone, offsetAt };
 }
 
 /** Returns the period that is open at this time, or else the next one. */
-export function windowPeriodAt(window: UpdateWindow, at: number): Period {
+export function currentOrNextWindow(window: UpdateWindow, at: number): TimeInterval {
   const { days, opensMs, lengthMs, offsetAt } = window;
   const today = Math.floor((at + offsetAt(at)) / dayMs) * dayMs;
   for (let day = today - 8 * dayMs; ; day += dayMs) {
@@ -101,29 +96,26 @@ function offsetsOf(timeZone: string): UpdateWindow['offsetAt'] | null {
 interface WindowState {
   readonly isOpen: boolean;
   /** The current period, or else the next one. Null if the group has no valid window. */
-  readonly period: Period | null;
+  readonly period: TimeInterval | null;
   /** A description such as `open until Sat 06:00 (Europe/Berlin)`. */
   readonly text: string;
 }
 
 /** A cache, because time zones are slow to compute and the leader asks in each pass. */
-const known = new WeakMap<UpdateGroup, Period & { readonly state: WindowState }>();
+const known = new WeakMap<UpdateGroup, TimeInterval & { readonly state: WindowState }>();
 
 /** Evaluates a group's reboot window. One that cannot be parsed, as with old tzdata, is closed. */
 export function windowState(group: UpdateGroup, at: number): WindowState {
   if (group.window === undefined) return { isOpen: true, period: null, text: 'always open' };
   const last = known.get(group);
   if (last !== undefined && last.start <= at && at < last.end) return last.state;
-  const window = parseWindow(group.window);
+  const window = parseUpdateWindow(group.window);
   if (typeof window === 'string') return { isOpen: false, period: null, text: `closed: ${window}` };
-  const period = windowPeriodAt(window, at);
+  const period = currentOrNextWindow(window, at);
   const isOpen = period.start <= at;
   const end = isOpen ? period.end : period.start;
-  const state = {
-    isOpen,
-    period,
-    text: `${isOpen ? 'open' : 'closed'} until ${localTime(window, end)}`,
-  };
+  const text = `${isOpen ? 'open' : 'closed'} until ${localTime(window, end)}`;
+  const state = { isOpen, period, text };
   known.set(group, { start: at, end, state });
   return state;
 }

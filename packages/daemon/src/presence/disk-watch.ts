@@ -30,12 +30,8 @@ export async function watchDisks(options: DiskWatchOptions, signal: AbortSignal)
   let reported = '';
   while (!signal.aborted) {
     await catchUp().catch((err: unknown) => log.debug({ err }, 'a write has failed again'));
-    const before = found;
-    found = await Promise.all(
-      directories.map((path, i) =>
-        writeProblem(path, probeBytes[before[i] ? 'afterProblem' : 'usual']),
-      ),
-    );
+    const bytes = (i: number): number => probeBytes[found[i] ? 'afterProblem' : 'usual'];
+    found = await Promise.all(directories.map((path, i) => writeProblem(path, bytes(i))));
     const problem = found.filter((each) => each !== null).join('; ');
     if (problem !== reported) {
       if (problem === '') log.info({}, 'musterd can write to its directories again');

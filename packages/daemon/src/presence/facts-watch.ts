@@ -1,21 +1,21 @@
 import { hostname, networkInterfaces } from 'node:os';
 import type { Clock, Log } from '@muster/core';
 import type { Config } from '@muster/host';
-import { readAddress } from '@muster/host';
-import type { MachineFacts } from '@muster/registry';
+import { readMachineAddress } from '@muster/host';
+import type { MachineSelfReport } from '@muster/registry';
 
 interface FactsWatchOptions {
   /** The current configuration and machine record. `watchFacts` replaces `machine`. */
   readonly running: {
     readonly config: { readonly machine: Pick<Config['machine'], 'address'> };
-    machine: MachineFacts;
+    machine: MachineSelfReport;
   };
   readonly clock: Clock;
   readonly log: Log;
   /** Returns the URL at which other machines would reach the API at `address`, or null if none. */
   readonly urlAt: (address: string | null) => string | null;
   /** Publishes the machine's record to the cluster and to its units. Never rejects. */
-  readonly publish: (machine: MachineFacts) => Promise<void>;
+  readonly publish: (machine: MachineSelfReport) => Promise<void>;
   /** Returns the installed version of podman, if any. */
   readonly podman?: () => Promise<string | undefined>;
   /** Returns the installed version of HAProxy, if any. */
@@ -34,7 +34,7 @@ interface FactsSources {
 
 const system: FactsSources = {
   hostname,
-  address: readAddress,
+  address: readMachineAddress,
   hasAddress: (address) =>
     Object.values(networkInterfaces()).some((each) => each?.some((at) => at.address === address)),
 };
@@ -54,36 +54,26 @@ export async function watchFacts(options: FactsWatchOptions, signal: AbortSignal
   while (!signal.aborted) {
     await clock.sleep(running.machine.address === null ? searchEveryMs : checkEveryMs, signal);
     if (signal.aborted) return;
-    try {
-      await publishChanges(options);
-    } catch (err) {
-      log.debug({ err }, 'cannot read the address of this machine now');
-    }
+    await publishChanges(options).catch((err: unknown) =>
+      log.debug({ err }, 'cannot read the address of this machine now'),
+    );
   }
 }
 
 /** Returns the configured address, unless the machine has lost it. */
 export function addressUnlessLost(
   configured: string | null,
-  { lostAddress }: Pick<MachineFacts, 'lostAddress'>,
+  { lostAddress }: Pick<MachineSelfReport, 'lostAddress'>,
 ): string | null {
   return configured === lostAddress ? null : configured;
 }
 
-async function publishChanges({
-  running,
-  log,
-  urlAt,
-  publish,
-  podman: readPodman,
-  haproxy: readHaproxy,
-  sources = system,
-}: FactsWatchOptions): Promise<void> {
-  const podman = await readPodman?.();
-  const haproxy = await readHaproxy?.();
-  const found = await sources.address(
-    addressUnlessLost(running.config.machine.address, running.machine),
-  );
+async function publishChanges(options: FactsWatchOptions): Promise<void> {
+  const { running, log, urlAt, publish, sources = system } = options;
+  const podman = await options.podman?.();
+  const haproxy = await options.haproxy?.();
+  const configured = addressUnlessLost(running.config.machine.address, running.machine);
+  const found = await sources.address(configured);
   // There must be no `await` between here and the assignment below, because a reload may replace
   // `machine`.
   const { machine } = running;
@@ -91,14 +81,10 @@ async function publishChanges({
   // A machine without a default route can still be reached in its own network.
   const isKept = found === null && before !== null && sources.hasAddress(before);
   const address = isKept ? before : found;
-  const name = sources.hostname();
+  const facts = { address, hostname: sources.hostname(), podman, haproxy };
   const hasSamePrograms = podman === machine.podman && haproxy === machine.haproxy;
-  if (address === before && name === machine.hostname && hasSamePrograms) return;
-  const changed = { ...machine, address, hostname: name, podman, haproxy, apiUrl: urlAt(address) };
-  running.machine = changed;
-  log.info(
-    { address, hostname: name, podman, haproxy },
-    'this machine has another address, name, podman or HAProxy',
-  );
-  await publish(changed);
+  if (address === before && facts.hostname === machine.hostname && hasSamePrograms) return;
+  running.machine = { ...machine, ...facts, apiUrl: urlAt(address) };
+  log.info(facts, 'this machine has another address, name, podman or HAProxy');
+  await publish(running.machine);
 }

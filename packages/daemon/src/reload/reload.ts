@@ -1,7 +1,7 @@
 import type { Capacity, Log } from '@muster/core';
 import { ConfigError } from '@muster/host';
 import type { Config, RunningConfig } from '@muster/host';
-import type { MachineFacts } from '@muster/registry';
+import type { MachineSelfReport } from '@muster/registry';
 import { addressUnlessLost } from '../presence/facts-watch.ts';
 import { planReload } from './reload-plan.ts';
 
@@ -26,7 +26,7 @@ export interface ReloadTargets {
   /** Applies all other values. It must not fail, and must ignore unchanged values. */
   readonly apply: (config: Config) => void;
   /** Publishes the machine's record to the cluster and to its units. Never rejects. */
-  readonly publish: (machine: MachineFacts) => Promise<void>;
+  readonly publish: (machine: MachineSelfReport) => Promise<void>;
 }
 
 export interface ReloadOptions {
@@ -52,19 +52,13 @@ export async function reloadConfig(options: ReloadOptions): Promise<void> {
       throw new ConfigError(['this machine has joined or left a cluster; restart musterd']);
     }
     const { config, changed, waiting } = planReload(running.config, next);
-    const address = await sources.address(
-      addressUnlessLost(config.machine.address, running.machine),
-    );
+    const configured = addressUnlessLost(config.machine.address, running.machine);
+    const address = await sources.address(configured);
     const capacity = await sources.capacity(config);
     const apiUrl = await targets.listen(config, address);
     running.config = config;
-    running.machine = {
-      ...running.machine,
-      address,
-      apiUrl,
-      metadata: config.machine.metadata,
-      capacity,
-    };
+    const { metadata } = config.machine;
+    running.machine = { ...running.machine, address, apiUrl, metadata, capacity };
     targets.apply(config);
     await targets.publish(running.machine);
     for (const key of waiting) {

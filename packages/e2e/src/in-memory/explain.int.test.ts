@@ -2,14 +2,14 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { createApiServer, createForwarder } from '@muster/api';
+import { createApiServer } from '@muster/api';
 import type { ApiServer } from '@muster/api';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { Metadata } from '@muster/core';
 import { waitFor } from '@muster/lab/lab';
 import type { ExplanationBody } from '@muster/protocol';
-import { MemoryKnownStore, MemoryLeaseStore, openRegistry } from '@muster/registry';
+import { MemoryIdentityStore, MemoryLeaseStore, openRegistry } from '@muster/registry';
 import type { Registry } from '@muster/registry';
 import { createExplainer, Scheduler } from '@muster/scheduler';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
@@ -43,7 +43,7 @@ function open(machineId: string): Registry {
     machineId,
     clock,
     log: silent,
-    knownStore: new MemoryKnownStore(),
+    knownStore: new MemoryIdentityStore(),
   });
   registries.push(registry);
   return registry;
@@ -101,7 +101,6 @@ beforeAll(async () => {
     self: { machineId: ids[2] ?? '', hostname: 'last', version: 'test' },
     clock,
     log: silent,
-    forward: createForwarder(null),
   });
   const [endpoint = ''] = await server.listen([`unix:${dir}/api.sock`]);
   client = createApiClient({ endpoint });

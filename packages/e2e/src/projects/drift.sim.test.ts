@@ -1,5 +1,5 @@
-import type { ProjectRequest } from '@muster/protocol';
-import { driftOf } from '../../../cli/src/sync/drift.ts';
+import type { ProjectApplyRequest } from '@muster/protocol';
+import { detectDrift } from '../../../cli/src/sync/drift.ts';
 import type { Drift } from '../../../cli/src/sync/drift.ts';
 import { ProjectCluster, service, template } from './project-cluster.ts';
 
@@ -10,8 +10,8 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.stop());
 
-const drift = async (request: ProjectRequest): Promise<Drift | null> =>
-  driftOf(await cluster.plan(request), false);
+const drift = async (request: ProjectApplyRequest): Promise<Drift | null> =>
+  detectDrift(await cluster.plan(request), false);
 
 test('units that were stopped or added by hand are a drift, which a reset ends', async () => {
   const units = template('web', 2);

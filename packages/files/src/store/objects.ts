@@ -1,14 +1,14 @@
 import { rm } from 'node:fs/promises';
 import type { FileEntry } from '@muster/core/files';
 import { batchesOf, diskBatchLimits } from '../disk/disk.ts';
-import type { DiskWorker } from '../disk/disk.ts';
+import type { DiskIoThread } from '../disk/disk.ts';
 import type { FileSliceWrite, MtimeUpdate } from '../disk/operations.ts';
 import { FileHasher } from '../stream/file-hasher.ts';
-import { brokenStreamError, streamTooLongError } from '../stream/inflate.ts';
+import { corruptStreamError, streamTooLongError } from '../stream/inflate.ts';
 import { fileMismatchError } from '../stream/pack.ts';
 import { MtimeAllocator } from './mtime-allocator.ts';
-import { fileContentKey, objectName, withExecBitFlipped } from './layout.ts';
-import type { StoreLayout } from './layout.ts';
+import { fileContentKey, contentFileName, withExecBitFlipped } from './layout.ts';
+import type { TreeStorePaths } from './layout.ts';
 import { readVerifiedFiles } from './read-files.ts';
 import type { CorruptFile } from './read-files.ts';
 import type { SpaceNeeded } from './disk-space-guard.ts';
@@ -23,19 +23,19 @@ export interface MissingObjects {
 }
 
 /** The folder `objects`, which stores files by content. They enter it only verified and synced. */
-export class ObjectStore {
-  readonly #disk: DiskWorker;
-  readonly #layout: StoreLayout;
+export class ContentAddressedStore {
+  readonly #disk: DiskIoThread;
+  readonly #layout: TreeStorePaths;
   readonly #times = new MtimeAllocator();
 
-  constructor(disk: DiskWorker, layout: StoreLayout) {
+  constructor(disk: DiskIoThread, layout: TreeStorePaths) {
     this.#disk = disk;
     this.#layout = layout;
   }
 
   async findMissing(files: readonly FileEntry[]): Promise<MissingObjects> {
     const corruptFiles: CorruptFile[] = [];
-    const absent = firstOfEach(await this.#absent(files, corruptFiles), objectName);
+    const absent = withoutDuplicates(await this.#absent(files, corruptFiles));
     const absentTwins = await this.#absent(absent.map(withExecBitFlipped), corruptFiles);
     const nowhere = new Set(absentTwins.map(fileContentKey));
     const toFetch = absent.filter((file) => nowhere.delete(fileContentKey(file)));
@@ -64,11 +64,8 @@ export class ObjectStore {
       await this.#disk.withBuffer(async (buffer) => {
         try {
           for (let file = files[index]; file !== undefined; file = files[index]) {
-            const length = Math.min(
-              file.size - offset,
-              bytes.length - taken,
-              buffer.length - taken,
-            );
+            const available = Math.min(bytes.length, buffer.length) - taken;
+            const length = Math.min(file.size - offset, available);
             const isLast = offset + length === file.size;
             if ((length === 0 && !isLast) || parts.length === diskBatchLimits.files) break;
             const piece = bytes.subarray(taken, (taken += length));
@@ -99,7 +96,7 @@ export class ObjectStore {
         }
       }
       while (files[index]?.size === 0) await store(new Uint8Array());
-      if (index < files.length) throw brokenStreamError('it ends before its last file');
+      if (index < files.length) throw corruptStreamError('it ends before its last file');
     } finally {
       this.#times.forgetBefore(Date.now() / 1_000);
       await rm(`${spare}.${index}`, { force: true });
@@ -115,12 +112,8 @@ export class ObjectStore {
   ): Promise<void> {
     if (files.length === 0) return;
     const pathOf = (file: FileEntry): string => this.#layout.object(sourceOf(file));
-    await this.write(
-      files,
-      readVerifiedFiles(this.#disk, files, pathOf, onCorrupt),
-      () => true,
-      onWritten,
-    );
+    const content = readVerifiedFiles(this.#disk, files, pathOf, onCorrupt);
+    await this.write(files, content, () => true, onWritten);
   }
 
   /** Sets the mtime of files as if they arrived now. This affects all trees that share them. */
@@ -142,7 +135,7 @@ export class ObjectStore {
   /** Removes the objects that no tree has used for `unusedMs`, except for those of `kept`. */
   prune(unusedMs: number, kept: readonly FileEntry[]): Promise<void> {
     const names = new Set(
-      kept.flatMap((file) => [objectName(file), objectName(withExecBitFlipped(file))]),
+      kept.flatMap((file) => [contentFileName(file), contentFileName(withExecBitFlipped(file))]),
     );
     return this.#disk.run('prune', this.#layout.objects, unusedMs, names);
   }
@@ -170,7 +163,7 @@ export class ObjectStore {
   }
 }
 
-function firstOfEach(files: readonly FileEntry[], keyOf: (file: FileEntry) => string): FileEntry[] {
+function withoutDuplicates(files: readonly FileEntry[]): FileEntry[] {
   const seen = new Set<string>();
-  return files.filter((file) => seen.size < seen.add(keyOf(file)).size);
+  return files.filter((file) => seen.size < seen.add(contentFileName(file)).size);
 }

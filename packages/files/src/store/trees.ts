@@ -4,10 +4,10 @@ import { InvalidInputError } from '@muster/core';
 import { isDigest, parseManifest } from '@muster/core/files';
 import type { Digest, FileEntry, Manifest, ManifestEntry } from '@muster/core/files';
 import { batchesOf, diskBatchLimits, hasErrorCode } from '../disk/disk.ts';
-import type { DiskWorker } from '../disk/disk.ts';
-import type { EntryPlacement } from '../disk/operations.ts';
+import type { DiskIoThread } from '../disk/disk.ts';
+import type { FsEntryToCreate } from '../disk/operations.ts';
 import { pathInTree, withExecBitFlipped } from './layout.ts';
-import type { StoreLayout } from './layout.ts';
+import type { TreeStorePaths } from './layout.ts';
 import { readVerifiedFiles } from './read-files.ts';
 import type { CorruptFile } from './read-files.ts';
 
@@ -26,11 +26,11 @@ export interface TreeDamage {
  * The folder `trees`. A tree is marked as damaged by renaming its manifest, or on a full disk by
  * removing it. Nothing is kept in memory that could be wrong after somebody has removed the folder.
  */
-export class TreeFolder {
-  readonly #disk: DiskWorker;
-  readonly #layout: StoreLayout;
+export class TreesDirectoryStore {
+  readonly #disk: DiskIoThread;
+  readonly #layout: TreeStorePaths;
 
-  constructor(disk: DiskWorker, layout: StoreLayout) {
+  constructor(disk: DiskIoThread, layout: TreeStorePaths) {
     this.#disk = disk;
     this.#layout = layout;
   }
@@ -51,21 +51,9 @@ export class TreeFolder {
    * Reads a tree's manifest. Returns null if it is missing or corrupt.
    * @param isOfInterest - can return false to skip the parsing; the result is then null too
    */
-  readManifest(
+  async readManifest(
     digest: Digest,
-    isOfInterest?: (encoded: Buffer) => boolean,
-  ): Promise<Manifest | null> {
-    return this.#read(digest, 'manifest', isOfInterest);
-  }
-
-  /** Returns the manifest that a damaged tree had, or null if it is missing or corrupt. */
-  readSuspect(digest: Digest): Promise<Manifest | null> {
-    return this.#read(digest, suspect);
-  }
-
-  async #read(
-    digest: Digest,
-    name: string,
+    name = 'manifest',
     isOfInterest: (encoded: Buffer) => boolean = () => true,
   ): Promise<Manifest | null> {
     const flag = constants.O_RDONLY | constants.O_NOFOLLOW;
@@ -78,6 +66,11 @@ export class TreeFolder {
       if (isCorrupt || hasErrorCode(error, 'ENOENT')) return null;
       throw error;
     }
+  }
+
+  /** Returns the manifest that a damaged tree had, or null if it is missing or corrupt. */
+  readSuspect(digest: Digest): Promise<Manifest | null> {
+    return this.readManifest(digest, suspect);
   }
 
   /** Returns the paths that are missing or have the wrong type, and all paths below them. */
@@ -104,12 +97,8 @@ export class TreeFolder {
       corruptFiles.push(corrupt);
       wrong.add(corrupt.file.path);
     };
-    const reading = readVerifiedFiles(
-      this.#disk,
-      files,
-      (file) => pathInTree(home, file),
-      onCorrupt,
-    );
+    const pathOf = (file: FileEntry): string => pathInTree(home, file);
+    const reading = readVerifiedFiles(this.#disk, files, pathOf, onCorrupt);
     while ((await reading.next()).done !== true) signal.throwIfAborted();
     return { wrong: manifest.entries.filter(({ path }) => wrong.has(path)), corruptFiles };
   }
@@ -132,7 +121,7 @@ export class TreeFolder {
       hashes.size > 100 || [...hashes].some((hash) => encoded.includes(hash));
     const sharers: Digest[] = [];
     for (const digest of await this.inState('whole')) {
-      const manifest = await this.readManifest(digest, mayShare);
+      const manifest = await this.readManifest(digest, 'manifest', mayShare);
       const files = fileEntriesOf(manifest?.entries ?? []).filter(({ sha256 }) =>
         hashes.has(sha256),
       );
@@ -233,7 +222,7 @@ export class TreeFolder {
     }
   }
 
-  #placements(home: string, entries: readonly ManifestEntry[]): EntryPlacement[] {
+  #placements(home: string, entries: readonly ManifestEntry[]): FsEntryToCreate[] {
     return entries.map((entry) => {
       const { type } = entry;
       const path = pathInTree(home, entry);

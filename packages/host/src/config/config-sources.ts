@@ -1,4 +1,4 @@
-import { aliasTargets, yamlExcess } from '@muster/core';
+import { yamlAliasTargets, yamlLimitProblem } from '@muster/core';
 import * as yaml from 'yaml';
 import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, visit } from 'yaml';
 import type { Document, Node } from 'yaml';
@@ -69,23 +69,21 @@ export function readEnvironmentSettings(env: Environment): RawSettings {
  * @param path - the file's name in messages
  */
 export function readYamlSettings(path: string, text: string): RawSettings {
-  const excess = yamlExcess(yaml, text, maxWords);
-  if (excess !== null) return { settings: new Map(), problems: [`${path}: ${excess}`] };
+  const failure = (...problems: string[]): RawSettings => ({ settings: new Map(), problems });
+  const excess = yamlLimitProblem(yaml, text, maxWords);
+  if (excess !== null) return failure(`${path}: ${excess}`);
   const lines = new LineCounter();
   const document = parseDocument(text, { schema: 'failsafe', lineCounter: lines });
   const lineAt = (offset: number): string => `${path}:${lines.linePos(offset).line}`;
   if (document.errors.length > 0) {
     const blank = findWrongBlank(text);
-    if (blank !== null) {
-      const problem = `${path}:${blank.line}: not valid YAML: ${blank.reason}`;
-      return { settings: new Map(), problems: [problem] };
-    }
+    if (blank !== null) return failure(`${path}:${blank.line}: not valid YAML: ${blank.reason}`);
     const problems = document.errors.map((error) => {
       const [reason = ''] = error.message.split('\n');
       const what = reason.replace(/ at line \d+, column \d+:?$/, '');
       return `${lineAt(error.pos[0])}: not valid YAML: ${what}`;
     });
-    return { settings: new Map(), problems };
+    return failure(...problems);
   }
   const walk = new YamlWalk(document, lineAt);
   if (document.contents !== null) walk.section('', document.contents, `${path}:1`);
@@ -108,7 +106,7 @@ function findWrongBlank(text: string): { line: number; reason: string } | null {
 
 /** Whether all characters that could not be decoded are in comments. */
 export function isDamagedInCommentsOnly(text: string): boolean {
-  if (yamlExcess(yaml, text, maxWords) !== null) return false;
+  if (yamlLimitProblem(yaml, text, maxWords) !== null) return false;
   const document = parseDocument(text, { schema: 'failsafe' });
   let isWhole = document.errors.length === 0;
   visit(document, {
@@ -127,7 +125,7 @@ class YamlWalk implements RawSettings {
   readonly #lineAt: (offset: number) => string;
 
   constructor(document: Document.Parsed, lineAt: (offset: number) => string) {
-    this.#aliases = aliasTargets<Document, Node>(yaml, document);
+    this.#aliases = yamlAliasTargets<Document, Node>(yaml, document);
     this.#lineAt = lineAt;
   }
 
@@ -158,10 +156,7 @@ class YamlWalk implements RawSettings {
     const value = this.#resolve(node);
     if (isEmpty(value)) return;
     const items = this.#items(configKeys[key].kind, value);
-    if (items !== null) {
-      this.settings.set(key, { where, items });
-      return;
-    }
+    if (items !== null) return void this.settings.set(key, { where, items });
     const { kind, expected } = configKeys[key];
     const shape = { text: '', list: 'a list of ', map: 'a map of ' }[kind];
     this.problems.push(`${where}: ${key} is ${describe(value)}; expected ${shape}${expected}`);

@@ -6,8 +6,13 @@ import type { Config } from './config-model.ts';
 import { isDamagedInCommentsOnly } from './config-sources.ts';
 import type { Environment } from './config-sources.ts';
 import { applyMembership } from './member-config.ts';
-import { leavingProblem, readMembership, restoreMarkPath, restoringProblem } from './membership.ts';
-import { memberAddress } from './own-address.ts';
+import {
+  leaveInProgressMessage,
+  readMembership,
+  restoreMarkPath,
+  restoreInterruptedMessage,
+} from './membership.ts';
+import { currentListenAddress } from './own-address.ts';
 import { errorCode } from '../runtime/error-code.ts';
 import { readFileWithSizeLimit } from '../runtime/read-file.ts';
 import { resolveConfig } from './resolve-config.ts';
@@ -45,12 +50,12 @@ export async function loadConfig(input: Omit<ConfigInput, 'file'>): Promise<Load
   const membership = await readMembership(own.state);
   const all = [...problems];
   let config = own;
-  if (existsSync(restoreMarkPath(own.state))) all.push(restoringProblem);
+  if (existsSync(restoreMarkPath(own.state))) all.push(restoreInterruptedMessage);
   else if (typeof membership === 'string') all.push(membership);
-  else if (membership?.leaving !== undefined) all.push(leavingProblem);
+  else if (membership?.leaving !== undefined) all.push(leaveInProgressMessage);
   else if (membership !== null) {
     all.push(...conflicts);
-    config = applyMembership(own, membership, await memberAddress(membership));
+    config = applyMembership(own, membership, await currentListenAddress(membership));
   }
   all.push(...(await unreadableFiles(config)));
   if (all.length > 0) throw new ConfigError(misread === null ? all : [misread, ...all]);
@@ -68,7 +73,7 @@ export async function loadSystemConfig(env: Environment): Promise<Config> {
  * Reads the system's configuration without applying `membership.json`. Settings that conflict with
  * `musterctl init` or `join` are returned as problems.
  */
-export async function loadOperatorConfig(
+export async function loadConfigWithoutMembership(
   env: Environment,
 ): Promise<{ config: Config; problems: readonly string[] }> {
   const { config, problems, conflicts } = await readSources({ flags: noFlags, env, home: '/root' });
@@ -95,13 +100,11 @@ type DecodedConfig = Pick<LoadedConfig, 'misread'> & { readonly text: string };
 async function readConfigFile(path: string, required: boolean): Promise<DecodedConfig | null> {
   try {
     return decodeConfig(path, await readFileWithSizeLimit(path));
-  } catch (error) {
-    if (error instanceof ConfigError) throw error;
-    const code = errorCode(error);
+  } catch (cause) {
+    if (cause instanceof ConfigError) throw cause;
+    const code = errorCode(cause);
     if (code === 'ENOENT' && !required) return null;
-    throw new ConfigError([`cannot read the configuration file ${path} (${code})`], {
-      cause: error,
-    });
+    throw new ConfigError([`cannot read the configuration file ${path} (${code})`], { cause });
   }
 }
 
@@ -140,11 +143,8 @@ async function unreadableFiles(config: Config): Promise<readonly string[]> {
   const problems: string[] = [];
   for (const [key, path] of files) {
     if (path === undefined || path === '') continue;
-    try {
-      await readFileWithSizeLimit(path);
-    } catch (error) {
-      problems.push(`${key} names ${path}, which cannot be read (${errorCode(error)})`);
-    }
+    const code = await readFileWithSizeLimit(path).then(() => null, errorCode);
+    if (code !== null) problems.push(`${key} names ${path}, which cannot be read (${code})`);
   }
   return problems;
 }

@@ -4,19 +4,19 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type {
   Assignment,
-  AssignmentStore,
+  AssignmentDiskStore,
   CachedAssignments,
   Log,
-  StoreIdentityStore,
+  EtcdIdentityStore,
 } from '@muster/core';
 import { isDiskFullError } from './disk-full.ts';
-import { isRecord, StateFile, StateFileDamagedError } from './state-file.ts';
+import { isJsonObject, StateFile } from './state-file.ts';
 
 /**
  * The machine and cluster that the stored assignments belong to. After a move to another cluster,
  * the machine must not start the units of the old one.
  */
-export interface AssignmentOwner {
+export interface AssignmentFileOwner {
   /** The machine-id. A clone of the disk with a new id is another machine. */
   readonly machine: string;
   readonly prefix: string;
@@ -25,9 +25,9 @@ export interface AssignmentOwner {
 
 interface AssignmentFileOptions {
   readonly directory: string;
-  readonly home: AssignmentOwner;
+  readonly home: AssignmentFileOwner;
   /** The identity of the cluster to which this machine belongs. */
-  readonly knownStore: StoreIdentityStore;
+  readonly knownStore: EtcdIdentityStore;
   readonly log: Log;
 }
 
@@ -40,7 +40,7 @@ const formats = { plain: 1, withOnce: 2, withTrees: 3 };
 interface Content {
   readonly format: number;
   readonly cluster: string;
-  readonly home: AssignmentOwner;
+  readonly home: AssignmentFileOwner;
   readonly assignments: readonly Assignment[];
   readonly files: Readonly<Record<string, string>>;
   readonly acceptedAt?: number;
@@ -56,39 +56,35 @@ interface Sealed {
  * Stores the assignments of this machine in `assignments.json` in the state directory. They are
  * needed to start units after a boot without etcd.
  */
-export class AssignmentFile implements AssignmentStore {
+export class AssignmentFile implements AssignmentDiskStore {
   readonly #options: AssignmentFileOptions;
-  readonly #home: AssignmentOwner;
+  readonly #home: AssignmentFileOwner;
   readonly #file: StateFile<Sealed>;
 
   constructor(options: AssignmentFileOptions) {
     const { directory, home } = options;
     this.#options = options;
     this.#home = { ...home, endpoints: home.endpoints.toSorted() };
-    this.#file = new StateFile(join(directory, 'assignments.json'), (value) =>
-      isSealed(value) ? value : null,
-    );
+    const path = join(directory, 'assignments.json');
+    this.#file = new StateFile(path, (value) => (isSealed(value) ? value : null));
   }
 
   async load(): Promise<CachedAssignments | null> {
     const { knownStore, log } = this.#options;
-    const content = await this.#read();
-    if (content === null) return null;
+    const sealed = await this.#file.loadOr((err) => {
+      log.warn({ err }, 'the stored assignments are ignored');
+      return null;
+    });
+    if (sealed === null) return null;
     const known = await knownStore.load();
-    const { cluster, home, assignments, files, acceptedAt } = content;
+    const { cluster, home, assignments, files, acceptedAt } = sealed.content;
     if (cluster !== known?.clusterId || !isDeepStrictEqual(home, this.#home)) {
-      const path = this.#file.path;
-      log.info(
-        { path, cluster, home },
-        'the stored assignments belong to another cluster and are ignored',
-      );
+      const fields = { path: this.#file.path, cluster, home };
+      log.info(fields, 'the stored assignments belong to another cluster and are ignored');
       return null;
     }
-    return {
-      assignments,
-      files: new Map(Object.entries(files)),
-      ...(acceptedAt === undefined ? {} : { acceptedAt }),
-    };
+    const accepted = acceptedAt === undefined ? {} : { acceptedAt };
+    return { assignments, files: new Map(Object.entries(files)), ...accepted };
   }
 
   async save({ assignments, files, acceptedAt }: CachedAssignments): Promise<void> {
@@ -111,16 +107,6 @@ export class AssignmentFile implements AssignmentStore {
       throw error;
     }
   }
-
-  async #read(): Promise<Content | null> {
-    try {
-      return (await this.#file.load())?.content ?? null;
-    } catch (err) {
-      if (!(err instanceof StateFileDamagedError)) throw err;
-      this.#options.log.warn({ err }, 'the stored assignments are ignored');
-      return null;
-    }
-  }
 }
 
 function formatFor(assignments: readonly Assignment[]): number {
@@ -134,7 +120,7 @@ function digest(content: unknown): string {
 
 /** A correct digest proves that musterd wrote the content, so the fields are not checked again. */
 function isSealed(value: unknown): value is Sealed {
-  if (!isRecord(value) || !isRecord(value['content'])) return false;
+  if (!isJsonObject(value) || !isJsonObject(value['content'])) return false;
   const { format } = value['content'];
   return (
     Object.values(formats).some((known) => known === format) &&

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { KeptFile, KeptFileStore } from '@muster/core/recovery';
-import { isRecord, StateFile } from './state-file.ts';
+import { isJsonObject, StateFile } from './state-file.ts';
 
 type Content = Readonly<Record<string, KeptFile>>;
 
@@ -11,9 +11,8 @@ export class KeptUnitsFile implements KeptFileStore {
   readonly #file: StateFile<Content>;
 
   constructor(stateDirectory: string) {
-    this.#file = new StateFile(join(stateDirectory, 'kept.json'), (value) =>
-      isContent(value) ? value : null,
-    );
+    const path = join(stateDirectory, 'kept.json');
+    this.#file = new StateFile(path, (value) => (isContent(value) ? value : null));
   }
 
   /** @throws {StateFileDamagedError} */
@@ -28,6 +27,6 @@ export class KeptUnitsFile implements KeptFileStore {
 
 function isContent(value: unknown): value is Content {
   const isFile = (file: unknown): boolean =>
-    isRecord(file) && typeof file['hash'] === 'string' && typeof file['text'] === 'string';
-  return isRecord(value) && Object.values(value).every(isFile);
+    isJsonObject(file) && typeof file['hash'] === 'string' && typeof file['text'] === 'string';
+  return isJsonObject(value) && Object.values(value).every(isFile);
 }

@@ -1,15 +1,15 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseRecord } from '@muster/core';
-import type { StoreIdentityRecord, StoreIdentityStore, StoreLogRecord } from '@muster/core';
-import { isRecord, StateFile, StateFileDamagedError } from './state-file.ts';
+import type { EtcdIdentityRecord, EtcdIdentityStore, RaftLogIdentity } from '@muster/core';
+import { isJsonObject, StateFile, StateFileDamagedError } from './state-file.ts';
 
 /**
  * Stores the identity of the cluster's etcd, so that musterd notices if etcd is replaced or
  * emptied.
  */
-export class StoreIdentityFile implements StoreIdentityStore {
-  readonly #file: StateFile<StoreIdentityRecord>;
+export class StoreIdentityFile implements EtcdIdentityStore {
+  readonly #file: StateFile<EtcdIdentityRecord>;
   #isHandedOver = false;
 
   constructor(stateDirectory: string) {
@@ -21,25 +21,20 @@ export class StoreIdentityFile implements StoreIdentityStore {
    * @throws {StateFileDamagedError} if the record is damaged. Returning null would make musterd
    *   trust any etcd.
    */
-  async load(): Promise<StoreIdentityRecord | null> {
-    try {
-      return await this.#file.load();
-    } catch (error) {
-      if (!(error instanceof StateFileDamagedError)) throw error;
+  load(): Promise<EtcdIdentityRecord | null> {
+    return this.#file.loadOr((cause) => {
       const why = 'it cannot be told whether the store is still the one this machine belongs to';
       const remedy = 'start musterd once with --accept-store to accept the store as it is now';
-      throw new StateFileDamagedError(error.path, `${error.problem}; ${why}; ${remedy}`, {
-        cause: error,
-      });
-    }
+      throw new StateFileDamagedError(cause.path, `${cause.problem}; ${why}; ${remedy}`, { cause });
+    });
   }
 
-  async save(state: StoreIdentityRecord): Promise<void> {
+  async save(state: EtcdIdentityRecord): Promise<void> {
     if (!this.#isHandedOver) await this.#file.save(state);
   }
 
   /** Saves the record for the next musterd process. After a success, `save` does nothing. */
-  async handOver(state: StoreIdentityRecord): Promise<void> {
+  async handOver(state: EtcdIdentityRecord): Promise<void> {
     this.#isHandedOver = true;
     await this.#file.save(state).catch((error: unknown) => {
       this.#isHandedOver = false;
@@ -58,8 +53,8 @@ export class StoreIdentityFile implements StoreIdentityStore {
   }
 }
 
-function parseKnown(value: unknown): StoreIdentityRecord | null {
-  if (!isRecord(value)) return null;
+function parseKnown(value: unknown): EtcdIdentityRecord | null {
+  if (!isJsonObject(value)) return null;
   const { clusterId, revision } = value;
   if (typeof clusterId !== 'string' || clusterId === '') return null;
   if (typeof revision !== 'number' || !Number.isSafeInteger(revision) || revision < 0) return null;
@@ -79,8 +74,8 @@ function parseKnown(value: unknown): StoreIdentityRecord | null {
   return log === null ? null : { ...known, log };
 }
 
-function parseLog(value: unknown): StoreLogRecord | null {
-  if (!isRecord(value)) return null;
+function parseLog(value: unknown): RaftLogIdentity | null {
+  if (!isJsonObject(value)) return null;
   const { etcdCluster, surplus } = value;
   if (typeof etcdCluster !== 'string' || etcdCluster === '') return null;
   return Number.isSafeInteger(surplus) ? { etcdCluster, surplus: Number(surplus) } : null;

@@ -1,8 +1,8 @@
 /* These functions say how the stored order of a host changes. Times are in ms since the epoch. */
 
 import type { ClusterSnapshot, Revision } from '@muster/core';
-import { backoffMs, printable } from '@muster/core';
-import { proxyCredentials } from '@muster/core/routes';
+import { backoffMs, escapeControls } from '@muster/core';
+import { proxyCredentialPrefixes } from '@muster/core/routes';
 import type { CertificateOrder, RouteHost } from '@muster/core/routes';
 import { certificateSourceOf } from './renewal-urgency.ts';
 import type { IssuedCertificate } from './issuers.ts';
@@ -22,7 +22,7 @@ interface Failure {
 }
 
 /** Returns the order to store before the CA is contacted. It already has the next retry time. */
-export function orderBeforeAttempt(
+export function withAttemptRecorded(
   last: CertificateOrder | undefined,
   source: string,
   now: number,
@@ -37,7 +37,7 @@ export function orderAfterFailure(
   { message, retryAfterMs, isPathBroken }: Failure,
   now: number,
 ): CertificateOrder {
-  const text = printable(message);
+  const text = escapeControls(message);
   const problem = text.length > maxProblemLength ? `${text.slice(0, maxProblemLength)}…` : text;
   if (retryAfterMs === undefined)
     return { ...begun, problem, challengePath: isPathBroken ? 'broken' : undefined };
@@ -79,7 +79,7 @@ export type IssuanceOutcome = IssuanceAttempt &
  * Returns the current route record to store an outcome with, or null if the outcome is obsolete.
  * @param certificates - `Certificates=` of the proxy's unit
  */
-export function routeToStoreOutcome(
+export function routeForIssuanceResult(
   outcome: IssuanceOutcome,
   { routes, credentials }: Pick<ClusterSnapshot, 'routes' | 'credentials'>,
   certificates: string,
@@ -88,7 +88,7 @@ export function routeToStoreOutcome(
   const route = routes.get(outcome.route.host);
   if (route === undefined) return null;
   if ((certificateSourceOf(route, certificates) ?? source) !== source) return null;
-  const stored = credentials.get(proxyCredentials.issued + route.host);
+  const stored = credentials.get(proxyCredentialPrefixes.issued + route.host);
   if ((stored?.modRevision ?? 0) > replaces) return null;
   if (outcome.type === 'issued' || route.modRevision === outcome.route.modRevision) return route;
   // Another leader may have made a later attempt.

@@ -1,8 +1,8 @@
-import type { Address, WatchedSnapshot } from '@muster/core';
+import type { Address, RecordCacheSnapshot } from '@muster/core';
 import type { RouteHost, RoutePath } from '@muster/core/routes';
 import { routeKey } from '@muster/core/routes';
 import type { ProxyStructure } from './config-file.ts';
-import { backendOf } from './tables.ts';
+import { backendNameOf } from './tables.ts';
 import type { BackendTable, BackendTables } from './tables.ts';
 
 /**
@@ -15,15 +15,13 @@ export function addTablesForRemovedPaths(
   tables: BackendTables,
   before: BackendTables,
   loaded: ProxyStructure,
-  {
-    routes,
-    addresses,
-  }: { routes: WatchedSnapshot<RouteHost>; addresses: WatchedSnapshot<Address> },
+  records: { routes: RecordCacheSnapshot<RouteHost>; addresses: RecordCacheSnapshot<Address> },
 ): BackendTables {
+  const { routes, addresses } = records;
   const inherited: Record<string, BackendTable> = {};
   for (const { host, paths } of loaded.hosts) {
     const wanted = routes.records.get(host)?.paths ?? [];
-    const backend = ({ path }: RoutePath): string => backendOf(routeKey({ host, path }));
+    const backend = ({ path }: RoutePath): string => backendNameOf(routeKey({ host, path }));
     for (const lost of without(paths, wanted)) {
       const old = before[backend(lost)];
       const added = without(wanted, paths);
@@ -64,7 +62,7 @@ function movedCopies(
 /** Keeps the servers that still have an address record, as a copy cannot stop while listed. */
 function remainingCopies(
   old: BackendTable,
-  { records }: WatchedSnapshot<Address>,
+  { records }: RecordCacheSnapshot<Address>,
 ): BackendTable | undefined {
   const present = new Set([...records.values()].map(({ unit, machine }) => `${unit}/${machine}`));
   const servers = old.servers.filter(({ unit, machine }) => present.has(`${unit}/${machine}`));

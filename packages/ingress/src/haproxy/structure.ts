@@ -1,12 +1,12 @@
-import type { Credential, Revision, WatchedSnapshot } from '@muster/core';
+import type { Credential, Revision, RecordCacheSnapshot } from '@muster/core';
 import type { AcmeAccount, RouteHost } from '@muster/core/routes';
-import { certificateFinder, isProxyCredential, proxyCredentials } from '@muster/core/routes';
+import { certificateFinder, isProxyCredential, proxyCredentialPrefixes } from '@muster/core/routes';
 import type { ProxyCredential, ProxyStructure, ServedHost } from './config-file.ts';
 
-export interface ProxySourceRecords {
-  readonly routes: WatchedSnapshot<RouteHost>;
-  readonly credentials: WatchedSnapshot<Credential>;
-  readonly acme: WatchedSnapshot<AcmeAccount>;
+export interface ProxyConfigInputs {
+  readonly routes: RecordCacheSnapshot<RouteHost>;
+  readonly credentials: RecordCacheSnapshot<Credential>;
+  readonly acme: RecordCacheSnapshot<AcmeAccount>;
 }
 
 /** The desired proxy configuration, before its credentials are fetched and validated. */
@@ -15,7 +15,7 @@ export interface DesiredProxyConfig extends Pick<ProxyStructure, 'directives' | 
 }
 
 export function isDirectiveCredential(name: string): boolean {
-  return name.startsWith(proxyCredentials.directives);
+  return name.startsWith(proxyCredentialPrefixes.directives);
 }
 
 /**
@@ -24,7 +24,7 @@ export function isDirectiveCredential(name: string): boolean {
  * @param now - in ms since the epoch
  */
 export function desiredProxyConfig(
-  { routes, credentials, acme }: ProxySourceRecords,
+  { routes, credentials, acme }: ProxyConfigInputs,
   present: ProxyStructure,
   now: number,
 ): DesiredProxyConfig {
@@ -54,19 +54,15 @@ export function desiredProxyConfig(
 }
 
 /** Returns `ProxyReport.revision` for a proxy that has loaded these records. */
-export function latestProxyRevision({ routes, credentials }: ProxySourceRecords): Revision {
+export function latestProxyRevision({ routes, credentials }: ProxyConfigInputs): Revision {
   const own = [...credentials.records.values()].filter(({ name }) => isProxyCredential(name));
-  return [...routes.records.values(), ...own].reduce(
-    (max, each) => Math.max(max, each.modRevision),
-    0,
-  );
+  const records = [...routes.records.values(), ...own];
+  return records.reduce((max, each) => Math.max(max, each.modRevision), 0);
 }
 
 /** Returns the certificates and directives of a structure by their names. */
-export function proxyCredentialsIn({
-  hosts,
-  directives,
-}: DesiredProxyConfig): Map<string, ProxyCredential> {
+export function proxyCredentialsIn(config: DesiredProxyConfig): Map<string, ProxyCredential> {
+  const { hosts, directives } = config;
   const values = [...hosts.flatMap(({ certificate }) => certificate ?? []), ...directives];
   return new Map(values.map((value) => [value.name, value]));
 }
@@ -81,7 +77,7 @@ export function buildProxyStructure(
   const [wants, had] = [proxyCredentialsIn(wanted), proxyCredentialsIn(present)];
   const hosts = wanted.hosts.map(({ host, paths, certificate }) => {
     const old = before.get(host);
-    const own = proxyCredentials.directives + host;
+    const own = proxyCredentialPrefixes.directives + host;
     const wasServedWithout = old?.isClosed === false && !had.has(own);
     return {
       host,
@@ -98,7 +94,7 @@ export function buildProxyStructure(
   return { hosts, directives, thumbprint: wanted.thumbprint, isPartial: present.isPartial };
 }
 
-function isUnknown({ records, unreadable }: WatchedSnapshot<unknown>, key: string): boolean {
+function isUnknown({ records, unreadable }: RecordCacheSnapshot<unknown>, key: string): boolean {
   return !records.has(key) && unreadable.includes(key);
 }
 

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
-import type { Address, WatchedSnapshot } from '@muster/core';
-import type { RouteCopy } from '@muster/core/routes';
-import { copiesByRoute, tableOf } from '@muster/core/routes';
+import type { Address, RecordCacheSnapshot } from '@muster/core';
+import type { RouteBackend } from '@muster/core/routes';
+import { backendsByRoute, activeBackends } from '@muster/core/routes';
 
-export type BackendServer = Pick<RouteCopy, 'unit' | 'machine' | 'ip' | 'port'>;
+export type BackendServer = Pick<RouteBackend, 'unit' | 'machine' | 'ip' | 'port'>;
 
 export interface BackendTable {
   readonly servers: readonly BackendServer[];
@@ -23,7 +23,7 @@ export const backendWaitMs = 60_000;
 export const dummyServerName = 'hold';
 
 /** Names HAProxy's backend for a `routeKey`. The name does not depend on any other route. */
-export function backendOf(key: string): string {
+export function backendNameOf(key: string): string {
   const [host = ''] = key.split('/', 1);
   if (key === `${host}/`) return `host:${host}`;
   return `path:${host}:${createHash('sha256').update(key).digest('hex').slice(0, 16)}`;
@@ -37,10 +37,8 @@ export function backendServerName({ ip, port }: Pick<BackendServer, 'ip' | 'port
 /** Returns the names of the servers that have to be enabled, each of them once. */
 export function enabledServerNames(table: BackendTable | undefined): ReadonlySet<string> {
   if (table === undefined) return new Set();
-  return new Set([
-    ...table.servers.map(backendServerName),
-    ...(table.holds ? [dummyServerName] : []),
-  ]);
+  const names = new Set(table.servers.map(backendServerName));
+  return table.holds ? names.add(dummyServerName) : names;
 }
 
 /**
@@ -49,22 +47,18 @@ export function enabledServerNames(table: BackendTable | undefined): ReadonlySet
  * @param overdue - the backends that have been holding requests for `backendWaitMs`
  */
 export function planBackendTables(
-  { records, unreadable }: WatchedSnapshot<Address>,
+  { records, unreadable }: RecordCacheSnapshot<Address>,
   before: BackendTables,
   overdue: ReadonlySet<string>,
 ): BackendTables {
   const found = new Map<string, BackendServer[]>();
   const awaited = new Map<string, Pick<BackendTable, 'awaited'>>();
-  for (const [key, copies] of copiesByRoute(records.values())) {
-    const servers = tableOf(copies).map(({ unit, machine, ip, port }) => ({
-      unit,
-      machine,
-      ip,
-      port,
-    }));
-    found.set(backendOf(key), servers);
+  for (const [key, copies] of backendsByRoute(records.values())) {
+    const active = activeBackends(copies);
+    const servers = active.map(({ unit, machine, ip, port }) => ({ unit, machine, ip, port }));
+    found.set(backendNameOf(key), servers);
     if (servers.length === 0)
-      awaited.set(backendOf(key), { awaited: copies.map(({ unit }) => unit).sort() });
+      awaited.set(backendNameOf(key), { awaited: copies.map(({ unit }) => unit).sort() });
   }
   const unknown = new Set(unreadable.filter((key) => !records.has(key)));
   for (const [backend, { servers }] of Object.entries(before)) {
@@ -75,11 +69,8 @@ export function planBackendTables(
   for (const [backend, servers] of found) {
     const hasGivenUp = before[backend]?.holds === false || overdue.has(backend);
     servers.sort((a, b) => (addressKey(a) < addressKey(b) ? -1 : 1));
-    tables[backend] = {
-      servers,
-      holds: servers.length > 0 || !hasGivenUp,
-      ...awaited.get(backend),
-    };
+    const holds = servers.length > 0 || !hasGivenUp;
+    tables[backend] = { servers, holds, ...awaited.get(backend) };
   }
   return tables;
 }

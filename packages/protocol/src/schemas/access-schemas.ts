@@ -2,7 +2,7 @@ import * as Type from '@sinclair/typebox';
 import { accessRoles } from '@muster/core';
 import { projectName } from './project-schemas.ts';
 import { machineId } from './requests.ts';
-import { enumOf, nullable, strictObject, uint } from './schema.ts';
+import { enumOf, nullable, nullableString, strictObject, stringList, uint } from './schema.ts';
 
 const role = enumOf(accessRoles);
 const project = Type.Optional(projectName);
@@ -10,7 +10,7 @@ const time = uint({ maximum: 8e15, description: 'In ms since the epoch.' });
 const details = Type.Record(Type.String(), Type.Unknown(), {
   description: 'What a machine and a server tell each other about etcd.',
 });
-const servers = Type.Array(Type.String(), { description: 'The URLs of the servers.' });
+const servers = stringList('The URLs of the servers.');
 
 export const tokenId = Type.String({
   pattern: '^[0-9a-f]{12}$',
@@ -29,7 +29,7 @@ export const joiningMachine = strictObject({
     pattern: '^[!-~]{1,253}$',
     fault: () => 'must be 1 to 253 visible ASCII characters',
   }),
-  address: nullable(Type.String(), { description: 'The IP address. A server needs one.' }),
+  address: nullableString('The IP address. A server needs one.'),
 });
 
 export const joinRequest = strictObject({
@@ -58,7 +58,7 @@ export const issuedCertificatesResponse = Type.Object(
   { title: 'Credentials' },
 );
 
-export const tokenRequest = strictObject({
+export const createTokenRequest = strictObject({
   role,
   project,
   name: Type.Optional(
@@ -79,7 +79,7 @@ export const tokenRequest = strictObject({
   ),
 });
 
-export const tokenResponse = Type.Object(
+export const tokenInfoResponse = Type.Object(
   {
     id: tokenId,
     role,
@@ -92,12 +92,12 @@ export const tokenResponse = Type.Object(
 );
 
 export const newTokenResponse = Type.Object({
-  ...tokenResponse.properties,
+  ...tokenInfoResponse.properties,
   token: Type.String({ description: 'It is not stored, and cannot be shown again.' }),
   servers: Type.Optional(servers),
 });
 
-export const tokensResponse = Type.Object({ tokens: Type.Array(tokenResponse) });
+export const tokensResponse = Type.Object({ tokens: Type.Array(tokenInfoResponse) });
 
 export const identityResponse = Type.Object(
   {

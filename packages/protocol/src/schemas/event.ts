@@ -2,10 +2,10 @@ import type {
   Assignment,
   Brake,
   ChangeFailure,
-  Holder,
-  Loss,
+  Identity,
+  MachineLoss,
   Machine,
-  MachineSettings,
+  OperatorMetadata,
   Maintenance,
   Policy,
   Rebalance,
@@ -14,7 +14,7 @@ import type {
   UnitState,
 } from '@muster/core';
 import type { Restore } from '@muster/core/recovery';
-import type { GroupPatch } from './update-schemas.ts';
+import type { UpdateGroupPatch } from './update-schemas.ts';
 import type { RecordTransition } from './transition.ts';
 
 /** Clients must ignore types that they do not know, because later versions may have more. */
@@ -74,12 +74,12 @@ export const eventTypes = [
 ] as const;
 export type EventType = (typeof eventTypes)[number];
 
-export type UnitFacts = Pick<Unit, 'hash' | 'desiredState' | 'restarts' | 'perMachine'>;
-export type AssignmentFacts = Pick<
+export type UnitEventFields = Pick<Unit, 'hash' | 'desiredState' | 'restarts' | 'perMachine'>;
+export type AssignmentEventFields = Pick<
   Assignment,
   'hash' | 'desiredState' | 'restarts' | 'starts' | 'role' | 'incarnation'
 >;
-export type StateFacts = Pick<
+export type UnitStateEventFields = Pick<
   UnitState,
   | 'loadState'
   | 'activeState'
@@ -94,7 +94,7 @@ export type StateFacts = Pick<
   | 'hash'
   | 'since'
 >;
-export type MachineFacts = Pick<
+export type MachineEventFields = Pick<
   Machine,
   | 'hostname'
   | 'address'
@@ -114,24 +114,24 @@ export type MaintenanceEventType =
   | 'machine-drained'
   | Extract<EventType, `reboot-${string}`>;
 
-type GroupFacts = Required<GroupPatch> & { readonly name: string };
+type GroupFacts = Required<UpdateGroupPatch> & { readonly name: string };
 type MaintenanceFacts = Pick<Maintenance, 'cordon' | 'task'>;
-type LossFacts = Pick<Loss, 'isForgotten'>;
+type LossFacts = Pick<MachineLoss, 'isForgotten'>;
 type RebalanceFacts = Pick<Rebalance, 'limit' | 'atOnce' | 'moved'>;
 type BrakeFacts = Pick<Brake, 'isOn' | 'machines'>;
 
 type EventDetails =
   | {
       readonly type: 'unit-submitted' | 'unit-changed' | 'unit-destroyed';
-      readonly details: RecordTransition<UnitFacts>;
+      readonly details: RecordTransition<UnitEventFields>;
     }
   | {
       readonly type: 'unit-assigned' | 'unit-reassigned' | 'unit-withdrawn';
-      readonly details: RecordTransition<AssignmentFacts>;
+      readonly details: RecordTransition<AssignmentEventFields>;
     }
   | {
       readonly type: 'unit-state' | 'requests-cut' | 'unit-unhealthy' | 'unit-healthy';
-      readonly details: RecordTransition<StateFacts>;
+      readonly details: RecordTransition<UnitStateEventFields>;
     }
   | {
       readonly type: 'change-failed' | 'change-rolled-back' | 'change-cleared';
@@ -144,12 +144,12 @@ type EventDetails =
   | {
       readonly type:
         'machine-joined' | 'machine-changed' | 'machine-away' | 'machine-back' | 'machine-left';
-      readonly details: RecordTransition<MachineFacts>;
+      readonly details: RecordTransition<MachineEventFields>;
     }
   | {
       /** The metadata that operators have set. Null hides a key of the machine's config. */
       readonly type: 'metadata-changed';
-      readonly details: RecordTransition<MachineSettings['metadata']>;
+      readonly details: RecordTransition<OperatorMetadata['metadata']>;
     }
   | {
       readonly type: MaintenanceEventType;
@@ -195,7 +195,7 @@ type EventDetails =
   | { readonly type: 'updates-changed'; readonly details: RecordTransition<GroupFacts> }
   | {
       readonly type: 'certificate-issued' | 'certificate-revoked';
-      readonly details: Pick<Holder, 'name' | 'role' | 'token'>;
+      readonly details: Pick<Identity, 'name' | 'role' | 'token'>;
     }
   | { readonly type: 'brake-on' | 'brake-off'; readonly details: RecordTransition<BrakeFacts> }
   | {

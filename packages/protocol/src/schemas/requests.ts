@@ -3,7 +3,15 @@ import { checkUnitName, desiredStates } from '@muster/core';
 import { policyResponse } from './cluster-responses.ts';
 import { isMetadataValue } from './metadata.ts';
 import { quoted } from './quoted.ts';
-import { enumOf, nullable, requestList, strictObject, uint } from './schema.ts';
+import {
+  enumOf,
+  nullable,
+  optionalBoolean,
+  optionalString,
+  boundedRequestArray,
+  strictObject,
+  uint,
+} from './schema.ts';
 
 /** The bodies that clients send. `read-request.ts` has the rules that concern several fields. */
 
@@ -23,17 +31,14 @@ export const machineId = Type.String({
   fault: () => 'must be 32 lower-case hexadecimal digits',
 });
 
-const machineIds = requestList(machineId, {
+const machineIds = boundedRequestArray(machineId, {
   minItems: 1,
   emptyFault: () => 'must name at least one machine',
 });
 
 const unitFields = {
-  file: Type.Optional(
-    Type.String({
-      description:
-        'Text of the unit file. Without it the stored file stays, and a new instance gets the file of its template.',
-    }),
+  file: optionalString(
+    'Text of the unit file. Without it the stored file stays, and a new instance gets the file of its template.',
   ),
   desiredState: Type.Optional(
     enumOf(desiredStates, {
@@ -49,33 +54,21 @@ const unitFields = {
         Array.isArray(value) ? 'must be an object' : 'must be true, false or {"machines": [id, …]}',
     }),
   ),
-  startFailed: Type.Optional(
-    Type.Boolean({
-      description:
-        'Only with `launched`: starts the unit again on machines where it failed or was stopped. A oneshot that has done its work is left alone.',
-    }),
+  startFailed: optionalBoolean(
+    'Only with `launched`: starts the unit again on machines where it failed or was stopped. A oneshot that has done its work is left alone.',
   ),
-  stop: Type.Optional(
-    Type.Boolean({
-      description:
-        'Only with `loaded`: stops the unit once, even if its timer or socket started it.',
-    }),
+  stop: optionalBoolean(
+    'Only with `loaded`: stops the unit once, even if its timer or socket started it.',
   ),
-  replace: Type.Optional(
-    Type.Boolean({
-      description:
-        'Allows another unit file than the stored one. The unit keeps its identity and its desired state.',
-    }),
+  replace: optionalBoolean(
+    'Allows another unit file than the stored one. The unit keeps its identity and its desired state.',
   ),
-  rolling: Type.Optional(
-    Type.Boolean({
-      description:
-        'The new file, or the restart, reaches the instances of a template and the copies of a global unit one after the other (`MaxUnavailable=`). If one fails, the others stay as they are.',
-    }),
+  rolling: optionalBoolean(
+    'The new file, or the restart, reaches the instances of a template and the copies of a global unit one after the other (`MaxUnavailable=`). If one fails, the others stay as they are.',
   ),
 };
 
-export const unitRequest = strictObject(
+export const unitWriteRequest = strictObject(
   { name: unitName, ...unitFields },
   {
     title: 'UnitRequest',
@@ -83,7 +76,7 @@ export const unitRequest = strictObject(
   },
 );
 
-export const namedUnitRequest = strictObject(
+export const putUnitRequest = strictObject(
   {
     // Any value is accepted here, because `readUnitRequest` compares it with the name in the path.
     name: Type.Optional(
@@ -96,33 +89,33 @@ export const namedUnitRequest = strictObject(
   { title: 'NamedUnitRequest', description: 'The desired state of the unit in the path.' },
 );
 
-export const bringsFiles = Type.Optional(
-  Type.Boolean({ description: 'Has no effect. A musterd that does not know files refuses it.' }),
+export const bringsFiles = optionalBoolean(
+  'Has no effect. A musterd that does not know files refuses it.',
 );
 
-export const unitsRequest = strictObject(
-  { units: requestList(unitRequest), bringsFiles },
+export const unitsWriteRequest = strictObject(
+  { units: boundedRequestArray(unitWriteRequest), bringsFiles },
   { title: 'UnitsRequest' },
 );
 
-export const planRequest = strictObject(
+export const unitsDryRunRequest = strictObject(
   {
-    units: requestList(unitRequest),
+    units: boundedRequestArray(unitWriteRequest),
     destroy: Type.Optional(
-      requestList(unitName, { description: 'Names of units that would be destroyed.' }),
+      boundedRequestArray(unitName, { description: 'Names of units that would be destroyed.' }),
     ),
   },
   { title: 'PlanRequest' },
 );
 
 export const destroyRequest = strictObject(
-  { names: requestList(unitName) },
+  { names: boundedRequestArray(unitName) },
   { title: 'DestroyRequest' },
 );
 
 export const waitRequest = strictObject(
   {
-    units: requestList(unitName),
+    units: boundedRequestArray(unitName),
     until: enumOf(['launched', 'loaded', 'inactive', 'absent'], {
       description: '`absent`: the unit is destroyed, and has ended on its machines.',
     }),
@@ -180,10 +173,8 @@ export const cordonRequest = strictObject(
 
 export const drainRequest = strictObject(
   {
-    force: Type.Optional(
-      Type.Boolean({
-        description: 'Stops running jobs, and units that `MaxUnavailable=` does not let be down.',
-      }),
+    force: optionalBoolean(
+      'Stops running jobs, and units that `MaxUnavailable=` does not let be down.',
     ),
   },
   { title: 'DrainRequest' },
@@ -192,9 +183,7 @@ export const drainRequest = strictObject(
 export const moveRequest = strictObject(
   {
     machine: machineId,
-    leaveData: Type.Optional(
-      Type.Boolean({ description: 'Also move units with `Sticky=yes`. Their data stay behind.' }),
-    ),
+    leaveData: optionalBoolean('Also move units with `Sticky=yes`. Their data stay behind.'),
   },
   { title: 'MoveRequest' },
 );
@@ -229,4 +218,7 @@ export const rebalanceRequest = strictObject(
   { title: 'RebalanceRequest' },
 );
 
-export const machinesRequest = strictObject({ machines: machineIds }, { title: 'MachinesRequest' });
+export const machineIdsRequest = strictObject(
+  { machines: machineIds },
+  { title: 'MachinesRequest' },
+);

@@ -1,18 +1,23 @@
 import * as Type from '@sinclair/typebox';
-import { acceptanceOutcomes, holdStates } from '@muster/core/recovery';
+import { restoreAcceptanceOutcomes, restoreHoldStates } from '@muster/core/recovery';
 import { machine, revision, silentSince } from './common-responses.ts';
 import { machineId, unitName } from './requests.ts';
-import { enumOf, nullable, strictObject } from './schema.ts';
+import {
+  enumOf,
+  nullable,
+  nullableString,
+  optionalTrue,
+  strictObject,
+  stringList,
+} from './schema.ts';
 
-const mark = (description: string) => Type.Optional(Type.Literal(true, { description }));
-const names = (description: string) => Type.Array(Type.String(), { description });
 const time = Type.Number({ description: 'In ms since the epoch.' });
 const hash = Type.String({ description: 'SHA-1 of the normalised unit file, in hex.' });
 
 const copy = Type.Object({
   unit: Type.String(),
   machine: nullable(machine, { description: 'null: the leader has yet to choose one.' }),
-  outcome: enumOf(acceptanceOutcomes, {
+  outcome: enumOf(restoreAcceptanceOutcomes, {
     description:
       '`kept-…`: the copy is left alone, because the cluster lacks the unit, has another text, has it stopped, or has it elsewhere. `follows`: the unit is assigned to where it runs. `waits`: it can only run on a machine that is not back. `stops`: it was stopped, unloaded or destroyed during the hold.',
   }),
@@ -22,13 +27,17 @@ const copy = Type.Object({
       { description: 'What the machine keeps. Absent: it keeps no copy.' },
     ),
   ),
-  isDown: mark('The kept copy does not run.'),
-  isReleased: mark('The copy is released, so the records of the cluster win.'),
-  mayRunAgain: mark('A job with `Once=yes`. If it has run since the backup, it runs twice.'),
-  mayHaveOldData: mark('A sticky unit. If it has moved since the backup, it starts with old data.'),
+  isDown: optionalTrue('The kept copy does not run.'),
+  isReleased: optionalTrue('The copy is released, so the records of the cluster win.'),
+  mayRunAgain: optionalTrue(
+    'A job with `Once=yes`. If it has run since the backup, it runs twice.',
+  ),
+  mayHaveOldData: optionalTrue(
+    'A sticky unit. If it has moved since the backup, it starts with old data.',
+  ),
 });
 
-export const restoreResponse = Type.Object(
+export const restoreStatusResponse = Type.Object(
   {
     revision,
     restore: nullable(
@@ -36,22 +45,26 @@ export const restoreResponse = Type.Object(
         id: Type.String(),
         savedAt: time,
         at: time,
-        hold: enumOf(holdStates, { description: '`accepted`: the leader is ending the hold.' }),
+        hold: enumOf(restoreHoldStates, {
+          description: '`accepted`: the leader is ending the hold.',
+        }),
       }),
       { description: 'null: muster has never restored this cluster.' },
     ),
     copies: Type.Array(copy, {
       description: 'During the hold: what its end will do. Later: the kept copies. Sorted by unit.',
     }),
-    missing: names('During the hold: the machines that are not back.'),
-    cordoned: names('During the hold: the machines that the backup has cordoned or draining.'),
-    rollouts: names('During the hold: the projects whose rollout will go on.'),
+    missing: stringList('During the hold: the machines that are not back.'),
+    cordoned: stringList('During the hold: the machines that the backup has cordoned or draining.'),
+    rollouts: stringList('During the hold: the projects whose rollout will go on.'),
     undone: Type.Optional(
-      names('During the hold: the projects that were undone or destroyed in it.'),
+      stringList('During the hold: the projects that were undone or destroyed in it.'),
     ),
-    rolling: Type.Optional(names('During the hold: the units that a rolling change will restart.')),
+    rolling: Type.Optional(
+      stringList('During the hold: the units that a rolling change will restart.'),
+    ),
     hostnames: Type.Record(Type.String(), Type.String(), { description: 'By machine id.' }),
-    refusal: nullable(Type.String(), { description: 'Why the restore cannot be accepted now.' }),
+    refusal: nullableString('Why the restore cannot be accepted now.'),
     silentSince,
   },
   { title: 'Restore' },

@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { maxUnitsAtOnce } from '@muster/core';
+import { maxUnitsPerRequest } from '@muster/core';
 
 /**
  * The helpers for the schemas of /v1. One schema gives a body its TypeScript type (`index.ts`), its
@@ -30,7 +30,7 @@ export interface ValidationMessages {
 }
 
 /** The largest array that a request may contain. */
-const maxItems = maxUnitsAtOnce;
+const maxItems = maxUnitsPerRequest;
 
 Type.TypeRegistry.Set<{ readonly enum: readonly unknown[] }>('Words', (schema, value) =>
   schema.enum.includes(value),
@@ -61,6 +61,16 @@ export function nullable<S extends Type.TSchema>(
   return Type.Union([schema, Type.Null()], options);
 }
 
+// Short forms for frequent fields whose only option is their description.
+export const optionalString = (description: string) => Type.Optional(Type.String({ description }));
+export const optionalBoolean = (description: string) =>
+  Type.Optional(Type.Boolean({ description }));
+export const optionalTrue = (description: string) =>
+  Type.Optional(Type.Literal(true, { description }));
+export const optionalUint = (description: string) => Type.Optional(uint({ description }));
+export const nullableString = (description: string) => nullable(Type.String(), { description });
+export const stringList = (description: string) => Type.Array(Type.String(), { description });
+
 /** The body of a request, or a part of it. Unknown keys are refused, because they are mistakes. */
 export function strictObject<Fields extends Type.TProperties>(
   fields: Fields,
@@ -69,7 +79,7 @@ export function strictObject<Fields extends Type.TProperties>(
   return Type.Object(fields, { ...options, additionalProperties: false });
 }
 
-export function requestList<S extends Type.TSchema>(
+export function boundedRequestArray<S extends Type.TSchema>(
   items: S,
   options: Type.ArrayOptions & ValidationMessages = {},
 ): Type.TArray<S> {

@@ -1,8 +1,8 @@
 import * as Type from '@sinclair/typebox';
-import { noticeOutcomes } from '@muster/core/recovery';
-import { enumOf, nullable, strictObject, uint } from './schema.ts';
+import { restoreNoticeOutcomes } from '@muster/core/recovery';
+import { enumOf, nullable, strictObject, stringList, uint } from './schema.ts';
 
-export const signedNotice = strictObject(
+export const signedRestoreNotice = strictObject(
   {
     text: Type.String({ maxLength: 4096, description: 'The notice as JSON.' }),
     signature: Type.String({ maxLength: 256, description: "By the API's CA, in base64." }),
@@ -10,15 +10,15 @@ export const signedNotice = strictObject(
   { title: 'Notice' },
 );
 
-export const storeReportResponse = Type.Object({
+export const localEtcdStatusResponse = Type.Object({
   cluster: nullable(Type.String()),
   restore: nullable(Type.Object({ id: Type.String(), firstRevision: uint() }), {
     description: 'The restore that has made the store which the machine trusts.',
   }),
-  notice: nullable(signedNotice),
+  notice: nullable(signedRestoreNotice),
   revision: uint({ description: 'The highest one that the machine has acted on.' }),
   isStoreWorking: Type.Boolean(),
-  servers: Type.Array(Type.String(), { description: 'The IP addresses that it uses.' }),
+  servers: stringList('The IP addresses that it uses.'),
   machines: Type.Array(Type.Object({ id: Type.String(), address: Type.String() })),
   health: nullable(Type.Object({}, { additionalProperties: true })),
   data: nullable(Type.Object({ revision: uint(), raftTerm: uint(), raftIndex: uint() }), {
@@ -26,4 +26,4 @@ export const storeReportResponse = Type.Object({
   }),
 });
 
-export const noticeResponse = Type.Object({ outcome: enumOf(noticeOutcomes) });
+export const restoreNoticeResponse = Type.Object({ outcome: enumOf(restoreNoticeOutcomes) });

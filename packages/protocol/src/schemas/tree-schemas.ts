@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { machine, revision, silentSince } from './common-responses.ts';
-import { enumOf, nullable, uint } from './schema.ts';
+import { enumOf, nullable, nullableString, stringList, uint } from './schema.ts';
 import type { BodyOf } from './schema.ts';
 
 /** The digest that identifies a tree of `Files=`. */
@@ -17,9 +17,7 @@ const treeFields = {
   files: uint(),
   isSafe: Type.Boolean({ description: 'Enough keepers have had it, so a unit may name it.' }),
   needsUpload: Type.Boolean({ description: 'It is not safe, or no running keeper has it.' }),
-  downloads: Type.Array(Type.String(), {
-    description: 'For each URL that gave it, a hash of the checksum and the options.',
-  }),
+  downloads: stringList('For each URL that gave it, a hash of the checksum and the options.'),
 };
 
 export const treesResponse = Type.Object(
@@ -56,7 +54,7 @@ export const treeResponse = Type.Object(
     holders: Type.Array(
       Type.Object({
         machine,
-        apiUrl: nullable(Type.String(), { description: 'null: it has no TCP address.' }),
+        apiUrl: nullableString('null: it has no TCP address.'),
         isKeeper: Type.Boolean(),
       }),
       { description: 'The present machines that have it, keepers first.' },
@@ -87,7 +85,7 @@ export const treeQuery = Type.Object({ local });
 /** A download key is a hash, which a server prefixes with the project for a deployer. */
 const download = '([a-z0-9-]{1,63}:)?[0-9a-f]{64}';
 
-export const uploadQuery = Type.Object({
+export const treeUploadQuery = Type.Object({
   local,
   downloads: Type.Optional(
     Type.String({
@@ -100,10 +98,14 @@ export const uploadQuery = Type.Object({
 
 const binary = (description: string): Type.TString => Type.String({ description });
 
-export const manifestBytes = binary('The manifest, compressed with gzip.');
-export const selectionBytes = binary('One bit for each entry of the manifest, the lowest first.');
-export const contentBytes = binary('The selected files, one after the other, in one gzip stream.');
-export const uploadBytes = binary(
+export const gzippedManifestBody = binary('The manifest, compressed with gzip.');
+export const fileSelectionBitmap = binary(
+  'One bit for each entry of the manifest, the lowest first.',
+);
+export const treeContentStream = binary(
+  'The selected files, one after the other, in one gzip stream.',
+);
+export const treeUploadStream = binary(
   'The length of the compressed manifest in 4 bytes, big-endian; that manifest; a selection; the selected files in one gzip stream.',
 );
 

@@ -1,8 +1,8 @@
 import { backoffMs, ReconcileLoop } from '@muster/core';
 import { FilesNoSpaceError } from '@muster/core/files';
 import type { Digest, Tree } from '@muster/core/files';
-import { idleResyncMs } from './announcer.ts';
-import type { TreeParts } from './tree-parts.ts';
+import { treeResyncIntervalMs } from './announcer.ts';
+import type { MachineTreesOptions } from './tree-parts.ts';
 
 /**
  * Concurrency limits. `unsafe` trees still lack enough copies, and an upload is waiting for them,
@@ -15,14 +15,16 @@ const transfersAtOnce = { safe: 2, unsafe: 4 };
  */
 const roomCheckMs = 10 * 60_000;
 
+type FetchTree = (digest: Digest, signal: AbortSignal) => Promise<unknown>;
+
 /**
  * Fetches trees in the background: all trees on a keeper, and on other machines the lost or damaged
  * ones that an installed unit file refers to. It also sets `Machine.lacksRoomForTrees`.
  */
 export class TreeReplicator {
   readonly loop: ReconcileLoop;
-  readonly #parts: TreeParts;
-  readonly #fetch: (digest: Digest, signal: AbortSignal) => Promise<unknown>;
+  readonly #parts: MachineTreesOptions;
+  readonly #fetch: FetchTree;
   /** The running transfers, and the failed ones that are waiting for their retry. */
   readonly #attempts = new Map<Digest, { tree: Tree; isWaiting: boolean; stop: AbortController }>();
   readonly #failures = new Map<Digest, number>();
@@ -33,14 +35,14 @@ export class TreeReplicator {
   /** When the store was last found full, in ms of the monotonic clock. Null if it has room. */
   #fullAt: number | null = null;
 
-  constructor(parts: TreeParts, fetch: (digest: Digest, signal: AbortSignal) => Promise<unknown>) {
+  constructor(parts: MachineTreesOptions, fetch: FetchTree) {
     const { clock, log } = parts;
     this.#parts = parts;
     this.#fetch = fetch;
     this.loop = new ReconcileLoop({
       clock,
       pass: (signal) => this.#pass(signal),
-      resyncMs: idleResyncMs,
+      resyncMs: treeResyncIntervalMs,
       maxBackoffMs: 2_000,
       onFailure: (err) => log.debug({ err }, 'cannot tell now which trees to fetch'),
     });

@@ -1,12 +1,17 @@
 import { createHash } from 'node:crypto';
-import { MusterError } from '@muster/core';
+import { linkSignals, MusterError } from '@muster/core';
+import type { Clock } from '@muster/core';
 import { FilesMismatchError, FilesUnavailableError, treeLimits } from '@muster/core/files';
-import type { Digest, Manifest, Selection, TreeSource, TreeStore } from '@muster/core/files';
-import { TransferRateMonitor } from './transfer-rate.ts';
-import type { MinTransferRate } from './transfer-rate.ts';
-import type { TreeParts, TreePeer } from './tree-parts.ts';
+import type {
+  Digest,
+  Manifest,
+  FileSelection,
+  TreeSourceMachine,
+  TreeStore,
+} from '@muster/core/files';
+import type { MachineTreesOptions, TreePeer } from './tree-parts.ts';
 
-type FetchParts = Omit<TreeParts, 'store'> & { readonly store: Pick<TreeStore, 'add'> };
+type FetchParts = Omit<MachineTreesOptions, 'store'> & { readonly store: Pick<TreeStore, 'add'> };
 
 export type ProgressCallback = (bytes: number, totalBytes: number) => void;
 
@@ -30,7 +35,7 @@ export class TreeFetch {
   readonly #signal: AbortSignal;
   readonly #failed = new Set<string>();
   readonly #slow = new Set<string>();
-  #keepers: readonly TreeSource[] = [];
+  #keepers: readonly TreeSourceMachine[] = [];
   #manifest: Manifest | null = null;
 
   constructor(parts: FetchParts, digest: Digest, progress: ProgressCallback, signal: AbortSignal) {
@@ -72,10 +77,10 @@ export class TreeFetch {
    * with a copy comes before the keepers, which spreads the load. The whole cluster is searched
    * only if no source is busy.
    */
-  async *#sources(round: number, isAnyBusy: () => boolean): AsyncGenerator<TreeSource> {
+  async *#sources(round: number, isAnyBusy: () => boolean): AsyncGenerator<TreeSourceMachine> {
     const { registry, machine } = this.#parts;
-    const key = (source: TreeSource): string => shuffleKey(machine, round, source.machine);
-    const order = (sources: readonly TreeSource[]): TreeSource[] =>
+    const key = (source: TreeSourceMachine): string => shuffleKey(machine, round, source.machine);
+    const order = (sources: readonly TreeSourceMachine[]): TreeSourceMachine[] =>
       sources
         .filter((source) => !this.#failed.has(source.machine))
         .toSorted((a, b) => (key(a) < key(b) ? -1 : 1));
@@ -105,7 +110,10 @@ export class TreeFetch {
   }
 
   /** Tries one source. It throws only for local errors, which another source would not fix. */
-  async #ask(source: TreeSource, pace: MinTransferRate): Promise<Manifest | 'busy' | 'failed'> {
+  async #ask(
+    source: TreeSourceMachine,
+    pace: MinTransferRate,
+  ): Promise<Manifest | 'busy' | 'failed'> {
     const { store, peers, clock, log, observer } = this.#parts;
     const { machine, apiUrl } = source;
     const watch = new TransferRateMonitor(pace, clock, this.#signal);
@@ -118,7 +126,7 @@ export class TreeFetch {
     try {
       const peer = await peers(machine, apiUrl).catch(blame);
       const manifest = (this.#manifest ??= await this.#readManifest(peer, watch).catch(blame));
-      const open = async (selection: Selection) => {
+      const open = async (selection: FileSelection) => {
         const chunks = watch.stream(peer.readTree(manifest.digest, selection, signal));
         return { selection, chunks: this.#bounded(chunks, manifest, blame) };
       };
@@ -180,4 +188,75 @@ export class TreeFetch {
 /** Returns hex digits that look random, and are the same in each run of a simulation. */
 function shuffleKey(...parts: readonly (string | number)[]): string {
   return createHash('sha256').update(parts.join()).digest('hex');
+}
+
+/** A source machine has to send at least `bytes` for each `ms` that is spent waiting for it. */
+interface MinTransferRate {
+  readonly bytes: number;
+  readonly ms: number;
+}
+
+const tickMs = 500;
+
+/**
+ * Aborts a download whose source is too slow. It counts only timer ticks spent waiting for the
+ * source, so neither a slow local disk nor a pause of this process is blamed on the source.
+ */
+export class TransferRateMonitor {
+  /** Aborts when the source is too slow, when the outer signal aborts, or after `end`. */
+  readonly signal: AbortSignal;
+  isTooSlow = false;
+  totalBytes = 0;
+  readonly #pace: MinTransferRate;
+  readonly #over = new AbortController();
+  #isWaiting = false;
+  #leftMs: number;
+  #bytes = 0;
+
+  constructor(pace: MinTransferRate, clock: Clock, outer: AbortSignal) {
+    this.#pace = pace;
+    this.#leftMs = pace.ms;
+    this.signal = linkSignals([outer, this.#over.signal]).signal;
+    void this.#tick(clock);
+  }
+
+  /** Awaits a response whose bytes cannot be counted, and extends its timeout by `extraMs`. */
+  async answer<T>(call: Promise<T>, extraMs: number): Promise<T> {
+    this.#leftMs += extraMs;
+    this.#isWaiting = true;
+    try {
+      return await call;
+    } finally {
+      this.#isWaiting = false;
+      this.#leftMs = this.#pace.ms;
+    }
+  }
+
+  async *stream(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    this.#isWaiting = true;
+    for await (const chunk of chunks) {
+      this.#isWaiting = false;
+      this.totalBytes += chunk.length;
+      this.#bytes += chunk.length;
+      if (this.#bytes >= this.#pace.bytes) [this.#bytes, this.#leftMs] = [0, this.#pace.ms];
+      yield chunk;
+      this.#isWaiting = true;
+    }
+    this.#isWaiting = false;
+  }
+
+  end(): void {
+    this.#over.abort();
+  }
+
+  async #tick(clock: Clock): Promise<void> {
+    // `>=` allows one extra tick, because a tick may come right after the timeout was reset.
+    while (this.#leftMs >= 0) {
+      await clock.sleep(tickMs, this.signal);
+      if (this.signal.aborted) return;
+      if (this.#isWaiting) this.#leftMs -= tickMs;
+    }
+    this.isTooSlow = true;
+    this.end();
+  }
 }

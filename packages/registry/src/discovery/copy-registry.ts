@@ -1,25 +1,25 @@
 import { ConflictError, StoreUnavailableError } from '@muster/core';
 import type { Machine, Revision, Unsubscribe } from '@muster/core';
 import type {
-  CopyRegistry,
+  TreeCopyRegistry,
   Digest,
-  TreeRecords,
-  TreeSource,
-  TreeStanding,
+  ClusterTreeRecords,
+  TreeSourceMachine,
+  TreeReplicationStatus,
 } from '@muster/core/files';
-import type { Presence } from '../presence/presence.ts';
+import type { PresenceHeartbeat } from '../presence/presence.ts';
 import { parseMachine } from '../records/codec.ts';
 import { parseKeepers } from '../records/tree-codec.ts';
-import { inChunks, oneKey, put, remove } from '../store/store.ts';
+import { inChunks, singleKeyRange, put, remove, unchanged } from '../store/store.ts';
 import type { Compare, KeyRange, StoredKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 import type { DiscoveryView } from './discovery-view.ts';
-import { readFenced } from '../view/store-context.ts';
+import { readUnlessStoreWiped } from '../view/store-context.ts';
 import { recordOrNull } from '../records/kind.ts';
 
 interface CopyRegistryOptions extends StoreContext {
   readonly machineId: string;
-  readonly presence: Pick<Presence, 'session' | 'onChange'>;
+  readonly presence: Pick<PresenceHeartbeat, 'session' | 'onChange'>;
   readonly watched: Pick<DiscoveryView, 'keepers' | 'trees'>;
 }
 
@@ -30,7 +30,7 @@ const machinesPerStep = 32;
 const recheckMs = 5 * 60_000;
 
 /** Records in etcd which trees this machine has, and finds other machines that have a tree. */
-export class StoreCopyRegistry implements CopyRegistry {
+export class StoreTreeCopyRegistry implements TreeCopyRegistry {
   readonly #options: CopyRegistryOptions;
   #hasHadTrees = false;
   /** Caches which trees etcd lists for this machine. Null if that has to be read again. */
@@ -40,7 +40,7 @@ export class StoreCopyRegistry implements CopyRegistry {
     this.#options = options;
   }
 
-  snapshot(): TreeRecords {
+  snapshot(): ClusterTreeRecords {
     const keepers = this.#options.watched.keepers.snapshot();
     const trees = this.#options.watched.trees.snapshot();
     return {
@@ -60,17 +60,17 @@ export class StoreCopyRegistry implements CopyRegistry {
     return this.#options.presence.session() !== null;
   }
 
-  async keepers(digest: Digest): Promise<readonly TreeSource[]> {
+  async keepers(digest: Digest): Promise<readonly TreeSourceMachine[]> {
     // This reads etcd directly, as the watch may not be running when the first unit needs files.
     const [stored] = await this.#read([this.#options.keys.keepers]);
     return this.#sources(recordOrNull(stored && parseKeepers(stored))?.machines ?? [], digest);
   }
 
-  async *holders(digest: Digest, from: string): AsyncGenerator<readonly TreeSource[]> {
+  async *holders(digest: Digest, from: string): AsyncGenerator<readonly TreeSourceMachine[]> {
     const { keys } = this.#options;
     const [all, middle] = [keys.range('machine'), keys.machine(from)];
     const machines: string[] = [];
-    const take = async (): Promise<TreeSource[]> => {
+    const take = async (): Promise<TreeSourceMachine[]> => {
       const sources = await this.#sources(machines.splice(0, machinesPerStep), digest);
       return sources.filter(({ hasCopy }) => hasCopy);
     };
@@ -89,7 +89,7 @@ export class StoreCopyRegistry implements CopyRegistry {
   }
 
   async announce(digests: readonly Digest[]): Promise<void> {
-    const { keys, machineId, presence, clock } = this.#options;
+    const { store, keys, machineId, presence, clock } = this.#options;
     const lease = presence.session();
     if (lease === null) return;
     const known = this.#announced;
@@ -106,25 +106,18 @@ export class StoreCopyRegistry implements CopyRegistry {
         else if (stored.lease === lease) missing.delete(stored.key);
       }
     }
+    const puts = [...missing].map((key) => put(key, '{}', lease));
     // A full etcd still accepts deletes, so they get transactions of their own.
-    for (const success of [
-      ...inChunks(stale.map(remove), keysPerTxn),
-      ...inChunks(
-        [...missing].map((key) => put(key, '{}', lease)),
-        keysPerTxn,
-      ),
-    ]) {
-      const { succeeded } = await this.#options.store.txn({
-        compare: this.#isOwner(lease),
-        success,
-      });
+    const parts = [...inChunks(stale.map(remove), keysPerTxn), ...inChunks(puts, keysPerTxn)];
+    for (const success of parts) {
+      const { succeeded } = await store.txn({ compare: this.#isOwner(lease), success });
       if (!succeeded) throw new StoreUnavailableError('this machine is not registered in etcd now');
     }
     const until = clock.monotonic() + (this.#hasHadTrees ? recheckMs : Infinity);
     this.#announced = { lease, digests: joined, until };
   }
 
-  async standing(digest: Digest): Promise<TreeStanding> {
+  async standing(digest: Digest): Promise<TreeReplicationStatus> {
     const { keys } = this.#options;
     const [record, stored] = await this.#read([keys.tree(digest), keys.keepers]);
     const parsed = stored === undefined ? null : parseKeepers(stored);
@@ -142,19 +135,18 @@ export class StoreCopyRegistry implements CopyRegistry {
     };
   }
 
-  async withdraw(digest: Digest, standing: TreeStanding): Promise<boolean> {
+  async withdraw(digest: Digest, standing: TreeReplicationStatus): Promise<boolean> {
     const { store, identity, keys, machineId, presence } = this.#options;
-    const same = (key: string, equals: Revision): Compare => ({ target: 'mod', key, equals });
     await identity.ensure();
     this.#announced = null;
     const { succeeded } = await store.txn({
       compare: [
         ...this.#isOwner(presence.session()),
-        same(keys.tree(digest), standing.record),
-        same(keys.keepers, standing.keepersRecord),
+        unchanged(keys.tree(digest), standing.record),
+        unchanged(keys.keepers, standing.keepersRecord),
         ...standing.keepers
           .filter(({ machine }) => machine !== machineId)
-          .map(({ machine, copy }) => same(keys.copy(machine, digest), copy)),
+          .map(({ machine, copy }) => unchanged(keys.copy(machine, digest), copy)),
       ],
       success: [remove(keys.copy(machineId, digest))],
     });
@@ -167,7 +159,7 @@ export class StoreCopyRegistry implements CopyRegistry {
     return [identity.fence(), { target: 'lease', key: keys.machine(machineId), equals: lease }];
   }
 
-  async #sources(machines: readonly string[], digest: Digest): Promise<TreeSource[]> {
+  async #sources(machines: readonly string[], digest: Digest): Promise<TreeSourceMachine[]> {
     const others = machines.filter((machine) => machine !== this.#options.machineId);
     return (await this.#copies(others, digest)).flatMap(({ machine, presence, copy }) => {
       const apiUrl = presence?.apiUrl ?? null;
@@ -192,13 +184,13 @@ export class StoreCopyRegistry implements CopyRegistry {
   }
 
   async #read(names: readonly string[]): Promise<(StoredKey | undefined)[]> {
-    const pages = await readFenced(this.#options, names.map(oneKey));
+    const pages = await readUnlessStoreWiped(this.#options, names.map(singleKeyRange));
     return pages.map((page) => page.keys[0]);
   }
 
   async *#pages(range: KeyRange, limit = pageSize): AsyncGenerator<readonly StoredKey[]> {
     for (let key = range.key; ;) {
-      const [page] = await readFenced(this.#options, [{ key, end: range.end }], limit);
+      const [page] = await readUnlessStoreWiped(this.#options, [{ key, end: range.end }], limit);
       const last = page?.keys.at(-1);
       if (page === undefined || last === undefined) return;
       yield page.keys;

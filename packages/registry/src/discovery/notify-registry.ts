@@ -1,14 +1,14 @@
 import { ConflictError, parseRecord } from '@muster/core';
 import type { NotifyRegistry, Revision, UnitWriteResult } from '@muster/core';
-import { recordWrite } from '../records/conditional-writes.ts';
+import { recordWrite, unconditionalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
-import type { Keys } from '../records/keys.ts';
+import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeNotify, parseNotify } from '../records/notify-codec.ts';
-import { get, oneKey, put, remove } from '../store/store.ts';
+import { get, singleKeyRange, put, remove } from '../store/store.ts';
 import type { StoreIdentityCheck } from '../view/store-identity.ts';
 
 export function notifyRegistry(
-  { identity, keys }: { readonly identity: StoreIdentityCheck; readonly keys: Keys },
+  { identity, keys }: { readonly identity: StoreIdentityCheck; readonly keys: EtcdKeyBuilder },
   write: (change: ConditionalWrite) => Promise<UnitWriteResult>,
 ): NotifyRegistry {
   // No credential's name begins with a dot, so no unit can load the secret URLs.
@@ -19,7 +19,9 @@ export function notifyRegistry(
   };
   return {
     read: async () => {
-      const { gets } = await identity.read([keys.notify, urlsKey].map((key) => get(oneKey(key))));
+      const { gets } = await identity.read(
+        [keys.notify, urlsKey].map((key) => get(singleKeyRange(key))),
+      );
       const [record, secret] = gets.map((page) => page.keys[0]);
       if (record === undefined) return null;
       const settings = parseNotify(record);
@@ -37,9 +39,6 @@ export function notifyRegistry(
       const change = recordWrite(keys.notify, settings.modRevision, settings, encodeNotify);
       return commit({ ...change, ops: [...change.ops, put(urlsKey, JSON.stringify(urls))] });
     },
-    remove: () => {
-      const ops = [keys.notify, keys.notified, urlsKey].map((key) => remove(key));
-      return commit({ expect: new Map(), ops, nonce: null });
-    },
+    remove: () => commit(unconditionalWrite([keys.notify, keys.notified, urlsKey].map(remove))),
   };
 }

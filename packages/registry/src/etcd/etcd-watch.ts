@@ -53,7 +53,7 @@ export class EtcdWatch implements Watch {
       this.#fail(new Error(`it was not opened within ${openWithinMs / 1000} s`));
       onOpenTimeout();
     }, openWithinMs);
-    client.watch({ interceptors: [requireLeader] }).then(
+    client.watch({ interceptors: [requireLeaderMetadata] }).then(
       (stream) => this.#attach(stream),
       (error: unknown) => this.#fail(error),
     );
@@ -109,8 +109,7 @@ export class EtcdWatch implements Watch {
       const reason = answer.cancelReason === '' ? 'no reason given' : answer.cancelReason;
       const error = translate(new Error(`etcd cancelled it: ${reason}`));
       const oldest = answer.compactRevision;
-      this.#fail(isCompacted ? new CompactedError(error.message, { oldest }) : error);
-      return;
+      return this.#fail(isCompacted ? new CompactedError(error.message, { oldest }) : error);
     }
     if (answer.isCreated) {
       // etcd answers the create requests in the order in which they were sent.
@@ -172,7 +171,7 @@ type Interceptor = NonNullable<
  * Makes etcd end a watch when its member has no leader, so that the client can use another member.
  * Without this header the watch would stay open and deliver nothing.
  */
-export const requireLeader: Interceptor = (options, nextCall) => {
+export const requireLeaderMetadata: Interceptor = (options, nextCall) => {
   const call = nextCall(options);
   const start = call.start.bind(call);
   call.start = (metadata, listener) => {

@@ -1,20 +1,20 @@
 import type { MusterError } from '@muster/core';
 import type { Etcd3 } from 'etcd3';
-import { callDeadlineMs, connect, rejectAfter } from './connect.ts';
+import { callDeadlineMs, connectEtcdMember, rejectAfter } from './connect.ts';
 import type { EtcdTls } from './connect.ts';
 import { isConnectionRefused, translateEtcdError } from './etcd-errors.ts';
 import { rangeRequestBounds } from './etcd-messages.ts';
 import { EtcdWatch } from './etcd-watch.ts';
-import { KeepaliveStreams } from './keepalive-streams.ts';
-import { readLogPosition } from './log-position.ts';
+import { LeaseKeepaliveStreams } from './keepalive-streams.ts';
+import { readRaftLogPosition } from './log-position.ts';
 import { sendTxn } from './raw-calls.ts';
-import type { Member } from '../store/member-choice.ts';
-import { CompactedError, NoAnswerError } from '../store/store.ts';
+import type { MemberConnection } from '../store/member-choice.ts';
+import { CompactedError, MemberUnavailableError } from '../store/store.ts';
 import type {
-  Grant,
-  LeaseLeft,
-  LogPosition,
-  Renewal,
+  LeaseGrant,
+  LeaseTimeToLive,
+  RaftLogPosition,
+  LeaseRenewal,
   Txn,
   TxnResult,
   Watch,
@@ -31,7 +31,7 @@ interface MemberStoreOptions {
 
 interface Connection {
   readonly client: Etcd3;
-  readonly keepalives: KeepaliveStreams;
+  readonly keepalives: LeaseKeepaliveStreams;
   openWatches: number;
   /** The start time of the first call without a response. Null if the last call got one. */
   unansweredSince: number | null;
@@ -49,7 +49,7 @@ const watchOpenMs = 5000;
 const maxSilenceMs = 5000;
 
 /** Talks to one member of a real etcd. It connects with the first call, and never retries. */
-export class MemberStore implements Member {
+export class SingleMemberStore implements MemberConnection {
   readonly endpoint: string;
   readonly #options: MemberStoreOptions;
   #connection: Connection | null = null;
@@ -70,20 +70,20 @@ export class MemberStore implements Member {
     return this.request('answer a transaction', (client) => sendTxn(client, txn));
   }
 
-  async grantLease(ttlSeconds: number): Promise<Grant> {
+  async grantLease(ttlSeconds: number): Promise<LeaseGrant> {
     const { ID, TTL, header } = await this.request('grant a lease', (client) =>
       client.leaseClient.leaseGrant({ TTL: Math.max(1, Math.ceil(ttlSeconds)) }),
     );
     return { lease: ID, ttlSeconds: Number(TTL), raftTerm: Number(header.raft_term) };
   }
 
-  renewLease(lease: string, deadlineMs: number): Promise<Renewal> {
-    const renew = ({ keepalives }: Connection): Promise<Renewal> =>
+  renewLease(lease: string, deadlineMs: number): Promise<LeaseRenewal> {
+    const renew = ({ keepalives }: Connection): Promise<LeaseRenewal> =>
       keepalives.renew(lease, Math.max(1, Math.ceil(deadlineMs)));
     return this.#call('renew a lease', renew, deadlineMs);
   }
 
-  async leaseLeft(lease: string): Promise<LeaseLeft | null> {
+  async leaseLeft(lease: string): Promise<LeaseTimeToLive | null> {
     const left = await this.request('report the time to live of a lease', (client) =>
       client.leaseClient.leaseTimeToLive({ ID: lease }),
     );
@@ -102,8 +102,10 @@ export class MemberStore implements Member {
     );
   }
 
-  logPosition(key: string): Promise<LogPosition> {
-    return this.request('report the position of its log', (client) => readLogPosition(client, key));
+  logPosition(key: string): Promise<RaftLogPosition> {
+    return this.request('report the position of its log', (client) =>
+      readRaftLogPosition(client, key),
+    );
   }
 
   async compact(revision: number): Promise<void> {
@@ -137,10 +139,9 @@ export class MemberStore implements Member {
   }
 
   /** Closes the connection for good, so that later calls fail. */
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#isClosed = true;
     if (this.#connection !== null) disconnect(this.#connection);
-    return Promise.resolve();
   }
 
   /**
@@ -155,15 +156,10 @@ export class MemberStore implements Member {
       if (old.isRefused || now - (old.unansweredSince ?? now) >= maxSilenceMs) this.#drop(old);
     }
     if (this.#connection !== null) return this.#connection;
-    const client = connect(this.endpoint, this.#options.tls, this.#generation);
-    const keepalives = new KeepaliveStreams(client);
-    this.#connection = {
-      client,
-      keepalives,
-      openWatches: 0,
-      unansweredSince: null,
-      isRefused: false,
-    };
+    const client = connectEtcdMember(this.endpoint, this.#options.tls, this.#generation);
+    const keepalives = new LeaseKeepaliveStreams(client);
+    const unused = { openWatches: 0, unansweredSince: null, isRefused: false };
+    this.#connection = { client, keepalives, ...unused };
     if (this.#isClosed) disconnect(this.#connection);
     return this.#connection;
   }
@@ -189,7 +185,7 @@ export class MemberStore implements Member {
       return answer;
     } catch (cause) {
       const error = this.#translate(connection, cause, doing);
-      const isSilent = error instanceof NoAnswerError;
+      const isSilent = error instanceof MemberUnavailableError;
       connection.unansweredSince = isSilent ? (connection.unansweredSince ?? began) : null;
       throw error;
     }

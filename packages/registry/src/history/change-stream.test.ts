@@ -1,14 +1,14 @@
 import { StoreUntrustedError } from '@muster/core';
 import { ChangeStream } from './change-stream.ts';
 import { encodeCluster } from '../records/codec.ts';
-import { MemoryKnownStore, silentLog } from '../fake-registry.ts';
+import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';
 import { StoreIdentityCheck } from '../view/store-identity.ts';
-import { keysOf } from '../records/keys.ts';
+import { createKeyBuilder } from '../records/keys.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import type { Store } from '../store/store.ts';
 
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 const clock = realClock();
 const log = silentLog();
 
@@ -30,7 +30,7 @@ async function readingOf(memory: MemoryStore): Promise<{
   readonly stopping: AbortController;
 }> {
   const store = lagging(memory.connect('test'), 1);
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   const identity = new StoreIdentityCheck({
     store,
     keys,
@@ -72,7 +72,7 @@ async function following(): Promise<{
 }> {
   const memory = new MemoryStore();
   const store = memory.connect('test');
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   const identity = new StoreIdentityCheck({
     store,
     keys,

@@ -1,8 +1,8 @@
 import { backoffMs, StoreUnavailableError } from '@muster/core';
 import type { ChangeBatch, Revision } from '@muster/core';
 import { decodeTransaction, splitTransactions } from './decode-changes.ts';
-import type { HistoryEnd } from './history-end.ts';
-import { CompactedError, eventRevision, keyOf } from '../store/store.ts';
+import type { HistoryEndDetector } from './history-end.ts';
+import { CompactedError, eventRevision, eventKey } from '../store/store.ts';
 import type { KeyEvent } from '../store/store.ts';
 import { WatchReader } from './watch-reader.ts';
 import type { StoreContext } from '../view/store-context.ts';
@@ -17,7 +17,7 @@ const keysPerTurn = 100;
  */
 export class ChangeStream {
   readonly #options: StoreContext;
-  readonly #end: HistoryEnd | null;
+  readonly #end: HistoryEndDetector | null;
   /** The first revision that was not returned yet. */
   #next: Revision;
   /** The number of interruptions in a row. */
@@ -25,7 +25,7 @@ export class ChangeStream {
   #keysInTurn = 0;
 
   /** Starts at revision `from`. If `end` is null, the stream follows new changes forever. */
-  constructor(options: StoreContext, from: Revision, end: HistoryEnd | null) {
+  constructor(options: StoreContext, from: Revision, end: HistoryEndDetector | null) {
     this.#options = options;
     this.#next = from;
     this.#end = end;
@@ -99,7 +99,7 @@ export class ChangeStream {
     const revision = first === undefined ? this.#next : eventRevision(first);
     // A change of the `cluster` record may be a wipe of the store. An operator may have accepted
     // the store since that event, so the current record is checked.
-    const isOfCluster = events.some((event) => keyOf(event) === keys.cluster);
+    const isOfCluster = events.some((event) => eventKey(event) === keys.cluster);
     if (isOfCluster) await identity.verify();
     const batch = decodeTransaction(keys, revision, events);
     if (this.#end?.take(revision, events) === false) return null;
@@ -113,9 +113,7 @@ export class ChangeStream {
     this.#keysInTurn += keys;
     if (this.#keysInTurn < keysPerTurn) return;
     this.#keysInTurn = 0;
-    await new Promise((resolve) => {
-      setImmediate(resolve);
-    });
+    await new Promise((resolve) => setImmediate(resolve));
   }
 
   #progress(revision: Revision): ChangeBatch {

@@ -1,8 +1,8 @@
 import { VirtualClock } from '@muster/core/testing';
-import { MemoryKnownStore, silentLog } from '../fake-registry.ts';
+import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { openRegistryOn } from '../registry.ts';
-import { keysUnder } from '../store/store.ts';
+import { prefixRange } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
 import { unitWrite } from '../testing/fixture.ts';
 import { WatchReader } from './watch-reader.ts';
@@ -22,7 +22,7 @@ function noting(store: Store): { store: Store; notes: string[] } {
   return { store: { ...store, watch }, notes };
 }
 
-const range = { range: keysUnder('/x/'), from: 1, withBefore: true };
+const range = { range: prefixRange('/x/'), from: 1, withBefore: true };
 const opened = (): void => undefined;
 
 async function readAll(reader: WatchReader, count: number): Promise<number> {
@@ -63,7 +63,7 @@ test('a history reader continues where it was after its watch was closed', async
   const clock = new VirtualClock();
   const memory = new MemoryStore();
   const { store, notes } = noting(memory.connect('a'));
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   const options = { prefix: '/muster', machineId: 'a', clock, log: silentLog(), knownStore };
   const registry = openRegistryOn(store, options);
   const { signal } = new AbortController();

@@ -1,8 +1,8 @@
 import { VirtualClock } from '@muster/core/testing';
-import { MemoryKnownStore, silentLog } from '../fake-registry.ts';
+import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { openRegistryOn } from '../registry.ts';
-import { NoAnswerError } from '../store/store.ts';
+import { MemberUnavailableError } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
 
 test('a leader that has given up does not wait for the end of its own lease', async () => {
@@ -11,8 +11,10 @@ test('a leader that has given up does not wait for the end of its own lease', as
   const direct = new MemoryStore().connect('a');
   let isElecting = true;
   const renewLease: Store['renewLease'] = (lease, deadlineMs) =>
-    isElecting ? Promise.reject(new NoAnswerError('no')) : direct.renewLease(lease, deadlineMs);
-  const knownStore = new MemoryKnownStore();
+    isElecting
+      ? Promise.reject(new MemberUnavailableError('no'))
+      : direct.renewLease(lease, deadlineMs);
+  const knownStore = new MemoryIdentityStore();
   const options = { prefix: '/muster', machineId: 'a', clock, log: silentLog(), knownStore };
   const registry = openRegistryOn({ ...direct, renewLease }, options);
   const campaign = registry.campaign({ machine: 'a', apiUrl: null });
@@ -34,7 +36,7 @@ test('a leader stays if each renewal is answered only just before its deadline',
   const { signal } = new AbortController();
   const renewLease: Store['renewLease'] = (lease, deadlineMs) =>
     clock.sleep(900, signal).then(() => direct.renewLease(lease, deadlineMs));
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   const options = { prefix: '/muster', machineId: 'a', clock, log: silentLog(), knownStore };
   const registry = openRegistryOn({ ...direct, renewLease }, options);
   const leadership = await registry.campaign({ machine: 'a', apiUrl: null }).lead(signal);

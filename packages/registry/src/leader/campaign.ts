@@ -1,16 +1,16 @@
 import { backoffMs, linkSignals, StoreUntrustedError } from '@muster/core';
-import type { Campaign, Leader, Leadership } from '@muster/core';
-import type { Keys } from '../records/keys.ts';
+import type { LeaderCampaign, Leader, Leadership } from '@muster/core';
+import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeLeader, parseLeader } from '../records/leader-codec.ts';
 import { StoreLeadership } from './leadership.ts';
 import { newNonce } from '../store/nonce.ts';
 import { sleepUntilAborted } from '../store/sleep.ts';
-import { get, oneKey, put } from '../store/store.ts';
+import { get, singleKeyRange, put } from '../store/store.ts';
 import type { Store, StoredKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 import { recordOrNull } from '../records/kind.ts';
 
-export interface Candidate {
+export interface LeaderCandidate {
   readonly machine: string;
   readonly apiUrl: string | null;
   /** The TTL of the leader's lease. The default is 3, and etcd's minimum is about 2. */
@@ -18,7 +18,7 @@ export interface Candidate {
 }
 
 interface CampaignOptions extends StoreContext {
-  readonly candidate: Candidate;
+  readonly candidate: LeaderCandidate;
   /** Aborts when the registry is closed. This ends campaigns and leadership. */
   readonly closing: AbortSignal;
 }
@@ -33,7 +33,7 @@ const untrustedRetryMs = 5000;
  * Elects the leader: the candidate that creates the `leader` key wins. Waiting candidates write
  * nothing.
  */
-export class StoreCampaign implements Campaign {
+export class LeaderElector implements LeaderCampaign {
   readonly #options: CampaignOptions;
   /** The lease of this candidate's previous attempt or leadership, which has ended. */
   #formerLease: string | null = null;
@@ -64,10 +64,8 @@ export class StoreCampaign implements Campaign {
         if (failures === 1)
           log.warn({ err: error }, 'cannot campaign for leadership, will try again');
         const isUntrusted = error instanceof StoreUntrustedError;
-        await clock.sleep(
-          isUntrusted ? untrustedRetryMs : backoffMs(failures, 100, maxRetryMs),
-          signal,
-        );
+        const pauseMs = isUntrusted ? untrustedRetryMs : backoffMs(failures, 100, maxRetryMs);
+        await clock.sleep(pauseMs, signal);
       }
     }
     return null;
@@ -77,7 +75,7 @@ export class StoreCampaign implements Campaign {
   async #attempt(signal: AbortSignal): Promise<Leadership | null> {
     const { store, keys, identity } = this.#options;
     await identity.verify();
-    const { gets, revision } = await store.txn({ success: [get(oneKey(keys.leader))] });
+    const { gets, revision } = await store.txn({ success: [get(singleKeyRange(keys.leader))] });
     const present = gets[0]?.keys[0];
     if (present !== undefined) {
       // The key may be on a lease that this candidate has given up but an etcd election extended.
@@ -91,7 +89,7 @@ export class StoreCampaign implements Campaign {
   }
 
   async #tryToWin(): Promise<Leadership | null> {
-    const { store, keys, identity, clock, log, candidate, closing } = this.#options;
+    const { store, keys, identity, clock, log, candidate } = this.#options;
     const grantedAt = clock.monotonic();
     const granted = await store.grantLease(candidate.ttlSeconds ?? defaultTtlSeconds);
     const nonce = newNonce();
@@ -99,11 +97,10 @@ export class StoreCampaign implements Campaign {
     const value = encodeLeader(record, nonce);
     const { lease } = granted;
     this.#formerLease = lease;
-    const read = get(oneKey(keys.leader));
     const taken = await store.txn({
       compare: [identity.fence(), { target: 'create', key: keys.leader, equals: 0 }],
       success: [put(keys.leader, value, lease)],
-      failure: [read],
+      failure: [get(singleKeyRange(keys.leader))],
     });
     const stored = taken.gets[0]?.keys[0];
     // An attempt whose response was lost may have been applied.
@@ -115,16 +112,12 @@ export class StoreCampaign implements Campaign {
     const fence = stored?.createRevision ?? taken.revision;
     log.info({ fence }, 'won leadership');
     const leadership = new StoreLeadership({
-      store,
-      keys,
-      clock,
-      log,
+      ...this.#options,
       fence,
       lease,
       record,
       ttlMs: granted.ttlSeconds * 1000,
       renewedAt: grantedAt,
-      closing,
     });
     leadership.start();
     return leadership;
@@ -138,7 +131,7 @@ export class StoreCampaign implements Campaign {
     log.debug({ leader }, 'another machine leads');
     const gone = new AbortController();
     const wake = (): void => gone.abort();
-    const watch = store.watch([{ range: oneKey(keys.leader), from: revision + 1 }], {
+    const watch = store.watch([{ range: singleKeyRange(keys.leader), from: revision + 1 }], {
       opened: () => undefined,
       events: (_, events) => {
         if (events.some(({ type }) => type === 'delete')) wake();
@@ -152,8 +145,8 @@ export class StoreCampaign implements Campaign {
 }
 
 /** Returns the current leader, or null if there is none or its record does not parse. */
-export async function readLeader(store: Store, keys: Keys): Promise<Leader | null> {
-  const { gets } = await store.txn({ success: [get(oneKey(keys.leader))] });
+export async function readLeader(store: Store, keys: EtcdKeyBuilder): Promise<Leader | null> {
+  const { gets } = await store.txn({ success: [get(singleKeyRange(keys.leader))] });
   const stored = gets[0]?.keys[0];
   return recordOrNull(stored && parseLeader(stored));
 }

@@ -1,9 +1,9 @@
 // needs: etcd
 import type { Clock } from '@muster/core';
 import { EtcdStore } from '../etcd/etcd-store.ts';
-import { MemoryKnownStore, silentLog } from '../fake-registry.ts';
+import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';
-import { oneKey } from '../store/store.ts';
+import { singleKeyRange } from '../store/store.ts';
 import { openRegistry } from '../registry.ts';
 import type { Registry } from '../registry.ts';
 import { startEtcd } from '../testing/etcd.ts';
@@ -37,7 +37,7 @@ function registry(machineId: string, endpoint: string, clock: Clock = realClock(
     machineId,
     clock,
     log: silentLog(),
-    knownStore: new MemoryKnownStore(),
+    knownStore: new MemoryIdentityStore(),
   });
   open.push(opened);
   return opened;
@@ -47,7 +47,7 @@ async function leaderTtlSeconds(): Promise<number | undefined> {
   const store = new EtcdStore({ endpoints: [etcd.endpoint] });
   try {
     const { gets } = await store.txn({
-      success: [{ type: 'get', range: oneKey('/muster/leader') }],
+      success: [{ type: 'get', range: singleKeyRange('/muster/leader') }],
     });
     return (await store.leaseLeft(gets[0]?.keys[0]?.lease ?? '0'))?.grantedSeconds;
   } finally {

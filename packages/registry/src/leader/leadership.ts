@@ -2,61 +2,60 @@ import type {
   AddressChange,
   Brake,
   ChangeWrite,
-  Clock,
   CommitResult,
   Leader,
   Leadership,
-  Log,
-  Loss,
+  MachineLoss,
   Maintenance,
-  Notified,
+  AlertState,
   PlacementChange,
   Rebalance,
   RequestedMove,
   Revision,
   RolloutStep,
-  TaskChange,
+  RebootTaskChange,
   TimerWrite,
 } from '@muster/core';
 import { Mutex } from '@muster/core';
 import type { Digest } from '@muster/core/files';
-import type { Release, ReleaseWrite, Restore } from '@muster/core/recovery';
-import { proxyCredentials } from '@muster/core/routes';
+import type { KeptCopyRelease, KeptReleaseWrite, Restore } from '@muster/core/recovery';
+import { proxyCredentialPrefixes } from '@muster/core/routes';
 import type { RouteHost } from '@muster/core/routes';
-import { leaderCredentials } from '../discovery/credential-registry.ts';
+import { leaderCredentialRegistry } from '../discovery/credential-registry.ts';
 import {
   etcdTxnLimits,
   recordWrite,
   removalWrite,
-  writeChanges,
+  commitWritesInBatches,
 } from '../records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from '../records/conditional-writes.ts';
-import { encodeChange } from '../records/change-codec.ts';
+import { encodeRollingChange } from '../records/change-codec.ts';
 import { encodeBrake } from '../records/codec.ts';
 import { encodeLeader } from '../records/leader-codec.ts';
 import { encodeMaintenance } from '../records/maintenance-codec.ts';
 import { encodeMoves, encodeRebalance } from '../records/move-codec.ts';
 import { encodeNotified } from '../records/notify-codec.ts';
 import { rolloutWrites } from '../records/project-writes.ts';
-import { encodeRestore, releaseWrite } from '../records/restore-codec.ts';
+import { encodeRestore, keptCopyReleaseWrite } from '../records/restore-codec.ts';
 import { machineLossWrite } from '../records/unit-writes.ts';
 import { encodeRouteHost } from '../records/route-codec.ts';
 import { encodeTimer } from '../records/timer-codec.ts';
 import { encodeKeepers } from '../records/tree-codec.ts';
-import type { Keys } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
-import { renewEveryMs } from '../store/renewal-times.ts';
+import { leaseRenewIntervalMs } from '../store/renewal-times.ts';
 import { isPermissionDenied, put, remove } from '../store/store.ts';
-import type { Compare, Store } from '../store/store.ts';
-import { addressWrites, placementWrite, splitLargeWrite, txnOpCount } from './placement-writes.ts';
+import type { Compare } from '../store/store.ts';
+import {
+  unitAddressWrites,
+  placementWrite,
+  splitLargeWrite,
+  txnOpCount,
+} from './placement-writes.ts';
 import { certificateStore } from './certificate-store.ts';
-import { endLossWrites, machineTaskWrite } from './machine-writes.ts';
+import { removeMachineLossWrites, rebootTaskWrite } from './machine-writes.ts';
+import type { StoreContext } from '../view/store-context.ts';
 
-interface LeadershipOptions {
-  readonly store: Store;
-  readonly keys: Keys;
-  readonly clock: Clock;
-  readonly log: Log;
+interface LeadershipOptions extends StoreContext {
   readonly fence: Revision;
   readonly lease: string;
   /** The record that was stored under the `leader` key at the election. */
@@ -91,7 +90,7 @@ export class StoreLeadership implements Leadership {
     this.#renewedAt = options.renewedAt;
     this.fence = options.fence;
     this.certificates = certificateStore(options, (change) => this.#one(change));
-    this.credentials = leaderCredentials(options, (changes) => this.#enqueueWrites(changes));
+    this.credentials = leaderCredentialRegistry(options, (changes) => this.#enqueueWrites(changes));
   }
 
   get signal(): AbortSignal {
@@ -115,7 +114,7 @@ export class StoreLeadership implements Leadership {
   }
 
   async writeAddresses(changes: readonly AddressChange[]): Promise<Revision | null> {
-    const writes = changes.flatMap((change) => addressWrites(this.#options.keys, change));
+    const writes = changes.flatMap((change) => unitAddressWrites(this.#options.keys, change));
     const last = (await this.#enqueueWrites(writes)).at(-1);
     if (last === undefined) return 0;
     return last.type === 'written' ? last.revision : null;
@@ -141,7 +140,7 @@ export class StoreLeadership implements Leadership {
     return this.#one(recordWrite(this.#options.keys.keepers, expect, { machines }, encodeKeepers));
   }
 
-  async writeNotified(record: Notified, settings: Revision): Promise<Revision | null> {
+  async writeNotified(record: AlertState, settings: Revision): Promise<Revision | null> {
     const { keys } = this.#options;
     const write = recordWrite(keys.notified, record.modRevision, record, encodeNotified);
     const expect = new Map(write.expect).set(keys.notify, settings);
@@ -157,7 +156,7 @@ export class StoreLeadership implements Leadership {
     const { keys } = this.#options;
     const write = recordWrite(keys.route(host), expect, record, encodeRouteHost);
     if (record !== null) return this.#one(write);
-    const name = proxyCredentials.issued + host;
+    const name = proxyCredentialPrefixes.issued + host;
     const ops = [...write.ops, remove(keys.credential(name)), remove(keys.credentialValue(name))];
     return this.#one({ ...write, ops });
   }
@@ -167,8 +166,8 @@ export class StoreLeadership implements Leadership {
     return this.#one(recordWrite(key, maintenance.modRevision, maintenance, encodeMaintenance));
   }
 
-  async writeTask(change: TaskChange): Promise<CommitResult> {
-    return this.#one(machineTaskWrite(this.#options.keys, change));
+  async writeTask(change: RebootTaskChange): Promise<CommitResult> {
+    return this.#one(rebootTaskWrite(this.#options.keys, change));
   }
 
   async writeRollout(step: RolloutStep): Promise<CommitResult> {
@@ -177,20 +176,18 @@ export class StoreLeadership implements Leadership {
 
   async writeChanges(writes: readonly ChangeWrite[]): Promise<CommitResult> {
     const { keys } = this.#options;
-    return this.#all(
-      writes.map(({ name, expect, record }) =>
-        recordWrite(keys.change(name), expect, record, encodeChange),
-      ),
+    const changes = writes.map(({ name, expect, record }) =>
+      recordWrite(keys.change(name), expect, record, encodeRollingChange),
     );
+    return this.#all(changes);
   }
 
   async writeTimers(writes: readonly TimerWrite[]): Promise<CommitResult> {
     const { keys } = this.#options;
-    return this.#all(
-      writes.map(({ unit, expect, record }) =>
-        recordWrite(keys.timer(unit), expect, record, encodeTimer),
-      ),
+    const changes = writes.map(({ unit, expect, record }) =>
+      recordWrite(keys.timer(unit), expect, record, encodeTimer),
     );
+    return this.#all(changes);
   }
 
   async #all(changes: readonly ConditionalWrite[]): Promise<CommitResult> {
@@ -202,30 +199,31 @@ export class StoreLeadership implements Leadership {
     return this.#all([change]);
   }
 
-  async endLosses(losses: readonly Loss[]): Promise<void> {
-    await this.#enqueueWrites(losses.flatMap((loss) => endLossWrites(this.#options.keys, loss)));
+  async endLosses(losses: readonly MachineLoss[]): Promise<void> {
+    await this.#enqueueWrites(
+      losses.flatMap((loss) => removeMachineLossWrites(this.#options.keys, loss)),
+    );
   }
 
   async endHold(
     restore: Restore,
-    losses: readonly Omit<Loss, 'modRevision'>[],
+    losses: readonly Omit<MachineLoss, 'modRevision'>[],
   ): Promise<CommitResult> {
     const { keys } = this.#options;
-    const result = await this.#all(
-      losses.map((loss) => machineLossWrite(keys, { loss, expect: 0 })),
-    );
+    const writes = losses.map((loss) => machineLossWrite(keys, { loss, expect: 0 }));
+    const result = await this.#all(writes);
     if (result !== 'committed') return result;
     const over = { ...restore, hold: 'over' } as const;
     return this.#one(recordWrite(keys.restore, restore.modRevision, over, encodeRestore));
   }
 
   async writeReleases(
-    add: readonly ReleaseWrite[],
-    ended: readonly Release[],
+    add: readonly KeptReleaseWrite[],
+    ended: readonly KeptCopyRelease[],
   ): Promise<Revision | null> {
     const { keys } = this.#options;
     const outcomes = await this.#enqueueWrites([
-      ...add.map((release) => releaseWrite(keys, release)),
+      ...add.map((release) => keptCopyReleaseWrite(keys, release)),
       ...ended.map((each) => removalWrite(keys.release(each.machine, each.unit), each.modRevision)),
     ]);
     if (outcomes.some(({ type }) => type === 'fenced')) return null;
@@ -234,9 +232,7 @@ export class StoreLeadership implements Leadership {
 
   async removeFiles(files: ReadonlyMap<string, Revision>): Promise<number> {
     const { keys } = this.#options;
-    return this.#remove(
-      [...files].map(([hash, revision]) => removalWrite(keys.file(hash), revision)),
-    );
+    return this.#remove([...files].map(([id, revision]) => removalWrite(keys.file(id), revision)));
   }
 
   async removeTrees(trees: ReadonlyMap<Digest, Revision>): Promise<number> {
@@ -262,10 +258,8 @@ export class StoreLeadership implements Leadership {
   async noteCompaction(isRefused: boolean): Promise<void> {
     const { store, keys, lease, record } = this.#options;
     if (!this.#isLeading()) return;
-    const value = encodeLeader(
-      isRefused ? { ...record, isCompactionRefused: true } : record,
-      newNonce(),
-    );
+    const leader = isRefused ? { ...record, isCompactionRefused: true as const } : record;
+    const value = encodeLeader(leader, newNonce());
     await store.txn({ compare: [this.#compare()], success: [put(keys.leader, value, lease)] });
   }
 
@@ -273,10 +267,7 @@ export class StoreLeadership implements Leadership {
     const { store, keys, lease } = this.#options;
     if (this.#lost.signal.aborted) return;
     this.#lose('it was given up');
-    await store.txn({
-      compare: [this.#compare()],
-      success: [remove(keys.leader)],
-    });
+    await store.txn({ compare: [this.#compare()], success: [remove(keys.leader)] });
     await store.revokeLease(lease);
   }
 
@@ -327,7 +318,7 @@ export class StoreLeadership implements Leadership {
     // If the process was suspended, the timer that ends the leadership may not have fired yet.
     if (!this.#isLeading()) return changes.map(() => ({ type: 'fenced' }));
     const { store, keys } = this.#options;
-    return writeChanges({ store, fence: this.#compare(), auditKey: keys.audit, changes });
+    return commitWritesInBatches({ store, fence: this.#compare(), auditKey: keys.audit, changes });
   }
 
   #compare(): Compare {
@@ -352,7 +343,7 @@ export class StoreLeadership implements Leadership {
   async #renew(): Promise<void> {
     const { store, clock, lease, ttlMs, log } = this.#options;
     const { signal } = this.#lost;
-    const everyMs = renewEveryMs(ttlMs);
+    const everyMs = leaseRenewIntervalMs(ttlMs);
     // The TTL counts from the request, so a slow response must not delay the next renewal.
     const untilDueMs = (): number => Math.max(0, this.#renewedAt + everyMs - clock.monotonic());
     let pauseMs = untilDueMs();

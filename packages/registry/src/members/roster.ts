@@ -1,10 +1,10 @@
 import { ConflictError, InvalidInputError, parseRecord } from '@muster/core';
-import type { Fields, Revision } from '@muster/core';
-import type { ServerHealth, ServerTurn } from '@muster/core/recovery';
-import { strayReasons } from '@muster/core/recovery';
-import { keysOf } from '../records/keys.ts';
+import type { JsonFields, Revision } from '@muster/core';
+import type { ServerHealth, MaintenanceTurn } from '@muster/core/recovery';
+import { strayMachineReasons } from '@muster/core/recovery';
+import { createKeyBuilder } from '../records/keys.ts';
 import { parseServerTurn } from '../records/maintenance-codec.ts';
-import { get, keysUnder, oneKey, put, remove } from '../store/store.ts';
+import { get, prefixRange, singleKeyRange, put, remove, unchanged } from '../store/store.ts';
 import type { Store, StoredKey, Watch } from '../store/store.ts';
 import * as field from '../records/fields.ts';
 import { recordOrNull } from '../records/kind.ts';
@@ -28,18 +28,18 @@ export interface Server {
  * The steps of a machine that leaves: `drain` and `remove` ask the leader to move its units away
  * and to take it out. In between, a server writes `stop`, so that no other server leaves too.
  */
-export type Departure = 'drain' | 'stop' | 'remove';
+export type DepartureStep = 'drain' | 'stop' | 'remove';
 
 /** The servers of a cluster that `musterctl init` has made, and the machines that leave it. */
 export interface Roster {
   /** The servers, in the order in which they joined. */
   readonly servers: readonly Server[];
   /** The current step of each machine that is leaving, by machine-id. */
-  readonly departures: ReadonlyMap<string, Departure>;
+  readonly departures: ReadonlyMap<string, DepartureStep>;
   /** The servers' health reports by machine-id. An older musterd writes none. */
   readonly health: ReadonlyMap<string, ServerHealth>;
   /** Which server may restart or defragment its etcd now. Absent if none may. */
-  readonly turn?: ServerTurn | undefined;
+  readonly turn?: MaintenanceTurn | undefined;
   /** The revision at which `servers` was written, or 0 if it never was. */
   readonly modRevision: Revision;
   /** The revision at which all this was read. */
@@ -64,7 +64,7 @@ export class RosterStore {
     this.#store = store;
     this.#prefix = prefix;
     this.#serversKey = `${prefix}/roster/servers`;
-    this.#turnKey = keysOf(prefix).serverTurn;
+    this.#turnKey = createKeyBuilder(prefix).serverTurn;
   }
 
   /** The result of the last `read`, for use while etcd is down. Null before the first read. */
@@ -74,15 +74,15 @@ export class RosterStore {
 
   /** @throws {InvalidInputError} if the list of servers cannot be parsed */
   async read(): Promise<Roster> {
-    const range = keysUnder(`${this.#prefix}/roster/`);
+    const range = prefixRange(`${this.#prefix}/roster/`);
     const { gets, revision } = await this.#store.txn({ success: [get(range)] });
     const keys = gets[0]?.keys ?? [];
     const stored = keys.find(({ key }) => key === this.#serversKey);
     const under = departureKey(this.#prefix, '');
-    const departures = new Map<string, Departure>();
+    const departures = new Map<string, DepartureStep>();
     for (const { key, value } of keys.filter((each) => each.key.startsWith(under))) {
       const parsed = parseRecord(value, (fields) =>
-        fields.oneOf<Departure>('step', ['drain', 'stop', 'remove']),
+        fields.oneOf<DepartureStep>('step', ['drain', 'stop', 'remove']),
       );
       // Workers write these records, so a malformed one is skipped and does not block the rest.
       if (parsed.type === 'parsed') departures.set(key.slice(under.length), parsed.record);
@@ -92,7 +92,7 @@ export class RosterStore {
     const turn = recordOrNull(storedTurn && parseServerTurn(storedTurn)) ?? undefined;
     const health = new Map<string, ServerHealth>();
     for (const { value } of keys.filter(({ key }) => key.startsWith(this.#healthKey('')))) {
-      const parsed = parseRecord(value, readHealth);
+      const parsed = parseRecord(value, parseServerHealth);
       if (parsed.type === 'parsed') health.set(parsed.record.machine, parsed.record);
     }
     const modRevision = stored?.modRevision ?? 0;
@@ -105,27 +105,24 @@ export class RosterStore {
    * health reports are not watched, because every machine has such a watch.
    */
   watch(revision: Revision, listener: () => void): Watch {
-    const all = keysUnder(`${this.#prefix}/roster/`);
-    const health = keysUnder(this.#healthKey(''));
+    const all = prefixRange(`${this.#prefix}/roster/`);
+    const health = prefixRange(this.#healthKey(''));
     const ranges = [
       { key: all.key, end: health.key },
       { key: health.end ?? health.key, end: all.end },
-    ];
-    return this.#store.watch(
-      ranges.map((range) => ({ range, from: revision + 1 })),
-      {
-        opened: () => undefined,
-        events: listener,
-        failed: listener,
-      },
-    );
+    ].map((range) => ({ range, from: revision + 1 }));
+    return this.#store.watch(ranges, {
+      opened: () => undefined,
+      events: listener,
+      failed: listener,
+    });
   }
 
   /** @returns false if somebody else has changed the servers since `before` was read */
   async writeServers(before: Roster, servers: readonly Server[]): Promise<boolean> {
     const key = this.#serversKey;
     const { succeeded } = await this.#store.txn({
-      compare: [{ target: 'mod', key, equals: before.modRevision }],
+      compare: [unchanged(key, before.modRevision)],
       success: [put(key, JSON.stringify({ servers }))],
     });
     return succeeded;
@@ -143,8 +140,7 @@ export class RosterStore {
 
   /** Adds an entry to etcd's log that changes no key. */
   async writeNothing(): Promise<void> {
-    const key = `${this.#prefix}/roster/unused`;
-    await this.#store.txn({ success: [remove(key)] });
+    await this.#store.txn({ success: [remove(`${this.#prefix}/roster/unused`)] });
   }
 
   async writeHealth(health: ServerHealth, lease: string): Promise<void> {
@@ -152,33 +148,31 @@ export class RosterStore {
     await this.#store.txn({ success: [put(key, JSON.stringify(health), lease)] });
   }
 
-  async beginDeparture(machine: string, step: Departure): Promise<void> {
+  async beginDeparture(machine: string, step: DepartureStep): Promise<void> {
     const key = departureKey(this.#prefix, machine);
-    const value = JSON.stringify({ step });
-    await this.#store.txn({ success: [put(key, value)] });
+    await this.#store.txn({ success: [put(key, JSON.stringify({ step }))] });
   }
 
   async endDeparture(machine: string): Promise<void> {
-    const key = departureKey(this.#prefix, machine);
-    await this.#store.txn({ success: [remove(key)] });
+    await this.#store.txn({ success: [remove(departureKey(this.#prefix, machine))] });
   }
 
   /** Revokes a machine's lease, because etcd renews it even for a user that was removed. */
   async endPresence(machine: string): Promise<void> {
-    const key = keysOf(this.#prefix).machine(machine);
-    const { gets } = await this.#store.txn({ success: [get(oneKey(key))] });
+    const key = createKeyBuilder(this.#prefix).machine(machine);
+    const { gets } = await this.#store.txn({ success: [get(singleKeyRange(key))] });
     const lease = gets[0]?.keys[0]?.lease ?? null;
     if (lease !== null) await this.#store.revokeLease(lease);
   }
 
   /** Removes the authorities, tokens and certificates, so that `init` can use this etcd again. */
   async dissolve(): Promise<void> {
-    const ranges = ['/roster/', '/certificate/', '.ca/'].map((end) =>
-      keysUnder(this.#prefix + end),
-    );
-    const { gets } = await this.#store.txn({ success: ranges.map((range) => get(range)) });
+    const prefixes = ['/roster/', '/certificate/', '.ca/'].map((end) => this.#prefix + end);
+    const { gets } = await this.#store.txn({
+      success: prefixes.map((each) => get(prefixRange(each))),
+    });
     // The keys for the certificates of routes stay, because routes work without `init`.
-    const { routeAuthority, accountKey } = keysOf(this.#prefix);
+    const { routeAuthority, accountKey } = createKeyBuilder(this.#prefix);
     for (const { key } of gets.flatMap(({ keys }) => keys)) {
       if (key === routeAuthority || key === accountKey) continue;
       await this.#store.txn({ success: [remove(key)] });
@@ -207,7 +201,7 @@ function parseServers({ key, value }: StoredKey): readonly Server[] {
 }
 
 /** Reads a server's health report, whose JSON is the same in etcd and in the API. */
-export const readHealth: (f: Fields) => ServerHealth = field.tableReader<ServerHealth>({
+export const parseServerHealth: (f: JsonFields) => ServerHealth = field.tableReader<ServerHealth>({
   machine: field.text,
   hostname: field.text,
   address: field.text,
@@ -224,7 +218,9 @@ export const readHealth: (f: Fields) => ServerHealth = field.tableReader<ServerH
   freeBytes: field.nullable(field.amount),
   certificateExpiresAt: field.nullable(field.count),
   lacksAddress: field.trueOrAbsent,
-  strays: field.optional(field.objects({ reason: field.oneOf(strayReasons), address: field.text })),
+  strays: field.optional(
+    field.objects({ reason: field.oneOf(strayMachineReasons), address: field.text }),
+  ),
   backup: field.optional(
     field.object({ savedAt: field.nullable(field.amount), problem: field.optional(field.text) }),
   ),

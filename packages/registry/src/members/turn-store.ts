@@ -1,26 +1,26 @@
 import { parseRecord } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
-import type { ServerTurn } from '@muster/core/recovery';
-import { keysOf } from '../records/keys.ts';
-import type { Keys } from '../records/keys.ts';
+import type { MaintenanceTurn } from '@muster/core/recovery';
+import { createKeyBuilder } from '../records/keys.ts';
+import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeServerTurn } from '../records/maintenance-codec.ts';
 import { newNonce } from '../store/nonce.ts';
-import { get, oneKey, put, remove } from '../store/store.ts';
-import type { Compare, Delete, Put, Store } from '../store/store.ts';
+import { get, singleKeyRange, put, remove, unchanged } from '../store/store.ts';
+import type { Delete, Put, Store } from '../store/store.ts';
 import { departureKey } from './roster.ts';
 import type { Roster } from './roster.ts';
 import { recordOrNull } from '../records/kind.ts';
 
 /** Stores whose turn it is to restart or defragment etcd. All methods throw as `Store.txn`. */
-export class ServerTurnStore {
+export class MaintenanceTurnStore {
   readonly #store: Store;
   readonly #prefix: string;
-  readonly #keys: Keys;
+  readonly #keys: EtcdKeyBuilder;
 
   constructor(store: Store, prefix: string) {
     this.#store = store;
     this.#prefix = prefix;
-    this.#keys = keysOf(prefix);
+    this.#keys = createKeyBuilder(prefix);
   }
 
   /**
@@ -28,12 +28,11 @@ export class ServerTurnStore {
    * leaving. It changes `last-cordon`, so that a reboot step that was decided earlier fails.
    */
   async give(
-    turn: Omit<ServerTurn, 'modRevision'>,
+    turn: Omit<MaintenanceTurn, 'modRevision'>,
     snapshot: Pick<ClusterSnapshot, 'serverTurn' | 'lastCordon' | 'restore' | 'leader'>,
     roster: Pick<Roster, 'servers' | 'modRevision'>,
   ): Promise<boolean> {
     const keys = this.#keys;
-    const unchanged = (key: string, equals = 0): Compare => ({ target: 'mod', key, equals });
     const mark = JSON.stringify({ nonce: newNonce() });
     const { succeeded, gets } = await this.#store.txn({
       compare: [
@@ -45,23 +44,23 @@ export class ServerTurnStore {
         ...roster.servers.map(({ machine }) => unchanged(departureKey(this.#prefix, machine))),
       ],
       success: [put(keys.serverTurn, encodeServerTurn(turn)), put(keys.lastCordon, mark)],
-      failure: [get(oneKey(keys.lastCordon))],
+      failure: [get(singleKeyRange(keys.lastCordon))],
     });
     return succeeded || gets[0]?.keys[0]?.value === mark;
   }
 
   /** Ends the turn. Like `fail`, this does nothing if the turn is already over. */
-  end(turn: ServerTurn): Promise<void> {
+  end(turn: MaintenanceTurn): Promise<void> {
     return this.#change(turn, remove(this.#keys.serverTurn));
   }
 
-  fail(turn: ServerTurn, problem: string): Promise<void> {
+  fail(turn: MaintenanceTurn, problem: string): Promise<void> {
     return this.#change(turn, put(this.#keys.serverTurn, encodeServerTurn({ ...turn, problem })));
   }
 
   /** Returns when a server last disarmed etcd's quota alarm, in ms since the epoch, or 0. */
   async disarmedAt(): Promise<number> {
-    const range = oneKey(`${this.#prefix}/roster/disarmed`);
+    const range = singleKeyRange(`${this.#prefix}/roster/disarmed`);
     const stored = (await this.#store.txn({ success: [get(range)] })).gets[0]?.keys[0];
     return recordOrNull(stored && parseRecord(stored.value, (f) => f.amount('at'))) ?? 0;
   }
@@ -71,8 +70,7 @@ export class ServerTurnStore {
     await this.#store.txn({ success: [put(`${this.#prefix}/roster/disarmed`, value)] });
   }
 
-  async #change({ modRevision }: ServerTurn, op: Put | Delete): Promise<void> {
-    const compare = [{ target: 'mod', key: op.key, equals: modRevision } as const];
-    await this.#store.txn({ compare, success: [op] });
+  async #change({ modRevision }: MaintenanceTurn, op: Put | Delete): Promise<void> {
+    await this.#store.txn({ compare: [unchanged(op.key, modRevision)], success: [op] });
   }
 }

@@ -2,7 +2,7 @@ import { InvalidInputError, StoreUnavailableError } from '@muster/core';
 import type { Clock, Revision } from '@muster/core';
 import { MemoryLeases } from './memory-leases.ts';
 import { MemoryMembers } from './memory-members.ts';
-import { CompactedError, isInRange, keyOf, LeaseGoneError } from '../store/store.ts';
+import { CompactedError, isInRange, eventKey, LeaseGoneError } from '../store/store.ts';
 import type {
   Compare,
   Get,
@@ -62,7 +62,7 @@ export class MemoryStore {
   readonly #options: MemoryStoreOptions;
   #revision: Revision = 1;
   #compacted: Revision = 0;
-  /** The number of log entries minus the revision. See `LogPosition`. */
+  /** The number of log entries minus the revision. See `RaftLogPosition`. */
   #surplus = firstEntries - 1;
   readonly #keys = new Map<string, StoredKey>();
   readonly #leases: MemoryLeases;
@@ -380,7 +380,7 @@ function commitsInRange({ range, from }: WatchRange, commits: readonly Commit[])
     .filter(({ revision }) => revision >= from)
     .map(({ revision, events }) => ({
       revision,
-      events: events.filter((event) => isInRange(range, keyOf(event))),
+      events: events.filter((event) => isInRange(range, eventKey(event))),
     }))
     .filter(({ events }) => events.length > 0);
 }

@@ -1,5 +1,5 @@
-import type { DuplicateMachineError, EtcdMembers, LeaseStore, Revision } from '@muster/core';
-import type { RegistryObserver } from '../store/observed-store.ts';
+import type { DuplicateMachineError, EtcdMemberProber, LeaseStore, Revision } from '@muster/core';
+import type { StoreMetricsObserver } from '../store/observed-store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 
 export interface RegisterOptions {
@@ -16,8 +16,8 @@ export interface RegisterOptions {
 export interface PresenceOptions extends StoreContext {
   readonly machineId: string;
   /** Checks which members of etcd respond. Returns an empty list if the store has no members. */
-  readonly probeMembers: EtcdMembers['probe'];
-  readonly onRenewal?: RegistryObserver['leaseRenewal'];
+  readonly probeMembers: EtcdMemberProber['probe'];
+  readonly onRenewal?: StoreMetricsObserver['leaseRenewal'];
 }
 
 /** The time during which this machine is registered on one lease. */

@@ -1,23 +1,18 @@
-import type { Machine, MachineSystem, Revision } from '@muster/core';
+import type { Machine, MachineOsStatus, Revision } from '@muster/core';
 import type { StoredPresence } from './duplicate-machine.ts';
 import { encodePresence, parsePresence } from '../records/codec.ts';
-import { get, oneKey, put } from '../store/store.ts';
-import type { PresenceSession } from './presence-options.ts';
-import type { StoreContext } from '../view/store-context.ts';
-
-interface OwnRecordOptions extends StoreContext {
-  readonly machineId: string;
-}
+import { get, singleKeyRange, put, unchanged } from '../store/store.ts';
+import type { PresenceOptions, PresenceSession } from './presence-options.ts';
 
 /** Reads and writes the presence record of this machine. */
-export class OwnPresenceRecord {
+export class OwnPresenceStore {
   /** The state of the operating system, which each write includes. Null if none was reported. */
-  system: MachineSystem | null = null;
-  readonly #options: OwnRecordOptions;
+  system: MachineOsStatus | null = null;
+  readonly #options: PresenceOptions;
   /** Settles when the last call of `goDown` has its response. */
   #goingDown: Promise<unknown> = Promise.resolve();
 
-  constructor(options: OwnRecordOptions) {
+  constructor(options: PresenceOptions) {
     this.#options = options;
   }
 
@@ -30,7 +25,7 @@ export class OwnPresenceRecord {
   async read(): Promise<StoredPresence | null> {
     const { store, keys, machineId, log } = this.#options;
     const key = keys.machine(machineId);
-    const { gets } = await store.txn({ success: [get(oneKey(key))] });
+    const { gets } = await store.txn({ success: [get(singleKeyRange(key))] });
     const stored = gets[0]?.keys[0];
     if (stored === undefined) return null;
     const parsed = parsePresence(machineId, stored);
@@ -46,7 +41,7 @@ export class OwnPresenceRecord {
    */
   async write(
     { lease, token }: { readonly lease: string; readonly token: string },
-    machine: PresenceFacts,
+    machine: PresenceContent,
     seen: StoredPresence | null,
   ): Promise<boolean> {
     const { store, keys, machineId, clock } = this.#options;
@@ -55,26 +50,26 @@ export class OwnPresenceRecord {
     // Without this wait, the write could undo a `goesDown` whose response is still in flight.
     await this.#goingDown;
     const at = present?.record?.machine.at;
-    const unchanged = this.encode({ ...machine, ...(at === undefined ? {} : { at }) }, token);
-    if (present?.stored.value === unchanged) return true;
+    const withOldTime = this.encode({ ...machine, ...(at === undefined ? {} : { at }) }, token);
+    if (present?.stored.value === withOldTime) return true;
     const value = this.encode({ ...machine, at: clock.now() }, token);
     const { succeeded, gets } = await store.txn({
       compare: [
         { target: 'lease', key, equals: lease },
         // A timed-out write may arrive after a later one. This compare then refuses it.
-        { target: 'mod', key, equals: present?.stored.modRevision ?? 0 },
+        unchanged(key, present?.stored.modRevision),
       ],
       success: [put(key, value, lease)],
-      failure: [get(oneKey(key))],
+      failure: [get(singleKeyRange(key))],
     });
     // An attempt whose response was lost may have been applied.
     return succeeded || (gets[0]?.keys[0]?.value === value && gets[0].keys[0].lease === lease);
   }
 
-  /** Publishes that this machine is about to reboot. See `SystemReporter.goDown`. */
+  /** Publishes that this machine is about to reboot. See `OsStatusPublisher.goDown`. */
   goDown(
     session: () => PresenceSession | null,
-    system: MachineSystem,
+    system: MachineOsStatus,
     permission: Revision,
   ): Promise<boolean> {
     const written = this.#writeIfPermitted(session, { ...system, goesDown: true }, permission);
@@ -84,7 +79,7 @@ export class OwnPresenceRecord {
 
   async #writeIfPermitted(
     session: () => PresenceSession | null,
-    system: MachineSystem,
+    system: MachineOsStatus,
     permission: Revision,
   ): Promise<boolean> {
     const { store, identity, keys, machineId, clock } = this.#options;
@@ -96,9 +91,9 @@ export class OwnPresenceRecord {
     const { succeeded, gets } = await store.txn({
       compare: [
         identity.fence(),
-        { target: 'mod', key: keys.maintenance(machineId), equals: permission },
+        unchanged(keys.maintenance(machineId), permission),
         { target: 'lease', key, equals: own.lease },
-        { target: 'mod', key, equals: present.stored.modRevision },
+        unchanged(key, present.stored.modRevision),
       ],
       // The assignments are read in the same transaction, because their watch may lag behind.
       success: [put(key, value, own.lease), get(keys.range('assignment', machineId))],
@@ -120,15 +115,18 @@ export class OwnPresenceRecord {
 }
 
 /** What a machine reports about itself. */
-export type MachineFacts = Omit<Machine, 'modRevision' | 'awaySince' | 'isShuttingDown' | 'at'>;
+export type MachineSelfReport = Omit<
+  Machine,
+  'modRevision' | 'awaySince' | 'isShuttingDown' | 'at'
+>;
 
-/** `MachineFacts` and whether the machine is shutting down. */
-export type PresenceFacts = MachineFacts & Pick<Machine, 'awaySince' | 'isShuttingDown'>;
+/** `MachineSelfReport` and whether the machine is shutting down. */
+export type PresenceContent = MachineSelfReport & Pick<Machine, 'awaySince' | 'isShuttingDown'>;
 
 /** Publishes `Machine.system`. It stays in the presence when other facts or the lease change. */
-export interface SystemReporter {
+export interface OsStatusPublisher {
   /** Publishes in the background, with retries. It may be called before the registration. */
-  report(system: MachineSystem): void;
+  report(system: MachineOsStatus): void;
   /**
    * Announces a reboot by publishing `system` with `goesDown`. The transaction requires that the
    * machine's maintenance record is unchanged and that the presence belongs to this process.
@@ -136,5 +134,5 @@ export interface SystemReporter {
    * @returns false if the machine must not reboot, as when a unit was assigned after the permission
    * @throws {StoreUnavailableError} The machine must not reboot then either.
    */
-  goDown(system: MachineSystem, permission: Revision): Promise<boolean>;
+  goDown(system: MachineOsStatus, permission: Revision): Promise<boolean>;
 }

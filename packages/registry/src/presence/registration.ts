@@ -1,16 +1,16 @@
 import { detectDuplicateMachine } from './duplicate-machine.ts';
 import type { LeaseListeners } from './lease-listeners.ts';
 import type { PresenceOptions, PresenceSession, RegisterOptions } from './presence-options.ts';
-import type { OwnPresenceRecord, PresenceFacts } from './presence-record.ts';
+import type { OwnPresenceStore, PresenceContent } from './presence-record.ts';
 import { newNonce } from '../store/nonce.ts';
 import { renewalDeadlineMs } from '../store/renewal-times.ts';
-import { get, oneKey, put, remove } from '../store/store.ts';
+import { get, singleKeyRange, put, remove, unchanged } from '../store/store.ts';
 
 /** The parts of `Presence` that are needed to begin a session. */
 export interface RegistrationContext extends PresenceOptions {
-  readonly record: OwnPresenceRecord;
+  readonly record: OwnPresenceStore;
   readonly listeners: LeaseListeners;
-  readonly facts: () => PresenceFacts;
+  readonly facts: () => PresenceContent;
   readonly closing: AbortSignal;
 }
 
@@ -59,38 +59,28 @@ export async function registerOnNewLease(
   if (present?.record?.machine.bootId !== bootId) {
     await parts.listeners.notifyEnd(clock.monotonic(), ttlSeconds * 1000);
   }
-  await detectDuplicateMachine({
-    store,
-    clock,
-    log,
-    present,
-    bootId,
-    ttlSeconds,
-    closing: parts.closing,
-  });
+  await detectDuplicateMachine({ ...parts, present, bootId, ttlSeconds });
   const sentAt = clock.monotonic();
   const granted = await store.grantLease(ttlSeconds);
   const token = newNonce();
   const { lease, raftTerm = 0 } = granted;
   const ttlMs = granted.ttlSeconds * 1000;
-  await leaseStore
-    .save({ leaseId: lease, bootId: facts.bootId, token, raftTerm })
-    .catch((err: unknown) => {
-      // Register even if the disk is full: only then can the unit that filled it be stopped.
-      log.warn({ err }, 'cannot save the lease; the next musterd will take a new one');
-    });
+  await leaseStore.save({ leaseId: lease, bootId, token, raftTerm }).catch((err: unknown) => {
+    // Register even if the disk is full: only then can the unit that filled it be stopped.
+    log.warn({ err }, 'cannot save the lease; the next musterd will take a new one');
+  });
   // A graceful stop leaves a longer lease, so listeners must learn the new TTL before it applies.
   await parts.listeners.notifyBefore({ sentAt, ttlMs });
   const key = keys.machine(machineId);
   const record = { ...facts, at: clock.now() };
   const { succeeded, gets, revision } = await store.txn({
-    compare: [identity.fence(), { target: 'mod', key, equals: present?.stored.modRevision ?? 0 }],
+    compare: [identity.fence(), unchanged(key, present?.stored.modRevision)],
     success: [
       put(key, parts.record.encode(record, token), lease),
       // The machine is back, so any record that marks it as lost is removed.
       remove(keys.loss(machineId)),
     ],
-    failure: [get(oneKey(key))],
+    failure: [get(singleKeyRange(key))],
   });
   // An attempt whose response was lost may have been applied.
   if (!succeeded && gets[0]?.keys[0]?.lease !== lease) {

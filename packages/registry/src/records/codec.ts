@@ -1,23 +1,23 @@
 import {
   desiredStates,
-  factsOf,
-  packings,
+  unitFactsOf,
+  packingStrategies,
   parseRecord,
-  rebootNeeds,
+  rebootNeedValues,
   recordVersion,
-  roles,
+  assignmentRoles,
 } from '@muster/core';
 import type {
   Assignment,
   Brake,
   Capacity,
-  Fields,
-  Loss,
+  JsonFields,
+  MachineLoss,
   Machine,
-  MachineCounts,
-  MachineSettings,
-  MachineSystem,
-  Parsed,
+  PerMachineCounters,
+  OperatorMetadata,
+  MachineOsStatus,
+  ParseResult,
   Placement,
   Policy,
   Revision,
@@ -30,10 +30,10 @@ import {
   isOnceRecord,
   isRecordWithTrees,
   readDesiredState,
-  readRun,
+  readOnceJobRun,
 } from './run-codec.ts';
 import * as field from './fields.ts';
-import { namedCodec, pickFields, plainCodec } from './table-codec.ts';
+import { namedCodec, pickFields, singletonCodec } from './table-codec.ts';
 
 /*
  * Encodes and parses the JSON values of records, which omit what the key and its revisions say.
@@ -41,7 +41,7 @@ import { namedCodec, pickFields, plainCodec } from './table-codec.ts';
  */
 
 /** Stored under `cluster`. Writes compare `createRevision`, so they fail in another store. */
-export interface ClusterRecord {
+export interface ClusterIdRecord {
   readonly id: string;
   readonly format: number;
   readonly createRevision: Revision;
@@ -62,7 +62,7 @@ export function encodeCluster(id: string, format: number): string {
   return JSON.stringify({ id, format });
 }
 
-export function parseCluster(stored: StoredKey): Parsed<ClusterRecord> {
+export function parseCluster(stored: StoredKey): ParseResult<ClusterIdRecord> {
   return parseRecord(stored.value, (f) => ({
     id: f.matching('id', /./, 'an id'),
     format: f.count('format'),
@@ -78,15 +78,12 @@ export function encodeUnit(
 ): string {
   const { hash: fileHash, desiredState, restarts, perMachine, rolling, project, origin } = set;
   // Only services can have `Once=` and `Files=`, so any service name will do for parsing them.
-  const { isOnce, trees } = factsOf('job.service', set.file);
-  const hasRouting = factsOf(name, set.file).routing.routingOption !== undefined;
+  const { isOnce, trees } = unitFactsOf('job.service', set.file);
+  const hasRouting = unitFactsOf(name, set.file).routing.routingOption !== undefined;
+  const hasTrees = trees.length > 0;
   return JSON.stringify({
     hash: fileHash,
-    desiredState: encodeDesiredState(desiredState, {
-      isOnce,
-      hasTrees: trees.length > 0,
-      hasRouting,
-    }),
+    desiredState: encodeDesiredState(desiredState, { isOnce, hasTrees, hasRouting }),
     restarts,
     rerun: set.rerun,
     perMachine,
@@ -97,7 +94,7 @@ export function encodeUnit(
   });
 }
 
-export function parseUnit(name: string, stored: StoredKey): Parsed<Unit> {
+export function parseUnit(name: string, stored: StoredKey): ParseResult<Unit> {
   return parseRecord(stored.value, (f) => ({
     name,
     hash: f.matching('hash', hash, hashWords),
@@ -116,7 +113,7 @@ export function parseUnit(name: string, stored: StoredKey): Parsed<Unit> {
   }));
 }
 
-function readMachineCounts(f: Fields): MachineCounts {
+function readMachineCounts(f: JsonFields): PerMachineCounters {
   return { restarts: f.count('restarts'), starts: f.count('starts') };
 }
 
@@ -149,7 +146,7 @@ export function encodeAssignment(a: Omit<Assignment, 'modRevision'>, nonce: stri
 export function parseAssignment(
   at: { readonly machine: string; readonly unit: string },
   stored: StoredKey,
-): Parsed<Assignment> {
+): ParseResult<Assignment> {
   return parseRecord(stored.value, (f) => {
     const starts = f.optionalCount('starts');
     const credentialRevision = f.optionalCount('credentialRevision');
@@ -160,7 +157,7 @@ export function parseAssignment(
       desiredState: readDesiredState(f, assignedStates),
       restarts: f.count('restarts'),
       incarnation: f.count('incarnation'),
-      role: f.oneOf('role', roles),
+      role: f.oneOf('role', assignmentRoles),
       reason: f.text('reason'),
       createRevision: stored.createRevision,
       modRevision: stored.modRevision,
@@ -173,8 +170,8 @@ export function parseAssignment(
       ...f.optionalCounts('stamp'),
       ...(f.isMarked('wasUp') ? { wasUp: true } : {}),
       ...(isRecordWithTrees(f) ? { hasTrees: true } : {}),
-      ...(isOnceRecord(f) ? { run: null, ...f.optionalPart('run', readRun) } : {}),
-      ...field.readTime(f),
+      ...(isOnceRecord(f) ? { run: null, ...f.optionalPart('run', readOnceJobRun) } : {}),
+      ...field.readTimestampField(f),
     };
   });
 }
@@ -182,7 +179,7 @@ export function parseAssignment(
 export const { encode: encodePlacement, parse: parsePlacement } = namedCodec<Placement, 'unit'>(
   'unit',
   {
-    machines: field.objects({ machine: field.text, role: field.oneOf(roles) }),
+    machines: field.objects({ machine: field.text, role: field.oneOf(assignmentRoles) }),
     failures: field.optional(
       field.object({ attempts: field.count, machines: field.texts, unitRevision: field.count }),
     ),
@@ -191,7 +188,7 @@ export const { encode: encodePlacement, parse: parsePlacement } = namedCodec<Pla
   },
 );
 
-const capacityFields: field.Table<Capacity> = {
+const capacityFields: field.FieldReaderTable<Capacity> = {
   cpus: field.amount,
   memoryBytes: field.amount,
   diskBytes: field.optional(field.count),
@@ -202,9 +199,9 @@ const capacityFields: field.Table<Capacity> = {
   ),
 };
 
-const systemFields: field.Table<MachineSystem> = {
+const systemFields: field.FieldReaderTable<MachineOsStatus> = {
   // An unknown value from a later version is read as `unknown`.
-  rebootNeed: (f, name) => rebootNeeds.find((word) => word === f.text(name)) ?? 'unknown',
+  rebootNeed: (f, name) => rebootNeedValues.find((word) => word === f.text(name)) ?? 'unknown',
   since: field.optional(field.count),
   version: field.optional(field.text),
   kernel: field.optional(field.text),
@@ -216,7 +213,7 @@ const systemFields: field.Table<MachineSystem> = {
   goesDown: field.trueOrAbsent,
 };
 
-const machineFields: field.Table<Omit<Machine, 'id' | 'modRevision'>> = {
+const machineFields: field.FieldReaderTable<Omit<Machine, 'id' | 'modRevision'>> = {
   bootId: field.text,
   hostname: field.text,
   address: field.nullable(field.text),
@@ -253,42 +250,45 @@ export function encodePresence(machine: Omit<Machine, 'modRevision'>, token: str
 export function parsePresence(
   id: string,
   { value, modRevision }: StoredKey,
-): Parsed<PresenceRecord> {
+): ParseResult<PresenceRecord> {
   return parseRecord(value, (f) => ({
     machine: { id, ...readMachine(f), modRevision },
     token: f.text('token'),
   }));
 }
 
-export function parseMachine(id: string, stored: StoredKey): Parsed<Machine> {
+export function parseMachine(id: string, stored: StoredKey): ParseResult<Machine> {
   const parsed = parsePresence(id, stored);
   return parsed.type === 'malformed' ? parsed : { type: 'parsed', record: parsed.record.machine };
 }
 
 export const { encode: encodeSettings, parse: parseSettings } = namedCodec<
-  MachineSettings,
+  OperatorMetadata,
   'machine'
 >('machine', {
   metadata: (f, name) => f.textsOrNulls(name),
   origin: field.optional(field.origin),
 });
 
-export const { encode: encodeBrake, parse: parseBrake } = plainCodec<Brake>({
+export const { encode: encodeBrake, parse: parseBrake } = singletonCodec<Brake>({
   isOn: field.flag,
   machines: field.texts,
   reason: field.text,
   at: field.count,
 });
 
-export const { encode: encodePolicy, parse: parsePolicy } = plainCodec<Policy>({
-  placement: field.oneOf(packings),
+export const { encode: encodePolicy, parse: parsePolicy } = singletonCodec<Policy>({
+  placement: field.oneOf(packingStrategies),
   // An unknown value from a later version is treated as absent.
   rebalance: (f, name) => (f.optionalText(name) === 'auto' ? 'auto' : undefined),
   origin: field.origin,
 });
 
-export const { encode: encodeLoss, parse: parseLoss } = namedCodec<Loss, 'machine'>('machine', {
-  isForgotten: field.flag,
-  hasShutDown: field.trueOrAbsent,
-  origin: field.origin,
-});
+export const { encode: encodeLoss, parse: parseLoss } = namedCodec<MachineLoss, 'machine'>(
+  'machine',
+  {
+    isForgotten: field.flag,
+    hasShutDown: field.trueOrAbsent,
+    origin: field.origin,
+  },
+);

@@ -1,5 +1,12 @@
 import { parseRecord } from '@muster/core';
-import type { Address, Credential, CredentialWrite, Home, HomeContent, Parsed } from '@muster/core';
+import type {
+  Address,
+  Credential,
+  CredentialWrite,
+  StickyHome,
+  StickyHomeFields,
+  ParseResult,
+} from '@muster/core';
 import { put, remove } from '../store/store.ts';
 import type { Delete, Put, StoredKey } from '../store/store.ts';
 import { routePathFields } from './route-codec.ts';
@@ -18,7 +25,7 @@ export const { encodeWithoutNonce: encodeAddress, parse: parseAddress } =
     isFailing: field.trueOrAbsent,
   });
 
-const homeCodec = namedCodec<Home, 'unit'>('unit', {
+const homeCodec = namedCodec<StickyHome, 'unit'>('unit', {
   machine: (f, name) => f.matching(name, /./, 'an id'),
   hostname: field.optional(field.text),
   origin: field.optional(field.origin),
@@ -30,7 +37,7 @@ export const parseHome = homeCodec.parse;
 /** Returns the operation that stores a home, or removes the record if `home` is null. */
 export function putOrRemoveHome(
   key: string,
-  home: HomeContent | null,
+  home: StickyHomeFields | null,
   nonce: string,
 ): Put | Delete {
   return home === null ? remove(key) : put(key, homeCodec.encode(home, nonce));
@@ -47,7 +54,7 @@ export function encodeCredential(write: CredentialWrite, nonce: string): string 
     restartRevision,
     restartsImports,
     certificate,
-    formerSlot: formerValueSlotOf(write),
+    formerSlot: previousCredentialSlot(write),
     isOnTrial: isOnTrial === true || undefined,
     rollback,
     nonce,
@@ -55,7 +62,10 @@ export function encodeCredential(write: CredentialWrite, nonce: string): string 
 }
 
 /** Picks which of two slots holds the previous value: a new one goes to the slot not in use. */
-export function formerValueSlotOf({ former, previous }: CredentialWrite): Credential['formerSlot'] {
+export function previousCredentialSlot({
+  former,
+  previous,
+}: CredentialWrite): Credential['formerSlot'] {
   if (former === 'same') return previous?.formerSlot;
   return former && (previous?.formerSlot === 'a' ? 'b' : 'a');
 }
@@ -63,7 +73,7 @@ export function formerValueSlotOf({ former, previous }: CredentialWrite): Creden
 export function parseCredential(
   name: string,
   stored: Pick<StoredKey, 'value' | 'modRevision'>,
-): Parsed<Credential> {
+): ParseResult<Credential> {
   return parseRecord(stored.value, (f) => ({
     name,
     size: f.count('size'),

@@ -1,8 +1,8 @@
-import { moveOrders, parseRecord, rebalanceEnds } from '@muster/core';
+import { moveOrders, parseRecord, rebalanceEndReasons } from '@muster/core';
 import type {
-  Fields,
-  MoveAsker,
-  Parsed,
+  JsonFields,
+  MoveRequester,
+  ParseResult,
   Rebalance,
   RequestedMove,
   RequestedMoves,
@@ -15,18 +15,10 @@ export function encodeRebalance(
   { origin, limit, atOnce, moved, moves, end }: Omit<Rebalance, 'modRevision'>,
   nonce: string,
 ): string {
-  return JSON.stringify({
-    origin,
-    limit,
-    atOnce,
-    moved,
-    moves: moves.map(writeMove),
-    end,
-    nonce,
-  });
+  return JSON.stringify({ origin, limit, atOnce, moved, moves: moves.map(writeMove), end, nonce });
 }
 
-export function parseRebalance(stored: StoredKey): Parsed<Rebalance> {
+export function parseRebalance(stored: StoredKey): ParseResult<Rebalance> {
   return parseRecord(stored.value, (f) => {
     const end = f.optionalObject('end');
     return {
@@ -35,9 +27,9 @@ export function parseRebalance(stored: StoredKey): Parsed<Rebalance> {
       atOnce: f.count('atOnce'),
       moved: f.count('moved'),
       moves: f.objects('moves').map(readMove),
-      ...(end === undefined
-        ? {}
-        : { end: { type: end.oneOf('type', rebalanceEnds), reason: end.text('reason') } }),
+      ...(end && {
+        end: { type: end.oneOf('type', rebalanceEndReasons), reason: end.text('reason') },
+      }),
       modRevision: stored.modRevision,
     };
   });
@@ -47,14 +39,14 @@ export function encodeMoves(moves: readonly RequestedMove[], nonce: string): str
   return JSON.stringify({ moves: moves.map(writeMove), nonce });
 }
 
-export function parseMoves(stored: StoredKey): Parsed<RequestedMoves> {
+export function parseMoves(stored: StoredKey): ParseResult<RequestedMoves> {
   return parseRecord(stored.value, (f) => ({
     moves: f.objects('moves').map(readRequestedMove),
     modRevision: stored.modRevision,
   }));
 }
 
-function readRequestedMove(f: Fields): RequestedMove {
+function readRequestedMove(f: JsonFields): RequestedMove {
   const failure = f.optionalText('failure');
   return {
     ...readMove(f),
@@ -67,7 +59,7 @@ function readRequestedMove(f: Fields): RequestedMove {
   };
 }
 
-function readAsker(f: Fields): MoveAsker {
+function readAsker(f: JsonFields): MoveRequester {
   const type = f.oneOf('type', ['drain', 'user', 'rolling']);
   switch (type) {
     case 'drain':
@@ -84,7 +76,7 @@ function writeMove({ units, revisions, ...move }: StartedMove): object {
   return { ...move, units: units.map((unit, i) => ({ unit, revision: revisions[i] })) };
 }
 
-function readMove(f: Fields): StartedMove {
+function readMove(f: JsonFields): StartedMove {
   const units = f.objects('units');
   return {
     units: units.map((unit) => unit.text('unit')),

@@ -1,5 +1,12 @@
-import { desiredStates, parseRecord, removals } from '@muster/core';
-import type { Fields, Handover, Parsed, Project, ProjectRevision, ProjectUnit } from '@muster/core';
+import { desiredStates, groupBy, parseRecord, removalPolicies } from '@muster/core';
+import type {
+  JsonFields,
+  Handover,
+  ParseResult,
+  Project,
+  ProjectRevision,
+  ProjectUnit,
+} from '@muster/core';
 import type { StoredLimits } from '@muster/core/confinement';
 import type { StoredKey } from '../store/store.ts';
 import * as field from './fields.ts';
@@ -15,7 +22,7 @@ export const { encode: encodeProject, parse: parseProject } = namedCodec<Project
 });
 
 /** To keep the record small, `desiredState` is left out for launched units. */
-export function encodeRevision(
+export function encodeProjectRevision(
   revision: Omit<ProjectRevision, 'createRevision'>,
   nonce: string,
 ): string {
@@ -40,10 +47,10 @@ export function encodeRevision(
   });
 }
 
-export function parseRevision(
+export function parseProjectRevision(
   { project, number }: Pick<ProjectRevision, 'project' | 'number'>,
   stored: StoredKey,
-): Parsed<ProjectRevision> {
+): ParseResult<ProjectRevision> {
   return parseRecord(stored.value, (f) => ({
     project,
     number,
@@ -51,7 +58,7 @@ export function parseRevision(
     ...f.optionalTexts('subject'),
     ...f.optionalCounts('restores'),
     units: f.map('units', readUnit),
-    dropped: f.map('dropped', (each) => each.oneOf('removal', removals)),
+    dropped: f.map('dropped', (each) => each.oneOf('removal', removalPolicies)),
     adopted: f.map('adopted', (each) => each.count('incarnation')),
     needRoom: f.listOfTexts('needRoom'),
     ...f.optionalPart('handovers', (each) => each.objects('all').map(readHandover)),
@@ -62,21 +69,17 @@ export function parseRevision(
 
 /** Groups the planned units by machine, which keeps the record small. Undefined if empty. */
 function byMachine(planned: ReadonlyMap<string, string>): object | undefined {
-  const machines = new Map<string, string[]>();
-  for (const [unit, machine] of planned) {
-    const units = machines.get(machine) ?? [];
-    units.push(unit);
-    machines.set(machine, units);
-  }
-  return machines.size === 0 ? undefined : objectOf(machines, (units) => ({ units }));
+  if (planned.size === 0) return undefined;
+  const machines = groupBy(planned, ([, machine]) => machine);
+  return objectOf(machines, (entries) => ({ units: entries.map(([unit]) => unit) }));
 }
 
-function readPlanned(f: Fields): ReadonlyMap<string, string> {
+function readPlanned(f: JsonFields): ReadonlyMap<string, string> {
   const machines = f.each((each) => each.listOfTexts('units'));
   return new Map(machines.flatMap(([machine, units]) => units.map((unit) => [unit, machine])));
 }
 
-function readHandover(f: Fields): Handover {
+function readHandover(f: JsonFields): Handover {
   const steps = f.objects('steps').map((step) => ({
     ends: step.listOfTexts('ends'),
     starts: step.listOfTexts('starts'),
@@ -85,7 +88,7 @@ function readHandover(f: Fields): Handover {
   return { steps };
 }
 
-function readUnit(f: Fields): ProjectUnit {
+function readUnit(f: JsonFields): ProjectUnit {
   const isLaunched = f.optionalText('desiredState') === undefined;
   return {
     hash: f.text('hash'),

@@ -1,12 +1,12 @@
-import { holdStates } from '@muster/core/recovery';
-import type { Release, ReleaseWrite, Restore } from '@muster/core/recovery';
+import { restoreHoldStates } from '@muster/core/recovery';
+import type { KeptCopyRelease, KeptReleaseWrite, Restore } from '@muster/core/recovery';
 import { put } from '../store/store.ts';
 import { newNonce } from '../store/nonce.ts';
 import type { ConditionalWrite } from './conditional-writes.ts';
 import * as field from './fields.ts';
-import { plainCodec, unitOnMachineCodec } from './table-codec.ts';
+import { singletonCodec, unitOnMachineCodec } from './table-codec.ts';
 
-export const { encodeWithoutNonce: encodeRestore, parse: parseRestore } = plainCodec<Restore>({
+export const { encodeWithoutNonce: encodeRestore, parse: parseRestore } = singletonCodec<Restore>({
   id: field.text,
   fileHash: field.nullable(field.text),
   firstRevision: field.count,
@@ -20,19 +20,19 @@ export const { encodeWithoutNonce: encodeRestore, parse: parseRestore } = plainC
     address: field.nullable(field.text),
   }),
   isForced: field.flag,
-  hold: field.oneOf(holdStates),
+  hold: field.oneOf(restoreHoldStates),
   acceptedBy: field.optional(field.origin),
   late: field.optional(field.texts),
 });
 
-const releaseCodec = unitOnMachineCodec<Release>({ origin: field.origin });
+const releaseCodec = unitOnMachineCodec<KeptCopyRelease>({ origin: field.origin });
 
-export const parseRelease = releaseCodec.parse;
+export const parseKeptCopyRelease = releaseCodec.parse;
 
 /** Releases a unit that was kept after a restore. The write is idempotent, so it has no compare. */
-export function releaseWrite(
+export function keptCopyReleaseWrite(
   keys: { release(machine: string, unit: string): string },
-  release: ReleaseWrite,
+  release: KeptReleaseWrite,
 ): ConditionalWrite {
   const nonce = newNonce();
   const key = keys.release(release.machine, release.unit);

@@ -2,8 +2,8 @@ import { StoreUnavailableError } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { FailoverStore } from './failover-store.ts';
-import type { Member } from './member-choice.ts';
-import { get, NoAnswerError, oneKey } from './store.ts';
+import type { MemberConnection } from './member-choice.ts';
+import { get, MemberUnavailableError, singleKeyRange } from './store.ts';
 import type { Store } from './store.ts';
 
 type Health = 'well' | 'silent' | 'refusing' | 'denying';
@@ -18,15 +18,17 @@ let health: Record<Name, Health>;
 let answerMs: Record<Name, number>;
 /** The members that have got a call or a watch, in order. Probes are written in capitals. */
 let asked: string[];
-let store: FailoverStore<Member>;
+let store: FailoverStore<MemberConnection>;
 
-function member(name: Name): Member {
+function member(name: Name): MemberConnection {
   const answer = async <T>(act: () => Promise<T>, isProbe = false): Promise<T> => {
     asked.push(isProbe ? name.toUpperCase() : name);
     const now = health[name];
     await clock.sleep(now === 'silent' ? 2_000 : answerMs[name], never);
     if (now === 'well') return act();
-    throw now === 'denying' ? new StoreUnavailableError('denied') : new NoAnswerError(name);
+    throw now === 'denying'
+      ? new StoreUnavailableError('denied')
+      : new MemberUnavailableError(name);
   };
   return {
     ...memory,
@@ -55,7 +57,7 @@ function open({ hasOwn }: { hasOwn: boolean }): void {
 /** Reads a key. @returns the virtual ms until the answer, or the error */
 async function read(): Promise<unknown> {
   const began = clock.monotonic();
-  const outcome = store.txn({ success: [get(oneKey(key))] }).then(
+  const outcome = store.txn({ success: [get(singleKeyRange(key))] }).then(
     () => clock.monotonic() - began,
     (error: unknown) => error,
   );
@@ -65,7 +67,7 @@ async function read(): Promise<unknown> {
 
 function watch(): string[] {
   const seen: string[] = [];
-  store.watch([{ range: oneKey(key), from: 1 }], {
+  store.watch([{ range: singleKeyRange(key), from: 1 }], {
     opened: () => seen.push('opened'),
     events: () => undefined,
     failed: (error) => seen.push(error.constructor.name),
@@ -113,7 +115,7 @@ test('a call outlasts an election, and stays with a member that survives it', as
 
 test('in an outage calls fail, and afterwards any member will do', async () => {
   health = { a: 'refusing', b: 'refusing', c: 'refusing' };
-  expect(await read()).toBeInstanceOf(NoAnswerError);
+  expect(await read()).toBeInstanceOf(MemberUnavailableError);
   const failed = jest.fn();
   void store.txn({ success: [] }).catch(failed);
   await clock.advance(1);
@@ -137,7 +139,7 @@ test('a slow member is kept if the others are hardly faster', async () => {
 test('calls that are slow wherever they go are answered, and soon stay with one member', async () => {
   // The call delays the probe on its connection, so the idle members always seem faster.
   const busy = new Set<string>();
-  const all = (['a', 'b', 'c'] as const).map((name): Member => ({
+  const all = (['a', 'b', 'c'] as const).map((name): MemberConnection => ({
     ...memory,
     endpoint: name,
     txn: async (txn) => {
@@ -194,6 +196,6 @@ test('an open watch fails once when a call finds its member dead', async () => {
 test('a closed store asks no member any more, and its calls end', async () => {
   health = { a: 'refusing', b: 'refusing', c: 'refusing' };
   clock.after(1_000, () => void store.close().then(() => (asked = [])));
-  expect(await read()).toBeInstanceOf(NoAnswerError);
+  expect(await read()).toBeInstanceOf(MemberUnavailableError);
   expect(asked).toEqual([]);
 });

@@ -1,12 +1,12 @@
 import { backoffMs } from '@muster/core';
 import type { Clock, Revision, Unsubscribe } from '@muster/core';
-import { MemberChoice, memberSilenceMs } from './member-choice.ts';
-import type { Member, MemberChoiceOptions } from './member-choice.ts';
-import { NoAnswerError } from './store.ts';
+import { MemberSelector, memberSuspectAfterMs } from './member-choice.ts';
+import type { MemberConnection, MemberSelectorOptions } from './member-choice.ts';
+import { MemberUnavailableError } from './store.ts';
 import type {
-  Grant,
-  LogPosition,
-  Renewal,
+  LeaseGrant,
+  RaftLogPosition,
+  LeaseRenewal,
   Store,
   Txn,
   TxnResult,
@@ -18,19 +18,19 @@ import type {
 const maxAttempts = 3;
 
 /**
- * Combines the members of etcd into one store. Every call goes to the member that `MemberChoice`
+ * Combines the members of etcd into one store. Every call goes to the member that `MemberSelector`
  * picks, and is retried if that one fails. With several members a call outlasts an election, so an
  * error means an outage.
  */
-export class FailoverStore<M extends Member> implements Store {
-  protected readonly choice: MemberChoice<M>;
+export class FailoverStore<M extends MemberConnection> implements Store {
+  protected readonly choice: MemberSelector<M>;
   readonly #clock: Clock;
   readonly #closing = new AbortController();
   /** The monotonic time in ms of each member's last response to a call. */
   readonly #answeredAt = new WeakMap<M, number>();
 
-  constructor(options: MemberChoiceOptions<M>) {
-    this.choice = new MemberChoice(options);
+  constructor(options: MemberSelectorOptions<M>) {
+    this.choice = new MemberSelector(options);
     this.#clock = options.clock;
   }
 
@@ -38,7 +38,7 @@ export class FailoverStore<M extends Member> implements Store {
     return this.call((member) => member.txn(txn));
   }
 
-  grantLease(ttlSeconds: number): Promise<Grant> {
+  grantLease(ttlSeconds: number): Promise<LeaseGrant> {
     return this.call((member) => member.grantLease(ttlSeconds));
   }
 
@@ -46,13 +46,13 @@ export class FailoverStore<M extends Member> implements Store {
    * A renewal cannot wait for a failover. If the current member is suspected to be down, the
    * renewal also goes to a second one. Retries are left to the caller.
    */
-  async renewLease(lease: string, deadlineMs: number, attempt = 0): Promise<Renewal> {
+  async renewLease(lease: string, deadlineMs: number, attempt = 0): Promise<LeaseRenewal> {
     const { choice } = this;
     const { current } = choice;
     if (attempt > 0) choice.doubt(current);
     const other = choice.isInDoubt ? choice.nextOther() : null;
     const renewal = current.renewLease(lease, deadlineMs).catch((error: unknown) => {
-      if (error instanceof NoAnswerError) choice.doubt(current);
+      if (error instanceof MemberUnavailableError) choice.doubt(current);
       throw error;
     });
     if (other === null) return renewal;
@@ -67,7 +67,7 @@ export class FailoverStore<M extends Member> implements Store {
     return this.call((member) => member.revokeLease(lease));
   }
 
-  logPosition(key: string): Promise<LogPosition> {
+  logPosition(key: string): Promise<RaftLogPosition> {
     return this.call((member) => member.logPosition(key));
   }
 
@@ -90,7 +90,7 @@ export class FailoverStore<M extends Member> implements Store {
       const fail = (error: Error): void => {
         release();
         inner.close();
-        if (error instanceof NoAnswerError) choice.doubt(member);
+        if (error instanceof MemberUnavailableError) choice.doubt(member);
         if (isOpen || choice.all.length === 1) return listener.failed(error);
         void this.#mayRepeat(member, error, attempt).then((mayRepeat) => {
           if (isClosed) return;
@@ -166,7 +166,7 @@ export class FailoverStore<M extends Member> implements Store {
 
   /** Waits until a retry is due. Returns false if the call must not be retried. */
   async #mayRepeat(member: M, error: unknown, attempt: number): Promise<boolean> {
-    if (!(error instanceof NoAnswerError)) return false;
+    if (!(error instanceof MemberUnavailableError)) return false;
     const { choice } = this;
     choice.doubt(member);
     if (attempt === maxAttempts || !(await choice.settled())) return false;
@@ -182,24 +182,18 @@ export class FailoverStore<M extends Member> implements Store {
   #doubtIfSilent(member: M): () => void {
     const clock = this.#clock;
     const over = new AbortController();
+    const silentMs = (): number => clock.monotonic() - (this.#answeredAt.get(member) ?? -Infinity);
     const observe = async (): Promise<void> => {
-      do await clock.sleep(memberSilenceMs, over.signal);
-      while (
-        !over.signal.aborted &&
-        clock.monotonic() - this.#lastAnswer(member) < memberSilenceMs
-      );
+      do await clock.sleep(memberSuspectAfterMs, over.signal);
+      while (!over.signal.aborted && silentMs() < memberSuspectAfterMs);
       if (!over.signal.aborted) this.choice.doubt(member);
     };
     void observe();
     // Without a reason, Node would create an exception with a stack trace.
     return () => over.abort('over');
   }
-
-  #lastAnswer(member: M): number {
-    return this.#answeredAt.get(member) ?? -Infinity;
-  }
 }
 
-function leftError({ endpoint }: Member): NoAnswerError {
-  return new NoAnswerError(`etcd at ${endpoint} is no longer used; another member is`);
+function leftError({ endpoint }: MemberConnection): MemberUnavailableError {
+  return new MemberUnavailableError(`etcd at ${endpoint} is no longer used; another member is`);
 }

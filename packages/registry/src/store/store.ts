@@ -16,22 +16,22 @@ export interface Store {
    */
   txn(txn: Txn): Promise<TxnResult>;
   /** Grants a lease. etcd may grant a longer TTL, because its minimum is about 2 seconds. */
-  grantLease(ttlSeconds: number): Promise<Grant>;
+  grantLease(ttlSeconds: number): Promise<LeaseGrant>;
   /**
    * Sends one keepalive.
    * @param attempt - how many earlier keepalives have no response yet (default 0). With several
    *   etcd members, a later one also goes to another member.
    */
-  renewLease(lease: string, deadlineMs: number, attempt?: number): Promise<Renewal>;
+  renewLease(lease: string, deadlineMs: number, attempt?: number): Promise<LeaseRenewal>;
   /** Returns the remaining and the granted TTL of a lease, or null if it does not exist. */
-  leaseLeft(lease: string): Promise<LeaseLeft | null>;
+  leaseLeft(lease: string): Promise<LeaseTimeToLive | null>;
   /** Ends a lease and removes its keys. A lease that does not exist is no error. */
   revokeLease(lease: string): Promise<void>;
   /**
    * Reads the position of the raft log. It is at least as new as anything that was read before.
    * @param key - any key that this client may read
    */
-  logPosition(key: string): Promise<LogPosition>;
+  logPosition(key: string): Promise<RaftLogPosition>;
   /** Discards revisions before this one. Compacting the same revision again is no error. */
   compact(revision: Revision): Promise<void>;
   /**
@@ -49,7 +49,7 @@ export interface Store {
  * the revision therefore never shrinks. A restore starts a new log but keeps the revision or raises
  * it.
  */
-export interface LogPosition {
+export interface RaftLogPosition {
   /** The id that etcd gave its own cluster. Only a restore may change it. */
   readonly etcdCluster: string;
   /**
@@ -61,19 +61,19 @@ export interface LogPosition {
   readonly atMost?: number;
 }
 
-export interface Grant {
+export interface LeaseGrant {
   readonly lease: string;
   readonly ttlSeconds: number;
   /** etcd's raft term, which grows with each election. Absent if the store has no elections. */
   readonly raftTerm?: number;
 }
 
-export interface LeaseLeft extends Pick<Grant, 'raftTerm'> {
+export interface LeaseTimeToLive extends Pick<LeaseGrant, 'raftTerm'> {
   readonly leftSeconds: number;
   readonly grantedSeconds: number;
 }
 
-export interface Renewal extends Pick<Grant, 'raftTerm'> {
+export interface LeaseRenewal extends Pick<LeaseGrant, 'raftTerm'> {
   /** The new TTL, or 0 if the lease does not exist. */
   readonly ttlSeconds: number;
   /** The revision of the member that answered, which may lag behind the others. */
@@ -210,7 +210,7 @@ export interface Watch {
  * A member of etcd is unreachable, silent or without a leader. Another member or a later attempt
  * may answer.
  */
-export class NoAnswerError extends StoreUnavailableError {}
+export class MemberUnavailableError extends StoreUnavailableError {}
 
 /** A put names a lease that does not exist or has ended. */
 export class LeaseGoneError extends StoreUnavailableError {}
@@ -229,16 +229,16 @@ export class CompactedError extends StoreUnavailableError {
 /**
  * The response was larger than this client accepts. The caller has to request fewer keys at a time.
  */
-export class AnswerTooLargeError extends StoreUnavailableError {}
+export class ResponseTooLargeError extends StoreUnavailableError {}
 
-export function oneKey(key: string): KeyRange {
+export function singleKeyRange(key: string): KeyRange {
   return { key, end: null };
 }
 
 /**
  * Returns the range of all keys that begin with `prefix`. Its last character must not be U+FFFF.
  */
-export function keysUnder(prefix: string): KeyRange {
+export function prefixRange(prefix: string): KeyRange {
   const last = prefix.length - 1;
   return {
     key: prefix,
@@ -258,6 +258,11 @@ export function remove(key: string): Delete {
   return { type: 'delete', key };
 }
 
+/** A compare that holds if the key still has this mod revision, or is absent if that is 0. */
+export function unchanged(key: string, modRevision: Revision = 0): Compare {
+  return { target: 'mod', key, equals: modRevision };
+}
+
 /** Splits a list, because etcd limits the operations of a transaction. */
 export function inChunks<T>(items: readonly T[], size: number): T[][] {
   const length = Math.ceil(items.length / size);
@@ -268,7 +273,7 @@ export function isInRange(range: KeyRange, key: string): boolean {
   return range.end === null ? key === range.key : key >= range.key && key < range.end;
 }
 
-export function keyOf(event: KeyEvent): string {
+export function eventKey(event: KeyEvent): string {
   return event.type === 'put' ? event.stored.key : event.key;
 }
 

@@ -1,12 +1,12 @@
-import { countersFor, InvalidInputError } from '@muster/core';
+import { restartCountersFor, InvalidInputError } from '@muster/core';
 import type {
   Assignment,
   Brake,
   Machine,
-  Packing,
+  PackingStrategy,
   PlacementFailures,
   Rebalance,
-  Role,
+  AssignmentRole,
   StateReport,
   Unit,
   UnitRegistry,
@@ -14,7 +14,7 @@ import type {
   UnitWriteResult,
 } from '@muster/core';
 import type { Restore } from '@muster/core/recovery';
-import type { HostClaim } from '@muster/core/routes';
+import type { RouteClaimWrite } from '@muster/core/routes';
 import {
   encodeAssignment,
   encodeBrake,
@@ -22,13 +22,13 @@ import {
   encodePolicy,
   encodePresence,
 } from '../records/codec.ts';
-import { encodeState } from '../records/state-codec.ts';
+import { encodeUnitState } from '../records/state-codec.ts';
 import { encodeRebalance } from '../records/move-codec.ts';
 import { encodeRestore } from '../records/restore-codec.ts';
 import { openFakeRegistry } from '../fake-registry.ts';
-import { keysOf } from '../records/keys.ts';
+import { createKeyBuilder } from '../records/keys.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
-import { keysUnder } from '../store/store.ts';
+import { prefixRange } from '../store/store.ts';
 
 /**
  * What happens to a unit that should be loaded or launched. `hangs`: the unit is placed, but its
@@ -36,7 +36,7 @@ import { keysUnder } from '../store/store.ts';
  */
 export type Behaviour = 'runs' | 'finishes' | 'fails' | 'is-unplaced' | 'hangs';
 
-const keys = keysOf('/muster');
+const keys = createKeyBuilder('/muster');
 
 /**
  * The registry of one machine on a store in memory, for tests of the API and its clients. There is
@@ -179,7 +179,7 @@ export class PlacedCluster {
   }
 
   /** Sets the policy, as another client does. */
-  setPolicy(placement: Packing): Promise<void> {
+  setPolicy(placement: PackingStrategy): Promise<void> {
     this.store.put(keys.policy, encodePolicy({ placement, origin: { by: 'other' } }, 'nonce'));
     return Promise.resolve();
   }
@@ -225,7 +225,11 @@ export class PlacedCluster {
   }
 
   /** Assigns a unit to a machine, as the leader does. Other machines keep their assignments. */
-  async assign(name: string, machine: string, role: Role = 'holder'): Promise<Assignment> {
+  async assign(
+    name: string,
+    machine: string,
+    role: AssignmentRole = 'holder',
+  ): Promise<Assignment> {
     const detail = await this.#registry.units.detail(name);
     if (detail === null) throw new InvalidInputError(`no unit ${name}`);
     const { unit, assignments } = detail;
@@ -234,7 +238,7 @@ export class PlacedCluster {
       machine,
       hash: unit.hash,
       desiredState: unit.desiredState === 'launched' ? ('launched' as const) : ('loaded' as const),
-      ...countersFor(unit, machine),
+      ...restartCountersFor(unit, machine),
       incarnation: unit.createRevision,
       role,
       reason: 'test',
@@ -288,12 +292,12 @@ export class PlacedCluster {
       answers: assignment.modRevision,
       ...more,
     };
-    this.store.put(keys.state(assignment.machine, assignment.unit), encodeState(report));
+    this.store.put(keys.state(assignment.machine, assignment.unit), encodeUnitState(report));
   }
 
   async #write(
     writes: readonly UnitWrite[],
-    claim?: HostClaim,
+    claim?: RouteClaimWrite,
   ): Promise<readonly UnitWriteResult[]> {
     await this.beforeWrite();
     this.calls.push(`write ${writes.length}`);
@@ -346,7 +350,7 @@ export class PlacedCluster {
 
   async #namesUnder(prefix: string): Promise<string[]> {
     const { gets } = await this.#direct.txn({
-      success: [{ type: 'get', range: keysUnder(prefix) }],
+      success: [{ type: 'get', range: prefixRange(prefix) }],
     });
     return (gets[0]?.keys ?? []).map(({ key }) => key.slice(prefix.length));
   }

@@ -1,7 +1,7 @@
 import type { Revision } from '@muster/core';
-import { isHeld, RestoreHeldError } from '@muster/core/recovery';
+import { isRestorePending, RestoreHeldError } from '@muster/core/recovery';
 import { parseRestore } from '../records/restore-codec.ts';
-import { get, oneKey } from '../store/store.ts';
+import { get, singleKeyRange, unchanged } from '../store/store.ts';
 import type { Compare } from '../store/store.ts';
 import type { StoreContext } from './store-context.ts';
 
@@ -35,17 +35,16 @@ export class RestoreHoldGuard {
    * @throws {RestoreHeldError}
    */
   async compare(onlyStops = false): Promise<Compare> {
-    const equals = this.#revision ?? (await this.read(onlyStops));
-    return { target: 'mod', key: this.#context.keys.restore, equals };
+    return unchanged(this.#context.keys.restore, this.#revision ?? (await this.read(onlyStops)));
   }
 
   /** Reads the record again, and returns its mod revision. @throws {RestoreHeldError} */
   async read(onlyStops = false): Promise<Revision> {
     const { identity, keys } = this.#context;
     this.#revision = null;
-    const stored = (await identity.read([get(oneKey(keys.restore))])).gets[0]?.keys[0];
+    const stored = (await identity.read([get(singleKeyRange(keys.restore))])).gets[0]?.keys[0];
     const parsed = stored && parseRestore(stored);
-    if (parsed?.type === 'parsed' && isHeld(parsed.record)) {
+    if (parsed?.type === 'parsed' && isRestorePending(parsed.record)) {
       if (onlyStops && parsed.record.hold === 'held') return parsed.record.modRevision;
       throw new RestoreHeldError();
     }

@@ -1,11 +1,11 @@
 import { StoreUntrustedError } from '@muster/core';
 import type { Assignment, Revision } from '@muster/core';
 import { parseAssignment, parseCluster } from '../records/codec.ts';
-import { keysOf } from '../records/keys.ts';
-import { get, oneKey } from '../store/store.ts';
+import { createKeyBuilder } from '../records/keys.ts';
+import { get, singleKeyRange } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
 
-export interface StoreGlance {
+export interface UnverifiedStoreRead {
   /** Null if the store holds no cluster. */
   readonly clusterId: string | null;
   readonly revision: Revision;
@@ -18,14 +18,14 @@ export interface StoreGlance {
  * cluster in an empty store.
  * @throws {StoreUntrustedError} if the record of the cluster does not parse
  */
-export async function glanceAtStore(
+export async function peekAtStore(
   store: Store,
   prefix: string,
   machine: string,
-): Promise<StoreGlance> {
-  const keys = keysOf(prefix);
+): Promise<UnverifiedStoreRead> {
+  const keys = createKeyBuilder(prefix);
   const { gets, revision } = await store.txn({
-    success: [get(oneKey(keys.cluster)), get(keys.range('assignment', machine))],
+    success: [get(singleKeyRange(keys.cluster)), get(keys.range('assignment', machine))],
   });
   const stored = gets[0]?.keys[0];
   const cluster = stored && parseCluster(stored);

@@ -1,22 +1,21 @@
 import type { AddressChange, ChangedRecords } from '@muster/core';
-import { hostUsesOf } from '@muster/core/routes';
+import { routeHostRefsOf } from '@muster/core/routes';
 import type { Model } from '../model/model.ts';
-import type { Absences, Plan } from '../placement/plan.ts';
-import { awaitedRoutes } from './awaited-routes.ts';
-import { hasOpenRoutes, storedRoutes } from './granted-routes.ts';
-import { addressChange } from './listed-copies.ts';
+import type { FailedMachineTimes, Plan } from '../placement/plan.ts';
+import { mayRoutesChange, routesInAddresses, unpublishedRolloutRoutes } from './address-routes.ts';
+import { planAddressChange } from './listed-copies.ts';
 
 /**
- * Finds the address records that are out of date, and looks only at units whose records have
- * changed. A unit is looked at until the snapshot has its addresses, so a failed write is repeated.
+ * Finds outdated address records, checking only units whose records have changed. A unit stays
+ * queued until the snapshot has its addresses, so a failed write is retried.
  */
 export class AddressPlanner {
   #units = new Set<string>();
   readonly #machines = new Set<string>();
-  #failed: Absences = new Map();
+  #failed: FailedMachineTimes = new Map();
   readonly #routed = new Set<string>();
 
-  /** The units that use a host, and some that have done so before. */
+  /** The units that have a `Route=`, and some that had one before. */
   get routed(): ReadonlySet<string> {
     return this.#routed;
   }
@@ -35,15 +34,16 @@ export class AddressPlanner {
     const ending =
       this.#routed.size === 0 ? [] : [...states.keys()].filter((name) => this.#routed.has(name));
     for (const name of new Set([...units, ...addresses, ...kept, ...ending])) {
-      const uses = hostUsesOf(snapshot, name).length + storedRoutes(snapshot, name).length;
+      const uses =
+        routeHostRefsOf(snapshot, name).length + routesInAddresses(snapshot, name).length;
       if (uses > 0) this.#routed.add(name);
       else this.#routed.delete(name);
     }
     for (const machine of machines) this.#machines.add(machine);
   }
 
-  /** @param plan - made from this model, with these failed machines */
-  plan(model: Model, plan: Plan, failed: Absences): AddressChange[] {
+  /** Returns the address writes. `plan` has to come from this model and these failures. */
+  plan(model: Model, plan: Plan, failed: FailedMachineTimes): AddressChange[] {
     const { snapshot, unreadableUnits } = model;
     const names = this.#takeUnits(model, failed);
     if (names.size === 0) return [];
@@ -54,20 +54,24 @@ export class AddressPlanner {
     const isOnItsWay = (unit: string): boolean =>
       moving.has(unit) || (snapshot.states.get(unit)?.size ?? 0) > 0;
     let awaited: ReadonlySet<string> | undefined;
-    const isAwaited = (route: string): boolean => (awaited ??= awaitedRoutes(snapshot)).has(route);
+    const isAwaited = (route: string): boolean =>
+      (awaited ??= unpublishedRolloutRoutes(snapshot)).has(route);
     return [...names].flatMap((name) => {
       const isUnreadable = unreadableUnits.has(name) && !model.kept.has(name);
       const change = isUnreadable
         ? null
-        : addressChange(model, name, { failed, isOnItsWay, isAwaited });
+        : planAddressChange(model, name, { failed, isOnItsWay, isAwaited });
       const isBetween = snapshot.addresses.has(name) && !snapshot.assignments.has(name);
-      const isOpen = this.#routed.has(name) && hasOpenRoutes(snapshot, name);
+      const isOpen = this.#routed.has(name) && mayRoutesChange(snapshot, name);
       if (change !== null || isUnreadable || isBetween || isOpen) this.#units.add(name);
       return change ?? [];
     });
   }
 
-  #takeUnits({ assigned, specs, pending, snapshot }: Model, failed: Absences): ReadonlySet<string> {
+  #takeUnits(
+    { assigned, specs, pending, snapshot }: Model,
+    failed: FailedMachineTimes,
+  ): ReadonlySet<string> {
     const names = this.#units;
     for (const machine of failed.keys())
       if (!this.#failed.has(machine)) this.#machines.add(machine);

@@ -1,15 +1,16 @@
-import { isHolder, storedFacts } from '@muster/core';
-import type { Address, AddressChange, Assignment } from '@muster/core';
+import { unitFactsOf, isHolder, unitDnsNames, reachablePorts, unitFactsIn } from '@muster/core';
+import type { Address, AddressChange, Assignment, ClusterSnapshot } from '@muster/core';
+import { isRestorePending, keptCopiesOf } from '@muster/core/recovery';
+import type { KeptCopy } from '@muster/core/recovery';
 import { autoPort, routeKey } from '@muster/core/routes';
 import { isWanted } from '../hosts/unit-status.ts';
-import { addressOf } from '../model/copy-address.ts';
+import { addressOf, reachabilityOf } from '../model/copy-address.ts';
 import type { AddressContent } from '../model/copy-address.ts';
 import type { Model } from '../model/model.ts';
-import { withGrantedRoutes } from './granted-routes.ts';
-import { withHandedRoutes } from './handed-routes.ts';
-import { keptAddresses } from './kept-addresses.ts';
+import { withPermittedRoutes, withRoutesInHandover } from './address-routes.ts';
+import { readResourceConsumer } from '../hosts/previous-content.ts';
 
-export interface Circumstances {
+interface AddressContext {
   /** Absent machines that count as failed. Others may only have lost their lease in an outage. */
   readonly failed: Pick<ReadonlySet<string>, 'has'>;
   /** Whether a unit without a machine is about to get one. */
@@ -18,23 +19,20 @@ export interface Circumstances {
   readonly isAwaited?: (route: string) => boolean;
 }
 
-/** Returns the writes that bring the addresses of a unit up to date; null: they are. */
-export function addressChange(
+/** Returns the writes that bring a unit's addresses up to date, or null if none are needed. */
+export function planAddressChange(
   model: Model,
   unit: string,
-  circumstances: Circumstances,
+  circumstances: AddressContext,
 ): AddressChange | null {
   const stored = model.snapshot.addresses.get(unit);
   const usual = listedCopies(model, unit, circumstances);
   const all = model.kept.has(unit) ? withKept(model, unit, usual) : usual;
   const isDestroyed = all.length === 0 && !model.snapshot.units.has(unit);
+  const handedOver = all.map((each) => withRoutesInHandover(model.snapshot, each));
   const listed = isDestroyed
-    ? untilSuccessor([...(stored?.values() ?? [])], circumstances)
-    : withGrantedRoutes(
-        model.snapshot,
-        unit,
-        all.map((each) => withHandedRoutes(model.snapshot, each)),
-      );
+    ? routesKeptForRename([...(stored?.values() ?? [])], circumstances)
+    : withPermittedRoutes(model.snapshot, unit, handedOver);
   const machines = new Set(listed.map(({ machine }) => machine));
   const put = listed.filter((address) => !isSame(stored?.get(address.machine), address));
   const remove = [...(stored?.keys() ?? [])].filter((machine) => !machines.has(machine));
@@ -42,13 +40,13 @@ export function addressChange(
 }
 
 /**
- * Clients are sent to the machines that hold the unit, and to an old copy only while no holder is
- * up. A unit between two machines keeps its last address, so that its name stays known.
+ * Chooses the copies to publish: the holders, or an old copy while no holder is up. A unit between
+ * two machines keeps its last address, marked as down, so that its name stays known.
  */
 function listedCopies(
   model: Model,
   name: string,
-  { failed, isOnItsWay }: Circumstances,
+  { failed, isOnItsWay }: AddressContext,
 ): AddressContent[] {
   const { units, assignments, addresses, machines } = model.snapshot;
   const unit = units.get(name);
@@ -74,20 +72,20 @@ function listedCopies(
   return copies.length > 0 || isOnItsWay(name) ? [...(stored?.values() ?? [])].map(asDown) : [];
 }
 
-/** Clients are sent to kept copies, unless the one copy that the unit should have is up elsewhere. */
+/** Publishes kept copies instead, unless the unit is not global and is up on another machine. */
 function withKept({ snapshot }: Model, name: string, usual: AddressContent[]): AddressContent[] {
   const kept = keptAddresses(snapshot, name);
   if (kept.length === 0) return usual;
   const others = usual.filter(({ machine }) => !kept.some((each) => each.machine === machine));
-  if (storedFacts(snapshot, name, snapshot.units.get(name)?.hash ?? '').isGlobal)
+  if (unitFactsIn(snapshot, name, snapshot.units.get(name)?.hash ?? '').isGlobal)
     return [...others, ...kept];
   return others.some(({ isUp, machine }) => isUp && snapshot.machines.has(machine)) ? others : kept;
 }
 
-/** A renamed unit may have to end before its successor has a machine. Proxies hold requests meanwhile. */
-function untilSuccessor(
+/** Keeps a destroyed unit's routes until the renamed unit has them. Proxies queue requests then. */
+function routesKeptForRename(
   stored: readonly Address[],
-  { isAwaited }: Circumstances,
+  { isAwaited }: AddressContext,
 ): AddressContent[] {
   return stored.flatMap((address) => {
     const routes = (address.routes ?? [])
@@ -117,4 +115,39 @@ function isSame(a: Address | undefined, b: AddressContent): boolean {
       ({ port, protocol }, i) => b.ports[i]?.port === port && b.ports[i].protocol === protocol,
     )
   );
+}
+
+/** Returns the addresses of a unit's kept copies, with the ports of the files that they run. */
+function keptAddresses(snapshot: ClusterSnapshot, name: string): AddressContent[] {
+  return keptCopiesOf(snapshot, name).flatMap((copy) => {
+    const machine = snapshot.machines.get(copy.machine);
+    const text = snapshot.files.get(copy.hash) ?? copy.kept.excerpt;
+    const user = readResourceConsumer(name, text);
+    const { routes } = unitFactsOf(name, text).routing;
+    const ports = reachablePorts(name, user?.requirements.resources ?? null);
+    if (ports.length === 0 && routes === undefined) return [];
+    if (machine?.address == null || !mayHaveName(snapshot, copy)) return [];
+    const { address: ip, hostname, isShuttingDown } = machine;
+    const reach = reachabilityOf({ ports, routes }, copy, isShuttingDown === true);
+    return { unit: name, machine: copy.machine, ip, hostname, ...reach };
+  });
+}
+
+/**
+ * Whether a kept copy is published. Only its machine vouches for it, so it joins a name that is in
+ * use only at the end of the hold, when an operator has reviewed the kept units.
+ */
+function mayHaveName(snapshot: ClusterSnapshot, { unit, machine }: KeptCopy): boolean {
+  const { addresses, assignments, restore } = snapshot;
+  if ([addresses, assignments].some((records) => records.get(unit)?.has(machine))) return true;
+  if (restore === null) return false;
+  return (
+    isRestorePending(restore) ||
+    ![...addresses.keys()].some((each) => nameOf(each) === nameOf(unit))
+  );
+}
+
+function nameOf(unit: string): string | undefined {
+  const names = unitDnsNames(unit);
+  return names?.group ?? names?.own;
 }

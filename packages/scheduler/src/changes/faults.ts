@@ -1,44 +1,44 @@
 import {
-  changeOf,
-  failedChangePhrase,
-  failureText,
+  rollingChangeOf,
+  describeFailedOutcome,
+  formatUnitFailure,
   formatTimeSpan,
-  storedFacts,
+  unitFactsIn,
 } from '@muster/core';
 import type { Assignment, ChangeFailure, Crash, Requirements } from '@muster/core';
-import { answeringState, conditionOn, hasFailedOn } from '../hosts/unit-status.ts';
+import { conditionOn, hasFailedOn, upToDateState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 
-/** The way in which a copy fails a change. */
-export type Fault = Pick<ChangeFailure, 'code' | 'reason' | 'invocationId'>;
+/** Describes how a copy has failed a rolling change. */
+export type ChangeFault = Pick<ChangeFailure, 'code' | 'reason' | 'invocationId'>;
 
 export function requirementsOf({ snapshot }: Model, { unit, hash }: Assignment): Requirements {
-  return storedFacts(snapshot, unit, hash).requirements;
+  return unitFactsIn(snapshot, unit, hash).requirements;
 }
 
-/** Judges a copy that has had its turn. null: it has not failed the change, at least so far. */
-export function faultOf(model: Model, copy: Assignment): Fault | null {
+/** Returns how an updated copy has failed the rolling change, or null if it has not so far. */
+export function rollingChangeFaultOf(model: Model, copy: Assignment): ChangeFault | null {
   const { unit, machine } = copy;
-  const state = answeringState(model, unit, machine);
+  const state = upToDateState(model, unit, machine);
   if (state === null) return null;
   const crash = crashFaultOf(model, copy);
   if (!hasFailedOn(model, unit, machine)) return crash;
   const { invocationId } = state;
-  const reason = failedChangePhrase(state, requirementsOf(model, copy).check?.startMs);
+  const reason = describeFailedOutcome(state, requirementsOf(model, copy).check?.startMs);
   const isUnhealthy = conditionOn(model, unit, machine) === 'unhealthy';
   return { code: isUnhealthy ? 'unhealthy' : (crash?.code ?? 'failed'), reason, invocationId };
 }
 
 /**
- * Judges a run that systemd may have replaced since. Without a check, a crash right after the start
- * is tolerated until the unit flaps, because many programs wait for their database in that way.
+ * Returns the fault for a crash, even if systemd has restarted the copy since. Without a health
+ * check, early crashes are tolerated until the unit flaps: many programs retry in that way.
  */
-export function crashFaultOf(model: Model, copy: Assignment): Fault | null {
-  const crash = unforgivenCrash(model, copy);
+export function crashFaultOf(model: Model, copy: Assignment): ChangeFault | null {
+  const crash = crashDuringChange(model, copy);
   if (crash === null) return null;
   const { result, exit = null, ranMs, upMs, invocationId } = crash;
   const { check, availability } = requirementsOf(model, copy);
-  const how = failureText(copy.unit, result, exit);
+  const how = formatUnitFailure(copy.unit, result, exit);
   if (upMs === 0) {
     if (check === null && ranMs < availability.minReadyMs) return null;
     const reason = `its start failed after ${formatTimeSpan(ranMs)}: ${how}`;
@@ -50,10 +50,10 @@ export function crashFaultOf(model: Model, copy: Assignment): Fault | null {
   return { code: isLate ? 'crashed' : 'failed', reason, invocationId };
 }
 
-/** A copy that got its file before the present change began may have crashed weeks ago. */
-export function unforgivenCrash(model: Model, copy: Assignment): Crash | null {
-  const crash = answeringState(model, copy.unit, copy.machine)?.crash;
-  const change = changeOf(model.snapshot, copy.unit);
+/** Returns the copy's last crash, unless it was forgiven or predates the current rolling change. */
+export function crashDuringChange(model: Model, copy: Assignment): Crash | null {
+  const crash = upToDateState(model, copy.unit, copy.machine)?.crash;
+  const change = rollingChangeOf(model.snapshot, copy.unit);
   if (crash === undefined || crash.result === 'success' || change === null) return null;
   if (copy.modRevision < change.createRevision) return null;
   return change.forgiven.includes(crash.invocationId ?? '') ? null : crash;

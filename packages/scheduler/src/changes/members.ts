@@ -1,31 +1,32 @@
-import { hasCountersOf, isHolder, parseUnitName, waitsForTurn } from '@muster/core';
+import { hasCurrentCounters, isHolder, parseUnitName, waitsForTurn } from '@muster/core';
 import type { Assignment, Unit } from '@muster/core';
 import type { Model } from '../model/model.ts';
+import { isSchedulable } from '../hosts/host.ts';
 
-/** A copy with the record of its unit. */
-export interface Member {
+/** One copy in a rolling change, with the record of its unit. */
+export interface ChangeMember {
   readonly unit: Unit;
   readonly copy: Assignment;
 }
 
-/** The units of one `change/` record, as far as rolling changes have concerned them. */
-export interface Members {
-  /** Sorted by name. */
+/** The units and copies that belong to one `change/` record. */
+export interface ChangeMembers {
+  /** The units that have had a rolling change, sorted by name. */
   readonly units: readonly Unit[];
   /** The launched copies that wait for their turn. */
-  readonly waiting: readonly Member[];
-  /** The other launched copies. */
-  readonly updated: readonly Member[];
+  readonly waiting: readonly ChangeMember[];
+  /** The launched copies that have had their turn. */
+  readonly updated: readonly ChangeMember[];
 }
 
-/** @param name - of a template or a unit */
-export function membersOf({ snapshot, instances }: Model, name: string): Members {
+/** Collects the members of the rolling change of the template or unit with this name. */
+export function changeMembersOf({ snapshot, instances }: Model, name: string): ChangeMembers {
   const names = parseUnitName(name).isTemplate ? [...(instances.get(name) ?? [])].sort() : [name];
   const units = names
     .flatMap((each) => snapshot.units.get(each) ?? [])
     .filter(({ rolling }) => rolling !== undefined);
-  const waiting: Member[] = [];
-  const updated: Member[] = [];
+  const waiting: ChangeMember[] = [];
+  const updated: ChangeMember[] = [];
   for (const unit of units.filter(({ desiredState }) => desiredState === 'launched')) {
     const copies = [...(snapshot.assignments.get(unit.name)?.values() ?? [])].filter(isHolder);
     for (const copy of copies.sort((a, b) => (a.machine < b.machine ? -1 : 1)))
@@ -34,16 +35,16 @@ export function membersOf({ snapshot, instances }: Model, name: string): Members
   return { units, waiting, updated };
 }
 
-/** Whether the assignment says what the unit's record does, so that its state can be judged. */
-export function isCurrent({ unit, copy }: Member): boolean {
+/** Whether the assignment matches the unit's record, so that the copy's state is meaningful. */
+export function isAssignmentCurrent({ unit, copy }: ChangeMember): boolean {
   return (
     copy.hash === unit.hash &&
     copy.desiredState === 'launched' &&
     copy.incarnation === unit.createRevision &&
-    hasCountersOf(unit, copy)
+    hasCurrentCounters(unit, copy)
   );
 }
 
-export function hasAgent({ hosts }: Pick<Model, 'hosts'>, machine: string): boolean {
-  return (hosts.get(machine)?.rank ?? -1) >= 0;
+export function hasRunningAgent({ hosts }: Pick<Model, 'hosts'>, machine: string): boolean {
+  return isSchedulable(hosts.get(machine));
 }

@@ -1,55 +1,48 @@
 import type { Glob } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { GlobIndex, startOf } from '../collections/glob-index.ts';
+import { GlobIndex, literalPrefixOf } from '../collections/glob-index.ts';
+import { addCount } from '../collections/counts.ts';
+
+/** Finds placed units, by the prefix of their name, and their hosts. `HostIndex` implements it. */
+export interface PlacedUnits {
+  hostsOf(name: string): ReadonlySet<Host>;
+  namesWith(start: string): Iterable<string>;
+}
 
 type Counts = Map<Host, number>;
 
 /** A pattern with wildcards in `Conflicts=`. */
 interface Use {
   readonly glob: Glob;
-  /** host → number of its units that have the pattern. */
+  /** For each host, the number of its units that have the pattern in `Conflicts=`. */
   readonly owners: Counts;
-  /** host → number of its units that match the pattern. */
+  /** For each host, the number of its units that match the pattern. */
   readonly matched: Counts;
 }
 
-/**
- * How many patterns the index can hold before those that no placed unit has are removed. The limit
- * grows with the number of patterns that are in use.
- */
+/** Unused patterns are purged when the index reaches this size. The limit grows as needed. */
 const initialMaxUses = 1024;
 
 /** Finds the hosts on which a unit would have a conflict. Either side may have the `Conflicts=`. */
 export class ConflictIndex {
-  readonly #hostsOf: (name: string) => ReadonlySet<Host>;
-  readonly #namesWith: (start: string) => Iterable<string>;
+  readonly #placed: PlacedUnits;
   readonly #uses = new Map<string, Use>();
   readonly #index = new GlobIndex<Use>();
   #maxUses = initialMaxUses;
-  /** name → hosts with units that have exactly this name in `Conflicts=`. */
+  /** For each unit name, the hosts of the units that have exactly this name in `Conflicts=`. */
   readonly #ownersByName = new Map<string, Counts>();
 
-  /**
-   * @param hostsOf - the hosts on which a unit is placed
-   * @param namesWith - names of placed units with a given prefix
-   */
-  constructor(
-    hostsOf: (name: string) => ReadonlySet<Host>,
-    namesWith: (start: string) => Iterable<string>,
-  ) {
-    this.#hostsOf = hostsOf;
-    this.#namesWith = namesWith;
+  constructor(placed: PlacedUnits) {
+    this.#placed = placed;
   }
 
   /**
-   * Returns a function that says whether a host has a unit that conflicts with this one. null: no
-   * host has one. 'everywhere': every host has one.
-   * @param hostCount - the number of hosts
+   * Returns a predicate for the hosts that have a unit which conflicts with this one. Returns null
+   * instead if no host has one, and 'everywhere' if all `hostCount` hosts do.
    */
   against(unit: UnitSpec, hostCount: number): ((host: Host) => boolean) | 'everywhere' | null {
-    const hostSets = this.#conflictingHosts(unit);
-    const nonEmpty = hostSets.filter(({ size }) => size > 0);
+    const nonEmpty = this.#conflictingHosts(unit).filter(({ size }) => size > 0);
     const [only] = nonEmpty;
     if (only === undefined) return null;
     if (nonEmpty.some(({ size }) => size >= hostCount)) return 'everywhere';
@@ -67,7 +60,7 @@ export class ConflictIndex {
 
   #conflictingHosts(unit: UnitSpec): Pick<Counts, 'has' | 'size'>[] {
     const hostSets: Pick<Counts, 'has' | 'size'>[] = unit.conflicts.map((glob) =>
-      glob.literal === null ? this.#use(glob).matched : this.#hostsOf(glob.literal),
+      glob.literal === null ? this.#use(glob).matched : this.#placed.hostsOf(glob.literal),
     );
     for (const use of this.#index.matching(unit.name)) hostSets.push(use.owners);
     const owners = this.#ownersByName.get(unit.name);
@@ -76,15 +69,15 @@ export class ConflictIndex {
   }
 
   unitAdded(host: Host, unit: UnitSpec): void {
-    for (const use of this.#index.matching(unit.name)) count(use.matched, host, 1);
-    for (const glob of unit.conflicts) count(this.#ownersOf(glob), host, 1);
+    for (const use of this.#index.matching(unit.name)) addCount(use.matched, host, 1);
+    for (const glob of unit.conflicts) addCount(this.#ownersOf(glob), host, 1);
   }
 
   unitRemoved(host: Host, unit: UnitSpec): void {
-    for (const use of this.#index.matching(unit.name)) count(use.matched, host, -1);
+    for (const use of this.#index.matching(unit.name)) addCount(use.matched, host, -1);
     for (const glob of unit.conflicts) {
       const owners = this.#ownersOf(glob);
-      count(owners, host, -1);
+      addCount(owners, host, -1);
       if (owners.size === 0 && glob.literal !== null) this.#ownersByName.delete(glob.literal);
     }
   }
@@ -101,9 +94,9 @@ export class ConflictIndex {
     if (known !== undefined) return known;
     if (this.#uses.size >= this.#maxUses) this.#removeUnused();
     const use: Use = { glob, owners: new Map(), matched: new Map() };
-    for (const name of this.#namesWith(startOf(glob))) {
+    for (const name of this.#placed.namesWith(literalPrefixOf(glob))) {
       if (!glob.matches(name)) continue;
-      for (const host of this.#hostsOf(name)) count(use.matched, host, 1);
+      for (const host of this.#placed.hostsOf(name)) addCount(use.matched, host, 1);
     }
     this.#uses.set(glob.pattern, use);
     this.#index.add(use);
@@ -118,10 +111,4 @@ export class ConflictIndex {
     }
     this.#maxUses = Math.max(initialMaxUses, 2 * this.#uses.size);
   }
-}
-
-function count<T>(counts: Map<T, number>, of: T, by: 1 | -1): void {
-  const now = (counts.get(of) ?? 0) + by;
-  if (now === 0) counts.delete(of);
-  else counts.set(of, now);
 }

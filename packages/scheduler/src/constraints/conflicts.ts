@@ -1,54 +1,47 @@
-import type { Glob, Refusal } from '@muster/core';
+import type { Glob, PlacementRefusal } from '@muster/core';
 import { isOlder } from '../hosts/unit-spec.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { blockedBy } from './constraint.ts';
+import { refusalBlaming } from './constraint.ts';
 import type { Constraint } from './constraint.ts';
 
 /**
- * Describes a conflict with a unit that belongs on the machine; null: there is none.
+ * Describes a conflict with a unit that is placed on the machine. Null if there is none.
  * @param counts - whether to consider another unit
  */
-export function conflictOn(
+export function findUnitConflict(
   unit: UnitSpec,
   host: Host,
   counts: (other: UnitSpec) => boolean = () => true,
-): Refusal | null {
-  const conflictingGlob = ({ name }: UnitSpec, by: UnitSpec): Glob | undefined =>
-    by.conflicts.find((glob) => glob.matches(name));
+): PlacementRefusal | null {
   const owner = firstByName(host.withConflicts.keys(), (name) => {
     const other = host.withConflicts.get(name);
-    return (
-      other !== undefined &&
-      name !== unit.name &&
-      counts(other) &&
-      conflictingGlob(unit, other) !== undefined
-    );
+    if (other === undefined || name === unit.name) return false;
+    return counts(other) && conflictPattern(other, unit) !== undefined;
   });
-  const other = owner === undefined ? undefined : host.withConflicts.get(owner);
-  if (other !== undefined) {
-    const pattern = conflictingGlob(unit, other)?.pattern ?? '';
-    return blockedBy(other.name, `is there and has Conflicts=${pattern}`);
+  if (owner !== undefined) {
+    const pattern = conflictPattern(host.withConflicts.get(owner), unit) ?? '';
+    return refusalBlaming(owner, `is there and has Conflicts=${pattern}`);
   }
   for (const glob of unit.conflicts) {
     // Only a pattern with wildcards has to be compared with every unit.
     const names = glob.literal === null ? host.placed.keys() : [glob.literal];
     const matching = firstByName(names, (name) => {
-      const placedUnit = host.placed.get(name);
-      return (
-        placedUnit !== undefined && name !== unit.name && counts(placedUnit) && glob.matches(name)
-      );
+      const other = host.placed.get(name);
+      return other !== undefined && name !== unit.name && counts(other) && glob.matches(name);
     });
     if (matching !== undefined)
-      return blockedBy(matching, `is there and matches Conflicts=${glob.pattern}`);
+      return refusalBlaming(matching, `is there and matches Conflicts=${glob.pattern}`);
   }
   return null;
 }
 
-/**
- * Returns the alphabetically first name that passes. Users see the same reason each time, whatever
- * the order of the records.
- */
+/** Returns the pattern in the `Conflicts=` of `owner` that matches the unit. */
+function conflictPattern(owner: UnitSpec | undefined, { name }: UnitSpec): string | undefined {
+  return owner?.conflicts.find((glob) => glob.matches(name))?.pattern;
+}
+
+/** Returns the alphabetically first name that passes, so that messages are deterministic. */
 export function firstByName(
   names: Iterable<string>,
   passes: (name: string) => boolean,
@@ -60,34 +53,26 @@ export function firstByName(
   return first;
 }
 
-/**
- * Describes a conflict with a unit that does not belong on the machine but may still run there;
- * null: there is none.
- */
-function conflictEndingOn(unit: UnitSpec, host: Host): Refusal | null {
-  const conflictingGlob = (by: UnitSpec | undefined): Glob | undefined =>
-    by?.conflicts.find((glob) => glob.matches(unit.name));
+/** Describes a conflict with a unit that is terminating on the machine. Null if there is none. */
+function conflictEndingOn(unit: UnitSpec, host: Host): PlacementRefusal | null {
   const owner = firstByName(host.terminatingWithConflicts.keys(), (name) => {
     if (name === unit.name || host.placed.has(name)) return false;
-    return conflictingGlob(host.terminatingWithConflicts.get(name)) !== undefined;
+    return conflictPattern(host.terminatingWithConflicts.get(name), unit) !== undefined;
   });
   if (owner !== undefined) {
-    const pattern = conflictingGlob(host.terminatingWithConflicts.get(owner))?.pattern ?? '';
-    return blockedBy(owner, `runs there still and has Conflicts=${pattern}`);
+    const pattern = conflictPattern(host.terminatingWithConflicts.get(owner), unit) ?? '';
+    return refusalBlaming(owner, `runs there still and has Conflicts=${pattern}`);
   }
   for (const glob of unit.conflicts) {
-    const name = firstByName(terminatingMatches(host, glob), (each) => each !== unit.name);
+    const name = firstByName(terminatingUnitsMatching(host, glob), (each) => each !== unit.name);
     if (name !== undefined)
-      return blockedBy(name, `runs there still and matches Conflicts=${glob.pattern}`);
+      return refusalBlaming(name, `runs there still and matches Conflicts=${glob.pattern}`);
   }
   return null;
 }
 
-/**
- * Units that match and may still run on the machine, but do not belong there. In no particular
- * order.
- */
-export function terminatingMatches(host: Host, glob: Glob): string[] {
+/** Lists the units that match the glob and are terminating on the machine, in no fixed order. */
+export function terminatingUnitsMatching(host: Host, glob: Glob): string[] {
   const names = glob.literal === null ? host.terminating.keys() : [glob.literal];
   return [...names].filter(
     (name) => host.terminating.has(name) && !host.placed.has(name) && glob.matches(name),
@@ -95,14 +80,15 @@ export function terminatingMatches(host: Host, glob: Glob): string[] {
 }
 
 /** `Conflicts=`: of two units that cannot share a machine, the older one stays. */
-export const conflicts: Constraint = {
+export const conflictsConstraint: Constraint = {
   reject: (unit, host, { index }) => {
     // Fast path: most machines run no unit with `Conflicts=`.
     const isFree = host.withConflicts.size === 0 && host.terminatingWithConflicts.size === 0;
     if (isFree && unit.conflicts.length === 0) return null;
-    // To find out which unit conflicts, all units of the machine have to be compared.
+    // Ask the index first, because naming the conflicting unit scans all units of the machine.
     const isAnyThere = index.conflicts.hasAny(unit, host);
-    return (isAnyThere ? conflictOn(unit, host) : null) ?? conflictEndingOn(unit, host);
+    return (isAnyThere ? findUnitConflict(unit, host) : null) ?? conflictEndingOn(unit, host);
   },
-  evict: (unit, host) => conflictOn(unit, host, (other) => isOlder(other, unit))?.reason ?? null,
+  evict: (unit, host) =>
+    findUnitConflict(unit, host, (other) => isOlder(other, unit))?.reason ?? null,
 };

@@ -1,12 +1,31 @@
-import type { Refusal, Requirements } from '@muster/core';
+import type { ClusterSnapshot, PlacementRefusal, Requirements } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import type { ConstraintContext } from './context.ts';
+import type { MachineOfGraph } from './affinity-graph.ts';
+import type { ConflictIndex } from './conflict-index.ts';
+import type { ReplacementGraph } from './replacement-graph.ts';
 
-/** One reason for which a unit cannot be on a machine. `filter.ts` lists all of them. */
+/** What constraints may read of the rest of the cluster. */
+export interface ConstraintContext {
+  readonly snapshot: ClusterSnapshot;
+  readonly affinity: Pick<MachineOfGraph, 'of' | 'peersOf' | 'unmatched'>;
+  /** Which units replace which others by `Replaces=`. */
+  readonly replacements: ReplacementGraph;
+  /** Units with readable files, by name. */
+  readonly specs: ReadonlyMap<string, UnitSpec>;
+  /** Machines that are present, by id, including those whose musterd was stopped. */
+  readonly hosts: ReadonlyMap<string, Host>;
+  readonly index: {
+    readonly conflicts: ConflictIndex;
+    /** The hosts on which a unit belongs. */
+    readonly hostsOf: (name: string) => ReadonlySet<Host>;
+  };
+}
+
+/** A rule that can keep a unit off a machine. `filter.ts` lists all of them. */
 export interface Constraint {
   /**
-   * Why the machine cannot take the unit now; null: it can.
+   * Returns why the machine cannot take the unit now, or null if it can.
    * @param together - names of units that are placed on the machine in the same step
    */
   readonly reject: (
@@ -14,23 +33,21 @@ export interface Constraint {
     host: Host,
     context: ConstraintContext,
     together: ReadonlySet<string>,
-  ) => Refusal | null;
-  /**
-   * Why a unit on the machine has to leave; null: it may stay. Absent: the constraint never evicts.
-   */
+  ) => PlacementRefusal | null;
+  /** Returns why a placed unit has to leave, or null. Absent if the constraint never evicts. */
   readonly evict?: (unit: UnitSpec, host: Host, context: ConstraintContext) => string | null;
 }
 
-export function refusalFor(reason: string | null): Refusal | null {
+export function refusalFromReason(reason: string | null): PlacementRefusal | null {
   return reason === null ? null : { reason };
 }
 
-/** @param what - the rest of a phrase that begins with the unit's name */
-export function blockedBy(unit: string, what: string): Refusal {
+/** Builds a refusal that blames another unit. `what` continues a sentence after that name. */
+export function refusalBlaming(unit: string, what: string): PlacementRefusal {
   return { reason: `${unit} ${what}`, blockedBy: unit };
 }
 
-/** What a machine constraint may read: nothing that changes when units come and go. */
+/** The fields that a machine constraint may read. None depends on the units of the machine. */
 type Machine = Pick<
   Host,
   | 'id'
@@ -45,20 +62,14 @@ type Machine = Pick<
   | 'architecture'
 >;
 
-/**
- * A constraint that depends on the machine alone. It also evicts: a unit leaves a machine that no
- * longer suits it.
- */
+/** A constraint that depends only on the machine's properties. It also evicts placed units. */
 export interface MachineConstraint {
-  /** The requirements that `mismatch` reads. Units that agree in them share one cached answer. */
+  /** The requirements that `mismatch` reads. Units with equal values share a cached result. */
   readonly reads: readonly (keyof Requirements)[];
   readonly mismatch: (requirements: Requirements, machine: Machine) => string | null;
 }
 
-/**
- * Declares a machine constraint. The types ensure that `reads` lists every requirement that
- * `mismatch` reads.
- */
+/** Declares a machine constraint. The types ensure that `reads` lists all that `mismatch` reads. */
 export function machineConstraint<K extends keyof Requirements>(
   reads: readonly K[],
   mismatch: (requirements: Pick<Requirements, K>, machine: Machine) => string | null,

@@ -1,39 +1,38 @@
-import type { Refusal } from '@muster/core';
+import type { PlacementRefusal } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { chosenPorts } from './chosen-ports.ts';
-import { conflicts } from './conflicts.ts';
-import { cordon } from './cordon.ts';
-import type { Constraint } from './constraint.ts';
-import type { ConstraintContext } from './context.ts';
-import { limits } from './limits.ts';
-import { machine } from './machine.ts';
-import { machineOf } from './machine-of.ts';
-import { replaces } from './replaces.ts';
-import { resources } from './resources.ts';
-import { sticky } from './sticky.ts';
+import { autoPortConstraint } from './ports.ts';
+import { conflictsConstraint } from './conflicts.ts';
+import { cordonConstraint } from './cordon.ts';
+import type { Constraint, ConstraintContext } from './constraint.ts';
+import { projectLimitsConstraint } from './limits.ts';
+import { machinePropertiesConstraint } from './machine.ts';
+import { machineOfConstraint } from './machine-of.ts';
+import { replacesConstraint } from './replaces.ts';
+import { resourcesConstraint } from './resources.ts';
+import { stickyConstraint } from './sticky.ts';
 
 /**
- * Users see the reason of the first constraint that rejects or evicts, so the order matters.
- * `HostIndex` caches the reasons of `machine` and `resources`. Constraints that it does not know have
- * to come later, unless their units bypass the cache, as those of the first two do.
+ * The order matters, because users see the reason of the first constraint that rejects or evicts.
+ * `HostIndex` caches the reasons of `machine` and `resources`, so other constraints have to come
+ * later, unless their units bypass the cache, as those of the first two do.
  */
 const constraints: readonly Constraint[] = [
-  sticky,
-  machineOf,
-  machine,
-  resources,
-  limits,
-  cordon,
-  conflicts,
-  replaces,
-  chosenPorts,
+  stickyConstraint,
+  machineOfConstraint,
+  machinePropertiesConstraint,
+  resourcesConstraint,
+  projectLimitsConstraint,
+  cordonConstraint,
+  conflictsConstraint,
+  replacesConstraint,
+  autoPortConstraint,
 ];
 
 const none: ReadonlySet<string> = new Set();
 
 /**
- * Why a machine cannot take the unit now; null: it can. Preemption is not considered.
+ * Returns why a machine cannot take the unit now, or null if it can. Ignores preemption.
  * @param together - names of units that are placed on the machine in the same step
  */
 export function rejectionReason(
@@ -41,7 +40,7 @@ export function rejectionReason(
   unit: UnitSpec,
   host: Host,
   together: ReadonlySet<string> = none,
-): Refusal | null {
+): PlacementRefusal | null {
   for (const { reject } of constraints) {
     const refusal = reject(unit, host, model, together);
     if (refusal !== null) return refusal;
@@ -49,7 +48,7 @@ export function rejectionReason(
   return null;
 }
 
-/** Why a unit has to leave its machine; null: it may stay. */
+/** Returns why a unit has to leave its machine, or null if it may stay. */
 export function evictionReason(
   context: ConstraintContext,
   unit: UnitSpec,

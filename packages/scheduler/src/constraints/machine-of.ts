@@ -1,33 +1,31 @@
-import type { Refusal } from '@muster/core';
+import type { PlacementRefusal } from '@muster/core';
 import { compileGlob, isHolder } from '@muster/core';
 import { isOlder } from '../hosts/unit-spec.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import type { Constraint } from './constraint.ts';
+import type { Constraint, ConstraintContext } from './constraint.ts';
 import type { Host } from '../hosts/host.ts';
-import type { ConstraintContext } from './context.ts';
 
 function missingPeerReason(
   unit: UnitSpec,
   host: Host,
   { affinity }: ConstraintContext,
   together: ReadonlySet<string>,
-): Refusal | null {
+): PlacementRefusal | null {
   // Fast path: most units have no `MachineOf=`.
   if (unit.requirements.machineOf.length === 0) return null;
   for (const peer of affinity.peersOf(unit)) {
     const isPlaced = host.placed.has(peer);
     if (together.has(peer) || (isPlaced && !host.incoming.has(peer))) continue;
     const reason = `${affinityPhrase(unit, peer)} is not on it${isPlaced ? ' yet' : ''}`;
-    // A peer that only matches a pattern is not needed any more once it is destroyed.
+    // A peer that only matches a pattern is a blocker: destroying it would let the unit be placed.
     return unit.requirements.machineOf.includes(peer) ? { reason } : { reason, blockedBy: peer };
   }
   const unmatched = affinity.unmatched(unit);
-  return unmatched === null
-    ? null
-    : { reason: `MachineOf=${unmatched} matches no unit that is to run` };
+  if (unmatched === null) return null;
+  return { reason: `MachineOf=${unmatched} matches no unit that is to run` };
 }
 
-/** Why the unit has to leave: a unit that it follows is on another machine. null: it may stay. */
+/** Returns an eviction reason if a `MachineOf=` peer of the unit is on another machine. */
 function separatedPeerReason(
   unit: UnitSpec,
   host: Host,
@@ -36,9 +34,8 @@ function separatedPeerReason(
   const separated = context.affinity
     .of(unit.name)
     .find((peer) => isElsewhere(context, peer, host) && movesToPeer(context, unit, { peer, host }));
-  return separated === undefined
-    ? null
-    : `${affinityPhrase(unit, separated)} is on another machine`;
+  if (separated === undefined) return null;
+  return `${affinityPhrase(unit, separated)} is on another machine`;
 }
 
 /**
@@ -64,12 +61,9 @@ function movesToPeer(
   return !hasAnother && (other === undefined || isOlder(other, unit));
 }
 
-/** Whether a unit belongs on other machines but not on this one. Absent machines count. */
-function isElsewhere(
-  { index, hosts, snapshot }: ConstraintContext,
-  name: string,
-  host: Host,
-): boolean {
+/** Whether a unit is assigned to other machines, present or absent, but not to this one. */
+function isElsewhere(context: ConstraintContext, name: string, host: Host): boolean {
+  const { index, hosts, snapshot } = context;
   const holders = index.hostsOf(name);
   if (holders.has(host)) return false;
   if (holders.size > 0) return true;
@@ -78,7 +72,7 @@ function isElsewhere(
   );
 }
 
-/** For people: names a peer and the word of `MachineOf=` that matches it. */
+/** Names a peer for messages, together with the `MachineOf=` pattern that matches it. */
 function affinityPhrase({ requirements }: UnitSpec, peer: string): string {
   const { machineOf } = requirements;
   if (machineOf.includes(peer)) return `MachineOf=${peer}`;
@@ -87,4 +81,7 @@ function affinityPhrase({ requirements }: UnitSpec, peer: string): string {
 }
 
 /** `MachineOf=`: the unit has to be on the same machine as others. */
-export const machineOf: Constraint = { reject: missingPeerReason, evict: separatedPeerReason };
+export const machineOfConstraint: Constraint = {
+  reject: missingPeerReason,
+  evict: separatedPeerReason,
+};

@@ -1,17 +1,68 @@
 import type { Requirements } from '@muster/core';
+import { metadataMismatch, podmanMismatch } from '@muster/core';
+import { architectureMismatch, whyFilesMayBeUnsupported } from '@muster/core/files';
+import { haproxyMismatch } from '@muster/core/routes';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { refusalFor } from './constraint.ts';
+import { machineConstraint, refusalFromReason } from './constraint.ts';
 import type { Constraint, MachineConstraint } from './constraint.ts';
-import { architecture, fileSupport } from './files.ts';
-import { haproxy } from './haproxy.ts';
-import { machineId } from './machine-id.ts';
-import { metadata } from './metadata.ts';
-import { checks, once, routing } from './older-musterd.ts';
-import { quadlet } from './quadlet.ts';
-import { retiring } from './retiring.ts';
 
-/** Users see the reason of the first constraint that does not match, so the order matters. */
+/** `agent.enabled: false` on a machine: it takes no units, and its units have to leave. */
+const retiring = machineConstraint([], (_, { isRetiring }) =>
+  isRetiring ? 'it runs no units any more (agent.enabled is false there)' : null,
+);
+
+/** `MachineID=` has to be the machine's id, or its first 8 digits. */
+const machineId = machineConstraint(['machineId'], (requirements, { id }) => {
+  const wanted = requirements.machineId;
+  if (wanted === null || wanted === id || wanted === id.slice(0, 8)) return null;
+  return `MachineID=${wanted} is another machine`;
+});
+
+/** `MachineMetadata=` has to match the machine's metadata. */
+const metadata = machineConstraint(['metadata', 'metadataTests'], (requirements, machine) =>
+  metadataMismatch(requirements, machine.metadata),
+);
+
+/** Each destination of `Files=` needs a line for the machine's architecture. */
+const architecture = machineConstraint(['files'], ({ files }, machine) =>
+  architectureMismatch(files, machine.architecture),
+);
+
+/** Rejects a musterd that is too old for `Files=`: it could not parse the assignment. */
+const fileSupport = machineConstraint(['files'], ({ files }, machine) =>
+  whyFilesMayBeUnsupported(files, machine),
+);
+
+/** The unit of a Quadlet file needs a podman whose generator knows the types of its files. */
+const quadlet = machineConstraint(['needsQuadlet', 'laterQuadletType'], (needs, { podman }) =>
+  podmanMismatch(needs, podman),
+);
+
+/** The unit with `Proxy=` needs an HAProxy that understands the file which musterd writes. */
+const haproxy = machineConstraint(['proxy'], (needs, machine) =>
+  haproxyMismatch(needs, machine.haproxy),
+);
+
+/** An older musterd cannot parse an assignment with `Once=yes`, and would never run the job. */
+const once = machineConstraint(['isOnce'], ({ isOnce }, { knowsOnce }) =>
+  isOnce && !knowsOnce ? 'its musterd is too old for Once=yes' : null,
+);
+
+/** An older musterd would report a copy as up without a health check, and stop it undrained. */
+const checks = machineConstraint(['replacement'], ({ replacement }, { knowsChecks }) => {
+  const { newerOption: option } = replacement;
+  return option !== undefined && !knowsChecks ? `its musterd is too old for ${option}=` : null;
+});
+
+/** An older musterd would not choose a port, configure the proxy, or wait for proxies. */
+const routing = machineConstraint(['routingOption'], ({ routingOption }, { knowsRoutes }) =>
+  routingOption !== undefined && !knowsRoutes
+    ? `its musterd is too old for ${routingOption}`
+    : null,
+);
+
+/** The order matters, because users see the reason of the first mismatch. */
 const machineConstraints: readonly MachineConstraint[] = [
   retiring,
   machineId,
@@ -25,10 +76,10 @@ const machineConstraints: readonly MachineConstraint[] = [
   fileSupport,
 ];
 
-/** A running unit is not stopped for a missing or old generator or HAProxy, nor for an older musterd. */
+/** These never evict: a missing or old podman, HAProxy or musterd stops no running unit. */
 const tolerated: readonly MachineConstraint[] = [quadlet, routing, haproxy, checks, fileSupport];
 
-/** Why the machine does not suit the unit, whatever else runs there; null: it suits. */
+/** Returns why the machine does not suit the unit regardless of other units, or else null. */
 export function machineMismatch({ requirements }: UnitSpec, host: Host): string | null {
   for (const { mismatch } of machineConstraints) {
     const reason = mismatch(requirements, host);
@@ -37,17 +88,14 @@ export function machineMismatch({ requirements }: UnitSpec, host: Host): string 
   return null;
 }
 
-/**
- * All requirements that `machineMismatch` reads, as one string. Units with the same key get the
- * same answer.
- */
-export function machineKeyOf(requirements: Requirements): string {
+/** Serializes the requirements that `machineMismatch` reads, as a key for caching its result. */
+export function machineRequirementsKey(requirements: Requirements): string {
   const read = machineConstraints.flatMap(({ reads }) => reads.map((name) => requirements[name]));
   return JSON.stringify(read, (_, value: unknown) => (value instanceof Map ? [...value] : value));
 }
 
-export const machine: Constraint = {
-  reject: (unit, host) => refusalFor(machineMismatch(unit, host)),
+export const machinePropertiesConstraint: Constraint = {
+  reject: (unit, host) => refusalFromReason(machineMismatch(unit, host)),
   evict: (unit, host) => {
     const reason = machineMismatch(unit, host);
     const isTolerated = tolerated.some(

@@ -1,54 +1,46 @@
-import type { Refusal } from '@muster/core';
+import type { PlacementRefusal } from '@muster/core';
 import {
-  lacksResources,
-  portPhrase,
+  describePortConflict,
   findPortConflict,
+  lacksResources,
   resourceShortage,
 } from '../hosts/host-resources.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import type { Constraint } from './constraint.ts';
-import { portConflictOn } from './ports.ts';
+import { portEvictionReason } from './ports.ts';
 
 const noUnits: ReadonlySet<string> = new Set();
 
 /**
- * Describes what the machine lacks for the unit, or who has a port that it needs; null: nothing is
- * missing.
+ * Describes the resource or port that the machine lacks for the unit. Null if none is missing.
  * @param without - units that will have left before the unit arrives
  */
 export function missingResources(
   unit: UnitSpec,
   host: Host,
   without: ReadonlySet<string> = noUnits,
-): Refusal | null {
+): PlacementRefusal | null {
   if (unit.requirements.resources === null) return null;
   const missing = resourceShortage(host.hostResources, unit, without);
   if (missing !== null) return missing;
   const taken = findPortConflict(host.hostResources, unit, { without });
   if (taken === null) return null;
-  const reason = portPhrase(taken.claim, taken.by, !host.placed.has(taken.by));
+  const reason = describePortConflict(taken.claim, taken.by, !host.placed.has(taken.by));
   return { reason, blockedBy: taken.by };
 }
 
-/**
- * A quick check whether the machine lacks resources for the unit. After `false`, `missingResources`
- * decides.
- */
-export function isFull({ name, requirements: { resources } }: UnitSpec, host: Host): boolean {
-  const { hostResources } = host;
-  return (
-    resources !== null &&
-    !hostResources.allocations.has(name) &&
-    lacksResources(hostResources, resources)
-  );
+/** A quick check for a lack of resources. After false, `missingResources` has to decide. */
+export function isHostTooFull({ name, requirements }: UnitSpec, { hostResources }: Host): boolean {
+  if (requirements.resources === null || hostResources.allocations.has(name)) return false;
+  return lacksResources(hostResources, requirements.resources);
 }
 
 /**
- * Memory, CPU, tasks, disk and ports. A unit with `Replaces=` is not rejected here: preemption
- * checks the resources without the units that leave for it.
+ * Checks memory, CPU, tasks, disk and ports. A unit with `Replaces=` is not rejected here, because
+ * preemption checks the resources without the units that it evicts.
  */
-export const resources: Constraint = {
+export const resourcesConstraint: Constraint = {
   reject: (unit, host) => (unit.replaces.length === 0 ? missingResources(unit, host) : null),
-  evict: portConflictOn,
+  evict: portEvictionReason,
 };

@@ -1,45 +1,46 @@
-import { movesUnderWay, predecessorsOf } from '@muster/core';
-import type { ClusterSnapshot, Refusal } from '@muster/core';
+import { movesUnderWay, previousDataOwners } from '@muster/core';
+import type { ClusterSnapshot, PlacementRefusal } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { blockedBy } from './constraint.ts';
+import { refusalBlaming } from './constraint.ts';
 import type { Constraint } from './constraint.ts';
 
-/** `Sticky=yes`: only the machine with the unit's data takes it, or one that a user moves it to. */
-export const sticky: Constraint = {
+/** With `Sticky=yes`, a unit may only be where its data are, or where a user moves it. */
+export const stickyConstraint: Constraint = {
   reject: (unit, { id }, { snapshot }) => {
-    const home = homeOf(snapshot, unit);
+    const home = stickyHomeOf(snapshot, unit);
     if (home === id) return predecessorRefusal(snapshot, unit.name, id);
-    if (home === null || chosenMachine(snapshot, unit.name, home) === id) return null;
-    return { reason: dataPhrase(snapshot, unit.name, home) };
+    if (home === null || requestedMoveTarget(snapshot, unit.name, home) === id) return null;
+    return { reason: describeDataLocation(snapshot, unit.name, home) };
   },
   // A user has given the unit another home while this machine was absent.
   evict: ({ name, requirements }, { id }, { snapshot }) => {
     const home = requirements.isSticky ? snapshot.homes.get(name)?.machine : undefined;
-    return home === undefined || home === id ? null : dataPhrase(snapshot, name, home);
+    return home === undefined || home === id ? null : describeDataLocation(snapshot, name, home);
   },
 };
 
-/** An heir never runs beside a unit whose data it takes over, nor while that could be started. */
+/** A renamed unit must wait until the old unit with the same data is destroyed and has stopped. */
 function predecessorRefusal(
   snapshot: ClusterSnapshot,
   name: string,
   machine: string,
-): Refusal | null {
+): PlacementRefusal | null {
   const { units, assignments, states } = snapshot;
-  for (const other of predecessorsOf(snapshot, name)) {
+  for (const other of previousDataOwners(snapshot, name)) {
     if (units.has(other))
-      return blockedBy(other, 'has the same data, and has to be destroyed first');
+      return refusalBlaming(other, 'has the same data, and has to be destroyed first');
     if ([assignments, states].some((records) => records.get(other)?.has(machine) === true))
-      return blockedBy(other, 'has the same data, and has still to end');
+      return refusalBlaming(other, 'has the same data, and has still to end');
   }
   return null;
 }
 
 /**
- * Returns the machine that has the data of a sticky unit. A unit that has just gained the option has
- * no record yet, and its data are where it is assigned. null: it may go to any machine.
+ * Returns the machine with the data of a sticky unit, or null if any machine may take the unit. A
+ * unit that has just become sticky has no home record yet, so its assigned machine counts.
  */
-export function homeOf(snapshot: ClusterSnapshot, { name, requirements }: UnitSpec): string | null {
+export function stickyHomeOf(snapshot: ClusterSnapshot, unit: UnitSpec): string | null {
+  const { name, requirements } = unit;
   if (!requirements.isSticky) return null;
   const stored = snapshot.homes.get(name);
   if (stored !== undefined) return stored.machine;
@@ -52,7 +53,7 @@ export function homeOf(snapshot: ClusterSnapshot, { name, requirements }: UnitSp
 }
 
 /** Returns the machine to which a user moves the unit from this one, or null. */
-export function chosenMachine(
+export function requestedMoveTarget(
   { moves }: ClusterSnapshot,
   name: string,
   machine: string,
@@ -65,7 +66,7 @@ export function chosenMachine(
   return move?.to ?? null;
 }
 
-export function dataPhrase(
+export function describeDataLocation(
   { machines, homes }: ClusterSnapshot,
   name: string,
   home: string,

@@ -1,58 +1,46 @@
 import type { ClusterSnapshot, PlacementChange } from '@muster/core';
 import { forgottenMachines } from '../liveness/brake.ts';
-import type { Unplaced } from '../placement/plan.ts';
+import type { Plan, PlanOptions, UnplacedUnit } from '../placement/plan.ts';
 import { buildModel } from '../planner/incremental-model.ts';
-import type { UnitSpecCache, Model } from '../model/model.ts';
+import type { Model } from '../model/model.ts';
+import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { planPlacements } from '../planner/plan-placements.ts';
-import type { Plan } from '../placement/plan.ts';
 
 /**
  * What the leader would decide about a snapshot if it did not have to wait. Absent machines count
  * as failed, unless the brake has stopped their failover.
  */
 export interface DryRun {
-  /** As it is after the plan. */
+  /** The model with the plan applied. */
   readonly model: Model;
   readonly plan: Plan;
   /** Absent machines whose failover the brake has stopped. */
   readonly held: ReadonlySet<string>;
-  /** By unit. */
-  readonly unplaced: ReadonlyMap<string, Unplaced>;
-  /** By unit. */
+  /** `plan.unplaced`, indexed by unit name. */
+  readonly unplaced: ReadonlyMap<string, UnplacedUnit>;
+  /** `plan.changes`, indexed by unit name. */
   readonly changes: ReadonlyMap<string, PlacementChange>;
 }
 
 /** How many machines at most are checked to explain why a unit cannot be placed. */
 export const maxDryRunReasons = 32;
 
-/**
- * Pure.
- * @param cache - see `buildModel`
- * @param relocations - from the previous plan, if there was one
- * @param checkAllFor - units for which all machines are checked if they cannot be placed
- */
+/** Plans a snapshot without writing anything. Pure. */
 export function dryRun(
   snapshot: ClusterSnapshot,
   cache: UnitSpecCache,
-  {
-    relocations = new Map(),
-    checkAllFor = new Set(),
-  }: {
-    readonly relocations?: Plan['relocations'];
-    readonly checkAllFor?: ReadonlySet<string>;
-  } = {},
+  options: Pick<PlanOptions, 'relocations' | 'checkAllFor'> = {},
 ): DryRun {
   const model = buildModel(snapshot, cache);
-  const held = heldBack(snapshot, model.absent);
+  const held = heldBack(model);
   const gone = [...model.absent].filter((machine) => !held.has(machine));
   const plan = planPlacements(model, {
     now: 0,
     absentSince: new Map(gone.map((machine) => [machine, 0])),
     certainAfterMs: 0,
     forgotten: forgottenMachines(model),
-    relocations,
     maxReasons: maxDryRunReasons,
-    checkAllFor,
+    ...options,
   });
   return {
     model,
@@ -63,10 +51,7 @@ export function dryRun(
   };
 }
 
-function heldBack(
-  { brake, losses }: ClusterSnapshot,
-  absent: ReadonlySet<string>,
-): ReadonlySet<string> {
+function heldBack({ snapshot: { brake, losses }, absent }: Model): ReadonlySet<string> {
   if (brake?.isOn !== true) return new Set();
   return new Set([...absent].filter((id) => brake.machines.includes(id) && !losses.has(id)));
 }

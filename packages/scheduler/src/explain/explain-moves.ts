@@ -1,28 +1,34 @@
-import { activityOf, isDown, isHolder, movesUnderWay } from '@muster/core';
-import type { Explainer, UnitDeparture, RequestedMove } from '@muster/core';
+import { processActivityOf, isDown, movesUnderWay } from '@muster/core';
+import type { PlacementExplainer, RequestedMove, DrainDeparture } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
-import { isOver, isRunning, presentState } from '../hosts/unit-status.ts';
+import { hasJobExited, hostOfHolder, isRunning, reportedState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { depart, groupOf, groupsOn, renewedGroupOf, takeoverHost } from '../moves/departure.ts';
-import { DownBudget, unspent } from '../moves/down-budget.ts';
-import { startOfMove } from '../moves/move-group.ts';
-import { jobsOfMove } from '../moves/move-progress.ts';
-import { isAtWork, nextPause, triggeredJobs } from '../moves/triggered-jobs.ts';
-import { waitsForUnhealthy } from '../moves/unhealthy-successor.ts';
-import { isStarting } from '../reboots/staying-units.ts';
+import {
+  affinityGroupOf,
+  affinityGroupsOn,
+  decideMove,
+  failoverHostFor,
+  updatedAffinityGroupOf,
+} from '../moves/decide-move.ts';
+import { DisruptionBudget, readOnlyBudget } from '../moves/disruption-budget.ts';
+import { initialMoveFields } from '../moves/move-group.ts';
+import { jobsAwaitedByMove } from '../moves/move-progress.ts';
+import { isJobRunning, nextJobPauseStep, triggeredJobs } from '../moves/triggered-jobs.ts';
+import { isDrainAwaitingHealth } from '../moves/successors.ts';
+import { isUnitStarting } from '../reboots/staying-units.ts';
+import { isSchedulable } from '../hosts/host.ts';
+import { movingUnits } from '../model/stored-moves.ts';
+import type { MoveOptions } from '../moves/decide-move.ts';
 
 const unhealthyReason =
   'both copies fail their check, and the old one gets the requests until the new one has passed; --force stops it';
 
-/**
- * Says how the units of a machine leave it when it is drained; sorted by unit. The model is
- * changed.
- */
+/** Explains for each unit of a machine what a drain does with it, sorted. Mutates the model. */
 export function explainDrain(
   model: Model,
   machine: string,
   isForced: boolean,
-): readonly UnitDeparture[] {
+): readonly DrainDeparture[] {
   const { snapshot, hosts } = model;
   const found = new Map<string, Shown>();
   const task = snapshot.maintenance.get(machine)?.task;
@@ -36,16 +42,16 @@ export function explainDrain(
     // The leader writes `drained` before it removes the last moves, which are complete by then.
     if (isOfDrain && task?.state === 'drained') continue;
     for (const unit of units) found.set(unit, { unit, type: 'moves', to, order, reason });
-    for (const unit of units.filter((each) => waitsForUnhealthy(model, each, move)))
+    for (const unit of units.filter((each) => isDrainAwaitingHealth(model, each, move)))
       found.set(unit, { unit, type: 'waits', to, order, reason: unhealthyReason });
-    const job = nextPause(model, jobsOfMove(model, move)).waitsFor;
+    const job = nextJobPauseStep(model, jobsAwaitedByMove(model, move)).waitsFor;
     if (job !== null) found.set(job.unit, { ...job, type: 'waits', to, order });
   }
   const host = hosts.get(machine);
   const left = host === undefined ? [] : explainHost(model, host, { found, isForced });
   // A kept unit need not have an assignment.
   for (const unit of model.kept) {
-    if (presentState(model, unit, machine)?.kept === undefined || host?.placed.has(unit)) continue;
+    if (reportedState(model, unit, machine)?.kept === undefined || host?.placed.has(unit)) continue;
     const reason = `${unit} is kept there since a restore`;
     found.set(unit, { unit, type: 'stays', to: null, order: null, reason });
   }
@@ -58,7 +64,7 @@ export function explainDrain(
     .sort((a, b) => (a.unit < b.unit ? -1 : 1));
 }
 
-type Shown = Omit<UnitDeparture, 'isLeftRunning'>;
+type Shown = Omit<DrainDeparture, 'isLeftRunning'>;
 
 /** Explains the units of the host that are not in `found`. */
 function explainHost(
@@ -68,14 +74,14 @@ function explainHost(
 ): Shown[] {
   const { id } = host;
   const isForced = isAsked || model.snapshot.maintenance.get(id)?.task?.isForced === true;
-  const busy = movingUnits(model);
-  const budget = new DownBudget(model, busy);
+  const busy = movingUnits(model.snapshot);
+  const budget = new DisruptionBudget(model, busy);
   const { jobs } = triggeredJobs(model, isForced ? [] : host.placed.keys(), id);
-  const atWork = new Set(jobs.filter((job) => isAtWork(model, job)).map(({ unit }) => unit));
-  const options = { isForced, budget: unspent(budget), busy, isTarget: () => true };
-  const departures = groupsOn(model, host)
+  const atWork = new Set(jobs.filter((job) => isJobRunning(model, job)).map(({ unit }) => unit));
+  const options = { isForced, budget: readOnlyBudget(budget), busy };
+  const departures = affinityGroupsOn(model, host)
     .filter((group) => !group.some(({ name }) => found.has(name)))
-    .map((group) => depart(model, group, host, options));
+    .map((group) => decideMove(model, group, host, options));
   const going = departures.filter(({ type }) => type === 'goes' || type === 'waits');
   const leaving = new Set(going.flatMap(({ group }) => group.map(({ name }) => name)));
   return departures.flatMap((departure) =>
@@ -90,68 +96,60 @@ function explainHost(
       }
       const { type, reason } = departure;
       const heir =
-        departure.isFinished === true ? takeoverHost(model, departure.group, host) : null;
+        departure.isFinished === true ? failoverHostFor(model, departure.group, host) : null;
       const stays = { unit: name, type, to: null, order: null, reason };
       const shown = heir === null ? stays : { ...stays, takenOverBy: heir.id };
       if (type !== 'stays' || isForced) return shown;
-      const runs = atWork.has(name) || isStarting(model, name, id);
+      const runs = atWork.has(name) || isUnitStarting(model, name, id);
       const rebootRefusal = runs ? 'it runs now' : budget.rebootRefusal(unit, id, leaving);
       return rebootRefusal === null ? shown : { ...shown, rebootRefusal };
     }),
   );
 }
 
-/** A global unit is meant to run on a drained machine too. */
+/** Whether the unit still runs after the drain. Global units are meant to, and do not count. */
 function isLeftRunning(model: Model, { unit, type }: Shown, machine: string): boolean {
   if (type === 'moves' || type === 'goes' || type === 'waits') return false;
   if (model.specs.get(unit)?.requirements.isGlobal === true) return false;
-  const state = presentState(model, unit, machine);
-  return state !== null && !isDown(state) && activityOf(state) !== 'exited';
+  const state = reportedState(model, unit, machine);
+  return state !== null && !isDown(state) && processActivityOf(state) !== 'exited';
 }
 
 function runsAgain(model: Model, name: string, machine: string): boolean {
   const isLaunched = model.snapshot.units.get(name)?.desiredState === 'launched';
   const isOnce = model.specs.get(name)?.requirements.isOnce === true;
-  return isLaunched && name.endsWith('.service') && !isOnce && isOver(model, name, machine);
+  return isLaunched && name.endsWith('.service') && !isOnce && hasJobExited(model, name, machine);
 }
 
-/** See `Explainer.move`. The model is changed. */
+/** Plans a move that a user requests, or returns why it is impossible. Mutates the model. */
 export function explainMove(
   model: Model,
   name: string,
   machine: string,
-): ReturnType<Explainer['move']> {
-  const { snapshot, hosts } = model;
-  const assignments = snapshot.assignments.get(name);
-  const stored = [...(assignments?.values() ?? [])].find(isHolder);
-  const from = stored && hosts.get(stored.machine);
+): ReturnType<PlacementExplainer['move']> {
+  const from = hostOfHolder(model, name);
   const unit = from?.placed.get(name);
   if (from === undefined || unit === undefined) return 'it is on no machine that is present';
-  if (from.rank < 0) return `musterd was stopped on its machine ${from.id}`;
-  const to = hosts.get(machine);
+  if (!isSchedulable(from)) return `musterd was stopped on its machine ${from.id}`;
+  const to = model.hosts.get(machine);
   if (to === undefined) return `machine ${machine} is not present`;
-  if (to.rank < 0) return `machine ${machine} is away: its musterd was stopped, or it shuts down`;
-  const group = groupOf(model, unit, from);
-  // Data are left behind only for a user who names a sticky unit, not one of its followers.
+  if (!isSchedulable(to))
+    return `machine ${machine} is away: its musterd was stopped, or it shuts down`;
+  const group = affinityGroupOf(model, unit, from);
+  // A sticky unit leaves its data behind only if the user names that unit, not one tied to it.
   const asked = unit.requirements.isSticky
     ? withUserMove(model, { units: group.map((each) => each.name), from: from.id, to: machine })
     : model;
-  const departure = depart(asked, group, from, {
-    isForced: false,
-    // A user who names the unit may stop it.
+  const departure = decideMove(asked, group, from, {
+    // A move that a user requests ignores `MaxUnavailable=`.
     budget: { refusal: () => null, spend: () => undefined },
-    busy: movingUnits(model),
+    busy: movingUnits(model.snapshot),
     isTarget: (id) => id === machine,
   });
   if (departure.type !== 'goes') return departure.reason;
   const units = departure.group.map((each) => each.name);
-  return {
-    units,
-    from: from.id,
-    to: machine,
-    order: departure.order,
-    ...startOfMove(model, { units, from: from.id }),
-  };
+  const move = { units, from: from.id, to: machine, order: departure.order };
+  return { ...move, ...initialMoveFields(model, move) };
 }
 
 function withUserMove(model: Model, route: Pick<RequestedMove, 'units' | 'from' | 'to'>): Model {
@@ -167,17 +165,12 @@ function withUserMove(model: Model, route: Pick<RequestedMove, 'units' | 'from' 
   return { ...model, snapshot: { ...model.snapshot, moves: { moves: [move], modRevision: 0 } } };
 }
 
-function movingUnits({ snapshot: { rebalance, moves } }: Model): ReadonlySet<string> {
-  const all = [...(rebalance?.moves ?? []), ...movesUnderWay(moves)];
-  return new Set(all.flatMap(({ units }) => units));
-}
-
-/** See `Explainer.turns`. The model is changed. */
+/** Explains what each unit in a rolling change waits for. Mutates the model. */
 export function explainTurns(
   model: Model,
   names: readonly string[],
-): ReturnType<Explainer['turns']> {
-  const budget = unspent(new DownBudget(model, new Set()));
+): ReturnType<PlacementExplainer['turns']> {
+  const budget = readOnlyBudget(new DisruptionBudget(model, new Set()));
   const reasons = new Map<string, string>();
   for (const name of names) {
     const unit = model.pending.get(name);
@@ -196,22 +189,12 @@ export function explainTurns(
   return reasons;
 }
 
-/** Why a unit cannot get its new content on another machine; null: it can. */
-function noOtherPlace(
-  model: Model,
-  name: string,
-  budget: Pick<DownBudget, 'refusal' | 'spend'>,
-): string | null {
-  const { snapshot, hosts } = model;
-  const stored = [...(snapshot.assignments.get(name)?.values() ?? [])].find(isHolder);
-  const from = stored && hosts.get(stored.machine);
+/** Returns why a unit cannot get its new file on another machine, or null if it can. */
+function noOtherPlace(model: Model, name: string, budget: MoveOptions['budget']): string | null {
+  const from = hostOfHolder(model, name);
   const unit = model.pending.get(name);
   if (from === undefined || unit === undefined) return null;
-  const departure = depart(model, renewedGroupOf(model, unit, from), from, {
-    isForced: false,
-    budget,
-    busy: movingUnits(model),
-    isTarget: () => true,
-  });
+  const group = updatedAffinityGroupOf(model, unit, from);
+  const departure = decideMove(model, group, from, { budget, busy: movingUnits(model.snapshot) });
   return departure.type === 'stays' || departure.type === 'held' ? departure.reason : null;
 }

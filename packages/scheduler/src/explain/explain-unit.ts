@@ -1,16 +1,19 @@
 import {
-  changeOf,
-  checkNote,
-  heldBackNote,
-  isTrigger,
+  rollingChangeOf,
+  healthCheckNote,
+  formatUnitFailure,
+  formatTimeSpan,
+  describeHaltedChange,
+  isDown,
   isHolder,
+  isTriggerUnit,
   parseUnitName,
-  predecessorsOf,
+  previousDataOwners,
+  rescheduleDelayMs,
 } from '@muster/core';
 import type {
   Assignment,
-  ClusterSnapshot,
-  Explanation,
+  UnitExplanation,
   MachineVerdict,
   PendingUnit,
   PlacementChange,
@@ -18,24 +21,22 @@ import type {
 } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { failureNote } from './explain-failure.ts';
 import type { DryRun } from './dry-run.ts';
 import { describeLoad } from '../hosts/load.ts';
-import { isRunning, isWanted } from '../hosts/unit-status.ts';
+import { conditionOn, isRunning, isWanted, upToDateState } from '../hosts/unit-status.ts';
 import { rejectionReason } from '../constraints/filter.ts';
-import { dataPhrase, homeOf } from '../constraints/sticky.ts';
-import { restartWay } from '../turns/only-instance.ts';
+import { describeDataLocation, stickyHomeOf } from '../constraints/sticky.ts';
+import { chooseRestartStrategy } from '../turns/only-instance.ts';
+import type { Model } from '../model/model.ts';
+import { storedFailuresOf } from '../placement/failures.ts';
+import { isSchedulable } from '../hosts/host.ts';
 
-/** Pure. @returns null: nothing is stored about such a unit */
-export function explainUnit(
-  outcome: DryRun,
-  snapshot: ClusterSnapshot,
-  name: string,
-): Explanation | null {
-  const { unreadableUnits } = outcome.model;
+/** Explains where a unit is and why. Null if nothing is stored about the unit. Pure. */
+export function explainUnit(outcome: DryRun, name: string): UnitExplanation | null {
+  const { snapshot, unreadableUnits } = outcome.model;
   const unit = snapshot.units.get(name);
   const corrupt = outcome.model.kept.has(name) ? undefined : unreadableUnits.get(name);
-  const places = storedPlaces(outcome, snapshot, name);
+  const places = assignmentVerdicts(outcome, name);
   const stored = { unit: name, notes: [], machines: byMachine(places) };
   if (corrupt !== undefined) {
     const reason = `${corrupt}; it is left exactly as it is`;
@@ -52,24 +53,20 @@ export function explainUnit(
     const reason = `nobody wants it: ${unit.origin.by} has it inactive`;
     return { ...stored, status: 'inactive', reason };
   }
-  return explainWanted(outcome, snapshot, { unit, places });
+  return explainWanted(outcome, unit, places);
 }
 
-function explainWanted(
-  outcome: DryRun,
-  snapshot: ClusterSnapshot,
-  { unit, places }: { readonly unit: Unit; readonly places: readonly MachineVerdict[] },
-): Explanation {
+function explainWanted(outcome: DryRun, unit: Unit, places: MachineVerdict[]): UnitExplanation {
   const { name } = unit;
   const spec = outcome.model.specs.get(name);
   const others = spec === undefined ? [] : otherPlaces(outcome, spec, places);
   const machines = byMachine([...places, ...others]);
   const holders = machines.filter(({ verdict }) => verdict === 'holds');
   const isGlobal = spec?.requirements.isGlobal === true;
-  const notes = notesOn(outcome, snapshot, { unit, spec: spec ?? null, holders });
+  const notes = notesOn(outcome, unit, holders);
   const [holder] = holders;
   if (holder === undefined) {
-    const { reason } = pendingReason(outcome, snapshot, { name, places });
+    const { reason } = pendingReason(outcome, name, places);
     return { unit: name, status: 'pending', reason, notes, machines };
   }
   const reason = isGlobal
@@ -79,20 +76,21 @@ function explainWanted(
 }
 
 /**
- * Why a unit that should be on a machine is on none that is present, as a code and a phrase.
- * @param places - see `storedPlaces`
+ * Returns a code and a phrase for why a wanted unit is on no present machine.
+ * @param places - see `assignmentVerdicts`
  */
 export function pendingReason(
   { held, unplaced, model }: DryRun,
-  { brake, leader }: ClusterSnapshot,
-  { name, places }: { readonly name: string; readonly places: readonly MachineVerdict[] },
+  name: string,
+  places: readonly MachineVerdict[],
 ): Pick<PendingUnit, 'code' | 'reason'> {
+  const { brake, leader } = model.snapshot;
   const absent = places.find(({ verdict }) => verdict === 'absent');
   const taker = places.find(({ verdict }) => verdict === 'takes');
   const spec = model.specs.get(name);
-  const home = spec === undefined ? null : homeOf(model.snapshot, spec);
+  const home = spec === undefined ? null : stickyHomeOf(model.snapshot, spec);
   if (home !== null && !model.hosts.has(home) && taker === undefined)
-    return { code: 'data-absent', reason: dataPhrase(model.snapshot, name, home) };
+    return { code: 'data-absent', reason: describeDataLocation(model.snapshot, name, home) };
   const gone = absent === undefined ? '' : `its machine ${absent.machine} is absent`;
   if (absent !== undefined && held.has(absent.machine)) {
     const reason = `${gone} and the brake is on (${brake?.reason ?? ''}): it stays there until it is back or its loss is accepted`;
@@ -101,7 +99,7 @@ export function pendingReason(
   const { reason: why, namesAbsence = false } = unplaced.get(name) ?? {};
   if (why !== undefined) {
     const reason = gone === '' || namesAbsence ? why : `${gone}; ${why}`;
-    // Until it has ended on its old machine, no other may take it.
+    // A unit that is still stopping on its old machine is not refused, only being placed.
     const isLeaving = places.some(({ verdict }) => verdict === 'leaves');
     return { code: isLeaving ? 'placing' : 'refused', reason };
   }
@@ -119,28 +117,24 @@ function placingReason(gone: string, taker: string | undefined): string {
   return `${gone}; it goes to ${taker} when the leader has seen that for long enough`;
 }
 
-/** Machines that have an assignment of the unit, or are about to get one. */
-export function storedPlaces(
-  { model, plan, changes, unplaced }: DryRun,
-  snapshot: ClusterSnapshot,
-  name: string,
-): MachineVerdict[] {
+/** Returns a verdict for each machine that has, or is about to get, an assignment of the unit. */
+export function assignmentVerdicts(outcome: DryRun, name: string): MachineVerdict[] {
+  const { model, plan, changes, unplaced } = outcome;
+  const { snapshot } = model;
   const change = changes.get(name) ?? null;
-  // The home of an heir prepares for it, but may still refuse it.
-  const isHeir = predecessorsOf(snapshot, name).length > 0;
+  // Ignore the successor assignment of a renamed unit, because its home may still refuse it.
+  const isRenamed = previousDataOwners(snapshot, name).length > 0;
   const copies = [...(snapshot.assignments.get(name) ?? [])];
-  const current = new Map(copies.filter(([, { role }]) => !isHeir || role !== 'successor'));
+  const current = new Map(copies.filter(([, { role }]) => !isRenamed || role !== 'successor'));
   const places = [...current.values()].map((stored): MachineVerdict => {
     const { machine, role } = stored;
-    const leaving = isThere(model, machine) ? leavingReason(stored, change) : null;
-    if (leaving !== null) return { machine, verdict: 'leaves', reason: leaving };
     const isAbsent = model.absent.has(machine);
-    if (role === 'successor')
-      return {
-        machine,
-        verdict: 'takes',
-        reason: `${stored.reason}: it gets image and files first`,
-      };
+    const leaving = isAbsent ? null : leavingReason(stored, change);
+    if (leaving !== null) return { machine, verdict: 'leaves', reason: leaving };
+    if (role === 'successor') {
+      const reason = `${stored.reason}: it gets image and files first`;
+      return { machine, verdict: 'takes', reason };
+    }
     if (role === 'released') {
       const reason = `${stored.reason}: a copy runs on until it is up elsewhere`;
       return { machine, verdict: 'released', reason };
@@ -162,11 +156,7 @@ export function storedPlaces(
   return places;
 }
 
-function isThere({ absent }: DryRun['model'], machine: string): boolean {
-  return !absent.has(machine);
-}
-
-/** Why the unit has to end on a machine; null: it does not. */
+/** Returns why the unit has to stop on a machine, or null if it stays. */
 function leavingReason(stored: Assignment, change: PlacementChange | null): string | null {
   if (stored.isLeaving === true) return stored.reason;
   const withdrawn = change?.withdraw.find(({ machine }) => machine === stored.machine);
@@ -175,7 +165,7 @@ function leavingReason(stored: Assignment, change: PlacementChange | null): stri
   return next?.isLeaving === true ? next.reason : null;
 }
 
-/** Whether the other machines could run the unit, and if not, why. */
+/** Returns a verdict for each remaining machine: whether it could run the unit, or why not. */
 function otherPlaces(
   { model, unplaced }: DryRun,
   unit: UnitSpec,
@@ -187,13 +177,10 @@ function otherPlaces(
   );
   const others: MachineVerdict[] = [...model.unreadableMachines]
     .filter((machine) => !known.has(machine))
-    .map((machine) => {
-      return { machine, verdict: 'unreadable', reason: 'its record does not parse' };
-    });
-  const open = new Set(model.schedulable.map(({ id }) => id));
+    .map((machine) => ({ machine, verdict: 'unreadable', reason: 'its record does not parse' }));
   for (const host of model.hosts.values()) {
     if (known.has(host.id)) continue;
-    if (!open.has(host.id)) {
+    if (!isSchedulable(host)) {
       others.push({ machine: host.id, verdict: 'away', reason: 'musterd was stopped there' });
       continue;
     }
@@ -212,37 +199,27 @@ function ableReason(host: Host): string {
   return `it could run there as well${load === null ? '' : ` (${load})`}`;
 }
 
-function notesOn(
-  { model, plan }: DryRun,
-  snapshot: ClusterSnapshot,
-  {
-    unit,
-    spec,
-    holders,
-  }: {
-    readonly unit: Unit;
-    readonly spec: UnitSpec | null;
-    readonly holders: readonly MachineVerdict[];
-  },
-): string[] {
+function notesOn({ model, plan }: DryRun, unit: Unit, holders: MachineVerdict[]): string[] {
+  const { snapshot } = model;
+  const spec = model.specs.get(unit.name) ?? null;
   const notes: string[] = [];
   for (const { machine } of holders) {
     const failure = spec && failureNote(model, spec, machine);
     if (failure !== null) notes.push(failure);
-    const check = checkNote(snapshot.states.get(unit.name)?.get(machine) ?? {});
+    const check = healthCheckNote(snapshot.states.get(unit.name)?.get(machine) ?? {});
     if (check !== null) notes.push(`on ${machine}: ${check}`);
     const copy = snapshot.assignments.get(unit.name)?.get(machine);
-    const heldBack = copy && heldBackNote(changeOf(snapshot, unit.name), unit, copy);
+    const heldBack = copy && describeHaltedChange(rollingChangeOf(snapshot, unit.name), unit, copy);
     // The copies of a global unit share one note for each file.
     if (heldBack != null && !notes.includes(heldBack)) notes.push(heldBack);
-    if (isTrigger(unit.name) && copy?.isPaused === true)
+    if (isTriggerUnit(unit.name) && copy?.isPaused === true)
       notes.push(`it is stopped on ${machine}, so that no job runs during a move or a reboot`);
     if (snapshot.machines.get(machine)?.awaySince != null) {
       notes.push(`musterd was stopped on ${machine}: nobody watches it there`);
     }
   }
   if (spec !== null) notes.push(...wayNotes(model, spec, holders));
-  const home = spec && homeOf(snapshot, spec);
+  const home = spec && stickyHomeOf(snapshot, spec);
   if (home !== null && !model.hosts.has(home)) {
     notes.push(
       `if the data are lost for good, musterctl machine forget ${home} lets it begin empty elsewhere`,
@@ -263,14 +240,10 @@ function notesOn(
 }
 
 /** Says how a rolling change would restart a copy that is up. */
-function wayNotes(
-  model: DryRun['model'],
-  spec: UnitSpec,
-  [holder]: readonly MachineVerdict[],
-): string[] {
+function wayNotes(model: Model, spec: UnitSpec, [holder]: readonly MachineVerdict[]): string[] {
   const host = holder && model.hosts.get(holder.machine);
   if (host === undefined || !isRunning(model, spec.name, host.id)) return [];
-  const way = restartWay(model, model.pending.get(spec.name) ?? spec, host);
+  const way = chooseRestartStrategy(model, model.pending.get(spec.name) ?? spec, host);
   if (way === null) return [];
   const how =
     way.order === 'in-place' ? 'restarts it in place' : 'starts it on another machine first';
@@ -279,4 +252,27 @@ function wayNotes(
 
 function byMachine(verdicts: readonly MachineVerdict[]): MachineVerdict[] {
   return [...verdicts].sort((a, b) => (a.machine < b.machine ? -1 : 1));
+}
+
+/** Says in one sentence what happens to a unit that has failed on its machine, or returns null. */
+function failureNote(model: Model, spec: UnitSpec, machine: string): string | null {
+  const { name, requirements } = spec;
+  const state = upToDateState(model, name, machine);
+  // systemd is still trying, or `Reschedule=` does not apply because there was no error.
+  if (state === null || (state.problem === null && !isDown(state))) return null;
+  if (!['failed', 'unknown'].includes(conditionOn(model, name, machine))) return null;
+  const why =
+    state.problem ??
+    formatUnitFailure(state.unit, state.result ?? state.subState, state.exit ?? null);
+  const failed = `it has failed on ${machine} (${why})`;
+  const { reschedule } = requirements;
+  if (reschedule === null) return `${failed} and stays there: it has no Reschedule=on-failure`;
+  const attempts = storedFailuresOf(model, name)?.attempts ?? 0;
+  if (attempts >= reschedule.limit) {
+    const times = attempts === 1 ? 'once' : `${attempts} times`;
+    return `${failed} and was tried elsewhere ${times}, which is all that RescheduleLimit= allows`;
+  }
+  const of = reschedule.limit === Infinity ? '' : ` of ${reschedule.limit}`;
+  const delay = formatTimeSpan(rescheduleDelayMs(reschedule, attempts));
+  return `${failed}: attempt ${attempts + 1}${of} elsewhere comes ${delay} after the leader has seen it`;
 }

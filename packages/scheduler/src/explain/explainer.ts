@@ -1,29 +1,28 @@
-import type { ClusterSnapshot, Explainer, PendingUnit } from '@muster/core';
+import type { ClusterSnapshot, PlacementExplainer, PendingUnit } from '@muster/core';
 import { explainUnit } from './explain-unit.ts';
 import { dryRun, maxDryRunReasons } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';
 import { buildModel } from '../planner/incremental-model.ts';
-import type { UnitSpecCache } from '../model/model.ts';
-import { pendingUnits, unitsWithoutPlace } from './pending.ts';
-import { explainReboots } from './explain-reboots.ts';
+import type { Model } from '../model/model.ts';
+import type { UnitSpecCache } from '../model/read-unit-spec.ts';
+import { pendingUnits, unitsWithoutMachine } from './pending.ts';
 import { previewUnits } from './preview.ts';
 import { explainDrain, explainMove, explainTurns } from './explain-moves.ts';
 import { explainWaiting } from './explain-turns.ts';
 import { planRebalance } from '../moves/rebalance.ts';
+import { decideReboots } from '../reboots/decide-reboots.ts';
 
 /** The results for one snapshot. They are dropped together with it. */
 interface CachedResults {
   readonly specs: UnitSpecCache;
-  /** May be dropped earlier if memory is short; null: not needed yet. */
+  /** The dry run, held weakly so that it can be garbage-collected. Null until first needed. */
   outcome: WeakRef<DryRun> | null;
   pending: readonly PendingUnit[] | null;
 }
 
-/**
- * Explains placements. It makes at most one dry run for each snapshot, and only when one is needed.
- */
-export function createExplainer(): Explainer {
-  // Successive snapshots share their maps, so that unit files are parsed only once.
+/** Creates the explainer of placements. It makes dry runs lazily, and caches one per snapshot. */
+export function createExplainer(): PlacementExplainer {
+  // Successive snapshots share their `units` map, so unit files are parsed only once.
   const specs = new WeakMap<ClusterSnapshot['units'], UnitSpecCache>();
   const results = new WeakMap<ClusterSnapshot, CachedResults>();
   const of = (snapshot: ClusterSnapshot): CachedResults => {
@@ -35,6 +34,7 @@ export function createExplainer(): Explainer {
     results.set(snapshot, fresh);
     return fresh;
   };
+  const modelOf = (snapshot: ClusterSnapshot): Model => buildModel(snapshot, of(snapshot).specs);
   const outcomeOf = (snapshot: ClusterSnapshot): DryRun => {
     const cached = of(snapshot);
     const known = cached.outcome?.deref();
@@ -48,26 +48,43 @@ export function createExplainer(): Explainer {
       const known = outcomeOf(snapshot);
       const asked = known.unplaced.get(unit)?.machines.length ?? 0;
       if (asked < maxDryRunReasons || asked === known.model.schedulable.length)
-        return explainUnit(known, snapshot, unit);
+        return explainUnit(known, unit);
       const { specs } = of(snapshot);
-      return explainUnit(dryRun(snapshot, specs, { checkAllFor: new Set([unit]) }), snapshot, unit);
+      return explainUnit(dryRun(snapshot, specs, { checkAllFor: new Set([unit]) }), unit);
     },
     pending: (snapshot) => {
       const find = (): PendingUnit[] => {
-        const units = unitsWithoutPlace(snapshot);
-        return units.length === 0 ? [] : pendingUnits(outcomeOf(snapshot), snapshot, units);
+        const units = unitsWithoutMachine(snapshot);
+        return units.length === 0 ? [] : pendingUnits(outcomeOf(snapshot), units);
       };
       return (of(snapshot).pending ??= find());
     },
-    reboots: (snapshot, now) => explainReboots(buildModel(snapshot, of(snapshot).specs), now),
-    rebalance: (snapshot) => planRebalance(buildModel(snapshot, of(snapshot).specs)),
-    turns: (snapshot, units) => explainTurns(buildModel(snapshot, of(snapshot).specs), units),
+    reboots: (snapshot, now) => explainReboots(modelOf(snapshot), now),
+    rebalance: (snapshot) => planRebalance(modelOf(snapshot)),
+    turns: (snapshot, units) => explainTurns(modelOf(snapshot), units),
     waiting: (snapshot, units) =>
-      explainWaiting(buildModel(snapshot, of(snapshot).specs), units, () => outcomeOf(snapshot)),
-    drain: (snapshot, machine, isForced) =>
-      explainDrain(buildModel(snapshot, of(snapshot).specs), machine, isForced),
-    move: (snapshot, unit, machine) =>
-      explainMove(buildModel(snapshot, of(snapshot).specs), unit, machine),
+      explainWaiting(modelOf(snapshot), units, () => outcomeOf(snapshot)),
+    drain: (snapshot, machine, isForced) => explainDrain(modelOf(snapshot), machine, isForced),
+    move: (snapshot, unit, machine) => explainMove(modelOf(snapshot), unit, machine),
     preview: (snapshot, request) => previewUnits(snapshot, request, new Map(of(snapshot).specs)),
   };
+}
+
+/** Explains what each reboot waits for, by deciding as a newly elected leader would. */
+function explainReboots(
+  model: Model,
+  { at, members }: Parameters<PlacementExplainer['reboots']>[1],
+): ReturnType<PlacementExplainer['reboots']> {
+  const context = {
+    model,
+    at,
+    members: () => members,
+    hasLasted: () => false,
+    givenUp: [],
+    tried: new Set<string>(),
+  };
+  const reboots = decideReboots(context).map(({ id, task, next, why }) => {
+    return [id, { why, isWaiting: (next ?? task).state === 'waiting' }] as const;
+  });
+  return new Map(reboots);
 }

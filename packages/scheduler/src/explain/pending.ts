@@ -1,48 +1,35 @@
 import { isHolder, summarizeRefusals } from '@muster/core';
 import type { ClusterSnapshot, PendingUnit, Unit } from '@muster/core';
-import { storedPlaces, pendingReason } from './explain-unit.ts';
+import { assignmentVerdicts, pendingReason } from './explain-unit.ts';
 import { maxDryRunReasons } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';
 import { isWanted } from '../hosts/unit-status.ts';
 
-/** Units that should be on a machine, but are on none that is present. This needs no dry run. */
-export function unitsWithoutPlace(snapshot: ClusterSnapshot): Unit[] {
-  const found: Unit[] = [];
-  for (const unit of snapshot.units.values()) {
-    if (!isWanted(unit) || isHeld(snapshot, unit.name)) continue;
-    found.push(unit);
-  }
-  return found;
+/** Lists the wanted units that are on no present machine. This needs no dry run. */
+export function unitsWithoutMachine(snapshot: ClusterSnapshot): Unit[] {
+  const units = [...snapshot.units.values()];
+  return units.filter((unit) => isWanted(unit) && !isAssigned(snapshot, unit.name));
 }
 
-function isHeld({ assignments, machines }: ClusterSnapshot, name: string): boolean {
-  const byMachine = assignments.get(name);
-  if (byMachine === undefined) return false;
-  for (const stored of byMachine.values()) {
+function isAssigned({ assignments, machines }: ClusterSnapshot, name: string): boolean {
+  for (const stored of assignments.get(name)?.values() ?? []) {
     if (isHolder(stored) && machines.has(stored.machine)) return true;
   }
   return false;
 }
 
-/**
- * Why each of these units is on no machine, in short. Units that have one after all are left out.
- * Sorted by unit.
- */
-export function pendingUnits(
-  outcome: DryRun,
-  snapshot: ClusterSnapshot,
-  units: readonly Unit[],
-): PendingUnit[] {
+/** Returns a short reason for each of these units that really has no machine, sorted by unit. */
+export function pendingUnits(outcome: DryRun, units: readonly Unit[]): PendingUnit[] {
   const { unreadableUnits } = outcome.model;
   const pending: PendingUnit[] = [];
   for (const { name } of units) {
-    const places = storedPlaces(outcome, snapshot, name);
+    const places = assignmentVerdicts(outcome, name);
     if (places.some(({ verdict }) => verdict === 'holds')) continue;
     const machine = places.find(({ verdict }) => verdict === 'absent')?.machine ?? null;
     const problem = outcome.model.kept.has(name) ? undefined : unreadableUnits.get(name);
     const { code, reason } =
       problem === undefined
-        ? pendingReason(outcome, snapshot, { name, places })
+        ? pendingReason(outcome, name, places)
         : { code: 'unreadable' as const, reason: problem };
     pending.push({ unit: name, machine, code, reason: withRefusals(outcome, name, reason) });
   }

@@ -1,64 +1,57 @@
-import { isHolder } from '@muster/core';
+import { isHolder, templateOf } from '@muster/core';
 import type {
   Assignment,
   ClusterSnapshot,
-  Explainer,
-  Explanation,
+  PlacementExplainer,
+  UnitExplanation,
   MachineVerdict,
-  Placement,
   PlacementChange,
-  Preview,
-  SideEffect,
+  PlacementPreview,
+  RestartStrategy,
+  PlacementSideEffect,
 } from '@muster/core';
 import { explainUnit } from './explain-unit.ts';
 import { dryRun } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';
-import { rollingMoves } from './rolling-moves.ts';
-import type { UnitSpecCache } from '../model/model.ts';
+import type { UnitSpecCache } from '../model/read-unit-spec.ts';
+import { addUnit, removeUnit } from '../hosts/host.ts';
+import { holderOf, isRunning } from '../hosts/unit-status.ts';
+import type { Model } from '../model/model.ts';
+import { fileChangeNeedsRestart } from '../model/rolling-units.ts';
+import { affinityGroupOf, findMoveTarget } from '../moves/decide-move.ts';
+import { moveOrderFor } from '../moves/move-group.ts';
+import { chooseRestartStrategy } from '../turns/only-instance.ts';
 
 /** The units as they would be stored, and those that would be destroyed. */
-export type PreviewRequest = Parameters<Explainer['preview']>[1];
+type PreviewRequest = Parameters<PlacementExplainer['preview']>[1];
 
-/**
- * The simulation ends after this many plans. A cluster that only waits for units to end needs
- * fewer.
- */
+/** The simulation stops after this many plans. A cluster normally settles in fewer. */
 const maxPlans = 12;
 
-/** A cluster in which everything that was decided has been carried out. */
-interface SettledCluster {
-  readonly snapshot: ClusterSnapshot;
-  readonly outcome: DryRun;
-}
-
 /**
- * What would happen if units were stored like this, and others destroyed. Pure: it simulates the
- * leader and the agents on a copy of the cluster until nothing changes any more.
+ * Predicts what would happen if these units were stored and others destroyed. It simulates the
+ * leader and the agents on a copy of the cluster until nothing changes any more. Pure.
  */
 export function previewUnits(
   snapshot: ClusterSnapshot,
   request: PreviewRequest,
   cache: UnitSpecCache,
-): Preview {
-  const { destroyed, destroyedLater = [] } = request;
-  const names = new Set([
-    ...request.units.map(({ name }) => name),
-    ...destroyed,
-    ...destroyedLater,
-  ]);
+): PlacementPreview {
+  const { units, destroyed, destroyedLater = [], rolling = [] } = request;
+  const names = new Set([...units.map(({ name }) => name), ...destroyed, ...destroyedLater]);
   const present = withoutEnding(snapshot);
   const before = runUntilSettled(present, cache, new Set());
   const changed = runUntilSettled(withUnits(present, request), cache, names);
-  const { moved, ways } = rollingMoves(changed.outcome.model, snapshot, request.rolling ?? []);
+  const { moved, ways } = simulateRollingMoves(changed.model, snapshot, rolling);
   const last = { units: [], files: new Map(), destroyed: destroyedLater };
   const after =
     moved === null && destroyedLater.length === 0
       ? changed
-      : runUntilSettled(withUnits(moved ?? changed.snapshot, last), cache, names);
+      : runUntilSettled(withUnits(moved ?? changed.model.snapshot, last), cache, names);
   return {
-    units: request.units.flatMap(({ name }) => {
-      const explanation = explainUnit(after.outcome, after.snapshot, name);
-      return explanation === null ? [] : [markNewMachines(explanation, snapshot, name)];
+    units: units.flatMap(({ name }) => {
+      const explanation = explainUnit(after, name);
+      return explanation === null ? [] : [markNewMachines(explanation, snapshot)];
     }),
     others: sideEffects(before, after, names),
     ...(ways.size === 0 ? {} : { ways }),
@@ -94,37 +87,36 @@ function withUnits(
   return { ...snapshot, units: wanted, homes, files: new Map([...files, ...snapshot.files]) };
 }
 
-/** @param checkAllFor - see `dryRun` */
+/** Repeats dry runs and applies their changes until the plan is empty. */
 function runUntilSettled(
   snapshot: ClusterSnapshot,
   cache: UnitSpecCache,
   checkAllFor: ReadonlySet<string>,
-): SettledCluster {
-  let now = snapshot;
-  let outcome = dryRun(now, cache, { checkAllFor });
+): DryRun {
+  let outcome = dryRun(snapshot, cache, { checkAllFor });
   for (let plans = 1; plans < maxPlans && outcome.plan.changes.length > 0; plans += 1) {
-    now = carryOut(now, outcome.plan.changes);
-    outcome = dryRun(now, cache, { relocations: outcome.plan.relocations, checkAllFor });
+    const { changes, relocations } = outcome.plan;
+    outcome = dryRun(carryOut(outcome.model.snapshot, changes), cache, {
+      relocations,
+      checkAllFor,
+    });
   }
-  return { snapshot: now, outcome };
+  return outcome;
 }
 
-/**
- * The snapshot after the changes were written, and after all units that have to end somewhere have
- * ended.
- */
+/** Returns the snapshot as it would be after the changes are written and all stops are done. */
 function carryOut(snapshot: ClusterSnapshot, changes: readonly PlacementChange[]): ClusterSnapshot {
   const assignments = new Map(snapshot.assignments);
   const placements = new Map(snapshot.placements);
   const states = new Map(snapshot.states);
   const homes = new Map(snapshot.homes);
+  const modRevision = snapshot.revision + 1;
   for (const { unit, assign, withdraw, placement, home } of changes) {
     if (home === null) homes.delete(unit);
-    else if (home !== undefined)
-      homes.set(unit, { ...home, unit, modRevision: snapshot.revision + 1 });
+    else if (home !== undefined) homes.set(unit, { ...home, unit, modRevision });
     const byMachine = new Map(snapshot.assignments.get(unit));
     for (const { machine } of withdraw) byMachine.delete(machine);
-    for (const each of assign) byMachine.set(each.machine, writtenAssignment(each, snapshot));
+    for (const each of assign) byMachine.set(each.machine, { ...each, modRevision });
     for (const stored of byMachine.values()) {
       if (stored.isLeaving === true) byMachine.delete(stored.machine);
     }
@@ -135,29 +127,15 @@ function carryOut(snapshot: ClusterSnapshot, changes: readonly PlacementChange[]
       return hash === undefined ? [] : [[machine, { ...state, hash }] as const];
     });
     setOrDelete(states, unit, new Map(reported));
-    const kept = placement && placementWithout(placement, byMachine, snapshot.revision);
-    if (kept === null) placements.delete(unit);
-    else placements.set(unit, kept);
+    if (placement === null) placements.delete(unit);
+    else {
+      const machines = placement.machines.filter(({ machine }) => byMachine.has(machine));
+      placements.set(unit, { ...placement, machines, modRevision });
+    }
   }
   const runs = new Map(snapshot.runs);
   for (const change of changes) if (change.runs !== undefined) runs.set(change.unit, change.runs);
   return { ...snapshot, assignments, placements, states, homes, runs };
-}
-
-function writtenAssignment(
-  assignment: Omit<Assignment, 'modRevision'>,
-  { revision }: ClusterSnapshot,
-): Assignment {
-  return { ...assignment, modRevision: revision + 1 };
-}
-
-function placementWithout(
-  placement: Omit<Placement, 'modRevision'>,
-  byMachine: ReadonlyMap<string, Assignment>,
-  revision: number,
-): Placement {
-  const machines = placement.machines.filter(({ machine }) => byMachine.has(machine));
-  return { ...placement, machines, modRevision: revision + 1 };
 }
 
 function setOrDelete<T>(
@@ -171,11 +149,10 @@ function setOrDelete<T>(
 
 /** Distinguishes machines that would get the unit from those that already have it. */
 function markNewMachines(
-  explanation: Explanation,
+  explanation: UnitExplanation,
   { assignments }: ClusterSnapshot,
-  name: string,
-): Explanation {
-  const current = assignments.get(name);
+): UnitExplanation {
+  const current = assignments.get(explanation.unit);
   const isNew = ({ machine, verdict }: MachineVerdict): boolean => {
     const stored = current?.get(machine);
     return verdict === 'holds' && (stored === undefined || !isHolder(stored));
@@ -186,16 +163,11 @@ function markNewMachines(
   return { ...explanation, machines };
 }
 
-function sideEffects(
-  before: SettledCluster,
-  after: SettledCluster,
-  requested: ReadonlySet<string>,
-): SideEffect[] {
-  const names = new Set([
-    ...before.snapshot.assignments.keys(),
-    ...after.snapshot.assignments.keys(),
-  ]);
-  const effects: SideEffect[] = [];
+function sideEffects(before: DryRun, after: DryRun, requested: Set<string>): PlacementSideEffect[] {
+  const names = new Set(
+    [before, after].flatMap(({ model }) => [...model.snapshot.assignments.keys()]),
+  );
+  const effects: PlacementSideEffect[] = [];
   for (const name of names) {
     if (requested.has(name)) continue;
     const was = placesOf(before, name);
@@ -205,18 +177,75 @@ function sideEffects(
     const takes = [...is.keys()].filter((machine) => !was.has(machine)).sort();
     const reason =
       (takes[0] === undefined ? undefined : is.get(takes[0])) ??
-      after.outcome.unplaced.get(name)?.reason ??
+      after.unplaced.get(name)?.reason ??
       'it is not wanted there any more';
     effects.push({ unit: name, leaves, takes, reason });
   }
   return effects.sort((a, b) => (a.unit < b.unit ? -1 : 1));
 }
 
-/** machine → why the unit is there. */
-function placesOf(
-  { snapshot: { assignments } }: SettledCluster,
-  name: string,
-): Map<string, string> {
-  const stored = [...(assignments.get(name)?.values() ?? [])].filter(isHolder);
+/** Maps each machine that holds the unit to the reason of its assignment. */
+function placesOf({ model }: DryRun, name: string): Map<string, string> {
+  const stored = [...(model.snapshot.assignments.get(name)?.values() ?? [])].filter(isHolder);
   return new Map(stored.map(({ machine, reason }) => [machine, reason]));
+}
+
+/**
+ * Simulates the moves by which units get their new file without downtime.
+ * @param model - a cluster in which they were updated in place; it is mutated
+ * @param before - the cluster with their old files
+ * @returns `moved` is the snapshot after the moves, or null if there are none
+ */
+function simulateRollingMoves(
+  model: Model,
+  before: ClusterSnapshot,
+  names: readonly string[],
+): { readonly moved: ClusterSnapshot | null; readonly ways: ReadonlyMap<string, RestartStrategy> } {
+  const ways = new Map<string, RestartStrategy>();
+  const moved = new Map<string, ReadonlyMap<string, Assignment>>();
+  for (const name of names.toSorted()) {
+    const unit = model.specs.get(name);
+    const copy = holderOf(before, name);
+    const from = copy && model.hosts.get(copy.machine);
+    if (unit === undefined || copy === undefined || from?.placed.has(name) !== true) continue;
+    const { isGlobal, availability } = unit.requirements;
+    if (!isRestarted(model, copy)) continue;
+    const way = hasSibling(model, name)
+      ? null
+      : chooseRestartStrategy(model, unit, from, copy.hash);
+    if (way !== null) ways.set(name, { order: way.order, reason: way.reason });
+    const hasToMove = availability.maxUnavailable.amount === 0 || way?.order === 'successor-first';
+    if (isGlobal || !hasToMove || !isRunning({ snapshot: before }, name, from.id)) continue;
+    const group = affinityGroupOf(model, unit, from);
+    if (moveOrderFor(group) !== 'successor-first') continue;
+    for (const each of group) removeUnit(from, each.name);
+    const to = findMoveTarget(model, group, from);
+    for (const each of group) {
+      addUnit(to ?? from, each);
+      const stored = model.snapshot.assignments.get(each.name)?.get(from.id);
+      if (to === null || stored === undefined) continue;
+      const reason = 'it gets its new content there';
+      moved.set(each.name, new Map([[to.id, { ...stored, machine: to.id, reason }]]));
+    }
+  }
+  if (moved.size === 0) return { moved: null, ways };
+  const { snapshot } = model;
+  const states = new Map([...snapshot.states].filter(([name]) => !moved.has(name)));
+  const assignments = new Map([...snapshot.assignments, ...moved]);
+  return { moved: { ...snapshot, states, assignments }, ways };
+}
+
+/** Whether another instance is assigned. If it is down, it is updated first, and then serves. */
+function hasSibling({ instances, snapshot }: Model, name: string): boolean {
+  for (const other of instances.get(templateOf(name) ?? '') ?? []) {
+    const isLaunched = snapshot.units.get(other)?.desiredState === 'launched';
+    if (other !== name && isLaunched && snapshot.assignments.has(other)) return true;
+  }
+  return false;
+}
+
+function isRestarted({ snapshot: { units, files } }: Model, copy: Assignment): boolean {
+  const unit = units.get(copy.unit);
+  if (unit?.desiredState !== 'launched' || copy.desiredState !== 'launched') return false;
+  return fileChangeNeedsRestart(files.get(copy.hash) ?? '', files.get(unit.hash) ?? '');
 }

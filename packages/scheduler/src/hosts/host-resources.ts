@@ -1,26 +1,26 @@
 import {
-  amountOn,
-  describePort,
-  portsConflict,
-  formatBytes,
   allocatableOf,
-  parseCpuNumbers,
-  resourceKinds,
+  amountOnMachine,
   capacityOf,
+  describePort,
+  formatBytes,
+  parseCpuNumbers,
+  portsConflict,
+  resourceKinds,
 } from '@muster/core';
 import type {
-  Amounts,
+  ResourceAmounts,
   Capacity,
-  Need,
+  ResourceNeed,
   PortClaim,
-  Refusal,
+  PlacementRefusal,
   Requirements,
   ResourceKind,
-  Resources,
+  UnitResources,
 } from '@muster/core';
 
 /** The part of a unit that resource accounting needs. */
-export interface ResourceUser {
+export interface ResourceConsumer {
   readonly name: string;
   readonly requirements: Pick<Requirements, 'resources'>;
 }
@@ -30,39 +30,36 @@ export interface ResourceUser {
  * amount counts. The ports of all reasons count.
  * - `placed`: the unit belongs there, or has a reservation there.
  * - `terminating`: the unit does not belong there any more, but may still run.
- * - `assigned`: its assignment there has another version of the unit file than the current one.
- * - `running`: the machine reports that it runs with another version of the unit file.
+ * - `assigned`: its assignment there has an outdated version of the unit file.
+ * - `running`: the machine reports that it runs with an outdated version of the unit file.
  */
 type Reason = 'placed' | 'terminating' | 'assigned' | 'running';
 
-/** The resources of one machine: how much there is, and which units use it. Planning changes it. */
+/** The resources of one machine and the units that use them. Planning mutates this. */
 export interface HostResources {
-  /** The whole machine, to which percentages refer. Infinity: not known. */
-  readonly total: Amounts;
-  /** What all units together may use. Infinity: there is no limit. */
-  readonly allocatable: Amounts;
-  /** The CPUs that are online; null: not known, and every CPU is taken to exist. */
+  /** The machine's full capacity, to which percentages refer. Infinity if unknown. */
+  readonly total: ResourceAmounts;
+  /** What all units together may use. Infinity if there is no limit. */
+  readonly allocatable: ResourceAmounts;
+  /** The CPUs that are online. Null if unknown, in which case every CPU is assumed to exist. */
   readonly cpus: { readonly numbers: ReadonlySet<number>; readonly list: string } | null;
   readonly allocated: Record<ResourceKind, number>;
-  /** By unit. */
+  /** The allocations by unit name. */
   readonly allocations: Map<string, Allocation>;
-  /** `tcp/80` → units that listen on that port, on any address. */
+  /** Maps a key like `tcp/80` to the units that listen on that port, on any address. */
   readonly listeners: Map<string, Set<Allocation>>;
-  /**
-   * Grows at least whenever a unit begins to use less. `CapacityIndex` checks the machine again
-   * then.
-   */
+  /** Incremented whenever resources may have been freed, to invalidate `CapacityIndex`. */
   timesFreed: number;
 }
 
-/** What one unit uses. */
+/** The resources that one unit uses on one machine. */
 interface Allocation {
   readonly unit: string;
-  readonly reasons: ReadonlyMap<Reason, Resources>;
-  readonly amounts: Amounts;
+  readonly reasons: ReadonlyMap<Reason, UnitResources>;
+  readonly amounts: ResourceAmounts;
 }
 
-const none: Amounts = { memory: 0, cpu: 0, disk: 0, tasks: 0 };
+const none: ResourceAmounts = { memory: 0, cpu: 0, disk: 0, tasks: 0 };
 
 export function createHostResources(capacity: Capacity): HostResources {
   const { cpuList } = capacity;
@@ -78,11 +75,11 @@ export function createHostResources(capacity: Capacity): HostResources {
   };
 }
 
-/** Records what a unit uses for this reason. The earlier record for the same reason is replaced. */
+/** Records what a unit uses for this reason, replacing the earlier record for the reason. */
 export function allocate(
   hostResources: HostResources,
   reason: Reason,
-  { name, requirements: { resources } }: ResourceUser,
+  { name, requirements: { resources } }: ResourceConsumer,
 ): void {
   const before = hostResources.allocations.get(name);
   if (resources === (before?.reasons.get(reason) ?? null)) return;
@@ -90,12 +87,9 @@ export function allocate(
   if (resources === null) reasons.delete(reason);
   else reasons.set(reason, resources);
   if (before !== undefined) removeAllocation(hostResources, before);
-  if (reasons.size > 0)
-    addAllocation(hostResources, {
-      unit: name,
-      reasons,
-      amounts: maxAmounts(hostResources, reasons),
-    });
+  if (reasons.size === 0) return;
+  const amounts = maxAmounts(hostResources, reasons);
+  addAllocation(hostResources, { unit: name, reasons, amounts });
 }
 
 export function deallocate(hostResources: HostResources, reason: Reason, name: string): void {
@@ -103,11 +97,11 @@ export function deallocate(hostResources: HostResources, reason: Reason, name: s
   allocate(hostResources, reason, { name, requirements: { resources: null } });
 }
 
-function maxAmounts(hostResources: HostResources, reasons: Allocation['reasons']): Amounts {
+function maxAmounts(hostResources: HostResources, reasons: Allocation['reasons']): ResourceAmounts {
   const amounts = { ...none };
   for (const { needs } of reasons.values()) {
     for (const need of needs) {
-      amounts[need.kind] = Math.max(amounts[need.kind], amountOn(hostResources.total, need));
+      amounts[need.kind] = Math.max(amounts[need.kind], amountOnMachine(hostResources.total, need));
     }
   }
   return amounts;
@@ -145,22 +139,25 @@ function listenerKey({ protocol, port }: PortClaim): string {
 const noUnits: ReadonlySet<string> = new Set();
 
 /**
- * Describes the first resource that the machine lacks for a unit; null: it has enough. Ports are
- * not checked.
+ * Describes the first resource that the machine lacks for a unit, or returns null. Ignores ports.
  * @param without - units that will have left before the unit arrives
  */
 export function resourceShortage(
   hostResources: HostResources,
-  { name, requirements: { resources } }: ResourceUser,
+  { name, requirements: { resources } }: ResourceConsumer,
   without: ReadonlySet<string> = noUnits,
-): Refusal | null {
+): PlacementRefusal | null {
   if (resources === null) return null;
   for (const need of resources.needs) {
-    const wanted = amountOn(hostResources.total, need);
+    const wanted = amountOnMachine(hostResources.total, need);
     const free = freeFor(hostResources, need.kind, name, without);
     if (wanted > free) return describeShortage(hostResources, { need, wanted, free });
   }
-  return missingCpu(hostResources, resources);
+  const missing = firstMissingCpu(hostResources, resources);
+  if (missing === undefined) return null;
+  const option = resources.allowedCpus?.option ?? '';
+  const list = hostResources.cpus?.list ?? '';
+  return { reason: `${option} wants CPU ${missing}, the machine has ${list}` };
 }
 
 function freeFor(
@@ -177,21 +174,21 @@ function freeFor(
 }
 
 /**
- * A quick check for any unit that needs these resources and uses nothing of the machine yet. `true`
- * holds until resources are freed. After `false`, `resourceShortage` and `findPortConflict` decide.
+ * A quick check for a unit that has no allocation on the machine yet. True stays valid until
+ * resources are freed. After false, `resourceShortage` and `findPortConflict` have to decide.
  */
-export function lacksResources(hostResources: HostResources, resources: Resources): boolean {
+export function lacksResources(hostResources: HostResources, resources: UnitResources): boolean {
   const { total, allocatable, allocated } = hostResources;
   for (const need of resources.needs) {
-    if (amountOn(total, need) > allocatable[need.kind] - allocated[need.kind]) return true;
+    if (amountOnMachine(total, need) > allocatable[need.kind] - allocated[need.kind]) return true;
   }
   if (firstMissingCpu(hostResources, resources) !== undefined) return true;
   return resources.ports.some((claim) => isPortTaken(hostResources, claim, resources.starts));
 }
 
 /**
- * Whether a unit has the port and cannot share it with any unit that needs these resources. Sockets
- * do not count, because a socket shares its ports with the service that it starts.
+ * Whether the port is in use by a unit that cannot share it. Socket units are ignored, because a
+ * socket shares its ports with the service that it starts.
  */
 function isPortTaken(
   { listeners }: HostResources,
@@ -209,8 +206,8 @@ function isPortTaken(
 
 function describeShortage(
   { allocatable }: HostResources,
-  { need, wanted, free }: { need: Need; wanted: number; free: number },
-): Refusal {
+  { need, wanted, free }: { need: ResourceNeed; wanted: number; free: number },
+): PlacementRefusal {
   const { kind, option } = need;
   const show = (amount: number, round: 'up' | 'down'): string => {
     if (kind === 'cpu') return String(amount / 1000);
@@ -223,38 +220,30 @@ function describeShortage(
   return { reason: `${wants} ${show(Math.max(0, free), 'down')} of ${all} left`, scarce: option };
 }
 
-function missingCpu(hostResources: HostResources, resources: Resources): Refusal | null {
-  const missing = firstMissingCpu(hostResources, resources);
-  if (missing === undefined) return null;
-  const option = resources.allowedCpus?.option ?? '';
-  const list = hostResources.cpus?.list ?? '';
-  return { reason: `${option} wants CPU ${missing}, the machine has ${list}` };
-}
-
-function firstMissingCpu({ cpus }: HostResources, { allowedCpus }: Resources): number | undefined {
+function firstMissingCpu(
+  { cpus }: HostResources,
+  { allowedCpus }: UnitResources,
+): number | undefined {
   if (cpus === null || allowedCpus === null) return undefined;
   return allowedCpus.numbers.find((cpu) => !cpus.numbers.has(cpu));
 }
 
-/**
- * Finds a unit that has a port which this unit needs; null: all ports are free.
- * @param without - units that will have left before the unit arrives
- * @param counts - whether a unit that has the port is a conflict
- */
+interface PortSearch {
+  /** Units that will have left before the unit arrives. */
+  readonly without?: ReadonlySet<string>;
+  /** Whether a unit that has the port is a conflict. */
+  readonly counts?: (other: string, claim: PortClaim) => boolean;
+}
+
+/** Finds another unit that uses a port which this unit needs. Null if all ports are free. */
 export function findPortConflict(
   hostResources: HostResources,
-  { name, requirements: { resources } }: ResourceUser,
-  {
-    without = noUnits,
-    counts = () => true,
-  }: {
-    readonly without?: ReadonlySet<string>;
-    readonly counts?: (other: string, claim: PortClaim) => boolean;
-  } = {},
+  { name, requirements: { resources } }: ResourceConsumer,
+  { without = noUnits, counts = () => true }: PortSearch = {},
 ): { readonly by: string; readonly claim: PortClaim } | null {
   if (resources === null) return null;
   for (const claim of resources.ports) {
-    // The first by name, so that users see the same unit each time.
+    // Pick the first unit by name, so that users see the same one each time.
     let by: string | null = null;
     for (const allocation of hostResources.listeners.get(listenerKey(claim)) ?? []) {
       const other = allocation.unit;
@@ -270,15 +259,15 @@ export function findPortConflict(
   return null;
 }
 
-export function hasPort(resources: Resources | null, claim: PortClaim): boolean {
+export function hasPort(resources: UnitResources | null, claim: PortClaim): boolean {
   return resources?.ports.some((port) => portsConflict(claim, port)) === true;
 }
 
-/**
- * Units that use one of the port numbers that this unit uses, on any address. The unit itself is
- * included.
- */
-export function portUsers({ allocations, listeners }: HostResources, name: string): string[] {
+/** Lists the units that use any of this unit's port numbers, including the unit itself. */
+export function unitsSharingPorts(
+  { allocations, listeners }: HostResources,
+  name: string,
+): string[] {
   const allocation = allocations.get(name);
   if (allocation === undefined) return [];
   const known = listenerKeys(allocation).flatMap((key) => [...(listeners.get(key) ?? [])]);
@@ -289,6 +278,6 @@ export function portUsers({ allocations, listeners }: HostResources, name: strin
  * The reason that users see when a port is taken.
  * @param isEnding - whether the unit that has the port is about to end
  */
-export function portPhrase(claim: PortClaim, by: string, isEnding: boolean): string {
+export function describePortConflict(claim: PortClaim, by: string, isEnding: boolean): string {
   return `${claim.option} wants ${describePort(claim)}, ${by} has it${isEnding ? ' still' : ''}`;
 }

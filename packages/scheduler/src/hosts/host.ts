@@ -1,67 +1,75 @@
-import type { Machine, MachineSettings, Maintenance, Metadata } from '@muster/core';
+import type { Machine, OperatorMetadata, Maintenance, Metadata } from '@muster/core';
 import { allocate, createHostResources, deallocate } from './host-resources.ts';
 import type { HostResources } from './host-resources.ts';
 import type { UnitSpec } from './unit-spec.ts';
 
 /**
- * Follows the changes of all hosts to keep indexes up to date. During a trial, a host also
- * registers how to undo each change.
+ * Is notified of changes to any host, to keep indexes up to date. While changes are tentative, a
+ * host also registers how to undo each of them.
  */
-export interface HostChanges {
+export interface HostChangeListener {
   unitAdded(host: Host, unit: UnitSpec): void;
   unitRemoved(host: Host, unit: UnitSpec): void;
   resourcesChanged(host: Host): void;
-  readonly isTrial: boolean;
+  readonly isTentative: boolean;
   onRollback(undo: () => void): void;
 }
 
-/** A machine that is present, as the scheduler sees it. Planning changes what it contains. */
+/** A present machine and the units on it, as the scheduler sees them. Planning mutates it. */
 export interface Host {
   readonly id: string;
   /** The index over all hosts. It is notified of every change. */
-  readonly index: HostChanges;
-  /** The position among the hosts that take new units, sorted by id; -1: the machine takes none. */
+  readonly index: HostChangeListener;
+  /** The position among the schedulable hosts, sorted by id. -1 if the host is not schedulable. */
   rank: number;
   /** The machine's own metadata, overridden by the operator's settings. */
   readonly metadata: Metadata;
-  /** `agent.enabled` is false there: every unit has to leave. */
+  /** Whether the machine has `agent.enabled: false`, so that every unit has to leave. */
   readonly isRetiring: boolean;
-  /** As in `Machine`. */
+  /** The installed versions of podman and HAProxy. See `Machine`. */
   readonly podman: string | undefined;
   readonly haproxy: string | undefined;
-  /** See `Machine.diskProblem`. */
+  /** Whether a disk of the machine is full or read-only. See `Machine.diskProblem`. */
   readonly hasDiskProblem: boolean;
-  /** As in `Machine`. */
+  /** The machine's former IP address, if it has lost it. See `Machine.lostAddress`. */
   readonly lostAddress: string | undefined;
   readonly knowsOnce: boolean;
   readonly knowsChecks: boolean;
   readonly knowsFiles: boolean;
   readonly knowsRoutes: boolean;
-  /** As in `Machine`. */
+  /** The CPU architecture. See `Machine.architecture`. */
   readonly architecture: string | undefined;
-  /** The machine takes no new units. null: it takes them. */
+  /** The cordon, drain or reboot that keeps new units off the machine. Null if there is none. */
   readonly maintenance: Maintenance | null;
-  /** Units that belong here, by name. Some may not have arrived yet: see `incoming`. */
+  /** The units that belong on this host, by name. Some may still be `incoming`. */
   readonly placed: Map<string, UnitSpec>;
-  /**
-   * The units of `placed` that have `Conflicts=`. They are kept apart because most units have none.
-   */
+  /** The subset of `placed` with `Conflicts=`, as a fast path: most units have none. */
   readonly withConflicts: Map<string, UnitSpec>;
   /**
-   * Names in `placed` that have not arrived yet: they have to end on another machine first, or
-   * other units have to leave here first.
+   * The units in `placed` that cannot start yet, because they have to stop on another machine
+   * first, or because other units have to leave this one.
    */
   readonly incoming: Set<string>;
   /**
-   * Units that may still run here although they do not belong here, including released copies;
-   * null: the requirements of the unit are not known.
+   * Units that may still run here although they do not belong here, including released copies. The
+   * value is null if the unit's requirements are unknown.
    */
   readonly terminating: Map<string, UnitSpec | null>;
   /** The units of `terminating` that have `Conflicts=`. */
   readonly terminatingWithConflicts: Map<string, UnitSpec>;
-  /** Counts over all hosts. They are notified of every change. */
-  readonly groupCounts: Pick<HostChanges, 'unitAdded' | 'unitRemoved'>;
+  /** The unit counts per group across all hosts. They are notified of every change. */
+  readonly groupCounts: Pick<HostChangeListener, 'unitAdded' | 'unitRemoved'>;
   readonly hostResources: HostResources;
+}
+
+/**
+ * Whether the machine is present and its agent runs. It may still be cordoned. The first overload
+ * keeps a `Host` from being narrowed to `never` where the result is false.
+ */
+export function isSchedulable(host: Host): boolean;
+export function isSchedulable(host: Host | undefined): host is Host;
+export function isSchedulable(host: Host | undefined): boolean {
+  return host !== undefined && host.rank >= 0;
 }
 
 export function addUnit(host: Host, unit: UnitSpec): void {
@@ -69,7 +77,7 @@ export function addUnit(host: Host, unit: UnitSpec): void {
   if (before === unit) return;
   if (before !== undefined) remove(host, before);
   add(host, unit);
-  if (!host.index.isTrial) return;
+  if (!host.index.isTentative) return;
   host.index.onRollback(() => {
     remove(host, unit);
     if (before !== undefined) add(host, before);
@@ -81,7 +89,7 @@ export function removeUnit(host: Host, name: string): void {
   if (unit === undefined) return;
   const wasIncoming = host.incoming.delete(name);
   remove(host, unit);
-  if (!host.index.isTrial) return;
+  if (!host.index.isTentative) return;
   host.index.onRollback(() => {
     add(host, unit);
     if (wasIncoming) host.incoming.add(name);
@@ -93,7 +101,7 @@ export function markTerminating(host: Host, name: string, unit: UnitSpec | null)
   const before = host.terminating.get(name);
   if (before === unit) return;
   setTerminating(host, name, unit);
-  if (!host.index.isTrial) return;
+  if (!host.index.isTentative) return;
   host.index.onRollback(() => {
     if (before === undefined) markTerminated(host, name);
     else setTerminating(host, name, before);
@@ -114,10 +122,10 @@ export function startTermination(host: Host, name: string, unit: UnitSpec | null
   removeUnit(host, name);
 }
 
-/** Records that a unit in `placed` has not arrived yet. */
+/** Records that a unit in `placed` cannot start on this host yet. */
 export function markIncoming(host: Host, name: string): void {
   host.incoming.add(name);
-  if (host.index.isTrial) host.index.onRollback(() => host.incoming.delete(name));
+  if (host.index.isTentative) host.index.onRollback(() => host.incoming.delete(name));
 }
 
 function add(host: Host, unit: UnitSpec): void {
@@ -145,27 +153,13 @@ function setTerminating(host: Host, name: string, unit: UnitSpec | null): void {
   host.index.resourcesChanged(host);
 }
 
-/** A host as its owner, the incremental model, may change it. */
-export type OwnHost = Host & {
-  metadata: Metadata;
-  isRetiring: boolean;
-  podman: string | undefined;
-  haproxy: string | undefined;
-  hasDiskProblem: boolean;
-  lostAddress: string | undefined;
-  knowsOnce: boolean;
-  knowsChecks: boolean;
-  knowsFiles: boolean;
-  knowsRoutes: boolean;
-  architecture: string | undefined;
-  maintenance: Maintenance | null;
-  hostResources: HostResources;
-};
+/** The writable view of a host, which only the incremental model uses. */
+export type MutableHost = { -readonly [Field in keyof Host]: Host[Field] };
 
 export function emptyHost(
   { id, capacity }: Machine,
   { index, groupCounts }: Pick<Host, 'index' | 'groupCounts'>,
-): OwnHost {
+): MutableHost {
   return {
     id,
     index,
@@ -192,13 +186,10 @@ export function emptyHost(
   };
 }
 
-/** Computes all allocations again for a new capacity, because they may be percentages of it. */
-export function rebuildHostResources(
-  { capacity }: Machine,
-  { hostResources }: Host,
-): HostResources {
+/** Recomputes all allocations for a new capacity, because some are percentages of it. */
+export function rebuildHostResources({ capacity }: Machine, host: Host): HostResources {
   const fresh = createHostResources(capacity);
-  for (const { unit, reasons } of hostResources.allocations.values()) {
+  for (const { unit, reasons } of host.hostResources.allocations.values()) {
     for (const [reason, resources] of reasons) {
       allocate(fresh, reason, { name: unit, requirements: { resources } });
     }
@@ -209,7 +200,7 @@ export function rebuildHostResources(
 /** The machine's own metadata, overridden by the operator's settings. */
 export function effectiveMetadata(
   machine: Machine,
-  settings: MachineSettings | undefined,
+  settings: OperatorMetadata | undefined,
 ): Metadata {
   const merged: Record<string, string> = { ...machine.metadata };
   for (const [key, value] of Object.entries(settings?.metadata ?? {})) {

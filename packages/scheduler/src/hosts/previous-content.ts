@@ -1,19 +1,21 @@
 import type { ClusterSnapshot } from '@muster/core';
-import { parseIfValid, parseRequirements } from '@muster/core';
+import { tryParseUnitFile, parseRequirements } from '@muster/core';
 import { allocate, deallocate } from './host-resources.ts';
-import type { HostResources, ResourceUser } from './host-resources.ts';
+import type { HostResources, ResourceConsumer } from './host-resources.ts';
 
 /**
- * Reads which resources a unit uses with this text of its unit file, which may be an older version.
- * @param text - undefined: that version is not stored any more
- * @returns null: not known
+ * Reads the resources that a unit uses with this version of its file. Null if they are unknown.
+ * @param text - undefined if that version is no longer stored
  */
-export function readResourceUser(name: string, text: string | undefined): ResourceUser | null {
+export function readResourceConsumer(
+  name: string,
+  text: string | undefined,
+): ResourceConsumer | null {
+  if (text === undefined) return null;
   // Fast path: most units reserve nothing, and their files need not be parsed.
-  if (text === undefined || !/^(?:Memory|CPU|Disk|Tasks|Allowed|Ports|Listen)\w*=/m.test(text)) {
-    return text === undefined ? null : { name, requirements: { resources: null } };
-  }
-  const file = parseIfValid(text);
+  if (!/^(?:Memory|CPU|Disk|Tasks|Allowed|Ports|Listen)\w*=/m.test(text))
+    return { name, requirements: { resources: null } };
+  const file = tryParseUnitFile(text);
   return file && { name, requirements: parseRequirements(file, name).requirements };
 }
 
@@ -22,7 +24,7 @@ export function readResourceUser(name: string, text: string | undefined): Resour
  * machine keeps the old version until its agent has applied the new one. For a destroyed unit,
  * nothing else is recorded.
  */
-export function allocatePreviousContent(
+export function allocateForOldUnitFiles(
   hostResources: HostResources,
   { units, files, assignments, states }: ClusterSnapshot,
   { unit, machine }: { readonly unit: string; readonly machine: string },
@@ -30,7 +32,7 @@ export function allocatePreviousContent(
   const current = units.get(unit)?.hash;
   const update = (reason: 'assigned' | 'running', hash?: string, excerpt?: string): void => {
     const isOther = hash !== undefined && hash !== current;
-    const user = isOther ? readResourceUser(unit, files.get(hash) ?? excerpt) : null;
+    const user = isOther ? readResourceConsumer(unit, files.get(hash) ?? excerpt) : null;
     if (user === null) deallocate(hostResources, reason, unit);
     else allocate(hostResources, reason, user);
   };

@@ -1,10 +1,11 @@
 import {
-  activityOf,
+  processActivityOf,
   conditionOf,
   isActive,
   isDown,
+  isHolder,
   isServing,
-  isWrong,
+  isFailureCondition,
   outcomeOf,
   parseUnitName,
   waitsForTurn,
@@ -14,12 +15,13 @@ import type {
   CheckState,
   ClusterSnapshot,
   Condition,
-  Outcome,
+  ChangeOutcome,
   Unit,
   UnitState,
 } from '@muster/core';
-import { getsRequests, hasLapsed } from '@muster/core/routes';
+import { receivesProxyRequests, hasBecomeUnhealthy } from '@muster/core/routes';
 import type { UnitSpec } from './unit-spec.ts';
+import type { Host } from './host.ts';
 
 interface WithSnapshot {
   readonly snapshot: ClusterSnapshot;
@@ -29,20 +31,32 @@ interface WithSpecs extends WithSnapshot {
   readonly specs: ReadonlyMap<string, Pick<UnitSpec, 'endsWhenDone'>>;
 }
 
-/**
- * Whether the unit should be on a machine. A template never runs, but a loaded template has its
- * file written.
- */
+/** Whether the unit should be on a machine. For a template, that is so only if it is `loaded`. */
 export function isWanted({ name, desiredState }: Unit): boolean {
   if (desiredState === 'launched') return !parseUnitName(name).isTemplate;
   return desiredState === 'loaded';
 }
 
+/** Returns the assignment of the machine that runs the unit. A global unit has several. */
+export function holderOf({ assignments }: ClusterSnapshot, name: string): Assignment | undefined {
+  for (const stored of assignments.get(name)?.values() ?? []) if (isHolder(stored)) return stored;
+  return undefined;
+}
+
+/** Returns the host of `holderOf`, if that machine is present. */
+export function hostOfHolder(
+  { snapshot, hosts }: WithSnapshot & { readonly hosts: ReadonlyMap<string, Host> },
+  name: string,
+): Host | undefined {
+  const holder = holderOf(snapshot, name);
+  return holder && hosts.get(holder.machine);
+}
+
 /**
- * What the machine reports about a unit in its current boot, even if that does not answer the
- * current assignment; null: nothing. A report from before a reboot does not count.
+ * Returns the unit's state as reported in the machine's current boot, or null. The state may be
+ * older than the current assignment.
  */
-export function presentState(
+export function reportedState(
   { snapshot }: WithSnapshot,
   name: string,
   machine: string,
@@ -51,22 +65,19 @@ export function presentState(
   return state?.bootId === snapshot.machines.get(machine)?.bootId ? (state ?? null) : null;
 }
 
-/**
- * What the machine reports about a unit since it carried out the current assignment; null: nothing
- * yet.
- */
-export function answeringState(
+/** Returns the unit's state if the machine has carried out the current assignment, or else null. */
+export function upToDateState(
   model: WithSnapshot,
   name: string,
   machine: string,
 ): UnitState | null {
   const assignment = model.snapshot.assignments.get(name)?.get(machine);
-  const state = presentState(model, name, machine);
+  const state = reportedState(model, name, machine);
   if (assignment === undefined || state === null) return null;
   return answers(model, state, assignment) ? state : null;
 }
 
-/** A kept copy answers no assignment. In a rolling change it counts as it is until its turn comes. */
+/** A copy kept since a restore acknowledges no assignment, so it counts while awaiting a turn. */
 function answers({ snapshot }: WithSnapshot, state: UnitState, assignment: Assignment): boolean {
   if (state.kept === undefined) return state.answers >= assignment.modRevision;
   const unit = snapshot.units.get(state.unit);
@@ -75,55 +86,55 @@ function answers({ snapshot }: WithSnapshot, state: UnitState, assignment: Assig
 
 /** The condition of a copy since its machine carried out the current assignment. */
 export function conditionOn(model: WithSpecs, name: string, machine: string): Condition {
-  const state = answeringState(model, name, machine);
+  const state = upToDateState(model, name, machine);
   const copy = model.snapshot.assignments.get(name)?.get(machine);
   if (state === null || copy === undefined) return 'changing';
   return conditionOf(state, copy.desiredState, model.specs.get(name));
 }
 
 /**
- * The verdict of `Check=` on an active copy, since its machine carried out the current assignment.
- * null: the copy has no check, or is not active.
+ * Returns the status of a copy's health check (`Check=`) under its current assignment. Null if the
+ * copy is not active, or if it has no check or only an advisory one.
  */
-export function checkStatusOn(
+export function healthStatusOn(
   model: WithSnapshot,
   name: string,
   machine: string,
 ): CheckState['status'] | null {
-  const state = answeringState(model, name, machine);
+  const state = upToDateState(model, name, machine);
   const check = state?.check;
   return check === undefined || check.isAdvisory === true || !isActive(state) ? null : check.status;
 }
 
-function outcomeOn(model: WithSpecs, name: string, machine: string): Outcome {
-  const state = answeringState(model, name, machine);
+function outcomeOn(model: WithSpecs, name: string, machine: string): ChangeOutcome {
+  const state = upToDateState(model, name, machine);
   const copy = model.snapshot.assignments.get(name)?.get(machine);
   if (state === null || copy === undefined) return 'open';
   return outcomeOf(state, copy, model.specs.get(name));
 }
 
-/** Whether a copy has done what its assignment says. A successor is not where it belongs yet. */
-export function hasArrived(model: WithSpecs, name: string, machine: string): boolean {
+/** Whether a copy has reached the state that its assignment asks for. A successor never has. */
+export function hasReachedDesiredState(model: WithSpecs, name: string, machine: string): boolean {
   const role = model.snapshot.assignments.get(name)?.get(machine)?.role;
   return role !== 'successor' && outcomeOn(model, name, machine) === 'done';
 }
 
-/** Whether a copy will not arrive by itself, or it is only loaded and its last run has failed. */
+/** Whether a copy cannot reach its desired state, or is only loaded and its last run failed. */
 export function hasFailedOn(model: WithSpecs, name: string, machine: string): boolean {
   const condition = conditionOn(model, name, machine);
-  // `outcomeOf` knows which verdicts of a check count.
-  if (condition !== 'unhealthy' && isWrong(condition)) return true;
+  // An unhealthy copy is left to `outcomeOf`, which knows when a failing check is final.
+  if (condition !== 'unhealthy' && isFailureCondition(condition)) return true;
   return outcomeOn(model, name, machine) === 'failed';
 }
 
-/** The verb for a sentence about a copy that has failed. */
+/** Returns the verb that messages use for a failed copy. */
 export function failureVerb(model: WithSpecs, name: string, machine: string): 'ended' | 'failed' {
   return conditionOn(model, name, machine) === 'ended' ? 'ended' : 'failed';
 }
 
-/** Whether a launched copy is down and should be: it has finished, or is not meant to run there. */
-export function isAtRest(model: WithSpecs, name: string, machine: string): boolean {
-  const state = answeringState(model, name, machine);
+/** Whether a launched copy is down for a good reason: it has finished, or was skipped there. */
+export function isFinishedOrSkipped(model: WithSpecs, name: string, machine: string): boolean {
+  const state = upToDateState(model, name, machine);
   const copy = model.snapshot.assignments.get(name)?.get(machine);
   if (state === null || copy?.desiredState !== 'launched' || !isDown(state)) return false;
   // A job that has succeeded at last is not run again because its earlier attempts were many.
@@ -131,41 +142,41 @@ export function isAtRest(model: WithSpecs, name: string, machine: string): boole
 }
 
 /**
- * Whether a job is over, so that it must not be started on another machine. A skipped one counts:
- * with `ConditionPathExists=!/var/lib/done` it would run again there.
+ * Whether a job has finished, so that it must not be started on another machine. A skipped job
+ * counts too: with `ConditionPathExists=!/var/lib/done` it would run again elsewhere.
  */
-export function hasFinished(model: WithSpecs, name: string, machine: string): boolean {
-  return model.specs.get(name)?.endsWhenDone === true && isAtRest(model, name, machine);
+export function hasJobFinished(model: WithSpecs, name: string, machine: string): boolean {
+  return model.specs.get(name)?.endsWhenDone === true && isFinishedOrSkipped(model, name, machine);
 }
 
-/** Like `hasFinished`, but also for a job that `RemainAfterExit=yes` keeps active. */
-export function isOver(model: WithSpecs, name: string, machine: string): boolean {
-  const state = presentState(model, name, machine);
-  return (state !== null && activityOf(state) === 'exited') || hasFinished(model, name, machine);
+/** Like `hasJobFinished`, but also for a job that `RemainAfterExit=yes` keeps active. */
+export function hasJobExited(model: WithSpecs, name: string, machine: string): boolean {
+  const state = reportedState(model, name, machine);
+  return (
+    (state !== null && processActivityOf(state) === 'exited') ||
+    hasJobFinished(model, name, machine)
+  );
 }
 
-/**
- * Whether a copy runs, passes its check, and will go on running: its machine does not have to stop
- * or restart it.
- */
+/** Whether a copy runs, passes its health check, and has no stop or restart pending. */
 export function isRunning(model: WithSnapshot, name: string, machine: string): boolean {
-  const state = presentState(model, name, machine);
+  const state = reportedState(model, name, machine);
   return state !== null && isServing(state) && keepsRunning(model, state);
 }
 
 /**
- * Whether a copy fails its check, but proxies send it requests because no copy of its route is up.
- * A copy that starts now would get none before it has passed, so this one must not simply be stopped.
+ * Whether a copy is unhealthy but still gets requests, because no copy of its route is healthy. It
+ * must not simply be stopped: a new copy would get no requests until it passes its check.
  */
-export function servesWhileFailing(model: WithSnapshot, unit: string, machine: string): boolean {
-  const state = presentState(model, unit, machine);
-  if (state === null || !hasLapsed(state) || !keepsRunning(model, state)) return false;
-  return getsRequests(model.snapshot.addresses, { unit, machine });
+export function servesWhileUnhealthy(model: WithSnapshot, unit: string, machine: string): boolean {
+  const state = reportedState(model, unit, machine);
+  if (state === null || !hasBecomeUnhealthy(state) || !keepsRunning(model, state)) return false;
+  return receivesProxyRequests(model.snapshot.addresses, { unit, machine });
 }
 
-/** Whether clients would lose something if this copy were stopped. */
+/** Whether the copy serves clients, so that stopping it would affect them. */
 export function hasClients(model: WithSnapshot, name: string, machine: string): boolean {
-  return isRunning(model, name, machine) || servesWhileFailing(model, name, machine);
+  return isRunning(model, name, machine) || servesWhileUnhealthy(model, name, machine);
 }
 
 function keepsRunning(model: WithSnapshot, state: UnitState): boolean {

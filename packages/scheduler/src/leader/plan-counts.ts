@@ -1,45 +1,34 @@
-import { movesUnderWay } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
+import { allMoves } from '../model/stored-moves.ts';
 
-/** The cluster as the leader saw it in its latest plan. */
+/** Figures about the cluster from the leader's latest plan, for metrics. */
 export interface PlanCounts {
   readonly units: number;
   readonly machines: number;
   readonly unplaced: number;
   /** Machines that have assignments but no presence. */
   readonly absent: number;
-  /** Whether units of failed machines are held back. */
+  /** Whether the brake currently prevents failover. */
   readonly isBraked: boolean;
-  /** Machines that are `cordoned`, or else by the state of their task. */
+  /** The number of machines in each state of a drain or reboot, or just `cordoned`. */
   readonly maintenance: ReadonlyMap<string, number>;
-  /** Machines whose reboot has a problem. */
+  /** The number of machines whose reboot has a problem. */
   readonly rebootProblems: number;
-  /** Machines that say that they need a reboot. */
+  /** The number of machines that report that they need a reboot. */
   readonly rebootsNeeded: number;
-  /** Moves under way, of all kinds. */
+  /** The number of moves in progress, of all kinds. */
   readonly moves: number;
-  /** For figures that take too long to count in each plan. */
+  /** The snapshot, from which metrics that are too costly for each plan are computed on demand. */
   readonly snapshot: ClusterSnapshot;
 }
 
-/** Counts machines that take no new units, and moves under way, for metrics. */
-export function countMoves({
-  maintenance: records,
-  machines,
-  moves,
-  rebalance,
-}: ClusterSnapshot): Pick<
-  PlanCounts,
-  'maintenance' | 'moves' | 'rebootProblems' | 'rebootsNeeded'
-> {
-  const maintenance = new Map([
-    ['cordoned', 0],
-    ['draining', 0],
-    ['drained', 0],
-    ['waiting', 0],
-    ['rebooting', 0],
-    ['checking', 0],
-  ]);
+/** Counts the machines under maintenance, the reboots, and the moves in progress, for metrics. */
+export function countMaintenanceAndMoves(
+  snapshot: ClusterSnapshot,
+): Pick<PlanCounts, 'maintenance' | 'moves' | 'rebootProblems' | 'rebootsNeeded'> {
+  const { maintenance: records, machines } = snapshot;
+  const states = ['cordoned', 'draining', 'drained', 'waiting', 'rebooting', 'checking'];
+  const maintenance = new Map(states.map((state) => [state, 0]));
   let rebootProblems = 0;
   let rebootsNeeded = 0;
   for (const { system } of machines.values()) if (system?.rebootNeed === 'yes') rebootsNeeded += 1;
@@ -49,10 +38,5 @@ export function countMoves({
     maintenance.set(state, (maintenance.get(state) ?? 0) + 1);
     if (task?.type === 'reboot' && task.problem !== undefined) rebootProblems += 1;
   }
-  return {
-    maintenance,
-    rebootProblems,
-    rebootsNeeded,
-    moves: movesUnderWay(moves).length + (rebalance?.moves.length ?? 0),
-  };
+  return { maintenance, rebootProblems, rebootsNeeded, moves: allMoves(snapshot).length };
 }

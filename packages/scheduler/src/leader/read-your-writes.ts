@@ -1,5 +1,20 @@
 import type { Clock, ClusterView, PlacementChange } from '@muster/core';
-import { catchUpMs, untilSeen } from './until-seen.ts';
+
+/** The timeout for the leader's snapshot to show one of its own writes. */
+export const catchUpTimeoutMs = 2_000;
+const seenEveryMs = 5;
+
+/** Resolves when `isSeen` returns true, after `catchUpTimeoutMs`, or when the signal aborts. */
+export async function waitUntilVisible(
+  clock: Pick<Clock, 'monotonic' | 'sleep'>,
+  signal: AbortSignal,
+  isSeen: () => boolean,
+): Promise<void> {
+  const end = clock.monotonic() + catchUpTimeoutMs;
+  while (!signal.aborted && !isSeen() && clock.monotonic() < end) {
+    await clock.sleep(seenEveryMs, signal);
+  }
+}
 
 /**
  * Delays planning until the snapshot contains the leader's own writes. With an older snapshot the
@@ -9,8 +24,8 @@ export class ReadYourWrites {
   readonly #view: Pick<ClusterView, 'snapshot' | 'refresh'>;
   readonly #clock: Clock;
   /**
-   * The last change that was written, which is also the last to appear in the snapshot. `unknown`:
-   * the answer to a write was lost. null: nothing is missing.
+   * The last committed change, until the snapshot shows it. Null if nothing is pending, and
+   * `unknown` if the response to a write was lost.
    */
   #unseen: PlacementChange | 'unknown' | null = null;
 
@@ -19,15 +34,14 @@ export class ReadYourWrites {
     this.#clock = clock;
   }
 
-  /** Has to be called before writing. If the write throws, its result is not known. */
+  /** Has to be called before a commit, so that its result counts as unknown if it throws. */
   begin(): void {
     this.#unseen = 'unknown';
   }
 
   /** Has to be called after writing. @param written - in the order in which they were committed */
   end(written: readonly PlacementChange[]): void {
-    // A change without a placement record, before and after, only removes assignments. Planning
-    // does not have to wait for it.
+    // A change with no placement before or after only removes assignments, so it is not awaited.
     const isVisible = (c: PlacementChange): boolean =>
       c.placement !== null || c.placementRevision !== 0;
     this.#unseen = written.findLast(isVisible) ?? null;
@@ -39,13 +53,13 @@ export class ReadYourWrites {
    * @throws {StoreUnavailableError} if it could not be read; the next call waits again
    */
   async catchUp(signal: AbortSignal): Promise<void> {
-    await untilSeen(this.#clock, signal, () => !this.#isMissing());
+    await waitUntilVisible(this.#clock, signal, () => !this.#isMissing());
     if (signal.aborted) return;
-    if (this.#unseen === 'unknown' || this.#isMissing()) await this.#view.refresh(catchUpMs);
+    if (this.#unseen === 'unknown' || this.#isMissing()) await this.#view.refresh(catchUpTimeoutMs);
     this.#unseen = null;
   }
 
-  /** Whether the snapshot lacks a write that is known. */
+  /** Whether the snapshot still lacks the last committed change. */
   #isMissing(): boolean {
     if (this.#unseen === null || this.#unseen === 'unknown') return false;
     const { unit, placementRevision } = this.#unseen;

@@ -1,44 +1,38 @@
 import type {
-  Campaign,
+  LeaderCampaign,
   Clock,
   ClusterView,
   CommitResult,
-  EtcdMembers,
+  EtcdMemberProber,
   Leadership,
   Log,
   MachineLeases,
-  PassEnd,
+  ReconcilePassResult,
   StoreConnectivity,
 } from '@muster/core';
-import type { KeeperOptions } from '../files/keeper-updates.ts';
+import type { KeeperOptions } from '../files/keeper-controller.ts';
 import type { PlanCounts } from './plan-counts.ts';
 
 export interface SchedulerOptions extends KeeperOptions {
-  readonly campaign: Campaign;
+  readonly campaign: LeaderCampaign;
   /** Opens a view of the cluster. The scheduler closes it when its leadership ends. */
   readonly openView: () => Promise<ClusterView>;
   readonly contact: StoreConnectivity;
   /** When a machine has vanished, overdue leases show which others are about to vanish too. */
   readonly leases: MachineLeases;
-  /** Without it, no machine with a member of etcd is rebooted. */
-  readonly members?: EtcdMembers;
+  /** Probes the members of etcd. Without it, no machine that runs a member is rebooted. */
+  readonly members?: EtcdMemberProber;
   readonly clock: Clock;
   readonly log: Log;
-  /**
-   * ttl of machine leases. An absence counts only after etcd has answered the leader for longer
-   * than this. After an outage of etcd, healthy machines may be absent as well.
-   */
+  /** The TTL of machine leases. See `FailureDetectorOptions.machineTtlMs`. */
   readonly machineTtlMs: number;
-  /** How long etcd keeps old revisions; null: the scheduler does not compact it. */
+  /** How long etcd keeps old revisions. Null if the scheduler does not compact etcd. */
   readonly compactMs: number | null;
-  /**
-   * How often a plan is compared with one from scratch, in ms; default: five minutes. See
-   * `SelfCheck`.
-   */
+  /** How often `PlanSelfCheck` verifies a plan, in ms. The default is five minutes. */
   readonly checkMs?: number;
   /**
-   * Other work of the leader, which runs beside the passes until the signal aborts. The view has all
-   * that earlier leaders wrote. Must not reject.
+   * Runs further leader-only work concurrently with the passes, until the signal aborts. The view
+   * contains all that earlier leaders wrote. Must not reject.
    */
   readonly whileLeading?: (
     access: {
@@ -50,13 +44,21 @@ export interface SchedulerOptions extends KeeperOptions {
   readonly observer?: SchedulerObserver;
 }
 
+/** What all parts of the leader share during one term of its leadership. */
+export interface TermContext extends SchedulerOptions {
+  readonly view: ClusterView;
+  readonly leadership: Leadership;
+  /** Aborts when the leadership ends, or when the daemon stops. */
+  readonly signal: AbortSignal;
+}
+
 /** Receives what the scheduler does, for metrics. Must not throw. */
 export interface SchedulerObserver {
-  readonly passed: (pass: PassEnd) => void;
-  /** Leadership was won, or has ended. */
+  readonly passed: (pass: ReconcilePassResult) => void;
+  /** Is called when this daemon wins or loses the leadership. */
   readonly leads: (isLeading: boolean) => void;
   readonly planned: (counts: PlanCounts) => void;
   readonly committed: (results: readonly CommitResult[]) => void;
-  /** A plan was compared with one from scratch. A difference is a defect. */
+  /** Is called after a plan was compared with one from scratch. A difference is a bug. */
   readonly checked: (result: 'same' | 'different') => void;
 }

@@ -1,21 +1,16 @@
 import { isHolder } from '@muster/core';
-import type { Brake, ClusterSnapshot, LeaseAge, Loss } from '@muster/core';
-import type { Absences } from '../placement/plan.ts';
+import type { Brake, ClusterSnapshot, LeaseAge, MachineLoss } from '@muster/core';
+import type { FailedMachineTimes } from '../placement/plan.ts';
 import type { Model } from '../model/model.ts';
 
-/** Failover is never stopped if fewer machines than this are lost. */
+/** The brake never engages if fewer machines than this are lost. */
 const minLost = 3;
 
 /** What `decideBrake` needs to know about the cluster. */
 export interface BrakeInput {
-  /**
-   * Failed machines with units that would be moved, except machines that an operator accepts as
-   * lost.
-   */
+  /** Failed machines with movable units, except those whose loss an operator has accepted. */
   readonly lost: ReadonlySet<string>;
-  /**
-   * Machines that are still absent, and whose failover the brake stopped but does not stop any more.
-   */
+  /** Absent machines that the brake held earlier, and that are no longer in `lost`. */
   readonly accepted: ReadonlySet<string>;
   /** The number of machines that are present. */
   readonly present: number;
@@ -24,8 +19,8 @@ export interface BrakeInput {
 }
 
 /**
- * What happens to the units of failed machines.
- * - `off`: they are moved.
+ * What happens to the units of failed machines:
+ * - `off`: they fail over.
  * - `on`: they stay where they are, because too many machines are absent.
  * - `waits`: they stay until machines with overdue leases have renewed them or are absent as well.
  */
@@ -35,14 +30,14 @@ export type BrakeDecision = 'off' | 'on' | 'waits';
  * The brake stops failover when many machines vanish at once: at least three, and more than are
  * left. Then a broken network is more likely than so many failures. If all of them did fail, the
  * remaining machines could not carry their units.
- * @param suspects - other machines whose lease is overdue or has ended; null: not known
+ * @param suspects - other machines whose lease is overdue or expired; null if unknown
  */
 export function decideBrake(
   { lost, accepted, present }: BrakeInput,
   suspects: ReadonlySet<string> | null,
 ): BrakeDecision {
   if (lost.size === 0) return 'off';
-  // A machine that an operator accepts as lost still counts when the loss of the others is judged.
+  // Accepted losses still count when deciding whether too many machines are gone.
   const gone = lost.size + accepted.size;
   if (isTooMany(gone, present)) return 'on';
   if (suspects === null) return 'waits';
@@ -55,9 +50,9 @@ function isTooMany(lost: number, present: number): boolean {
 }
 
 /**
- * Whether the leases of the other machines have to be checked before units are moved, because
- * failover would be stopped if those machines vanished as well.
- * @param cleared - failed machines that are known to have failed alone
+ * Whether the other machines' leases have to be checked before a failover, because the brake would
+ * engage if those machines vanished too.
+ * @param cleared - failed machines for which the brake has already allowed the failover
  */
 export function needsLeaseCheck(input: BrakeInput, cleared: ReadonlySet<string>): boolean {
   const { lost, accepted, present, others } = input;
@@ -67,31 +62,28 @@ export function needsLeaseCheck(input: BrakeInput, cleared: ReadonlySet<string>)
   return isTooMany(gone + others.length, present - others.length);
 }
 
-/**
- * Since when failover could be allowed again (boot-clock ms), and the machines that have been lost
- * all that time.
- */
-export interface ReleaseDelay {
+/** Since when the brake could be released, in boot-clock ms, and the machines lost since then. */
+export interface BrakeReleaseDelay {
   readonly lost: ReadonlySet<string>;
   readonly since: number;
 }
 
 /**
- * Machines that vanished together come back one by one. After each return, failover stays stopped
- * until the next one could have come. Otherwise the few machines that are still absent would look
- * like a new, smaller loss, and their units would be moved.
- * @param graceMs - the longest time between two returns
+ * Delays the release of the brake by `graceMs` after each machine returns. Machines that vanished
+ * together come back one by one, and the last few would otherwise look like a new, smaller loss
+ * whose units should fail over.
+ * @param graceMs - the longest expected time between two returns
  */
-export function delayRelease(
-  before: ReleaseDelay | null,
+export function delayBrakeRelease(
+  before: BrakeReleaseDelay | null,
   { lost, now, graceMs }: { lost: ReadonlySet<string>; now: number; graceMs: number },
-): ReleaseDelay & { readonly isOver: boolean } {
+): BrakeReleaseDelay & { readonly isOver: boolean } {
   const isSame = before?.lost.size === lost.size && [...lost].every((id) => before.lost.has(id));
   const since = isSame ? before.since : now;
   return { lost, since, isOver: lost.size === 0 || now - since >= graceMs };
 }
 
-export function readBrakeInput(model: Model, absentSince: Absences): BrakeInput {
+export function readBrakeInput(model: Model, absentSince: FailedMachineTimes): BrakeInput {
   const { machines, losses, brake } = model.snapshot;
   const present = machines.size + model.unreadableMachines.size;
   if (absentSince.size === 0) {
@@ -121,11 +113,8 @@ function holdsMovables(model: Model, machine: string): boolean {
   return false;
 }
 
-function isMovableFrom(
-  { snapshot, specs, unreadableUnits }: Model,
-  name: string,
-  machine: string,
-): boolean {
+function isMovableFrom(model: Model, name: string, machine: string): boolean {
+  const { snapshot, specs, unreadableUnits } = model;
   const requirements = specs.get(name)?.requirements;
   const isWanted = (snapshot.units.get(name)?.desiredState ?? 'inactive') !== 'inactive';
   if (requirements === undefined || unreadableUnits.has(name) || !isWanted) return false;
@@ -140,12 +129,12 @@ function isMovableFrom(
  * ttl. A machine that lost contact together with one whose lease has ended has used up at least two
  * thirds. A healthy machine has used up one third and the delay of an answer.
  */
-export function isOverdue({ leftSeconds, grantedSeconds }: LeaseAge): boolean {
+export function isLeaseOverdue({ leftSeconds, grantedSeconds }: LeaseAge): boolean {
   return leftSeconds < grantedSeconds / 2;
 }
 
-/** The new content of the `brake` record; null: it stays as it is. */
-export function brakeRecord(
+/** Returns the new content of the `brake` record, or null if it is unchanged. */
+export function nextBrakeRecord(
   snapshot: Pick<ClusterSnapshot, 'brake' | 'losses' | 'machines'>,
   decision: BrakeDecision,
   { lost, accepted, present }: BrakeInput,
@@ -177,15 +166,16 @@ function releaseReason(
   return parts.length === 0 ? 'nothing is to be held back' : parts.join(', ');
 }
 
-/** Loss records that are over: the machine is present again, or has no assignments any more. */
-export function endedLosses({ snapshot, unreadableMachines, assigned }: Model): Loss[] {
+/** Returns the obsolete loss records: their machine is back, or has no assignments any more. */
+export function obsoleteLossRecords(model: Model): MachineLoss[] {
+  const { snapshot, unreadableMachines, assigned } = model;
   const { losses, machines } = snapshot;
   return [...losses.values()].filter(
     ({ machine: id }) => machines.has(id) || (!unreadableMachines.has(id) && !assigned.has(id)),
   );
 }
 
-/** Absent machines that an operator has forgotten. No assignments to them are kept. */
+/** Returns the absent machines that an operator has forgotten, whose assignments are removed. */
 export function forgottenMachines({ snapshot, absent }: Model): Set<string> {
   const forgotten = [...snapshot.losses.values()].filter((loss) => loss.isForgotten);
   return new Set(forgotten.map(({ machine }) => machine).filter((id) => absent.has(id)));

@@ -1,24 +1,24 @@
-import { isDown, isServing, reachablePorts, storedFacts } from '@muster/core';
+import { isDown, isServing, reachablePorts, unitFactsIn } from '@muster/core';
 import type { Address, Assignment, ClusterSnapshot, UnitState } from '@muster/core';
-import { autoPort, hasLapsed, routeKey } from '@muster/core/routes';
-import { presentState } from '../hosts/unit-status.ts';
+import { autoPort, hasBecomeUnhealthy, routeKey } from '@muster/core/routes';
+import { reportedState } from '../hosts/unit-status.ts';
 import type { Model } from './model.ts';
-import { specOn } from './rolling-units.ts';
+import { assignedSpecOn } from './rolling-units.ts';
 
 export type AddressContent = Omit<Address, 'modRevision'>;
 
-/** What a unit file offers to other machines. Ports may be `autoPort`. */
+/** The ports and routes that a unit file publishes. A port may still be `autoPort`. */
 type Offer = Pick<Address, 'ports' | 'routes'>;
 
-/** Returns null if the copy's file gives it no name or route, or its machine is absent or has no address. */
+/** Computes a copy's address record. Null if it has no name or route, or no reachable machine. */
 export function addressOf(
   model: Model,
   { unit, machine, isLeaving }: Assignment,
 ): AddressContent | null {
   const present = model.snapshot.machines.get(machine);
   if (present?.address == null) return null;
-  const state = presentState(model, unit, machine);
-  const spec = specOn(model, unit, machine);
+  const state = reportedState(model, unit, machine);
+  const spec = assignedSpecOn(model, unit, machine);
   const assigned = spec?.ports && { ports: spec.ports, routes: spec.requirements.routes };
   const runsOther = state !== null && state.hash !== spec?.hash && !isDown(state);
   const offer = runsOther ? runningOffer(model.snapshot, state, assigned) : assigned;
@@ -26,12 +26,12 @@ export function addressOf(
   const isStopping = isLeaving === true || present.isShuttingDown === true;
   const { address: ip, hostname } = present;
   const stored = model.snapshot.addresses.get(unit)?.get(machine);
-  const isUnchecked = state?.check?.isOutdated === true || hasLapsed(state);
+  const isUnchecked = state?.check?.isOutdated === true || hasBecomeUnhealthy(state);
   const checked = stored !== undefined && isUnchecked ? withPortsOf(stored, offer) : offer;
-  return { unit, machine, ip, hostname, ...reachOf(checked, state, isStopping) };
+  return { unit, machine, ip, hostname, ...reachabilityOf(checked, state, isStopping) };
 }
 
-/** Another number in `Ports=` restarts nothing, so the old port stays until the check has passed. */
+/** A change of `Ports=` restarts nothing, so the stored ports stay until the check passes. */
 function withPortsOf(stored: Offer, { routes }: Offer): Offer {
   const ports = new Map(stored.routes?.map((route) => [routeKey(route), route.port]));
   return {
@@ -41,8 +41,8 @@ function withPortsOf(stored: Offer, { routes }: Offer): Offer {
 }
 
 /**
- * Proxies connect to the very port that an address names, so it has to be that of the file which the
- * copy still runs. Clients of a name choose the port themselves.
+ * Returns the ports and routes of a copy that still runs an older file. Proxies connect to the
+ * exact port in the address, so it must come from that file. Clients of a name choose their port.
  */
 function runningOffer(
   snapshot: ClusterSnapshot,
@@ -50,7 +50,7 @@ function runningOffer(
   assigned: Offer | undefined,
 ): Offer | undefined {
   const stored = snapshot.addresses.get(unit)?.get(machine);
-  const facts = storedFacts(snapshot, unit, hash);
+  const facts = unitFactsIn(snapshot, unit, hash);
   const isExact = [assigned, stored].some(
     (offer) => offer !== undefined && (offer.routes !== undefined || needsPort(offer)),
   );
@@ -65,8 +65,8 @@ function needsPort({ ports, routes = [] }: Offer): boolean {
   return [...ports, ...routes].some(({ port }) => port === autoPort);
 }
 
-/** Returns the part of an address that follows from the copy's state. */
-export function reachOf(
+/** Resolves automatic ports from the copy's state, and derives whether it is up or failing. */
+export function reachabilityOf(
   offer: Offer,
   state: UnitState | null,
   isStopping: boolean,
@@ -81,12 +81,12 @@ export function reachOf(
     ? offer.ports.map(resolve).filter(({ port }) => port !== autoPort)
     : offer.ports;
   if (offer.routes === undefined) return { ports, isUp };
-  const isFailing = isOpen && !isUp && hasLapsed(state);
+  const isFailing = isOpen && !isUp && hasBecomeUnhealthy(state);
   return { ports, isUp, routes: offer.routes.map(resolve), ...(isFailing && { isFailing }) };
 }
 
-/** Whether the copy is up, but the record that sends clients to it is not stored yet. */
-export function isUnlisted(model: Model, name: string, machine: string): boolean {
+/** Whether the copy is up, but its address record does not say so yet. */
+export function isAddressUnpublished(model: Model, name: string, machine: string): boolean {
   const { assignments, addresses } = model.snapshot;
   const copy = assignments.get(name)?.get(machine);
   if (copy?.role !== 'holder' || addresses.get(name)?.get(machine)?.isUp === true) return false;

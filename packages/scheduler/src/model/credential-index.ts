@@ -1,4 +1,4 @@
-import { isHolder, restartRevisionFor } from '@muster/core';
+import { isHolder, credentialRestartRevision } from '@muster/core';
 import type { Assignment, ClusterSnapshot, NamedCredential, Revision } from '@muster/core';
 import { SetsByKey } from '../collections/sets-by-key.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -44,7 +44,7 @@ export class CredentialIndex {
 
 type Copy = Pick<Assignment, 'unit' | 'hash'>;
 
-/** During a rolling change, the copies of one unit can name different credentials. */
+/** Lists the credentials in the file that is assigned to this copy, which may be an old one. */
 export function credentialsOf(contents: Contents, copy: Copy): string[] {
   return namedBy(contents, copy).map(({ name }) => name);
 }
@@ -57,10 +57,9 @@ function namedBy({ specs, pending }: Contents, { unit, hash }: Copy): readonly N
 /** Returns the credentials for which the copy still has to be restarted. */
 export function newerCredentials(contents: Contents, copy: Assignment): string[] {
   const { credentials } = contents.snapshot;
+  const known = copy.credentialRevision ?? 0;
   return namedBy(contents, copy).flatMap(({ name, isImported }) =>
-    restartRevisionFor(credentials.get(name), isImported) > (copy.credentialRevision ?? 0)
-      ? name
-      : [],
+    credentialRestartRevision(credentials.get(name), isImported) > known ? name : [],
   );
 }
 
@@ -68,16 +67,14 @@ export function newerCredentials(contents: Contents, copy: Assignment): string[]
 export function latestCredentialRevision(contents: Contents, copy: Copy): Revision {
   const { credentials } = contents.snapshot;
   return namedBy(contents, copy).reduce((latest, { name, isImported }) => {
-    return Math.max(latest, restartRevisionFor(credentials.get(name), isImported));
+    return Math.max(latest, credentialRestartRevision(credentials.get(name), isImported));
   }, 0);
 }
 
-/** Returns the revision of the latest change to the unit or to its credentials; 0: it is gone. */
-export function changeRevision(contents: Contents, name: string): Revision {
+/** Returns the revision of the latest change to the unit or its credentials, or 0 if it is gone. */
+export function latestChangeRevision(contents: Contents, name: string): Revision {
   const unit = contents.snapshot.units.get(name);
   if (unit === undefined) return 0;
-  return Math.max(
-    unit.modRevision,
-    latestCredentialRevision(contents, { unit: name, hash: unit.hash }),
-  );
+  const copy = { unit: name, hash: unit.hash };
+  return Math.max(unit.modRevision, latestCredentialRevision(contents, copy));
 }

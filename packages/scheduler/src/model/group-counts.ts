@@ -1,16 +1,17 @@
 import { compileGlob, metadataValue, templateOf } from '@muster/core';
 import type { Glob } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import type { Host, HostChanges } from '../hosts/host.ts';
-import { GlobIndex, startOf } from '../collections/glob-index.ts';
-import type { HostIndex } from './host-index.ts';
+import type { Host, HostChangeListener } from '../hosts/host.ts';
+import { GlobIndex, literalPrefixOf } from '../collections/glob-index.ts';
+import { addCount } from '../collections/counts.ts';
+import type { PlacedUnits } from '../constraints/conflict-index.ts';
 
 /** How many units of one group each host has. */
-export class GroupCount {
+class GroupCount {
   readonly #byHost = new Map<Host, number>();
-  /** Number of units → number of hosts that have so many. */
+  /** A histogram: for each unit count, the number of hosts that have that count. */
   readonly #machines = new Map<number, number>();
-  /** metadata key → value → units on hosts with that value. Filled on demand. */
+  /** Caches the results of `by`, for each metadata key. */
   readonly #byKey = new Map<string, Map<string, number>>();
 
   get isEmpty(): boolean {
@@ -21,14 +22,14 @@ export class GroupCount {
     return this.#byHost.get(host) ?? 0;
   }
 
-  /** Units by value of a metadata key. Hosts without the key are left out. */
+  /** Counts the units for each value of a metadata key. Hosts without the key are left out. */
   by(key: string): ReadonlyMap<string, number> {
     const known = this.#byKey.get(key);
     if (known !== undefined) return known;
     const counts = new Map<string, number>();
     for (const [host, units] of this.#byHost) {
       const value = metadataValue(host.metadata, key);
-      if (value !== undefined) change(counts, value, units);
+      if (value !== undefined) addCount(counts, value, units);
     }
     this.#byKey.set(key, counts);
     return counts;
@@ -39,7 +40,7 @@ export class GroupCount {
     this.#byKey.clear();
   }
 
-  /** The smallest number on any host. @param machines - the number of hosts */
+  /** Returns the smallest unit count on any host, given the total number of hosts. */
   minimum(machines: number): number {
     if (this.#byHost.size < machines) return 0;
     let minimum = Infinity;
@@ -49,12 +50,12 @@ export class GroupCount {
 
   change(host: Host, by: number): void {
     const before = this.on(host);
-    if (before > 0) change(this.#machines, before, -1);
-    if (before + by > 0) change(this.#machines, before + by, 1);
-    change(this.#byHost, host, by);
+    if (before > 0) addCount(this.#machines, before, -1);
+    if (before + by > 0) addCount(this.#machines, before + by, 1);
+    addCount(this.#byHost, host, by);
     for (const [key, counts] of this.#byKey) {
       const value = metadataValue(host.metadata, key);
-      if (value !== undefined) change(counts, value, by);
+      if (value !== undefined) addCount(counts, value, by);
     }
   }
 }
@@ -79,38 +80,32 @@ const maxPatterns = 4096;
  * a template, or all units that match some patterns. It is counted when it is first needed. From
  * then on `unitAdded` and `unitRemoved` keep it up to date.
  */
-export class GroupCounts implements Pick<HostChanges, 'unitAdded' | 'unitRemoved'> {
+export class UnitsPerHostByGroup implements Pick<HostChangeListener, 'unitAdded' | 'unitRemoved'> {
   readonly #hosts: ReadonlyMap<string, Host>;
-  readonly #placed: Pick<HostIndex, 'namesWith' | 'hostsOf'>;
-  /** By template; null: not counted yet. */
+  readonly #placed: PlacedUnits;
+  /** The counts for each template. Null until they are first needed. */
   #templates: Map<string, GroupCount> | null = null;
-  /** By the joined patterns, least recently used first. */
+  /** The groups by their joined patterns, least recently used first. */
   readonly #patterns = new Map<string, PatternGroup>();
   readonly #index = new GlobIndex<GroupPattern>();
 
-  /**
-   * @param hosts - a live map. A host has to be empty when it is added.
-   * @param placed - finds placed units and their hosts
-   */
-  constructor(hosts: ReadonlyMap<string, Host>, placed: Pick<HostIndex, 'namesWith' | 'hostsOf'>) {
+  /** @param hosts - a live map. A host has to be empty when it is added. */
+  constructor(hosts: ReadonlyMap<string, Host>, placed: PlacedUnits) {
     this.#hosts = hosts;
     this.#placed = placed;
   }
 
-  /**
-   * The instances of a template. If there are none, the result is not kept up to date: call this
-   * again.
-   */
+  /** Counts the instances of a template. An empty result is not kept up to date, so ask again. */
   ofTemplate(template: string): GroupCount {
     if (this.#templates === null) {
-      const templates = new Map<string, GroupCount>();
-      this.#templates = templates;
-      this.#forEach((host, unit) => countInstance(templates, { host, unit, by: 1 }));
+      this.#templates = new Map();
+      for (const host of this.#hosts.values())
+        for (const unit of host.placed.values()) countInstance(this.#templates, host, unit, 1);
     }
     return this.#templates.get(template) ?? new GroupCount();
   }
 
-  /** The units that match at least one of these patterns. */
+  /** Counts the units that match at least one of these patterns. */
   ofPatterns(patterns: readonly string[]): GroupCount {
     const key = patterns.join(' ');
     const known = this.#patterns.get(key);
@@ -127,7 +122,7 @@ export class GroupCounts implements Pick<HostChanges, 'unitAdded' | 'unitRemoved
     const names = new Set<string>();
     for (const item of globs) {
       this.#index.add(item);
-      for (const name of this.#placed.namesWith(startOf(item.glob))) {
+      for (const name of this.#placed.namesWith(literalPrefixOf(item.glob))) {
         if (item.glob.matches(name)) names.add(name);
       }
     }
@@ -158,23 +153,19 @@ export class GroupCounts implements Pick<HostChanges, 'unitAdded' | 'unitRemoved
   }
 
   #change(host: Host, unit: UnitSpec, by: 1 | -1): void {
-    if (this.#templates !== null) countInstance(this.#templates, { host, unit, by });
+    if (this.#templates !== null) countInstance(this.#templates, host, unit, by);
     if (this.#patterns.size === 0) return;
     const found = this.#index.matching(unit.name);
     // A unit that matches several patterns of a group counts once.
     for (const group of new Set(found.map((each) => each.group))) group.change(host, by);
   }
-
-  #forEach(visit: (host: Host, unit: UnitSpec) => void): void {
-    for (const host of this.#hosts.values()) {
-      for (const unit of host.placed.values()) visit(host, unit);
-    }
-  }
 }
 
 function countInstance(
   templates: Map<string, GroupCount>,
-  { host, unit, by }: { host: Host; unit: UnitSpec; by: 1 | -1 },
+  host: Host,
+  unit: UnitSpec,
+  by: 1 | -1,
 ): void {
   const template = templateOf(unit.name);
   if (template === null) return;
@@ -182,10 +173,4 @@ function countInstance(
   known.change(host, by);
   if (known.isEmpty) templates.delete(template);
   else templates.set(template, known);
-}
-
-function change<T>(counts: Map<T, number>, of: T, by: number): void {
-  const now = (counts.get(of) ?? 0) + by;
-  if (now === 0) counts.delete(of);
-  else counts.set(of, now);
 }

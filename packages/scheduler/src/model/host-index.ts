@@ -1,43 +1,50 @@
-import type { Refusal } from '@muster/core';
+import type { PlacementRefusal } from '@muster/core';
 import { metadataValue } from '@muster/core';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import type { Host, HostChanges } from '../hosts/host.ts';
+import type { Host, HostChangeListener } from '../hosts/host.ts';
 import { ConflictIndex } from '../constraints/conflict-index.ts';
-import { LoadOrder } from '../hosts/load-order.ts';
-import { NameList } from '../collections/name-list.ts';
+import { HostsByLoad } from '../hosts/hosts-by-load.ts';
+import { NamePrefixIndex } from '../collections/name-prefix-index.ts';
 import { resourceShortage } from '../hosts/host-resources.ts';
 import { CapacityIndex } from '../constraints/capacity-index.ts';
+import { isSchedulable } from '../hosts/host.ts';
+import { SetsByKey } from '../collections/sets-by-key.ts';
 
-type Mismatches = readonly (Refusal & { readonly machine: string })[];
+type Mismatches = readonly (PlacementRefusal & { readonly machine: string })[];
+
+/** What narrows or widens the search of `mayTake`. */
+interface Search {
+  /** Units that have to be on the host already. */
+  readonly follows?: readonly string[];
+  /** Hosts where the unit has an allocation, so that the caches do not apply. */
+  readonly usedHosts?: ReadonlySet<Host>;
+}
 
 /** The caches are cleared at this size. An entry may cost a byte for each machine. */
 const maxKinds = 1024;
 
 /**
- * Lookups over all hosts, so that the scheduler does not have to check each host for each unit:
- * where units are, which hosts are the least loaded, and where a unit would have a conflict. Hosts
- * notify it of their changes. It can also undo the changes of a trial.
+ * Indexes all hosts, so that the scheduler need not check each host for each unit: where units are,
+ * which hosts are the least loaded, and where a unit would have a conflict. Hosts notify the index
+ * of their changes, and it can undo those: see `tentatively`.
  */
-export class HostIndex implements HostChanges {
-  readonly conflicts = new ConflictIndex(
-    (name) => this.hostsOf(name),
-    (start) => this.namesWith(start),
-  );
+export class HostIndex implements HostChangeListener {
+  readonly conflicts = new ConflictIndex(this);
   #schedulable: readonly Host[] = [];
   #hostCount = 0;
-  #order = new LoadOrder([], () => 0);
+  #order = new HostsByLoad([], () => 0);
   readonly #capacity = new CapacityIndex();
-  readonly #hostsByUnit = new Map<string, Set<Host>>();
-  /** The names in `#hostsByUnit`; null: not needed yet. */
-  #names: NameList | null = null;
-  /** `machineKey` → 1 for the rank of each host that suits such units. Empty: none does. */
+  readonly #hostsByUnit = new SetsByKey<Host>();
+  /** A prefix index of the keys of `#hostsByUnit`. Null until it is first needed. */
+  #names: NamePrefixIndex | null = null;
+  /** For each `machineKey`, a 1 at the rank of each suitable host. Empty if no host suits. */
   readonly #suitable = new Map<string, Uint8Array>();
-  /** `machineKey` → why no host suits such units. */
+  /** Caches the results of `machineMismatches`, for each `machineKey`. */
   readonly #mismatches = new Map<string, { readonly max: number; readonly hosts: Mismatches }>();
-  /** metadata key → its values on hosts that take new units. */
+  /** Caches the results of `valuesOf`, for each metadata key. */
   readonly #values = new Map<string, ReadonlySet<string>>();
-  /** The results of `minimum`, by `what`. */
+  /** Caches the results of `minimum`. */
   readonly #minimums = new Map<string, number>();
   readonly #byId = new Map<string, Host[]>();
   #undo: (() => void)[] | null = null;
@@ -48,9 +55,9 @@ export class HostIndex implements HostChanges {
   }
 
   /**
-   * Has to be called when one of these hosts, its metadata or the definition of load has changed.
-   * @param schedulable - hosts that take new units, sorted by id
-   * @param hostCount - the number of hosts, including those that take no new units
+   * Has to be called when a schedulable host, its metadata or the definition of load has changed.
+   * @param schedulable - sorted by id
+   * @param hostCount - the number of all hosts, schedulable or not
    */
   setSchedulable(
     schedulable: readonly Host[],
@@ -58,7 +65,7 @@ export class HostIndex implements HostChanges {
   ): void {
     this.#schedulable = schedulable;
     this.#hostCount = hostCount;
-    this.#order = new LoadOrder(schedulable, loadOf);
+    this.#order = new HostsByLoad(schedulable, loadOf);
     this.#capacity.setSchedulable(schedulable);
     this.#suitable.clear();
     this.#mismatches.clear();
@@ -67,39 +74,30 @@ export class HostIndex implements HostChanges {
     this.#byId.clear();
     for (const host of schedulable) {
       for (const id of new Set([host.id, host.id.slice(0, 8)])) {
-        const known = this.#byId.get(id);
-        if (known === undefined) this.#byId.set(id, [host]);
-        else known.push(host);
+        this.#byId.set(id, [...(this.#byId.get(id) ?? []), host]);
       }
     }
   }
 
   /** The hosts on which the unit belongs, in no particular order. */
   hostsOf(name: string): ReadonlySet<Host> {
-    return this.#hostsByUnit.get(name) ?? noHosts;
+    return this.#hostsByUnit.of(name);
   }
 
   /** Names of placed units with this prefix. Some may not be placed any more. */
   namesWith(start: string): Iterable<string> {
-    const hostsByUnit = this.#hostsByUnit;
-    this.#names ??= new NameList(hostsByUnit.keys(), { exists: (name) => hostsByUnit.has(name) });
+    const hostsByUnit = this.#hostsByUnit.sets;
+    this.#names ??= new NamePrefixIndex(hostsByUnit.keys(), {
+      exists: (name) => hostsByUnit.has(name),
+    });
     return this.#names.startingWith(start);
   }
 
   /**
-   * Yields hosts that may be able to take the unit, by load and then by id. No host that can take
-   * it is left out, but the caller still has to check each.
-   * @param follows - units that have to be on the host already
-   * @param usedHosts - hosts on which the unit already uses resources, so that cached answers do not
-   *   apply
+   * Yields the candidate hosts for a unit, by load and then by id. No host that can take the unit
+   * is left out, but the caller still has to check each.
    */
-  *mayTake(
-    unit: UnitSpec,
-    {
-      follows = [],
-      usedHosts = noHosts,
-    }: { readonly follows?: readonly string[]; readonly usedHosts?: ReadonlySet<Host> } = {},
-  ): Generator<Host> {
+  *mayTake(unit: UnitSpec, { follows = [], usedHosts = noHosts }: Search = {}): Generator<Host> {
     const { machineId } = unit.requirements;
     const only = this.#onlyHostsFor(machineId, follows);
     if (only !== null) {
@@ -108,8 +106,7 @@ export class HostIndex implements HostChanges {
     }
     const suitable = this.#suitableFor(unit);
     if (suitable === null) return;
-    // The index cannot tell the unit itself from other units. If it is placed, it may seem to
-    // conflict.
+    // The index cannot exclude the unit itself, so a placed unit could seem to conflict.
     const isHeld = this.hostsOf(unit.name).size > 0;
     const hasConflict = isHeld ? null : this.conflicts.against(unit, this.#hostCount);
     if (hasConflict === 'everywhere') return;
@@ -136,8 +133,8 @@ export class HostIndex implements HostChanges {
   }
 
   /**
-   * Why no host suits the unit, for the first `max` hosts by id; null: some host does. Units with
-   * the same `machineKey` get the same array.
+   * If no host suits the unit, returns the reasons of the first `max` hosts by id, or else null.
+   * Units with the same `machineKey` get the same array.
    */
   machineMismatches(unit: UnitSpec, max: number): Mismatches | null {
     if (this.#suitableFor(unit) !== null) return null;
@@ -151,15 +148,14 @@ export class HostIndex implements HostChanges {
   }
 
   /**
-   * Why every host lacks resources for a unit that uses none yet, for the first `max` hosts by id.
-   * null: some host has enough, it is not known, or the unit needs ports. Units with the same
+   * If every host is known to lack resources for an unplaced unit, returns the reasons of the first
+   * `max` hosts by id. Returns null otherwise, and for a unit that needs ports. Units with the same
    * `resourceKey` get the same array until something changes.
    */
   resourceShortages(unit: UnitSpec, max: number): Mismatches | null {
     const fullHosts = this.#capacity.fullHostsFor(unit);
     const { resources } = unit.requirements;
-    // Reasons about ports differ between units: a service may use the port of the socket that
-    // starts it.
+    // Port reasons cannot be shared: a service may use the port of the socket that starts it.
     if (fullHosts?.isEverywhere !== true || resources === null || resources.ports.length > 0)
       return null;
     return fullHosts.reasons(max, () =>
@@ -171,7 +167,7 @@ export class HostIndex implements HostChanges {
     );
   }
 
-  /** Sorts by load, then by id. @param hosts - they have to take new units */
+  /** Sorts schedulable hosts by load, then by id. */
   inOrder(hosts: readonly Host[]): readonly Host[] {
     return this.#order.sort(hosts);
   }
@@ -189,9 +185,9 @@ export class HostIndex implements HostChanges {
   }
 
   /**
-   * The smallest number on any host that takes new units; Infinity: there is no such host.
+   * Returns the minimum of `of` over all schedulable hosts, or Infinity if there are none.
    * @param what - the key under which the result is cached
-   * @param of - may depend on the metadata of the host alone
+   * @param of - must depend only on the metadata of the host
    */
   minimum(what: string, of: (host: Host) => number): number {
     const known = this.#minimums.get(what);
@@ -203,15 +199,15 @@ export class HostIndex implements HostChanges {
     return minimum;
   }
 
-  /** The only hosts that `MachineID=` or `MachineOf=` allow; null: the unit may be on any host. */
+  /** Returns the hosts that `MachineID=` or `MachineOf=` allow. Null if neither restricts them. */
   #onlyHostsFor(machineId: string | null, follows: readonly string[]): readonly Host[] | null {
     if (machineId !== null) return this.#byId.get(machineId) ?? [];
     if (follows.length === 0) return null;
     const [fewest] = follows.map((peer) => this.hostsOf(peer)).sort((a, b) => a.size - b.size);
-    return [...(fewest ?? noHosts)].filter(({ rank }) => rank >= 0);
+    return [...(fewest ?? noHosts)].filter(isSchedulable);
   }
 
-  /** By rank: 1 if the host suits the unit; null: no host does. */
+  /** Returns an array with a 1 at the rank of each host that suits the unit. Null if none does. */
   #suitableFor(unit: UnitSpec): Uint8Array | null {
     const { machineKey } = unit;
     const known = this.#suitable.get(machineKey);
@@ -229,34 +225,34 @@ export class HostIndex implements HostChanges {
   }
 
   unitAdded(host: Host, unit: UnitSpec): void {
-    const known = this.#hostsByUnit.get(unit.name);
-    if (known === undefined) {
-      this.#hostsByUnit.set(unit.name, new Set([host]));
-      this.#names?.add(unit.name);
-    } else known.add(host);
+    this.#hostsByUnit.set(unit.name, host, true);
+    this.#names?.add(unit.name);
     this.conflicts.unitAdded(host, unit);
     this.resourcesChanged(host);
   }
 
   unitRemoved(host: Host, unit: UnitSpec): void {
-    const known = this.#hostsByUnit.get(unit.name);
-    known?.delete(host);
-    if (known?.size === 0) this.#hostsByUnit.delete(unit.name);
+    this.#hostsByUnit.set(unit.name, host, false);
     this.conflicts.unitRemoved(host, unit);
     this.resourcesChanged(host);
   }
 
   resourcesChanged(host: Host): void {
-    if (host.rank < 0) return;
+    if (!isSchedulable(host)) return;
     this.#capacity.changed(host);
     this.#order.loadChanged(host);
   }
 
-  /**
-   * Begins a trial: from now on, changes of hosts are recorded so that `rollBack` can undo them.
-   */
-  beginTrial(): void {
-    this.#undo = [];
+  /** Runs `act`, and then undoes its changes to hosts. Calls must not be nested. */
+  tentatively<T>(act: () => T): T {
+    const undo: (() => void)[] = [];
+    this.#undo = undo;
+    try {
+      return act();
+    } finally {
+      this.#undo = null;
+      for (let i = undo.length - 1; i >= 0; i -= 1) undo[i]?.();
+    }
   }
 
   /** Records how to undo the latest change. */
@@ -264,15 +260,8 @@ export class HostIndex implements HostChanges {
     this.#undo?.push(undo);
   }
 
-  get isTrial(): boolean {
+  get isTentative(): boolean {
     return this.#undo !== null;
-  }
-
-  /** Ends the trial and undoes all changes since `beginTrial`. */
-  rollBack(): void {
-    const undo = this.#undo ?? [];
-    this.#undo = null;
-    for (let i = undo.length - 1; i >= 0; i -= 1) undo[i]?.();
   }
 }
 

@@ -1,58 +1,43 @@
-import type { ConstraintContext } from '../constraints/context.ts';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ConstraintContext } from '../constraints/constraint.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import type { UnitSpecCache } from './read-unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import type { HostIndex } from './host-index.ts';
-import type { AffinityGraph } from '../constraints/affinity-graph.ts';
-import type { ReplacementGraph } from '../constraints/replacement-graph.ts';
-import type { GroupCounts } from './group-counts.ts';
+import type { MachineOfGraph } from '../constraints/affinity-graph.ts';
+import type { UnitsPerHostByGroup } from './group-counts.ts';
 import type { CredentialIndex } from './credential-index.ts';
-
-export type { UnitSpecCache };
 
 /** The cluster as one plan sees it: the snapshot and what is derived from it. */
 export interface Model extends ConstraintContext {
-  readonly snapshot: ClusterSnapshot;
-  /** Machines that are present, by id, including those whose musterd was stopped. */
-  readonly hosts: ReadonlyMap<string, Host>;
   /** Hosts that take new units, sorted by id. */
   readonly schedulable: readonly Host[];
   readonly index: HostIndex;
   /**
-   * Units with a record or file that cannot be read → the problem. Plans leave them exactly as they
-   * are. Those with a `keptReason` are among them.
+   * Maps each unit that plans leave untouched to the reason: its record or file is unreadable, or
+   * it is kept since a restore.
    */
   readonly unreadableUnits: ReadonlyMap<string, string>;
-  /** Names of units of which a machine keeps a copy since a restore. The unit may not exist. */
+  /** The units with a copy that is kept since a restore. Their records may not exist. */
   readonly kept: ReadonlySet<string>;
   /** Machines that have assignments but no presence record, not even one that cannot be read. */
   readonly absent: ReadonlySet<string>;
   /** Machines whose presence record cannot be read. They are not absent, but take no new units. */
   readonly unreadableMachines: ReadonlySet<string>;
-  /** machine → units that are assigned to it. Absent machines are included. */
+  /** The names of the units assigned to each machine, present or absent. */
   readonly assigned: ReadonlyMap<string, ReadonlySet<string>>;
-  /** Units with readable files, by name. */
-  readonly specs: ReadonlyMap<string, UnitSpec>;
-  /** Template → its instances. */
+  /** The instance names of each template. */
   readonly instances: ReadonlyMap<string, ReadonlySet<string>>;
-  readonly groupCounts: GroupCounts;
-  /** Which units follow which others by `MachineOf=`. */
-  readonly affinity: Pick<AffinityGraph, 'of' | 'peersOf' | 'followers' | 'cycles' | 'unmatched'>;
-  /** Which units replace which others by `Replaces=`. */
-  readonly replacements: ReplacementGraph;
+  readonly groupCounts: UnitsPerHostByGroup;
+  /** The graph of `MachineOf=`: which units have to share a machine with which others. */
+  readonly affinity: Pick<MachineOfGraph, 'of' | 'peersOf' | 'followers' | 'cycles' | 'unmatched'>;
   /**
-   * Units of which some copies wait for their turn in a rolling change, as the new unit file has
-   * them. `specs` has them as they are until then.
+   * The new specs of units with copies that wait for their turn in a rolling change. `specs` has
+   * the old ones until then.
    */
   readonly pending: ReadonlyMap<string, UnitSpec>;
   readonly credentials: Pick<CredentialIndex, 'outdated' | 'usersOf'>;
-  /** Units for which the next plan may have something to do. */
+  /** The units that the next plan has to look at. It skips all others. */
   readonly unsettled: ReadonlySet<string>;
-  /**
-   * Units with `Reschedule=` that have failed, or are up again while earlier failures are still
-   * stored.
-   */
+  /** Units with `Reschedule=` that have failed, or are up again but still have stored failures. */
   readonly failing: ReadonlySet<string>;
   /** Units with `CheckRestartSec=` that are unhealthy, or were restarted for it. */
   readonly unhealthy: ReadonlySet<string>;

@@ -2,63 +2,54 @@ import type { ClusterSnapshot, Unit } from '@muster/core';
 import {
   compileGlob,
   lastOption,
-  mayEnd,
+  mayEndNormally,
   mayNameCredentials,
   messageOf,
   namedCredentials,
-  networkNames,
+  unitDnsNames,
   parseRequirements,
   parseUnitFile,
   parseUnitName,
   reachablePorts,
   templateOf,
 } from '@muster/core';
-import { readMark } from '@muster/core/confinement';
-import { machineKeyOf } from '../constraints/machine.ts';
+import { readConfinedMark } from '@muster/core/confinement';
+import { machineRequirementsKey } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 
 /** Specs by unit name, so that a plan parses only files that have changed. */
-export type UnitSpecCache = Map<string, { readonly hash: string; readonly spec: UnitSpec }>;
+export type UnitSpecCache = Map<string, UnitSpec>;
 
-/**
- * Reads what the unit needs from the file with `unit.hash`.
- * @returns the problem, as a sentence, if the unit cannot be read
- */
+/** Parses the unit's file into a spec. Returns an error message instead if that fails. */
 export function readUnitSpec(
   unit: Pick<Unit, 'name' | 'hash' | 'createRevision'>,
   { files }: ClusterSnapshot,
   cache: UnitSpecCache,
 ): UnitSpec | string {
-  const text = files.get(unit.hash);
-  if (text === undefined) return `its unit file ${unit.hash} is not stored`;
-  const known = cache.get(unit.name);
-  if (known?.hash === unit.hash && known.spec.createRevision === unit.createRevision) {
-    return known.spec;
-  }
+  const { name, hash, createRevision } = unit;
+  const text = files.get(hash);
+  if (text === undefined) return `its unit file ${hash} is not stored`;
+  const known = cache.get(name);
+  if (known?.hash === hash && known.createRevision === createRevision) return known;
   const content = sharedContent(unit, text);
   if (typeof content === 'string') return content;
-  const spec = {
-    name: unit.name,
-    hash: unit.hash,
-    createRevision: unit.createRevision,
-    ...content,
-  };
-  cache.set(unit.name, { hash: unit.hash, spec });
+  const spec = { name, hash, createRevision, ...content };
+  cache.set(name, spec);
   return spec;
 }
 
 type Content = Omit<UnitSpec, 'name' | 'hash' | 'createRevision'>;
 
-/** The latest files that mean the same for many units, by hash. It is cleared when it is full. */
+/** Caches parsed files that do not depend on the unit's name, by hash. Cleared when full. */
 const shared = new Map<string, Content>();
 const maxShared = 256;
 
-/** Parses a file only once for all services whose names make no difference to it. */
+/** Parses a file only once for all services whose name does not affect the result. */
 function sharedContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content | string {
   const { name, hash } = unit;
-  const isOrdinary = name.endsWith('.service') && networkNames(name) !== null;
+  const isOrdinary = name.endsWith('.service') && unitDnsNames(name) !== null;
   if (!isOrdinary || text.includes('%')) return parseContent(unit, text);
-  // With `Ports=auto`, an instance avoids the others of its own template.
+  // `Ports=auto` makes an instance avoid its siblings, so the result depends on the template.
   const key = text.includes('auto') ? `${hash} ${templateOf(name)}` : hash;
   const known = shared.get(key);
   if (known !== undefined && !known.requirements.machineOf.includes(name)) return known;
@@ -71,26 +62,23 @@ function sharedContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content
 function parseContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content | string {
   try {
     const file = parseUnitFile(text);
-    const read = parseRequirements(file, unit.name);
-    const { requirements, problems, disregarded } = read;
+    const { requirements, problems, disregarded } = parseRequirements(file, unit.name);
     const problem = problems.find((each) => !disregarded.includes(each));
     if (problem !== undefined) return problem;
-    const machineKey = machineKeyOf(requirements);
-    const ports = reachablePorts(unit.name, requirements.resources);
+    const machineKey = machineRequirementsKey(requirements);
+    const { resources } = requirements;
+    const ports = reachablePorts(unit.name, resources);
     // A template never runs, so it has no data and loads no credentials.
     const { isTemplate } = parseUnitName(unit.name);
     const named = !isTemplate && mayNameCredentials(text) ? namedCredentials(file, unit.name) : [];
-    const mark = readMark(text);
+    const mark = readConfinedMark(text);
     return {
       requirements: isTemplate ? { ...requirements, isSticky: false } : requirements,
       conflicts: requirements.conflicts.map(compileGlob),
       replaces: requirements.replaces.map(compileGlob),
       machineKey,
-      resourceKey:
-        requirements.resources === null
-          ? null
-          : `${machineKey} ${JSON.stringify(requirements.resources)}`,
-      endsWhenDone: mayEnd(file),
+      resourceKey: resources === null ? null : `${machineKey} ${JSON.stringify(resources)}`,
+      endsWhenDone: mayEndNormally(file),
       ...(lastOption(file, 'Service', 'Type') === 'oneshot' ? { isOneshot: true } : {}),
       ...(ports.length === 0 && requirements.routes === undefined ? {} : { ports }),
       ...(named.length === 0 ? {} : { credentials: named }),

@@ -1,10 +1,10 @@
 import {
-  failureOfNewFile,
-  fileWithoutCopy,
-  holdingFailure,
+  failureBlockingNewFile,
+  fileForUnplacedUnit,
+  blockingFailure,
   isHolder,
   needsRestart,
-  parseIfValid,
+  tryParseUnitFile,
   waitsForTurn,
 } from '@muster/core';
 import type { Assignment, ClusterSnapshot, Unit } from '@muster/core';
@@ -13,14 +13,14 @@ import type { Model } from './model.ts';
 import { readUnitSpec } from './read-unit-spec.ts';
 
 /**
- * The unit with the file that its copies have at present. During a rolling change this is the old
- * file as long as any of them waits for its turn.
+ * Returns the unit with the hash of the file that its copies have now. During a rolling change,
+ * that is the old file as long as any copy waits for its turn.
  */
-export function presentContent(unit: Unit, records: ClusterSnapshot): Unit {
+export function withAssignedFileHash(unit: Unit, records: ClusterSnapshot): Unit {
   if (unit.rolling === undefined) return unit;
   const copies = copiesOf(unit, records);
-  if (copies.length === 0 && failureOfNewFile(records, unit) !== null)
-    return { ...unit, hash: fileWithoutCopy(records, unit) };
+  if (copies.length === 0 && failureBlockingNewFile(records, unit) !== null)
+    return { ...unit, hash: fileForUnplacedUnit(records, unit) };
   const old =
     copies.length === 0
       ? records.placements.get(unit.name)?.hash
@@ -29,55 +29,51 @@ export function presentContent(unit: Unit, records: ClusterSnapshot): Unit {
 }
 
 /**
- * A new `Sticky=yes` holds before the unit has its turn. Otherwise a failover or a drain would start
- * it empty with its old file, and that machine would become its home.
+ * Applies a new `Sticky=yes` before the unit's turn. Otherwise a failover or a drain could start
+ * the unit without data on another machine, which would then become its home.
  */
-export function withStickyOf(next: UnitSpec | undefined, present: UnitSpec): UnitSpec {
+export function withNewStickyOption(next: UnitSpec | undefined, present: UnitSpec): UnitSpec {
   const { isSticky, isGlobal } = present.requirements;
   if (next?.requirements.isSticky !== true || isSticky || isGlobal) return present;
   return { ...present, requirements: { ...present.requirements, isSticky: true } };
 }
 
 /** Whether the unit, or one of its copies, waits for its turn in a rolling change. */
-export function isAnyWaiting(unit: Unit, records: ClusterSnapshot): boolean {
+export function hasCopyAwaitingTurn(unit: Unit, records: ClusterSnapshot): boolean {
   if (unit.rolling === undefined || unit.desiredState !== 'launched') return false;
   const copies = copiesOf(unit, records);
-  if (copies.length === 0) return presentContent(unit, records).hash !== unit.hash;
+  if (copies.length === 0) return withAssignedFileHash(unit, records).hash !== unit.hash;
   return copies.some((assignment) => waitsForTurn(unit, assignment));
 }
 
 /**
- * The assignments that tell which file the unit has: those of present machines that run it, or else
- * any others.
+ * Returns the assignments that show which file the unit has, preferring holders on present
+ * machines.
  */
-function copiesOf(
-  { name }: Unit,
-  { assignments, machines }: ClusterSnapshot,
-): readonly Assignment[] {
-  const stored = [...(assignments.get(name)?.values() ?? [])].filter(
-    ({ role }) => role !== 'successor',
-  );
+function copiesOf({ name }: Unit, { assignments, machines }: ClusterSnapshot): Assignment[] {
+  const all = [...(assignments.get(name)?.values() ?? [])];
+  const stored = all.filter(({ role }) => role !== 'successor');
   const holders = stored.filter(isHolder);
   const present = holders.filter(({ machine }) => machines.has(machine));
   return [present, holders, stored].find((each) => each.length > 0) ?? [];
 }
 
 /**
- * The unit with the new content that a rolling move gives it; undefined: it keeps the present one. So
- * it does if its change has failed, or if a newer revision is about to change it again.
+ * Returns the new spec that a move would give the unit in a rolling change. Undefined if there is
+ * none, if the change has failed, or if a newer project revision is about to replace it.
  */
-export function renewalOf(
+export function pendingSpecForMove(
   { snapshot, pending }: Pick<Model, 'snapshot' | 'pending'>,
   name: string,
 ): UnitSpec | undefined {
   const [next, unit] = [pending.get(name), snapshot.units.get(name)];
   if (next === undefined || unit === undefined) return undefined;
   const isSuperseded = [...snapshot.projects.values()].some((p) => p.unwritten.includes(name));
-  return isSuperseded || holdingFailure(snapshot, unit) !== null ? undefined : next;
+  return isSuperseded || blockingFailure(snapshot, unit) !== null ? undefined : next;
 }
 
-/** The unit with the file that this machine has, which may be an older one. */
-export function specOn(
+/** Returns the spec of the file that is assigned to this machine, which may be an older one. */
+export function assignedSpecOn(
   { snapshot, specs, pending }: Pick<Model, 'snapshot' | 'specs' | 'pending'>,
   name: string,
   machine: string,
@@ -91,7 +87,7 @@ export function specOn(
   return typeof read === 'string' ? undefined : read;
 }
 
-export function textNeedsRestart(before: string, after: string): boolean {
-  const [older, newer] = [parseIfValid(before), parseIfValid(after)];
+export function fileChangeNeedsRestart(before: string, after: string): boolean {
+  const [older, newer] = [tryParseUnitFile(before), tryParseUnitFile(after)];
   return older === null || newer === null || needsRestart(older, newer);
 }

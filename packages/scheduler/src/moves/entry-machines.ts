@@ -1,19 +1,20 @@
 import { isDown, isHolder, isServing } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { isRunning, presentState } from '../hosts/unit-status.ts';
+import { isRunning, reportedState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
+import { isSchedulable } from '../hosts/host.ts';
 
-/** Says where a proxy serves with tables that nobody can change; null: nowhere. */
-export function frozenProxy(model: Model): string | null {
+/** Returns a message if a proxy runs where musterd is stopped, so that its routes are frozen. */
+export function staleProxyRoutesReason(model: Model): string | null {
   const { hosts, schedulable, snapshot } = model;
   if (snapshot.routes.size === 0 || schedulable.length === hosts.size) return null;
   const frozen = [...hosts.values()].filter(
-    ({ id, rank, placed }) =>
-      rank < 0 &&
-      snapshot.machines.get(id)?.isShuttingDown !== true &&
-      [...placed.values()].some(
+    (host) =>
+      !isSchedulable(host) &&
+      snapshot.machines.get(host.id)?.isShuttingDown !== true &&
+      [...host.placed.values()].some(
         ({ name, requirements }) =>
-          requirements.proxy !== undefined && !isDown(presentState(model, name, id)),
+          requirements.proxy !== undefined && !isDown(reportedState(model, name, host.id)),
       ),
   );
   const [first] = frozen.map(({ id }) => id).sort();
@@ -21,18 +22,20 @@ export function frozenProxy(model: Model): string | null {
   return `musterd was stopped on the entry machine ${first}, whose proxy learns of no change until it is started`;
 }
 
-/** Says why a planned stop of this copy would fail requests to its routes; null: it would not. */
-export function routedCopyRefusal(model: Model, name: string, machine: string): string | null {
+/** Returns why stopping this copy now would fail requests to its routes, or else null. */
+export function routedCopyStopBlocker(model: Model, name: string, machine: string): string | null {
   const isRouted = model.snapshot.addresses.get(name)?.get(machine)?.routes !== undefined;
-  return isRouted && isServing(presentState(model, name, machine)) ? frozenProxy(model) : null;
+  return isRouted && isServing(reportedState(model, name, machine))
+    ? staleProxyRoutesReason(model)
+    : null;
 }
 
 /**
- * Says why this copy of the proxy has to stay up; null: it need not, or the unit is another one. The
- * last of several stays whatever `MaxUnavailable=` says.
+ * Returns why this copy of the proxy unit has to stay up, or null, also for any other unit. The
+ * last of several copies stays up regardless of `MaxUnavailable=`.
  * @param isStopping - whether the copy on a machine counts as down although it may be up
  */
-export function proxyCopyRefusal(
+export function proxyStopBlocker(
   model: Model,
   { name, requirements }: UnitSpec,
   machine: string,
@@ -43,7 +46,7 @@ export function proxyCopyRefusal(
   const others = [...(assignments.get(name)?.values() ?? [])]
     .filter((copy) => copy.machine !== machine && isHolder(copy))
     .map((copy) => copy.machine);
-  // While a machine is checked, load balancers have the time to notice that it is back.
+  // A machine counts as down during its post-reboot check, so that load balancers can notice it.
   const rebooted = others.sort().filter((id) => {
     const task = maintenance.get(id)?.task;
     return (
@@ -54,10 +57,8 @@ export function proxyCopyRefusal(
     isRunning(model, name, id) && !isStopping(id) && !rebooted.includes(id);
   const isLast = others.length > 0 && !others.some(isUp);
   const [first] = rebooted;
-  if (
-    first !== undefined &&
-    (isLast || requirements.availability.maxUnavailable.isDefault === true)
-  )
+  const isDefault = requirements.availability.maxUnavailable.isDefault === true;
+  if (first !== undefined && (isLast || isDefault))
     return `the entry machine ${first} is being rebooted`;
   return isLast ? 'the proxy has to be up on another entry machine first' : null;
 }

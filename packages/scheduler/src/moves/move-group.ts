@@ -1,31 +1,47 @@
-import { activityOf, isActive, isHolder, isServing, parseUnitName } from '@muster/core';
+import { processActivityOf, isActive, isServing, parseUnitName } from '@muster/core';
 import type { MoveOrder, PlannedMove, RequestedMove } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { answeringState, hasFailedOn, presentState } from '../hosts/unit-status.ts';
+import { hasFailedOn, holderOf, reportedState, upToDateState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import type { DownBudget } from './down-budget.ts';
+import type { DisruptionBudget } from './disruption-budget.ts';
 import { triggeredJobs } from './triggered-jobs.ts';
 
-/**
- * Units on one machine that have to move together, because they follow each other. At least one,
- * sorted by name.
- */
+/** Units on one machine that have to move together because of `MachineOf=`, sorted by name. */
 export type MoveGroup = readonly [UnitSpec, ...UnitSpec[]];
 
 /**
- * The unit with all units on this host that it follows or that follow it, directly or through
- * others; null: one of them cannot be moved now.
+ * Splits the host's units into groups. Those that can move without downtime come first.
+ * @param groupOf - returns the group of a unit, or null to leave the unit out
  */
-export function moveGroupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup | null {
+export function moveGroupsOn(
+  host: Host,
+  groupOf: (unit: UnitSpec) => MoveGroup | null,
+): MoveGroup[] {
+  const seen = new Set<string>();
+  const groups: MoveGroup[] = [];
+  for (const name of [...host.placed.keys()].sort()) {
+    const unit = host.placed.get(name);
+    const group = unit === undefined || seen.has(name) ? null : groupOf(unit);
+    if (group === null) continue;
+    for (const member of group) seen.add(member.name);
+    groups.push(group);
+  }
+  const interrupts = (group: MoveGroup): number => (moveOrderFor(group) === 'stop-first' ? 1 : 0);
+  return groups.sort((a, b) => interrupts(a) - interrupts(b));
+}
+
+/**
+ * Returns the unit with all units on this host that `MachineOf=` ties to it, directly or not. Null
+ * if a rebalance may not move one of them now.
+ */
+export function rebalanceGroupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup | null {
+  const { affinity } = model;
   const names = new Set([unit.name]);
   // The loop also visits names that are added to the set meanwhile.
   for (const name of names) {
     if (!mayBeMoved(model, name)) return null;
-    for (const other of [
-      ...model.affinity.of(name),
-      ...(model.affinity.followers.get(name) ?? []),
-    ]) {
+    for (const other of [...affinity.of(name), ...(affinity.followers.get(name) ?? [])]) {
       if (host.placed.has(other)) names.add(other);
     }
   }
@@ -36,16 +52,15 @@ export function moveGroupOf(model: Model, unit: UnitSpec, host: Host): MoveGroup
 }
 
 /**
- * Whether `MaxUnavailable=` lets the group move to a better place now. That matters only if running
- * units have to be stopped for it.
- * @param budget - for many groups the same one, because it counts each template only once
+ * Whether `MaxUnavailable=` lets a rebalance move the group now. It limits only `stop-first` moves.
+ * @param budget - should be shared between groups, because it counts each template only once
  */
-export function mayMoveNow(
+export function mayRebalanceNow(
   model: Pick<Model, 'snapshot'>,
   group: MoveGroup,
-  budget: Pick<DownBudget, 'refusal'>,
+  budget: Pick<DisruptionBudget, 'refusal'>,
 ): boolean {
-  if (orderFor(group) === 'successor-first') return true;
+  if (moveOrderFor(group) === 'successor-first') return true;
   return group.every((unit) => {
     const isLaunched = model.snapshot.units.get(unit.name)?.desiredState === 'launched';
     return !isLaunched || budget.refusal(unit) === null;
@@ -53,8 +68,8 @@ export function mayMoveNow(
 }
 
 /**
- * Whether the unit is up and loses nothing by a move. A unit that has finished would run again. A
- * unit that is already between two machines is left alone.
+ * Whether a rebalance may move the unit. Finished units are excluded, because they would run again,
+ * and so are units that are already between two machines.
  */
 function mayBeMoved(model: Model, name: string): boolean {
   const { specs, unsettled, failing, snapshot } = model;
@@ -62,27 +77,21 @@ function mayBeMoved(model: Model, name: string): boolean {
   if (unit === undefined || unsettled.has(name) || failing.has(name)) return false;
   const { isGlobal, isSticky, machineId } = unit.requirements;
   if (isGlobal || isSticky || machineId !== null) return false;
-  const machine = holderOf(model, name);
+  const machine = holderOf(snapshot, name)?.machine;
   const reporting = [...(snapshot.states.get(name)?.keys() ?? [])];
-  if (machine === null || reporting.some((each) => each !== machine)) return false;
-  const state = answeringState(model, name, machine);
+  if (machine === undefined || reporting.some((each) => each !== machine)) return false;
+  const state = upToDateState(model, name, machine);
   if (state === null || hasFailedOn(model, name, machine)) return false;
   const isLaunched = snapshot.units.get(name)?.desiredState === 'launched';
-  const activity = activityOf(state);
+  const activity = processActivityOf(state);
   return isLaunched ? activity === 'running' && isServing(state) : activity === 'stopped';
 }
 
-/** The machine on which the unit belongs; null: none. */
-function holderOf({ snapshot }: Model, name: string): string | null {
-  const assignments = [...(snapshot.assignments.get(name)?.values() ?? [])];
-  return assignments.find(isHolder)?.machine ?? null;
-}
-
 /**
- * Services may run twice for a moment, unless they have `OnPartition=stop` or `Sticky=yes`. All
- * other units are stopped before they move.
+ * Chooses whether the new copy starts before the old one stops. Only services without
+ * `OnPartition=stop` and `Sticky=yes` may run twice for a moment.
  */
-export function orderFor(group: MoveGroup): MoveOrder {
+export function moveOrderFor(group: MoveGroup): MoveOrder {
   const mayOverlap = group.every(({ name, requirements }) => {
     const { onPartition, isSticky } = requirements;
     return parseUnitName(name).type === 'service' && onPartition === 'keep' && !isSticky;
@@ -90,16 +99,16 @@ export function orderFor(group: MoveGroup): MoveOrder {
   return mayOverlap ? 'successor-first' : 'stop-first';
 }
 
-/** Notes in a move how its units are on their old machine when it is decided. */
-export function startOfMove(
+/** Returns the fields of a new move that record its units' revisions, and which units are down. */
+export function initialMoveFields(
   model: Model,
   { units, from }: Pick<PlannedMove, 'units' | 'from'>,
 ): Pick<RequestedMove, 'revisions' | 'down'> {
   const copyOf = (unit: string) => model.snapshot.assignments.get(unit)?.get(from);
   const revisions = units.map((unit) => copyOf(unit)?.modRevision ?? 0);
-  // A unit that an earlier attempt has taken down still has to come up.
+  // A unit that an earlier attempt took down does not count as down: it still has to come up.
   const down = units.filter(
-    (unit) => !isActive(presentState(model, unit, from)) && copyOf(unit)?.wasUp !== true,
+    (unit) => !isActive(reportedState(model, unit, from)) && copyOf(unit)?.wasUp !== true,
   );
   return down.length === 0 ? { revisions } : { revisions, down };
 }

@@ -1,88 +1,91 @@
 import {
-  changeOf,
-  failedChangePhrase,
+  rollingChangeOf,
+  describeFailedOutcome,
   isActive,
   isHolder,
   movesUnderWay,
-  readPeer,
+  parseMachineOf,
 } from '@muster/core';
 import type { Assignment, PlannedMove, RequestedMove, StartedMove } from '@muster/core';
-import { DownBudget } from './down-budget.ts';
-import type { BudgetRefusal } from './down-budget.ts';
-import { isProven } from '../placement/arrivals.ts';
+import { DisruptionBudget } from './disruption-budget.ts';
+import type { BudgetRefusal } from './disruption-budget.ts';
+import { isUpForMinReady } from '../placement/availability.ts';
 import { evict } from '../placement/plan-state.ts';
-import type { PlanState, DesiredPlacements } from '../placement/plan-state.ts';
-import { startTermination, addUnit, removeUnit } from '../hosts/host.ts';
+import type { DesiredPlacements, PlanState } from '../placement/plan-state.ts';
+import { addUnit, isSchedulable, removeUnit, startTermination } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import {
-  checkStatusOn,
   failureVerb,
-  hasArrived,
   hasFailedOn,
-  presentState,
+  hasReachedDesiredState,
+  healthStatusOn,
+  reportedState,
 } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { renewalOf, specOn } from '../model/rolling-units.ts';
+import { assignedSpecOn, pendingSpecForMove } from '../model/rolling-units.ts';
 import { groupRejectionReason } from '../selection/group-filter.ts';
 import type { MoveProgress, MoveState, Plan } from '../placement/plan.ts';
-import { withStage } from './move-slots.ts';
-import { isCalledOff, keepSuccessors, prepareSuccessors } from './successors.ts';
-import { nextPause, triggeredJobs } from './triggered-jobs.ts';
+import { withWarmUpStage } from './move-slots.ts';
+import {
+  isMoveCanceled,
+  keepSuccessors,
+  mayBecomeHealthySoon,
+  prepareSuccessors,
+} from './successors.ts';
+import { nextJobPauseStep, triggeredJobs } from './triggered-jobs.ts';
 import type { TriggeredJobs } from './triggered-jobs.ts';
-import { mayPassSoon } from './unhealthy-successor.ts';
-import { changeRevision } from '../model/credential-index.ts';
+import { latestChangeRevision } from '../model/credential-index.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 
-/** Continues the moves that are stored. It has to run before their units are decided. */
+/** Advances the stored moves by one step. It has to run before their units are placed. */
 export function continueMoves(plan: PlanState): Pick<Plan, 'moves' | 'requestedMoves'> {
   const { model } = plan;
   const rebalance = model.snapshot.rebalance?.moves ?? [];
   const requested = movesUnderWay(model.snapshot.moves);
   const stopped = [...rebalance, ...requested].flatMap((move) =>
     move.order === 'stop-first'
-      ? move.units.filter((unit, i) => stepOf(model, move, { unit, i }) !== 'waits')
+      ? move.units.filter((unit, i) => stepOf(model, move, unit, i) !== 'waits')
       : [],
   );
-  const budget = new DownBudget(model, new Set(stopped));
+  const budget = new DisruptionBudget(model, new Set(stopped));
   const continued = <Move extends StartedMove>(move: Move): MoveState<Move> => {
     const progress = continueMove(plan, move, budget);
     keepSuccessors(plan, move, progress);
     return { move, progress };
   };
   const moves = rebalance.map(continued);
-  return { moves, requestedMoves: requested.map((move) => withStage(plan, continued(move))) };
+  return { moves, requestedMoves: requested.map((move) => withWarmUpStage(plan, continued(move))) };
 }
 
 /**
- * The progress of one unit of a move.
+ * The progress of one unit of a move:
  * - `waits`: it has not been moved yet.
  * - `leaves`: it has lost its old machine and is not assigned to the new one yet.
  * - `arrives`: it is assigned to the new machine, but is not up there yet, or still runs elsewhere.
  * - `failed`: it does not run on the new machine, or is flapping there.
  * - `there`: it is up on the new machine and nowhere else.
- * - `gone`: it should not run any more, or was placed elsewhere. The move has nothing to do with
- *   it.
+ * - `gone`: it should not run any more, or was placed elsewhere, so the move ignores it.
  */
 type Step = 'waits' | 'leaves' | 'arrives' | 'failed' | 'there' | 'gone';
 
-function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): MoveProgress {
+function continueMove(plan: PlanState, move: StartedMove, budget: DisruptionBudget): MoveProgress {
   const { model } = plan;
-  const steps = new Map(move.units.map((unit, i) => [unit, stepOf(model, move, { unit, i })]));
+  const steps = new Map(move.units.map((unit, i) => [unit, stepOf(model, move, unit, i)]));
   for (const [unit, step] of steps)
-    if (step === 'failed' && mayPassSoon(plan, unit, move)) steps.set(unit, 'arrives');
-  const at = (...wanted: readonly Step[]): string[] => {
-    return move.units.filter((unit) => wanted.some((step) => steps.get(unit) === step));
-  };
+    if (step === 'failed' && mayBecomeHealthySoon(plan, unit, move)) steps.set(unit, 'arrives');
+  const at = (...wanted: readonly Step[]): string[] =>
+    move.units.filter((unit) => wanted.some((step) => steps.get(unit) === step));
   for (const unit of at('leaves', 'arrives')) plan.activeMoves.set(unit, move);
   if (isRolling(move)) {
     const hasBegun = at('waits').length < move.units.length;
     const isNeeded = move.units.some(
-      (unit) => renewalOf(model, unit) !== undefined || model.credentials.outdated.has(unit),
+      (unit) =>
+        pendingSpecForMove(model, unit) !== undefined || model.credentials.outdated.has(unit),
     );
-    if (!hasBegun && !(isNeeded && isForPresentChange(model, move))) return { type: 'void' };
+    if (!hasBegun && !(isNeeded && isMoveForLatestChange(model, move))) return { type: 'void' };
     for (const unit of at('waits', 'leaves')) {
-      const next = renewalOf(model, unit);
+      const next = pendingSpecForMove(model, unit);
       if (next !== undefined) plan.renewing.set(unit, next);
     }
   }
@@ -90,51 +93,47 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DownBudget): M
   if (failed !== undefined) {
     const reason = failurePhrase(model, failed, move.to);
     const isReverted = revertMove(plan, move, { reason, except: at('gone') });
-    // A shutdown says nothing about the change, so the unit gets another turn.
+    // A shutdown of the new machine is not the change's fault, so the unit gets another turn.
     const isShutDown = model.snapshot.machines.get(move.to)?.isShuttingDown === true;
     if (isReverted && isShutDown && isRolling(move)) return { type: 'void' };
     return { type: 'fails', reason, isReverted };
   }
   if (at('waits').length > 0) {
     const isUntouched = at('leaves', 'arrives', 'there').length === 0;
-    // The others would go without a unit that has changed, and `MachineOf=` would then stop one.
+    // Cancel the move if a changed unit would stay behind, or `MachineOf=` would stop a unit.
     const staysBehind = at('gone').some((unit) => isHeldOn(model, unit, move.from));
     if (isUntouched && staysBehind) return { type: 'void' };
-    const progress = tryToBegin(plan, move, { names: at('waits'), isUntouched, budget });
+    const progress = tryToBegin(plan, move, at('waits'), { isUntouched, budget });
     if (progress !== null) return progress;
   }
   reserveTarget(plan, move, at('leaves'));
   const active = at('leaves', 'arrives', 'there');
   if (active.length === 0) return { type: 'void' };
-  // `filter` calls `isProven` for every unit, because the first call begins to measure how long the
-  // unit is up.
-  if (active.filter((unit) => !isProven(plan, unit, move.to)).length === 0) {
+  // Use `filter`, not `some`: the first call of `isUpForMinReady` for each unit starts its timer.
+  if (active.filter((unit) => !isUpForMinReady(plan, unit, move.to)).length === 0) {
     return { type: at('arrives').length === 0 ? 'done' : 'moves' };
   }
   for (const unit of active) plan.retainedCopies.add(unit);
   return { type: 'moves' };
 }
 
-/** The state of a failed copy is gone after the move, so this keeps what its check has found. */
+/** Describes a failure with the health check's result, since the copy's state will be deleted. */
 function failurePhrase(model: Model, unit: string, machine: string): string {
-  const state = presentState(model, unit, machine);
-  const isUnhealthy = state !== null && checkStatusOn(model, unit, machine) === 'failing';
-  const why = isUnhealthy ? `: ${failedChangePhrase(state)}` : '';
+  const state = reportedState(model, unit, machine);
+  const isUnhealthy = state !== null && healthStatusOn(model, unit, machine) === 'failing';
+  const why = isUnhealthy ? `: ${describeFailedOutcome(state)}` : '';
   return `${unit} ${failureVerb(model, unit, machine)} on ${machine}${why}`;
 }
 
 /**
+ * Starts the move, or prepares it. Returns null if it is dropped, which resumes paused triggers.
  * @param names - the units of the move that are still on their old machine
- * @returns null: they do not move, and their triggers run again
  */
 function tryToBegin(
   plan: PlanState,
   move: StartedMove,
-  {
-    names,
-    isUntouched,
-    budget,
-  }: { names: readonly string[]; isUntouched: boolean; budget: DownBudget },
+  names: readonly string[],
+  { isUntouched, budget }: { isUntouched: boolean; budget: DisruptionBudget },
 ): MoveProgress | null {
   const { model } = plan;
   const unpaused = names.filter(
@@ -144,24 +143,24 @@ function tryToBegin(
   const preparing = isUntouched && !isPaused ? prepareSuccessors(plan, move, names) : null;
   if (preparing !== null) return preparing;
   const refusal = isExempt(plan, move) ? null : stopRefusal(plan, unpaused, { move, budget });
-  // Triggers do not stay stopped for an obstacle that may last.
+  // Do not keep triggers paused while waiting for a blocker that may last long.
   if (refusal !== null) return refusal.isFinal || isPaused ? null : { type: 'moves' };
   const route = routeOf(plan, move, names);
   if (route === null) return null;
-  const jobs = jobsOfMove(model, move);
+  const jobs = jobsAwaitedByMove(model, move);
   if (jobs.refusal !== null) return null;
-  const pause = nextPause(model, jobs);
+  const pause = nextJobPauseStep(model, jobs);
   if (pause.waitsFor === null) {
     begin(plan, move, route);
     return { type: 'begins' };
   }
-  if (isUntouched && (isCalledOff(model, move) || hasLostItsDrain(model, move))) return null;
+  if (isUntouched && (isMoveCanceled(model, move) || hasLostItsDrain(model, move))) return null;
   for (const { unit, machine } of pause.copies) plan.paused.add(copyKey(unit, machine));
   return { type: 'moves' };
 }
 
 /** The jobs that a move waits for on its old machine. A forced drain waits for none. */
-export function jobsOfMove(model: Model, { units, from }: PlannedMove): TriggeredJobs {
+export function jobsAwaitedByMove(model: Model, { units, from }: PlannedMove): TriggeredJobs {
   const isForced = model.snapshot.maintenance.get(from)?.task?.isForced === true;
   return triggeredJobs(model, isForced ? [] : units, from);
 }
@@ -171,38 +170,33 @@ function hasLostItsDrain({ snapshot }: Model, move: StartedMove | RequestedMove)
   return snapshot.maintenance.get(move.asker.machine)?.task?.state !== 'draining';
 }
 
-function stepOf(model: Model, move: StartedMove, { unit, i }: { unit: string; i: number }): Step {
+function stepOf(model: Model, move: StartedMove, unit: string, i: number): Step {
   const { from, to, revisions, units } = move;
   const { snapshot, specs, unreadableUnits } = model;
   if (!isWanted(model, unit) || unreadableUnits.has(unit) || !specs.has(unit)) return 'gone';
-  const assignments = presentAssignments(model, unit);
+  const assignments = liveAssignments(model, unit);
   const holder = assignments.find(isHolder);
   if (holder === undefined) return mayHaveLostItsPeer(model, unit, units) ? 'gone' : 'leaves';
   const isAsDecided = holder.modRevision === revisions[i] || holder.isPaused === true;
   if (holder.machine === from && isAsDecided) return 'waits';
   if (holder.machine !== to) return 'gone';
-  if (hasFailedItsChange(model, holder)) return 'failed';
-  if (hasFailedOn(model, unit, to)) return 'failed';
+  if (hasFailedItsChange(model, holder) || hasFailedOn(model, unit, to)) return 'failed';
   const reporting = [...(snapshot.states.get(unit)?.keys() ?? [])];
   const isAlone = assignments.length === 1 && reporting.every((machine) => machine === to);
-  return isAlone && hasArrived(model, unit, to) ? 'there' : 'arrives';
+  return isAlone && hasReachedDesiredState(model, unit, to) ? 'there' : 'arrives';
 }
 
 /** A stored failure counts even if systemd has started the copy again. */
 function hasFailedItsChange({ snapshot }: Model, { unit, machine, hash }: Assignment): boolean {
-  const failures = changeOf(snapshot, unit)?.failures ?? [];
-  return failures.some(
-    (each) =>
-      each.unit === unit &&
-      each.machine === machine &&
-      each.hash === hash &&
-      each.isRestart !== true,
-  );
+  const failures = rollingChangeOf(snapshot, unit)?.failures ?? [];
+  return failures
+    .filter(({ isRestart }) => isRestart !== true)
+    .some((each) => each.unit === unit && each.machine === machine && each.hash === hash);
 }
 
 /** Whether the units may be stopped whatever `MaxUnavailable=` says. */
 function isExempt({ model }: PlanState, move: StartedMove): boolean {
-  // A rebalance has considered it when it chose the move.
+  // A rebalance has already checked the limit when it chose the move.
   if (!('asker' in move)) return true;
   const { asker, failedOn } = move as RequestedMove;
   if (asker.type === 'rolling') return false;
@@ -211,14 +205,11 @@ function isExempt({ model }: PlanState, move: StartedMove): boolean {
   return model.snapshot.maintenance.get(asker.machine)?.task?.isForced === true;
 }
 
-/**
- * Why the units may not be stopped now; null: they may. Others may have gone down since the move
- * was decided.
- */
+/** Checks `MaxUnavailable=` again, as other units may have gone down since the move was decided. */
 function stopRefusal(
   { model }: PlanState,
   names: readonly string[],
-  { move, budget }: { readonly move: StartedMove; readonly budget: DownBudget },
+  { move, budget }: { readonly move: StartedMove; readonly budget: DisruptionBudget },
 ): BudgetRefusal | null {
   if (move.order === 'successor-first') return null;
   const launched = names.filter(
@@ -237,18 +228,18 @@ interface Route {
   readonly from: Host;
   readonly to: Host;
   readonly units: readonly UnitSpec[];
-  /** The same units, with the content that they get on the new machine. */
+  /** The specs that the units have on the new machine, which are newer in a rolling change. */
   readonly arriving: readonly UnitSpec[];
 }
 
-/** @returns null: the move is not possible any more */
+/** Resolves the hosts and units of a move. Returns null if the move is no longer possible. */
 function routeOf(plan: PlanState, move: StartedMove, names: readonly string[]): Route | null {
   const { hosts } = plan.model;
   const [from, to] = [hosts.get(move.from), hosts.get(move.to)];
-  if (from === undefined || to === undefined || from.rank < 0 || to.rank < 0) return null;
+  if (!isSchedulable(from) || !isSchedulable(to)) return null;
   const units = names.flatMap((name) => from.placed.get(name) ?? []);
-  if (units.length < names.length || units.some(({ name }) => !isOnlyThere(plan, name)))
-    return null;
+  if (units.length < names.length) return null;
+  if (names.some((name) => liveAssignments(plan.model, name).length !== 1)) return null;
   const arriving = units.map((unit) => plan.renewing.get(unit.name) ?? unit);
   for (const { name } of units) removeUnit(from, name);
   const refused = groupRejectionReason(plan, arriving, to);
@@ -259,7 +250,7 @@ function routeOf(plan: PlanState, move: StartedMove, names: readonly string[]): 
 function begin(plan: PlanState, move: StartedMove, { from, to, units, arriving }: Route): void {
   for (const unit of units) {
     plan.activeMoves.set(unit.name, move);
-    if (move.order === 'stop-first') evict(plan, { unit, host: from, reason: move.reason });
+    if (move.order === 'stop-first') evict(plan, { unit, host: from }, move.reason);
     else plan.movePlacements.set(unit.name, handOver(plan, move, { unit, from }));
   }
   for (const unit of arriving) {
@@ -268,53 +259,49 @@ function begin(plan: PlanState, move: StartedMove, { from, to, units, arriving }
   }
 }
 
-/** Whether the units get their new content by the move. */
+/** Whether the move is part of a rolling change, and so gives its units their new file. */
 function isRolling(move: StartedMove): move is RequestedMove {
   return 'asker' in move && (move as RequestedMove).asker.type === 'rolling';
 }
 
-/** Whether the move belongs to a rolling change that no other change has followed. */
-export function isForPresentChange(model: Model, { asker, units }: RequestedMove): boolean {
+/** Whether the move belongs to the units' latest rolling change, not to a superseded one. */
+export function isMoveForLatestChange(model: Model, { asker, units }: RequestedMove): boolean {
   if (asker.type !== 'rolling') return false;
-  return units.some((unit) => changeRevision(model, unit) === asker.unitRevision);
+  return units.some((unit) => latestChangeRevision(model, unit) === asker.unitRevision);
 }
 
 function isWanted({ snapshot }: Model, name: string): boolean {
   return (snapshot.units.get(name)?.desiredState ?? 'inactive') !== 'inactive';
 }
 
-/** Whether the unit is to stay on the machine, as far as its own records say. */
+/** Whether the unit is wanted, and has a holder assignment on this machine. */
 function isHeldOn(model: Model, name: string, machine: string): boolean {
   const assignment = model.snapshot.assignments.get(name)?.get(machine);
   return isWanted(model, name) && assignment !== undefined && isHolder(assignment);
 }
 
 /**
- * Whether the unit follows others, and one of its group or of their global peers was unloaded or
- * destroyed. It may then never get a machine, so the move must not wait for it. If its own peer is
- * still there, it follows that.
+ * Whether the unit has `MachineOf=`, and a member or named peer of its group was unloaded or
+ * destroyed. The unit may then never be placed, so the move must not wait for it. If its own peer
+ * still exists, normal placement takes it there.
  */
 function mayHaveLostItsPeer(model: Model, name: string, group: readonly string[]): boolean {
   const peersOf = (unit: string): readonly string[] =>
     model.specs.get(unit)?.requirements.machineOf ?? [];
   if (peersOf(name).length === 0) return false;
-  const named = group.flatMap(peersOf).filter((peer) => readPeer(peer).type === 'name');
+  const named = group.flatMap(peersOf).filter((peer) => parseMachineOf(peer).type === 'name');
   return [...group, ...named].some((unit) => !isWanted(model, unit));
 }
 
-function isOnlyThere({ model }: PlanState, name: string): boolean {
-  return presentAssignments(model, name).length === 1;
-}
-
-/** Leaves out successors, and old copies on absent machines. They change nothing for a move. */
-export function presentAssignments({ snapshot, hosts }: Model, name: string): Assignment[] {
+/** Returns the unit's assignments without successors and released copies on absent machines. */
+export function liveAssignments({ snapshot, hosts }: Model, name: string): Assignment[] {
   const stored = [...(snapshot.assignments.get(name)?.values() ?? [])];
   return stored.filter(
     ({ role, machine }) => role === 'holder' || (role === 'released' && hosts.has(machine)),
   );
 }
 
-/** The new place of a unit, besides old copies that may still run on absent machines. */
+/** Returns the unit's new placement, plus its released copies on absent machines. */
 function withAbsentCopies(
   { model: { snapshot, hosts } }: PlanState,
   name: string,
@@ -325,7 +312,7 @@ function withAbsentCopies(
   return new Map([...absent, place].map((each) => [each.machine, each]));
 }
 
-/** If the unit runs, its old copy becomes a released one. */
+/** Makes the new machine the holder. The old copy of a launched unit stays as a released one. */
 function handOver(
   plan: PlanState,
   { to, reason }: StartedMove,
@@ -348,7 +335,7 @@ function reserveTarget(plan: PlanState, move: StartedMove, names: readonly strin
   }
   const to = hosts.get(move.to);
   const units = names.flatMap((name) => plan.renewing.get(name) ?? specs.get(name) ?? []);
-  if (to === undefined || to.rank < 0 || groupRejectionReason(plan, units, to) !== null) return;
+  if (!isSchedulable(to) || groupRejectionReason(plan, units, to) !== null) return;
   for (const unit of units) {
     addUnit(to, unit);
     plan.groupReservations.set(unit.name, to);
@@ -357,7 +344,7 @@ function reserveTarget(plan: PlanState, move: StartedMove, names: readonly strin
 
 /**
  * Makes the released copies on the old machine the holders again, for all units of the move.
- * @returns false: a copy does not run any more, or may not stay there; nothing was changed
+ * Changes nothing and returns false if one of them has stopped or may not stay there.
  */
 function revertMove(
   plan: PlanState,
@@ -369,29 +356,20 @@ function revertMove(
   const [origin, target] = [hosts.get(from), hosts.get(to)];
   const areUp = names.every((name) => {
     const isReleased = snapshot.assignments.get(name)?.get(from)?.role === 'released';
-    return isReleased && isActive(presentState(plan.model, name, from));
+    return isReleased && isActive(reportedState(plan.model, name, from));
   });
-  if (origin === undefined || origin.rank < 0 || target === undefined || !areUp) return false;
-  const units = names.flatMap((name) => specOn(plan.model, name, from) ?? []);
+  if (!isSchedulable(origin) || target === undefined || !areUp) return false;
+  const units = names.flatMap((name) => assignedSpecOn(plan.model, name, from) ?? []);
   for (const { name } of units) removeUnit(target, name);
   const refused = groupRejectionReason(plan, units, origin);
   if (refused !== null) {
-    for (const { name } of units) {
-      const unit = specs.get(name);
-      if (unit !== undefined) addUnit(target, unit);
-    }
+    for (const unit of units.flatMap(({ name }) => specs.get(name) ?? [])) addUnit(target, unit);
     return false;
   }
+  const place = { machine: from, role: 'holder' as const, reason: `it runs there and ${reason}` };
   for (const unit of units) {
     addUnit(origin, unit);
-    plan.movePlacements.set(
-      unit.name,
-      withAbsentCopies(plan, unit.name, {
-        machine: from,
-        role: 'holder',
-        reason: `it runs there and ${reason}`,
-      }),
-    );
+    plan.movePlacements.set(unit.name, withAbsentCopies(plan, unit.name, place));
     plan.withdrawalReasons.set(copyKey(unit.name, to), `${reason}, and it runs on ${from}`);
   }
   return true;

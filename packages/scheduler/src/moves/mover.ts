@@ -1,68 +1,67 @@
-import { isHolder } from '@muster/core';
-import type { MachineTask, Maintenance, RequestedMove, StartedMove } from '@muster/core';
+import type { MaintenanceTask, Maintenance, RequestedMove, StartedMove } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 import type { MoveState, Plan } from '../placement/plan.ts';
-import { depart, groupOf, groupsOn, renewedGroupOf } from './departure.ts';
-import type { Departure } from './departure.ts';
-import { DownBudget } from './down-budget.ts';
+import {
+  affinityGroupOf,
+  affinityGroupsOn,
+  decideMove,
+  updatedAffinityGroupOf,
+} from './decide-move.ts';
+import type { MoveDecision } from './decide-move.ts';
+import { DisruptionBudget } from './disruption-budget.ts';
 import type { MoveGroup } from './move-group.ts';
-import { isForPresentChange, presentAssignments } from './move-progress.ts';
+import { isMoveForLatestChange, liveAssignments } from './move-progress.ts';
 import { MoveSlots } from './move-slots.ts';
-import { changeRevision } from '../model/credential-index.ts';
-import { startOfMove } from './move-group.ts';
+import { latestChangeRevision } from '../model/credential-index.ts';
+import { initialMoveFields } from './move-group.ts';
+import { isSchedulable } from '../hosts/host.ts';
+import { unitsStoppedBy } from '../model/stored-moves.ts';
+import { hostOfHolder } from '../hosts/unit-status.ts';
 
 /** Records that have to be written before the plan. */
-export interface MoverStep {
-  /** The new `moves` record; null: it stays as it is. */
+export interface MoveRecordWrites {
+  /** The new content of the `moves` record. Null if it is unchanged. */
   readonly moves: readonly RequestedMove[] | null;
-  /** Records of machines that have changed. */
+  /** The maintenance records that have changed. */
   readonly maintenance: readonly Maintenance[];
 }
 
 type MadePlan = Pick<Plan, 'requestedMoves' | 'changes' | 'rolling'>;
 
-/** The number of machines on which a unit is tried, if it does not run on the first ones. */
+type FailedMove = RequestedMove & { readonly failure: string };
+
+/** The most machines on which a move is tried before it fails for good. */
 const maxAttempts = 3;
 
 /**
- * Decides which moves begin next for drained machines and rolling changes, and what follows after
- * moves that have failed. Pure: all that it knows is stored, so that any leader goes on with it.
- * @param model - as it is stored; it is not changed
+ * Decides which moves begin next for drains and rolling changes, and retries failed moves. It
+ * depends only on stored records, so any leader can continue.
+ * @param model - the stored cluster, which is not changed
  * @param plan - made from that model
  * @param at - ms since the epoch
  */
-export function nextMoves(model: Model, plan: MadePlan, at: number): MoverStep {
+export function planNextMoves(model: Model, plan: MadePlan, at: number): MoveRecordWrites {
   const { snapshot, index } = model;
   const isIdle = snapshot.moves === null && plan.rolling.toMove.length === 0;
-  if (isIdle && !hasDraining(snapshot.maintenance.values())) return nothing;
-  index.beginTrial();
-  try {
-    return new Mover(model, plan, at).step();
-  } finally {
-    index.rollBack();
-  }
+  const isDraining = ({ task }: Maintenance): boolean => task?.state === 'draining';
+  if (isIdle && ![...snapshot.maintenance.values()].some(isDraining))
+    return { moves: null, maintenance: [] };
+  return index.tentatively(() => new Mover(model, plan, at).step());
 }
 
-const nothing: MoverStep = { moves: null, maintenance: [] };
-
-function hasDraining(records: Iterable<Maintenance>): boolean {
-  for (const { task } of records) if (task?.state === 'draining') return true;
-  return false;
-}
-
-/** One step. */
+/** Holds the working state of one call of `planNextMoves`. */
 class Mover {
   readonly #model: Model;
   readonly #plan: MadePlan;
   readonly #at: number;
   readonly #moves: RequestedMove[] = [];
-  /** Units that no new move may have. */
+  /** Units that are already moving or changing, and so cannot join a new move. */
   readonly #busy: Set<string>;
-  readonly #budget: DownBudget;
+  readonly #budget: DisruptionBudget;
   readonly #slots = new MoveSlots();
-  /** machine → units that did not run anywhere → why */
+  /** For each drained machine, the units that failed on all targets, with the reason. */
   readonly #failed = new Map<string, Map<string, string>>();
 
   constructor(model: Model, plan: MadePlan, at: number) {
@@ -71,93 +70,79 @@ class Mover {
     this.#at = at;
     const underWay: StartedMove[] = [
       ...(model.snapshot.rebalance?.moves ?? []),
-      ...plan.requestedMoves.filter(isUnderWay).map(({ move }) => move),
+      ...plan.requestedMoves.filter(isMoveActive).map(({ move }) => move),
     ];
-    this.#busy = new Set([
-      ...plan.changes.map(({ unit }) => unit),
-      ...underWay.flatMap(({ units }) => units),
-    ]);
-    const stopping = underWay.filter(({ order }) => order === 'stop-first');
-    this.#budget = new DownBudget(
-      model,
-      new Set([
-        ...stopping.flatMap(({ units }) => units),
-        ...plan.changes.map(({ unit }) => unit),
-        ...plan.rolling.settling,
-      ]),
-    );
+    const changing = plan.changes.map(({ unit }) => unit);
+    this.#busy = new Set([...changing, ...underWay.flatMap(({ units }) => units)]);
+    const stopping = new Set([...unitsStoppedBy(underWay), ...changing, ...plan.rolling.settling]);
+    this.#budget = new DisruptionBudget(model, stopping);
   }
 
-  step(): MoverStep {
+  step(): MoveRecordWrites {
     const { snapshot } = this.#model;
-    for (const move of snapshot.moves?.moves ?? []) if (this.#isKept(move)) this.#moves.push(move);
+    const before = snapshot.moves?.moves ?? [];
+    // A failed move of a rolling change stays until the unit changes again.
+    for (const move of before)
+      if (move.isOver === true && isMoveForLatestChange(this.#model, move)) this.#moves.push(move);
     for (const move of snapshot.rebalance?.moves ?? []) this.#slots.take(move);
-    for (const { move, stage } of this.#plan.requestedMoves.filter(isUnderWay))
+    for (const { move, stage } of this.#plan.requestedMoves.filter(isMoveActive))
       this.#slots.take(move, stage);
     for (const state of this.#plan.requestedMoves) this.#continue(state);
     for (const unit of this.#plan.rolling.toMove) this.#renew(unit);
     const maintenance = [...snapshot.maintenance.values()]
       .sort(byUrgency)
       .flatMap((record) => this.#drain(record) ?? []);
-    const before = snapshot.moves?.moves ?? [];
     const isSame = JSON.stringify(before) === JSON.stringify(this.#moves);
     return { moves: isSame ? null : this.#moves, maintenance };
   }
 
-  /** A failed rolling change is remembered until the unit changes again. */
-  #isKept(move: RequestedMove): boolean {
-    return move.isOver === true && isForPresentChange(this.#model, move);
-  }
-
-  /** Keeps a move that is under way, and tries another machine after one that has failed. */
+  /** Keeps a move that is in progress, and retries a failed one on another machine. */
   #continue({ move, progress }: MoveState<RequestedMove>): void {
     const { failure: before, ...rest } = move;
-    // A unit that has failed may still come up.
+    // An earlier failure counts only if the move is now void, since the unit may still come up.
     const isBack = progress.type === 'void' ? before : undefined;
     const failure = progress.type === 'fails' ? progress.reason : isBack;
     if (failure !== undefined || move.failedOn.length > 0) this.#slots.noteFailure();
-    if (isUnderWay({ move, progress })) {
+    if (isMoveActive({ move, progress })) {
       this.#moves.push(failure === undefined ? rest : { ...rest, failure });
       return;
     }
-    // A failure says nothing about a later change, which may need no move at all.
-    const isOutdated = move.asker.type === 'rolling' && !isForPresentChange(this.#model, move);
+    // Do not retry for a superseded rolling change: the newer one may need no move at all.
+    const isOutdated = move.asker.type === 'rolling' && !isMoveForLatestChange(this.#model, move);
     if (failure !== undefined && !isOutdated) this.#tryAgain({ ...rest, failure });
   }
 
-  #tryAgain(ended: RequestedMove & { readonly failure: string }): void {
+  #tryAgain(ended: FailedMove): void {
     const { asker, units, to, failure, wasDown } = ended;
     const failedOn = [...ended.failedOn, to];
     const [unit = ''] = units;
-    const from = this.#holderOf(unit);
+    const from = hostOfHolder(this.#model, unit);
     const spec = from?.placed.get(unit);
     if (from === undefined || spec === undefined || wasDown === true) return;
-    // The plan's own changes of these units come first.
+    // Wait until the plan's own changes to these units are written.
     if (units.some((name) => this.#busy.has(name))) return this.#postpone(ended);
     if (asker.type === 'user') return this.#goBack(ended, from);
     const isRolling = asker.type === 'rolling';
     const drained = isRolling ? null : asker.machine;
     if (drained !== null && this.#mayBlameUpdate(drained, to)) this.#noteFailure(drained, ended);
-    // More moves can fail together than may start together. Their old copies run on meanwhile.
+    // More moves can fail at once than may start at once. Their old copies run on meanwhile.
     if (from.id === drained && !this.#slots.mayStart()) return this.#postpone(ended);
     const group = this.#groupOf(spec, from, isRolling);
-    // With a check, the first failure fails the change, as it does in a restart in place.
+    // With a health check, the first failure fails the rolling change, as it does in place.
     const isFinal = isRolling && group.some(({ requirements }) => requirements.check !== null);
     const departure =
       !isFinal && failedOn.length < maxAttempts
-        ? depart(this.#model, group, from, {
+        ? decideMove(this.#model, group, from, {
             isForced: !isRolling,
             budget: this.#budget,
             busy: this.#busy,
             isTarget: (id) => id !== drained && !failedOn.includes(id),
           })
         : null;
-    if (departure?.type === 'goes') {
-      this.#begin(departure, from, { asker, failedOn, reason: failure });
-      return;
-    }
-    // The machine has not reported yet that the units are back there.
-    const isBetween = units.some((name) => presentAssignments(this.#model, name).length > 1);
+    if (departure?.type === 'goes')
+      return this.#begin(departure, from, { asker, failedOn, reason: failure });
+    // A second assignment means that the units are not fully back on the old machine yet.
+    const isBetween = units.some((name) => liveAssignments(this.#model, name).length > 1);
     if (departure?.type === 'waits' && !isBetween) return this.#postpone(ended);
     if (isRolling) return void this.#moves.push({ ...ended, failedOn, isOver: true });
     this.#noteFailure(asker.machine, ended);
@@ -168,7 +153,7 @@ class Mover {
     this.#slots.postpone();
   }
 
-  /** A failure on a machine that has an update stops that update, even if the next machine works. */
+  /** Whether the target's OS update may have caused the failure, which then halts the update. */
   #mayBlameUpdate(drained: string, target: string): boolean {
     const { maintenance, machines } = this.#model.snapshot;
     const task = maintenance.get(drained)?.task;
@@ -176,47 +161,40 @@ class Mover {
     return isFirst && machines.get(target)?.system?.rebootNeed === 'no';
   }
 
-  #noteFailure(
-    machine: string,
-    { units, failure }: RequestedMove & { readonly failure: string },
-  ): void {
+  #noteFailure(machine: string, { units, failure }: FailedMove): void {
     const failed = this.#failed.get(machine) ?? new Map<string, string>();
     this.#failed.set(machine, failed);
     for (const name of units) failed.set(name, failure);
   }
 
-  /** Moves a unit that is not to be down to another machine, where it gets its new content. */
+  /** Starts a move for a unit that has to get its rolling change on another machine. */
   #renew(name: string): void {
-    const from = this.#holderOf(name);
+    const from = hostOfHolder(this.#model, name);
     const spec = from?.placed.get(name);
-    const unitRevision = changeRevision(this.#model, name);
+    const unitRevision = latestChangeRevision(this.#model, name);
     if (from === undefined || spec === undefined) return;
     const isMoved = this.#moves.some(({ units }) => units.includes(name));
     if (isMoved || !this.#slots.isFree()) return;
-    const departure = depart(this.#model, this.#groupOf(spec, from, true), from, {
-      isForced: false,
-      budget: this.#budget,
-      busy: this.#busy,
-      isTarget: () => true,
-    });
+    const options = { budget: this.#budget, busy: this.#busy };
+    const departure = decideMove(this.#model, this.#groupOf(spec, from, true), from, options);
     if (departure.type !== 'goes') return;
     const asker = { type: 'rolling' as const, unitRevision };
     this.#begin(departure, from, { asker, failedOn: [], reason: 'it gets its new content there' });
   }
 
-  /** @param isRolling - whether the units get their new content by the move */
+  /** @param isRolling - whether the move gives the units their new files */
   #groupOf(unit: UnitSpec, host: Host, isRolling: boolean): MoveGroup {
-    return (isRolling ? renewedGroupOf : groupOf)(this.#model, unit, host);
+    return (isRolling ? updatedAffinityGroupOf : affinityGroupOf)(this.#model, unit, host);
   }
 
-  /** A user chose the machine. If the unit does not run there, it goes back to where it ran. */
+  /** Moves a unit back to its old machine after it failed on the one that a user chose. */
   #goBack({ asker, units, from, to, failure, failedOn }: RequestedMove, now: Host): void {
     if (now.id !== to || failedOn.length > 0) return;
     const move = { units, from: to, to: from, order: 'stop-first' as const };
     this.#add({ ...move, reason: failure ?? '', asker, failedOn: [to] });
   }
 
-  /** @returns the record if it has changed */
+  /** Advances the drain of one machine. Returns its maintenance record if that has changed. */
   #drain(record: Maintenance): Maintenance | null {
     const { machine, task } = record;
     if (task === undefined) return null;
@@ -224,30 +202,26 @@ class Mover {
     const failed = { ...task.failed, ...Object.fromEntries(added ?? []) };
     const next = added === undefined ? task : { ...task, failed };
     const isDrained = task.state === 'draining' && !this.#hasMore(machine, next);
-    // The next step of a reboot has further conditions: see `reboots/steps.ts`.
+    // Only a plain drain ends here. For a reboot, `reboots/steps.ts` decides the next state.
     if (isDrained && next.type === 'drain')
       return { ...record, task: { ...next, state: 'drained', since: this.#at } };
     return added === undefined ? null : { ...record, task: next };
   }
 
-  /** Begins moves from a machine. @returns false: nothing is left that can go */
-  #hasMore(machine: string, task: MachineTask): boolean {
+  /** Starts moves off a machine. Returns false if nothing is left there that could move. */
+  #hasMore(machine: string, task: MaintenanceTask): boolean {
     const host = this.#model.hosts.get(machine);
-    // Its units fail over, or nobody could stop them there now.
-    if (host === undefined || host.rank < 0) return true;
+    // The machine is absent or has no agent, so nothing can be stopped there now.
+    if (!isSchedulable(host)) return true;
     let hasMore = this.#moves.some(({ asker, from, isOver }) => {
       if (isOver === true) return false;
       return from === machine || (asker.type === 'drain' && asker.machine === machine);
     });
-    for (const group of groupsOn(this.#model, host)) {
+    const options = { isForced: task.isForced === true, budget: this.#budget, busy: this.#busy };
+    for (const group of affinityGroupsOn(this.#model, host)) {
       if (!this.#slots.isFree()) return true;
       if (group.some(({ name }) => Object.hasOwn(task.failed ?? {}, name))) continue;
-      const departure = depart(this.#model, group, host, {
-        isForced: task.isForced === true,
-        budget: this.#budget,
-        busy: this.#busy,
-        isTarget: () => true,
-      });
+      const departure = decideMove(this.#model, group, host, options);
       if (departure.type === 'goes') {
         const asker = { type: 'drain' as const, machine };
         this.#begin(departure, host, { asker, failedOn: [], reason: `${machine} is drained` });
@@ -258,7 +232,7 @@ class Mover {
   }
 
   #begin(
-    { group, to, order, isDown }: Extract<Departure, { type: 'goes' }>,
+    { group, to, order, isDown }: Extract<MoveDecision, { type: 'goes' }>,
     from: Host,
     why: Pick<RequestedMove, 'asker' | 'failedOn' | 'reason'>,
   ): void {
@@ -268,25 +242,20 @@ class Mover {
   }
 
   #add(move: Omit<RequestedMove, 'revisions'>): void {
-    this.#moves.push({ ...move, ...startOfMove(this.#model, move) });
+    this.#moves.push({ ...move, ...initialMoveFields(this.#model, move) });
     this.#slots.take(move);
     for (const unit of move.units) this.#busy.add(unit);
   }
-
-  #holderOf(unit: string): Host | undefined {
-    const { snapshot, hosts } = this.#model;
-    const stored = [...(snapshot.assignments.get(unit)?.values() ?? [])].find(isHolder);
-    return stored && hosts.get(stored.machine);
-  }
 }
 
-/** A forced drain stops units whatever others do, so that the others have to consider it. */
+/** Sorts forced drains first, so that other drains count the units which those stop. */
 function byUrgency(a: Maintenance, b: Maintenance): number {
   const [first, second] = [a, b].map(({ task }) => (task?.isForced === true ? 0 : 1));
   return (first ?? 0) - (second ?? 0) || (a.machine < b.machine ? -1 : 1);
 }
 
-function isUnderWay({ progress }: MoveState<RequestedMove>): boolean {
+/** Whether the move stays in its record, because it is in progress or being reverted. */
+export function isMoveActive({ progress }: MoveState): boolean {
   if (progress.type === 'fails') return progress.isReverted;
   return progress.type === 'begins' || progress.type === 'moves';
 }

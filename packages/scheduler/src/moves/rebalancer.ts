@@ -1,44 +1,46 @@
-import { isHolder, maxMoves } from '@muster/core';
+import { maxMoves } from '@muster/core';
 import type { PlannedMove, Rebalance, StartedMove } from '@muster/core';
-import { isBetter, move, createRebalanceState } from './better-place.ts';
-import type { RebalanceState } from './better-place.ts';
+import { createRebalanceState, isMoveWorthwhile, simulateMove } from './better-host.ts';
+import type { RebalanceState } from './better-host.ts';
 import type { Model } from '../model/model.ts';
-import { DownBudget } from './down-budget.ts';
-import { mayMoveNow, moveGroupOf, orderFor } from './move-group.ts';
+import { DisruptionBudget } from './disruption-budget.ts';
+import { mayRebalanceNow, moveOrderFor, rebalanceGroupOf } from './move-group.ts';
 import type { Plan } from '../placement/plan.ts';
-import { improvements, obstacleToMoves } from './rebalance.ts';
+import { findRebalanceMoves, rebalanceBlocker } from './rebalance.ts';
+import { isSchedulable } from '../hosts/host.ts';
+import { unitsStoppedBy } from '../model/stored-moves.ts';
+import { holderOf } from '../hosts/unit-status.ts';
+import { isMoveActive } from './mover.ts';
 
 type RebalanceRecord = Omit<Rebalance, 'modRevision'>;
 
-/** The next change of the `rebalance` record; null: it stays as it is. */
+/** The next change to the `rebalance` record. Null if it is unchanged. */
 export type RebalanceStep =
   { readonly type: 'write'; readonly record: RebalanceRecord } | { readonly type: 'remove' } | null;
 
-/**
- * How many moves are computed in advance, so that not every step has to search through all units.
- */
+/** How many moves are precomputed, so that not every step has to search all units. */
 const maxInAdvance = 64;
 /** How long a new machine has to be present before units are moved to it automatically. */
 const graceMs = 60_000;
 
 /**
- * Leads a rebalance from move to move. It remembers only the next moves and when machines appeared.
- * All else is in the `rebalance` record, so that another leader can continue.
+ * Drives a rebalance from move to move. It keeps only the precomputed moves and the join times of
+ * machines in memory. All else is in the `rebalance` record, so that another leader can continue.
  */
 export class Rebalancer {
   #next: PlannedMove[] = [];
   /**
-   * New machines that take units → when this leader first saw them, in boot-clock ms. Empty after
-   * an automatic rebalance has considered them.
+   * When this leader first saw each new machine, in boot-clock ms. An automatic rebalance clears
+   * it.
    */
   #newMachines = new Map<string, number>();
   #known: ReadonlySet<string> = new Set();
 
   /**
    * Decides the next step of the current rebalance, or whether one begins automatically.
-   * @param model - as it is stored; it is not changed
+   * @param model - the stored cluster, which is not changed
    * @param plan - made from that model
-   * @param times - `now`: boot-clock ms; `at`: ms since the epoch
+   * @param times - `now` in boot-clock ms, and `at` in ms since the epoch
    */
   step(
     model: Model,
@@ -46,8 +48,8 @@ export class Rebalancer {
     times: { readonly now: number; readonly at: number },
   ): { readonly step: RebalanceStep; readonly wakeAt: number | null } {
     const { rebalance } = model.snapshot;
-    // All other changes are written first. The next plan sees their result.
-    const isQuiet = plan.changes.length === 0 && obstacleToMoves(model) === null;
+    // Rebalance only if the plan has no other changes, so that their result is visible first.
+    const isQuiet = plan.changes.length === 0 && rebalanceBlocker(model) === null;
     if (rebalance === null) return this.#beginAutomatically(model, { isQuiet, ...times });
     return { step: this.#continue(model, rebalance, { plan, isQuiet }), wakeAt: null };
   }
@@ -77,15 +79,15 @@ export class Rebalancer {
     { isQuiet, now, at }: { readonly isQuiet: boolean; readonly now: number; readonly at: number },
   ): { readonly step: RebalanceStep; readonly wakeAt: number | null } {
     this.#next = [];
+    const later = { step: null, wakeAt: null };
     if (model.snapshot.policy?.rebalance !== 'auto') {
       this.#known = new Set();
       this.#newMachines.clear();
-      return { step: null, wakeAt: null };
+      return later;
     }
     this.#updateMachines(model, now);
-    const later = { step: null, wakeAt: null };
     if (this.#newMachines.size === 0) return later;
-    // The time begins with the latest machine, because others may follow.
+    // The grace period starts with the newest machine, because more may be joining.
     const dueAt = Math.max(...this.#newMachines.values()) + graceMs;
     if (now < dueAt) return { step: null, wakeAt: dueAt };
     if (!isQuiet) return later;
@@ -98,7 +100,7 @@ export class Rebalancer {
   }
 
   #updateMachines({ schedulable }: Model, now: number): void {
-    // A machine that was cordoned counts as new, because it may have lost its units.
+    // An uncordoned machine counts as new, because it may have lost its units.
     const open = schedulable.filter(({ maintenance }) => maintenance === null);
     const present = new Set(open.map(({ id }) => id));
     for (const id of this.#newMachines.keys()) if (!present.has(id)) this.#newMachines.delete(id);
@@ -106,48 +108,41 @@ export class Rebalancer {
     this.#known = present;
   }
 
-  /**
-   * Takes the next moves from those that were computed in advance. If none is left, it computes new
-   * ones.
-   */
+  /** Takes up to `count` of the precomputed moves, and computes new ones if none is left. */
   #take(model: Model, count: number, underWay: readonly StartedMove[]): StartedMove[] {
-    const known = inTrial(model, () => this.#takeKnown(model, count, underWay));
+    const known = model.index.tentatively(() => this.#takeKnown(model, count, underWay));
     if (known.length > 0) return known;
-    const found = inTrial(model, () => takeFirst(improvements(model), maxInAdvance));
+    const found = model.index.tentatively(() => takeFirst(findRebalanceMoves(model), maxInAdvance));
     this.#next = found.map(({ gain: _gain, ...move }) => move);
-    return inTrial(model, () => this.#takeKnown(model, count, underWay));
+    return model.index.tentatively(() => this.#takeKnown(model, count, underWay));
   }
 
   #takeKnown(model: Model, count: number, underWay: readonly StartedMove[]): StartedMove[] {
     const taken: StartedMove[] = [];
     if (this.#next.length === 0) return taken;
     const state = createRebalanceState(model);
-    const stopping = underWay.filter(({ order }) => order === 'stop-first');
-    const budget = new DownBudget(model, new Set(stopping.flatMap(({ units }) => units)));
+    const budget = new DisruptionBudget(model, new Set(unitsStoppedBy(underWay)));
+    const revisionOf = (unit: string): number => holderOf(model.snapshot, unit)?.modRevision ?? 0;
     while (taken.length < count) {
       const next = this.#next.shift();
       if (next === undefined) break;
       if (applyMove(state, next, budget))
-        taken.push({ ...next, revisions: next.units.map(revisionOf(model)) });
+        taken.push({ ...next, revisions: next.units.map(revisionOf) });
     }
     return taken;
   }
 }
 
-/** The record without the moves that are over. */
+/** Returns the record without its finished moves, with the count and any failure updated. */
 function endedBy(before: Rebalance, { moves }: Pick<Plan, 'moves'>): RebalanceRecord {
   const { modRevision: _, ...record } = before;
-  const isUnderWay = ({ progress }: Plan['moves'][number]): boolean =>
-    progress.type === 'begins' ||
-    progress.type === 'moves' ||
-    (progress.type === 'fails' && progress.isReverted);
   const done = moves.filter(({ progress }) => progress.type === 'done').length;
   const [failure] = moves.flatMap(({ progress }) => (progress.type === 'fails' ? [progress] : []));
   const end = record.end ?? (failure && { type: 'failed' as const, reason: failure.reason });
   return {
     ...record,
     moved: record.moved + done,
-    moves: moves.filter(isUnderWay).map(({ move: each }) => each),
+    moves: moves.filter(isMoveActive).map(({ move: each }) => each),
     ...(end === undefined ? {} : { end }),
   };
 }
@@ -157,44 +152,24 @@ function stepTo(before: Rebalance, record: RebalanceRecord): RebalanceStep {
   return JSON.stringify(stored) === JSON.stringify(record) ? null : { type: 'write', record };
 }
 
-/**
- * Applies a move to the model. The move was computed earlier. @returns false: it is no improvement
- * any more
- */
+/** Applies a precomputed move to the model. Returns false if it is no longer an improvement. */
 function applyMove(
   state: RebalanceState,
   { units, from: source, to: target }: PlannedMove,
-  budget: DownBudget,
+  budget: DisruptionBudget,
 ): boolean {
   const { model } = state;
   const [from, to] = [model.hosts.get(source), model.hosts.get(target)];
   const unit = from?.placed.get(units[0] ?? '');
   if (from === undefined || to === undefined || unit === undefined) return false;
-  if (from.rank < 0 || from.maintenance !== null) return false;
-  const group = moveGroupOf(model, unit, from);
+  if (!isSchedulable(from) || from.maintenance !== null) return false;
+  const group = rebalanceGroupOf(model, unit, from);
   const isSame = group?.length === units.length && group.every(({ name }, i) => name === units[i]);
-  if (group === null || !isSame || !isBetter(state, group, { from, to })) return false;
-  if (!mayMoveNow(model, group, budget)) return false;
-  if (orderFor(group) === 'stop-first') for (const each of group) budget.spend(each);
-  move(state, group, { from, to });
+  if (group === null || !isSame || !isMoveWorthwhile(state, group, { from, to })) return false;
+  if (!mayRebalanceNow(model, group, budget)) return false;
+  if (moveOrderFor(group) === 'stop-first') for (const each of group) budget.spend(each);
+  simulateMove(state, group, { from, to });
   return true;
-}
-
-/** Undoes all changes that `act` has made to the model. */
-function inTrial<T>(model: Model, act: () => T): T {
-  model.index.beginTrial();
-  try {
-    return act();
-  } finally {
-    model.index.rollBack();
-  }
-}
-
-function revisionOf({ snapshot }: Model): (unit: string) => number {
-  return (unit) => {
-    const assignments = [...(snapshot.assignments.get(unit)?.values() ?? [])];
-    return assignments.find(isHolder)?.modRevision ?? 0;
-  };
 }
 
 function takeFirst<T>(items: Iterable<T>, count: number): T[] {

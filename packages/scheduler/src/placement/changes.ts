@@ -1,11 +1,13 @@
 import {
-  changeOf,
-  countersFor,
-  failureOfNewFile,
-  heldFile,
-  isTrigger,
-  predecessorsOf,
-  storedFacts,
+  previousDataOwners,
+  failureBlockingNewFile,
+  fileDuringHaltedChange,
+  isActive,
+  isHolder,
+  isTriggerUnit,
+  restartCountersFor,
+  rollingChangeOf,
+  unitFactsIn,
   waitsForTurn,
 } from '@muster/core';
 import type {
@@ -13,27 +15,26 @@ import type {
   Placement,
   PlacementChange,
   PlacementFailures,
+  RequestedMove,
   Revision,
   Unit,
 } from '@muster/core';
 import { assignmentsOf, failuresToStore } from './plan-state.ts';
-import type { PlanState, DesiredPlacements } from './plan-state.ts';
-import { hasToEndFirst, leavingAssignment } from './leaving.ts';
-import { leftMachines } from './left-machines.ts';
-import { isWanted } from '../hosts/unit-status.ts';
+import type { DesiredPlacements, PlanState } from './plan-state.ts';
+import { leavingAssignment, mustAwaitStopReport } from './leaving.ts';
+import { previousMachines } from './left-machines.ts';
+import { isWanted, reportedState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { presentContent } from '../model/rolling-units.ts';
-import { credentialRevisionFor } from './credential-revision.ts';
-import { homeChange } from './home.ts';
+import { fileChangeNeedsRestart, withAssignedFileHash } from '../model/rolling-units.ts';
 import { copyKey } from '../hosts/copy-key.ts';
-import { decideRuns, isSameRun } from './runs.ts';
-import { wasUp } from './was-up.ts';
+import { decideJobRuns, isSameJobRun } from './runs.ts';
+import { latestCredentialRevision } from '../model/credential-index.ts';
+import { stickyHomeOf } from '../constraints/sticky.ts';
 
-/**
- * Adds the difference between the stored records and the desired placements to the plan, if there
- * is any.
- */
-export function recordChange(plan: PlanState, name: string, wanted: DesiredPlacements): void {
+type Next = Omit<Assignment, 'modRevision'>;
+
+/** Adds a change to the plan if the unit's stored records differ from the desired placements. */
+export function addPlacementChange(plan: PlanState, name: string, wanted: DesiredPlacements): void {
   const { snapshot } = plan.model;
   const unit = snapshot.units.get(name);
   const current = snapshot.assignments.get(name);
@@ -54,21 +55,21 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
     if (next !== undefined) all.push(withRestartOf(plan, next, stored));
   }
   const unwanted = assignmentsOf(plan, name).filter(({ machine }) => !wanted.has(machine));
-  const leaving = unwanted.filter((stored) => hasToEndFirst(plan, stored));
+  const leaving = unwanted.filter((stored) => mustAwaitStopReport(plan, stored));
   for (const stored of leaving)
     all.push(leavingAssignment(stored, withdrawalReason(plan, stored, wanted)));
-  const { assignments, runs } = decideRuns(plan, name, all);
+  const { assignments, runs } = decideJobRuns(plan, name, all);
   const assign = assignments
     .filter((next) => {
       const stored = current?.get(next.machine);
-      const isSame = sameAssignment(stored, next) && isSameRun(stored?.run, next.run);
+      const isSame = sameAssignment(stored, next) && isSameJobRun(stored?.run, next.run);
       return !isSame || stored?.restartOf !== next.restartOf;
     })
     .map((next) =>
       wanted.has(next.machine) && wasUp(plan, next) ? { ...next, wasUp: true as const } : next,
     )
     .map((next) => {
-      const { trees } = storedFacts(snapshot, name, next.hash);
+      const { trees } = unitFactsIn(snapshot, name, next.hash);
       return trees.length === 0 ? next : { ...next, hasTrees: true as const };
     });
   const removed = unwanted.filter((stored) => !leaving.includes(stored));
@@ -82,7 +83,7 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
     .sort((a, b) => (a.machine < b.machine ? -1 : 1));
   const failures = failuresToStore(plan, name);
   const hash = machines.length === 0 ? keptContent(plan, unit) : undefined;
-  const left = unit === undefined ? undefined : leftMachines(placement, machines);
+  const left = unit === undefined ? undefined : previousMachines(placement, machines);
   const isSame =
     isSamePlacement(placement, { machines, failures, hash }) &&
     left?.length === placement?.left?.length;
@@ -112,9 +113,9 @@ export function recordChange(plan: PlanState, name: string, wanted: DesiredPlace
 }
 
 /**
- * Absent machines on whose absence the change depends. etcd refuses the change if one of them is
- * back, because this snapshot may be old. If the unit should not run anywhere, its assignments are
- * removed in any case, except with `OnPartition=stop`.
+ * Returns the machines that must still be absent when etcd commits the change, because the snapshot
+ * may be stale. A unit that should not run at all needs no such guard, unless it has
+ * `OnPartition=stop`.
  */
 function absentOf(
   { model, displacedBy }: PlanState,
@@ -125,17 +126,14 @@ function absentOf(
   const isWanted = unit !== undefined && unit.desiredState !== 'inactive';
   const released = assign.filter(({ role }) => role === 'released');
   const left = removed.filter(({ onPartition }) => isWanted || onPartition === 'stop');
-  const displacedByMachine = displacedBy.get(name);
   const machines = [...released, ...left].map(({ machine }) => machine);
-  const concerned = new Set(
-    displacedByMachine === undefined ? machines : [...machines, displacedByMachine],
-  );
+  const concerned = new Set(machines.concat(displacedBy.get(name) ?? []));
   return [...concerned].filter((machine) => model.absent.has(machine));
 }
 
 /**
- * Machines with a record of their shutdown on which the change depends. Only that record says that
- * a unit with `OnPartition=stop` has ended there.
+ * Returns the shutdown records that must be unchanged when etcd commits the change. They are the
+ * only evidence that a unit with `OnPartition=stop` has stopped on those machines.
  */
 function shutDownOf({ model }: PlanState, removed: readonly Assignment[]): Map<string, Revision> {
   const { losses } = model.snapshot;
@@ -167,21 +165,21 @@ function placementOf(
 interface PlacementContent {
   readonly machines: Placement['machines'];
   readonly failures: PlacementFailures | null;
-  /** As in `Placement`. */
+  /** The file that a unit without a machine comes back with. See `Placement.hash`. */
   readonly hash?: string | undefined;
 }
 
-/** The file that a unit without a machine comes back with; undefined: the latest one. */
+/** Returns the file that a unit without a machine comes back with. Undefined means the latest. */
 function keptContent({ model, turns }: PlanState, unit: Unit | undefined): string | undefined {
   if (unit === undefined || turns.has(copyKey(unit.name, null))) return undefined;
-  if (!isWanted(unit) && failureOfNewFile(model.snapshot, unit) === null) return undefined;
+  if (!isWanted(unit) && failureBlockingNewFile(model.snapshot, unit) === null) return undefined;
   const { snapshot } = model;
-  const { hash } = presentContent(unit, snapshot);
+  const { hash } = withAssignedFileHash(unit, snapshot);
   if (hash !== unit.hash) return hash;
-  // If the change fails, it matters whether the unit has run with the new file.
+  // Record that the unit has run with the new file, which matters if the change fails.
   const hasRun =
     snapshot.assignments.has(unit.name) || snapshot.placements.get(unit.name)?.hash === hash;
-  return hasRun && unit.rolling !== undefined && changeOf(snapshot, unit.name) !== null
+  return hasRun && unit.rolling !== undefined && rollingChangeOf(snapshot, unit.name) !== null
     ? hash
     : undefined;
 }
@@ -207,35 +205,35 @@ function withdrawalReason(
 interface Place {
   readonly place: Pick<Assignment, 'machine' | 'role' | 'reason'>;
   readonly stored: Assignment | undefined;
-  /** The machine gets the latest content now, although the change is a rolling one. */
+  /** Whether the copy has its turn in a rolling change, and so gets the latest file now. */
   readonly hasTurn?: boolean;
-  /** The copy gets the latest values of its credentials now. */
+  /** Whether the copy gets the latest values of its credentials now. */
   readonly hasCredentialTurn?: boolean;
 }
 
 /**
- * A released copy keeps the file and the counters that it runs with. A holder gets those of the
- * unit, in a rolling change when its turn comes.
+ * Builds the assignment of a unit to one machine. A released copy keeps its file and counters. A
+ * holder gets those of the unit, but in a rolling change only when its turn comes.
  */
 export function assignmentFor(
   model: Model,
   unit: Unit,
   { place, stored, hasTurn = false, hasCredentialTurn = false }: Place,
-): Omit<Assignment, 'modRevision'> {
+): Next {
   const isKept = place.role === 'released' && stored !== undefined;
   const spec = (hasTurn ? model.pending.get(unit.name) : undefined) ?? model.specs.get(unit.name);
-  // An heir must not be started beside the old unit either: see `getsNoFile`.
-  const isWaitingHeir =
-    place.role === 'successor' && predecessorsOf(model.snapshot, unit.name).length > 0;
+  // A renamed unit must never start beside the old unit: see `getsNoFile`.
+  const isWaitingRename =
+    place.role === 'successor' && previousDataOwners(model.snapshot, unit.name).length > 0;
   const { hash, restarts, starts } = isKept
     ? { hash: stored.hash, restarts: stored.restarts, starts: stored.starts ?? 0 }
     : contentFor(model, unit, { place, stored, hasTurn }, spec?.hash);
-  const facts = hash === spec?.hash ? spec : storedFacts(model.snapshot, unit.name, hash);
+  const facts = hash === spec?.hash ? spec : unitFactsIn(model.snapshot, unit.name, hash);
   const isBound = isKept
     ? stored.onPartition === 'stop'
-    : isWaitingHeir || facts.requirements.onPartition === 'stop';
+    : isWaitingRename || facts.requirements.onPartition === 'stop';
   const { desiredState } = isKept ? stored : unit;
-  const next: Omit<Assignment, 'modRevision'> = {
+  const next: Next = {
     unit: unit.name,
     machine: place.machine,
     hash,
@@ -247,42 +245,35 @@ export function assignmentFor(
     ...(starts === 0 ? {} : { starts }),
     ...(isBound ? { onPartition: 'stop' } : {}),
   };
-  const credentialRevision = credentialRevisionFor(model, next, {
-    stored,
-    hasTurn: hasCredentialTurn,
-  });
+  const credentialRevision = credentialRevisionFor(model, next, stored, hasCredentialTurn);
   return credentialRevision === 0 ? next : { ...next, credentialRevision };
 }
 
-/** A copy keeps `Assignment.restartOf` while it is to run there, unless this plan changes it. */
-function withRestartOf(
-  { checkRestarts }: PlanState,
-  next: Omit<Assignment, 'modRevision'>,
-  stored: Assignment | undefined,
-): Omit<Assignment, 'modRevision'> {
-  const decided = checkRestarts.get(copyKey(next.unit, next.machine));
+/** Carries `Assignment.restartOf` over for a launched holder, unless this plan changes it. */
+function withRestartOf(plan: PlanState, next: Next, stored: Assignment | undefined): Next {
+  const decided = plan.checkRestarts.get(copyKey(next.unit, next.machine));
   const restartOf = decided === undefined ? stored?.restartOf : decided;
   const isToRun = next.role === 'holder' && next.desiredState === 'launched';
   return restartOf == null || !isToRun ? next : { ...next, restartOf };
 }
 
-/** See `Assignment.isPaused`. */
-function pausedAssignment(usual: Omit<Assignment, 'modRevision'>): Omit<Assignment, 'modRevision'> {
-  const desiredState = isTrigger(usual.unit) ? 'loaded' : usual.desiredState;
+/** Marks an assignment as paused, and stops the unit if it is a timer, socket or path unit. */
+function pausedAssignment(usual: Next): Next {
+  const desiredState = isTriggerUnit(usual.unit) ? 'loaded' : usual.desiredState;
   return { ...usual, desiredState, isPaused: true };
 }
 
-/** @param present - the file that the unit has at present, on another machine */
+/** Chooses a copy's file and counters. `present` is the file that the unit has elsewhere. */
 function contentFor(
   { snapshot }: Model,
   unit: Unit,
   { place: { machine }, stored, hasTurn }: Place,
   present = unit.hash,
 ): Pick<Assignment, 'hash' | 'restarts'> & { readonly starts: number } {
-  const counters = countersFor(unit, machine);
+  const counters = restartCountersFor(unit, machine);
   const { rolling, desiredState } = unit;
   if (rolling === undefined) return { hash: unit.hash, ...counters };
-  const failure = failureOfNewFile(snapshot, unit);
+  const failure = failureBlockingNewFile(snapshot, unit);
   const isDue = hasTurn === true || desiredState !== 'launched';
   if (failure === null && isDue) return { hash: unit.hash, ...counters };
   const waits = stored !== undefined && waitsForTurn(unit, stored);
@@ -290,14 +281,14 @@ function contentFor(
     waits && rolling.isFileOnly !== true ? { ...counters, restarts: stored.restarts } : counters;
   if (failure === null) return { hash: stored?.hash ?? present, ...own };
   const isRestarted = own.restarts > (stored?.restarts ?? 0) || own.starts > (stored?.starts ?? 0);
-  return { hash: heldFile(snapshot, { unit, failure }, { stored, present, isRestarted }), ...own };
+  return {
+    hash: fileDuringHaltedChange(snapshot, { unit, failure }, { stored, present, isRestarted }),
+    ...own,
+  };
 }
 
-/** Compares all but `run` and `restartOf`, which are added later. */
-export function sameAssignment(
-  a: Assignment | undefined,
-  b: Omit<Assignment, 'modRevision'>,
-): boolean {
+/** Compares all fields except `run` and `restartOf`, which are added later. */
+export function sameAssignment(a: Assignment | undefined, b: Next): boolean {
   return (
     a !== undefined &&
     a.hash === b.hash &&
@@ -313,7 +304,7 @@ export function sameAssignment(
   );
 }
 
-/** Whether the stored record has this content already. */
+/** Whether the stored placement already has these machines, failures and hash. */
 export function isSamePlacement(
   stored: Placement | undefined,
   { machines, failures, hash }: PlacementContent,
@@ -326,5 +317,94 @@ export function isSamePlacement(
       ({ machine, role }, i) => known[i]?.machine === machine && known[i].role === role,
     ) &&
     JSON.stringify(stored?.failures ?? null) === JSON.stringify(failures)
+  );
+}
+
+/**
+ * Returns the `credentialRevision` of a new assignment. A copy keeps its old one until its turn,
+ * unless it is started anyway: then it gets the latest, which saves a second restart.
+ */
+function credentialRevisionFor(
+  model: Model,
+  next: Next,
+  stored: Assignment | undefined,
+  hasTurn: boolean,
+): Revision {
+  const kept = stored?.credentialRevision ?? 0;
+  const latest = latestCredentialRevision(model, next);
+  if (latest <= kept || next.role === 'released') return kept;
+  return hasTurn || stored === undefined || startsAnew(model, stored, next) ? latest : kept;
+}
+
+function startsAnew({ snapshot: { files } }: Model, stored: Assignment, next: Next): boolean {
+  if (stored.incarnation !== next.incarnation) return true;
+  if (next.desiredState !== 'launched') return false;
+  if (stored.desiredState !== 'launched' || stored.restarts < next.restarts) return true;
+  if (stored.hash === next.hash) return false;
+  const [before, after] = [files.get(stored.hash), files.get(next.hash)];
+  return before !== undefined && after !== undefined && fileChangeNeedsRestart(before, after);
+}
+
+/**
+ * Returns the part of a change that concerns `home/<unit>`. A sticky unit gets its home in the
+ * transaction that assigns it, and each later change compares that record. A unit that is placed
+ * without `Sticky=yes` loses its home, because it may write newer data elsewhere from then on.
+ */
+function homeChange(
+  { model: { snapshot, specs }, renewing }: PlanState,
+  name: string,
+  wanted: DesiredPlacements,
+): Pick<PlacementChange, 'home' | 'homeRevision'> {
+  const unit = renewing.get(name) ?? specs.get(name);
+  const stored = snapshot.homes.get(name);
+  if (unit === undefined || (stored === undefined && !unit.requirements.isSticky)) return {};
+  const homeRevision = stored?.modRevision ?? 0;
+  const holder = [...wanted.values()].find(({ role }) => role === 'holder')?.machine;
+  if (!unit.requirements.isSticky) return holder === undefined ? {} : { homeRevision, home: null };
+  const before = holder === undefined ? undefined : snapshot.assignments.get(name)?.get(holder);
+  // An existing assignment must not override a home that a user has moved or forgotten.
+  const decides =
+    stored === undefined ? snapshot.machines.has(holder ?? '') : before?.role !== 'holder';
+  const machine = (decides ? holder : undefined) ?? stickyHomeOf(snapshot, unit);
+  const hasInherited = holder !== undefined && stored?.inheritedFrom !== undefined;
+  if (machine === null || (machine === stored?.machine && !hasInherited)) return { homeRevision };
+  const hostname = snapshot.machines.get(machine)?.hostname;
+  return { homeRevision, home: { machine, ...(hostname === undefined ? {} : { hostname }) } };
+}
+
+/**
+ * Computes `Assignment.wasUp` for a new assignment. Later assignments inherit the flag, or else
+ * each attempt would take down one more instance. A restart outside a rolling change clears it,
+ * which is how an operator accepts that the unit is skipped.
+ */
+function wasUp(plan: PlanState, next: Omit<Assignment, 'modRevision'>): boolean {
+  const { unit, machine, role, desiredState } = next;
+  if (role !== 'holder' || desiredState !== 'launched') return false;
+  const { model } = plan;
+  if (!model.snapshot.assignments.has(unit) && !plan.activeMoves.has(unit)) return false;
+  const spec = model.specs.get(unit);
+  const earlier = assignmentsOf(plan, unit).filter(
+    (each) => each.machine === machine || spec?.requirements.isGlobal !== true,
+  );
+  const isMarked = earlier.some((each) => each.wasUp === true && each.desiredState === 'launched');
+  const stored = earlier.find((each) => each.machine === machine && isHolder(each));
+  if (stored !== undefined) {
+    const key = copyKey(unit, machine);
+    const hasTurn = plan.turns.has(key) || plan.credentialTurns.has(key);
+    if (hasTurn) return isMarked || isActive(reportedState(model, unit, machine));
+    return isMarked && stored.restarts === next.restarts && stored.incarnation === next.incarnation;
+  }
+  // A `stop-first` move has removed the unit's state, so ask the move whether the unit was up.
+  const move: Partial<RequestedMove> | undefined = plan.activeMoves.get(unit);
+  if (move !== undefined) return move.down?.includes(unit) !== true;
+  return (
+    isMarked ||
+    earlier.some((each) => {
+      const state = reportedState(model, unit, each.machine);
+      // A lost machine has no states. Assume that its launched services were up.
+      return state === null
+        ? each.desiredState === 'launched' && spec?.endsWhenDone !== true
+        : isActive(state);
+    })
   );
 }

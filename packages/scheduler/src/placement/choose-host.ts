@@ -1,59 +1,58 @@
 import { isDown } from '@muster/core';
-import type { Assignment, Refusal } from '@muster/core';
+import type { Assignment, PlacementRefusal } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { terminatingMatches } from '../constraints/conflicts.ts';
-import { refusalFor } from '../constraints/constraint.ts';
-import { rejectionReason } from '../constraints/filter.ts';
-import { hostsFor, hostsWith } from '../selection/feasible-hosts.ts';
-import { groupRejectionReason, fittingUnits, canTakeAll } from '../selection/group-filter.ts';
-import { plannedMachine } from '../selection/planned-machine.ts';
-import { bestOf, compareScores, scorerFor } from '../selection/score.ts';
-import type { Score, Scorer } from '../selection/score.ts';
-import { dependentGroups, mutualPeersOf } from './affinity-groups.ts';
+import { terminatingUnitsMatching } from '../constraints/conflicts.ts';
+import { refusalFromReason } from '../constraints/constraint.ts';
+import {
+  candidateHostsFor,
+  canTakeAllGroups,
+  fittingUnits,
+  hostsWithCopyOf,
+  unitOrGroupRejection,
+} from '../selection/group-filter.ts';
+import { bestHost, compareScores, rolloutPlannedMachine, scorerFor } from '../selection/score.ts';
+import type { HostScore, HostScorer } from '../selection/score.ts';
+import { dependentGroups, unplacedCyclePeers } from './affinity-groups.ts';
 import { failuresToStore, maxReasonsFor } from './plan-state.ts';
 import type { DesiredPlacements, PlanState } from './plan-state.ts';
-import type { Unplaced } from './plan.ts';
+import type { UnplacedUnit } from './plan.ts';
 import { checkPreemption } from './preempt.ts';
-import type { HostAvailability } from './preempt.ts';
+import type { PreemptionOutlook } from './preempt.ts';
+import { isSchedulable } from '../hosts/host.ts';
 
 /** A unit without a machine, or whose machine is absent. */
-export interface UnplacedUnit {
+export interface UnitToPlace {
   readonly unit: UnitSpec;
-  /** The other placements of the unit. `placeUnit` adds the new one. */
+  /** The unit's desired placements so far. `placeUnit` adds the new one. */
   readonly wanted: DesiredPlacements;
-  /** Its assignment to an absent machine; null: it has none. */
+  /** The unit's holder assignment on an absent machine, if it has one. */
   readonly absentHolder: Assignment | null;
 }
 
-/**
- * `best`: the chosen machine, and which units have to leave it first. null: no machine takes the
- * unit, and `refusals` says why.
- */
+/** The result of `chooseHost`. If `best` is null, `refusals` says why no machine takes the unit. */
 interface Choice {
-  readonly best: { readonly host: Host; readonly availability: HostAvailability } | null;
+  readonly best: { readonly host: Host; readonly availability: PreemptionOutlook } | null;
   /** Other units that were chosen for the same machine. */
   readonly alsoPlaced?: readonly UnitSpec[];
-  readonly refusals: Unplaced['machines'];
+  readonly refusals: UnplacedUnit['machines'];
 }
 
 /**
  * Chooses the best machine for a unit.
- * @param endingOn - machines on which the unit still has to end
- * @param reservedHost - the machine that is reserved for the unit because it follows others there
+ * @param endingOn - machines on which the unit still has to stop
+ * @param reservedHost - the machine that was reserved for the unit when its peers were placed
  */
 export function chooseHost(
   plan: PlanState,
-  unplacedUnit: UnplacedUnit,
-  {
-    endingOn,
-    reservedHost,
-  }: { readonly endingOn: readonly string[]; readonly reservedHost?: Host | undefined },
+  toPlace: UnitToPlace,
+  endingOn: readonly string[],
+  reservedHost: Host | undefined,
 ): Choice {
-  const { unit, wanted } = unplacedUnit;
+  const { unit, wanted } = toPlace;
   const refusals = endingOn.length === 0 ? commonRefusals(plan, unit) : null;
   if (refusals !== null) return { best: null, refusals };
-  const together = [unit, ...mutualPeersOf(plan, unit)];
+  const together = [unit, ...unplacedCyclePeers(plan, unit)] as const;
   const failedOn = failuresToStore(plan, unit.name)?.machines ?? [];
   // The unit may return to these machines, but only after it has ended there.
   const justFailedOn = endingOn.filter((machine) => failedOn.includes(machine));
@@ -61,96 +60,76 @@ export function chooseHost(
   const isLeft = (host: Host): boolean =>
     endingOn.includes(host.id) && (host.id === move?.from || wasOnlyPrepared(plan, unit, host));
   const blockReason: Refuse = (host) =>
-    refusalFor(endingElsewhereReason(plan, endingOn, host)) ??
+    refusalFromReason(endingElsewhereReason(plan, endingOn, host)) ??
     (isLeft(host) ? { reason: 'it ends there to go elsewhere' } : null) ??
     (justFailedOn.includes(host.id) ? { reason: 'it failed there and has still to end' } : null);
-  const refuse: Refuse = (host) =>
-    blockReason(host) ??
-    (together.length === 1
-      ? rejectionReason(plan, unit, host)
-      : groupRejectionReason(plan, together, host));
-  const planned = plannedMachine(plan.model.snapshot, unit.name);
+  const refuse: Refuse = (host) => blockReason(host) ?? unitOrGroupRejection(plan, together, host);
+  const planned = rolloutPlannedMachine(plan.model.snapshot, unit.name);
   const clearing = planned === undefined ? null : whileClearing(plan, planned, refuse);
-  if (clearing !== null && unplacedUnit.absentHolder === null) return clearing;
+  if (clearing !== null && toPlace.absentHolder === null) return clearing;
   const copyScoring = {
-    existingCopyOn: existingCopyScorer(plan, unplacedUnit),
+    existingCopyOn: existingCopyScorer(plan, toPlace),
     minExistingCopy: 0 as const,
   };
   if (unit.replaces.length > 0) {
-    return chooseWithPreemption(plan, unit, {
-      refuse,
-      scorer: scorerFor(plan.model, { unit, failedOn, planned, ...copyScoring }),
-    });
+    const scorer = scorerFor(plan.model, { unit, failedOn, planned, ...copyScoring });
+    return chooseWithPreemption(plan, unit, scorer, refuse);
   }
   if (reservedHost !== undefined && refuse(reservedHost) === null)
     return freeChoice(reservedHost, []);
-  const released = [...schedulableHosts(plan, releasedOn(wanted))];
-  const scorer = scorerFor(plan.model, {
-    unit,
-    failedOn,
-    planned,
-    ...(released.length === 0 ? {} : copyScoring),
-  });
+  const releasedOn = [...wanted.keys()].filter((id) => wanted.get(id)?.role === 'released');
+  const released = [...schedulableHosts(plan, releasedOn)];
+  const forCopies = released.length === 0 ? {} : copyScoring;
+  const scorer = scorerFor(plan.model, { unit, failedOn, planned, ...forCopies });
   const candidates = (): Iterable<Host>[] => [
     released,
-    endingOn.length === 0 ? hostsFor(plan, together) : schedulableHosts(plan, endingOn),
+    endingOn.length === 0 ? candidateHostsFor(plan, together) : schedulableHosts(plan, endingOn),
   ];
   const groups = [together, ...dependentGroups(plan, together)];
   const best =
     groups.length === 1
-      ? bestOf(candidates(), scorer, (host) => refuse(host) === null)
+      ? bestHost(candidates(), scorer, (host) => refuse(host) === null)
       : bestForMost(plan, groups, { candidates, scorer, blockReason });
-  if (best === null) return { best, refusals: refusalsOf(plan, unit.name, refuse) };
+  if (best === null) return { best, refusals: collectRefusals(plan, unit.name, refuse) };
   const taken = groups.flat().length === 1 ? [] : fittingUnits(plan, groups, best);
-  return freeChoice(
-    best,
-    taken.filter((other) => other !== unit),
-  );
+  const alsoPlaced = taken.filter((other) => other !== unit);
+  return freeChoice(best, alsoPlaced);
 }
 
-/** A former heir must not be drawn to the unit with its data by a copy that never had a file. */
-function wasOnlyPrepared(
-  { model: { snapshot } }: PlanState,
-  { name }: UnitSpec,
-  { id }: Host,
-): boolean {
-  const state = snapshot.states.get(name)?.get(id);
-  const isHeld = snapshot.assignments.get(name)?.get(id)?.role === 'holder';
+/** Whether the host only prepared the unit for a rename. Such a copy must not attract the unit. */
+function wasOnlyPrepared({ model }: PlanState, { name }: UnitSpec, { id }: Host): boolean {
+  const state = model.snapshot.states.get(name)?.get(id);
+  const isHeld = model.snapshot.assignments.get(name)?.get(id)?.role === 'holder';
   return !isHeld && state?.loadState === 'not-found' && isDown(state);
 }
 
-/** A unit waits for the machine of its plan while a destroyed unit that is in its way ends there. */
+/** Makes a unit wait for its planned machine while a destroyed unit there still blocks it. */
 function whileClearing({ model }: PlanState, machine: string, refuse: Refuse): Choice | null {
   const host = model.hosts.get(machine);
-  if (host === undefined || host.rank < 0 || host.terminating.size === 0) return null;
+  if (!isSchedulable(host) || host.terminating.size === 0) return null;
   const refusal = refuse(host);
   const other = refusal?.blockedBy;
   if (refusal === null || other === undefined || model.snapshot.units.has(other)) return null;
   return { best: null, refusals: [{ machine, ...refusal }] };
 }
 
-/**
- * Chooses among the machines that take all groups. If there are none, it chooses among those that
- * take the most units.
- */
+interface Search {
+  /** Returns the same hosts each time. */
+  readonly candidates: () => Iterable<Host>[];
+  readonly scorer: HostScorer;
+  readonly blockReason: Refuse;
+}
+
+/** Chooses the best machine that fits all groups, or else the best that fits the most units. */
 function bestForMost(
   plan: PlanState,
   groups: readonly (readonly UnitSpec[])[],
-  {
-    candidates,
-    scorer,
-    blockReason,
-  }: {
-    /** Returns the same hosts each time. */
-    readonly candidates: () => Iterable<Host>[];
-    readonly scorer: Scorer;
-    readonly blockReason: Refuse;
-  },
+  { candidates, scorer, blockReason }: Search,
 ): Host | null {
-  const best = bestOf(
+  const best = bestHost(
     candidates(),
     scorer,
-    (host) => blockReason(host) === null && canTakeAll(plan, groups, host),
+    (host) => blockReason(host) === null && canTakeAllGroups(plan, groups, host),
   );
   if (best !== null) return best;
   const counts = new Map<Host, number>();
@@ -159,30 +138,30 @@ function bestForMost(
     if (count > 0) counts.set(host, count);
   }
   const max = Math.max(...counts.values());
-  return bestOf(candidates(), scorer, (host) => counts.get(host) === max);
+  return bestHost(candidates(), scorer, (host) => counts.get(host) === max);
 }
 
 /**
- * Why no machine takes the unit, from the caches of `HostIndex`; null: some machine may take it, or
- * the caches do not tell. With them, many waiting units with the same needs cost no more than one.
+ * Returns cached refusals if `HostIndex` knows that no machine takes the unit, or else null. This
+ * makes many pending units with the same needs as cheap as one.
  */
-function commonRefusals(plan: PlanState, unit: UnitSpec): Unplaced['machines'] | null {
+function commonRefusals(plan: PlanState, unit: UnitSpec): UnplacedUnit['machines'] | null {
   const { model } = plan;
   const { machineOf, machineId, isSticky } = unit.requirements;
   if (machineOf.length > 0 || machineId !== null || isSticky) return null;
   const max = maxReasonsFor(plan, unit.name);
   const mismatches = model.index.machineMismatches(unit, max);
-  if (mismatches !== null || hostsWith(model, unit.name).size > 0) return mismatches;
+  if (mismatches !== null || hostsWithCopyOf(model, unit.name).size > 0) return mismatches;
   return model.index.resourceShortages(unit, max);
 }
 
-type Refuse = (host: Host) => Refusal | null;
+type Refuse = (host: Host) => PlacementRefusal | null;
 
-/** Computes `Score.existingCopy`. */
+/** Computes `HostScore.existingCopy`. */
 function existingCopyScorer(
   plan: PlanState,
-  { unit, wanted }: UnplacedUnit,
-): (host: Host) => Score['existingCopy'] {
+  { unit, wanted }: UnitToPlace,
+): (host: Host) => HostScore['existingCopy'] {
   const replaces = unit.replaces.length > 0;
   return (host) => {
     if (wanted.get(host.id)?.role === 'released') return 0;
@@ -190,13 +169,14 @@ function existingCopyScorer(
   };
 }
 
-/**
- * Why machines refuse the unit, by id. The number is limited, because in a large cluster there
- * would be units × machines reasons.
- */
-export function refusalsOf(plan: PlanState, name: string, refuse: Refuse): Unplaced['machines'] {
+/** Collects the machines' refusals, by id. A limit keeps this from costing units × machines. */
+export function collectRefusals(
+  plan: PlanState,
+  name: string,
+  refuse: Refuse,
+): UnplacedUnit['machines'] {
   const max = maxReasonsFor(plan, name);
-  const refusals: Unplaced['machines'][number][] = [];
+  const refusals: UnplacedUnit['machines'][number][] = [];
   for (const host of plan.model.schedulable) {
     if (refusals.length === max) break;
     const refusal = refuse(host);
@@ -205,18 +185,10 @@ export function refusalsOf(plan: PlanState, name: string, refuse: Refuse): Unpla
   return refusals;
 }
 
-/** Those of these machines that take new units, sorted by load. */
-function schedulableHosts(
-  { model: { hosts, index } }: PlanState,
-  machines: readonly string[],
-): Iterable<Host> {
-  const found = machines.flatMap((machine) => hosts.get(machine) ?? []);
-  return index.inOrder(found.filter(({ rank }) => rank >= 0));
-}
-
-function releasedOn(wanted: DesiredPlacements): string[] {
-  const released = [...wanted.values()].filter(({ role }) => role === 'released');
-  return released.map(({ machine }) => machine);
+/** Returns the schedulable hosts among these machines, sorted by load. */
+function schedulableHosts({ model }: PlanState, machines: readonly string[]): Iterable<Host> {
+  const found = machines.flatMap((machine) => model.hosts.get(machine) ?? []);
+  return model.index.inOrder(found.filter(isSchedulable));
 }
 
 function endingElsewhereReason(
@@ -224,7 +196,6 @@ function endingElsewhereReason(
   endingOn: readonly string[],
   host: Host,
 ): string | null {
-  if (endingOn.length === 0) return null;
   const elsewhere = endingOn.find((machine) => machine !== host.id);
   if (elsewhere === undefined) return null;
   return plan.model.hosts.has(elsewhere)
@@ -237,13 +208,13 @@ function freeChoice(host: Host, alsoPlaced: readonly UnitSpec[]): Choice {
 }
 
 /**
- * Whether other units are leaving this machine for the unit, or have just left. If another machine
- * were chosen now, they would have moved for nothing.
+ * Whether other units are being evicted from this machine for the unit, or just were. If another
+ * machine were chosen now, they would have moved for nothing.
  */
 function isFreedFor({ model, relocations }: PlanState, unit: UnitSpec, host: Host): boolean {
   if (relocations.get(unit.name)?.to === host.id) return true;
   return unit.replaces
-    .flatMap((glob) => terminatingMatches(host, glob))
+    .flatMap((glob) => terminatingUnitsMatching(host, glob))
     .some((name) => {
       const other = model.snapshot.units.get(name);
       const isWanted = other !== undefined && other.desiredState !== 'inactive';
@@ -251,23 +222,20 @@ function isFreedFor({ model, relocations }: PlanState, unit: UnitSpec, host: Hos
     });
 }
 
-/** For a unit with `Replaces=`: chooses the best machine on which all replaced units can leave. */
+/** Chooses the best machine from which all units that this one replaces can be evicted. */
 function chooseWithPreemption(
   plan: PlanState,
   unit: UnitSpec,
-  { refuse, scorer }: { refuse: Refuse; scorer: Scorer },
+  scorer: HostScorer,
+  refuse: Refuse,
 ): Choice {
   const hosts = plan.model.schedulable.filter((host) => refuse(host) === null);
-  const preemptionRefusals = new Map<Host, Refusal>();
+  const preemptionRefusals = new Map<Host, PlacementRefusal>();
   for (const { host } of hosts.map(scorer.of).sort(compareScores)) {
     const availability = checkPreemption(plan, unit, host);
     if (availability.type !== 'refused') return { best: { host, availability }, refusals: [] };
     preemptionRefusals.set(host, availability.refusal);
   }
-  const refusals = refusalsOf(
-    plan,
-    unit.name,
-    (host) => preemptionRefusals.get(host) ?? refuse(host),
-  );
-  return { best: null, refusals };
+  const refusalOf: Refuse = (host) => preemptionRefusals.get(host) ?? refuse(host);
+  return { best: null, refusals: collectRefusals(plan, unit.name, refusalOf) };
 }

@@ -2,20 +2,20 @@ import type { Unit } from '@muster/core';
 import { assignmentsOf, evict } from './plan-state.ts';
 import type { PlanState } from './plan-state.ts';
 import { evictionReason } from '../constraints/filter.ts';
-import { startTermination } from '../hosts/host.ts';
+import { isSchedulable, startTermination } from '../hosts/host.ts';
 import { isOlder } from '../hosts/unit-spec.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { checkPlacedUnits } from './preempt.ts';
+import { checkReplacedUnits } from './preempt.ts';
 import type { Model } from '../model/model.ts';
-import { relocateResized } from './resized.ts';
+import { relocateIfOutgrown } from './resized.ts';
 import { preempt } from './place.ts';
 
 /**
  * Evicts units from present machines on which they may not stay, before any unit is placed. The
  * oldest units are checked first: a unit that has to leave anyway must not evict a younger one.
  */
-export function evictUnfit(plan: PlanState, units: readonly Unit[]): void {
+export function evictUnfitUnits(plan: PlanState, units: readonly Unit[]): void {
   for (const unit of units.toSorted((a, b) => (isOlder(a, b) ? -1 : 1))) {
     const spec = plan.model.specs.get(unit.name);
     if (spec === undefined || plan.model.unreadableUnits.has(unit.name)) continue;
@@ -23,54 +23,46 @@ export function evictUnfit(plan: PlanState, units: readonly Unit[]): void {
       const { machine, role, isLeaving } = stored;
       const host = plan.model.hosts.get(machine);
       if (host === undefined || role !== 'holder' || isLeaving === true) continue;
-      // `relocateResized` may have moved the unit together with one that it follows.
+      // `relocateIfOutgrown` may already have moved the unit together with a `MachineOf=` peer.
       if (!host.placed.has(unit.name)) continue;
       if (unit.desiredState === 'inactive') {
         startTermination(host, unit.name, spec);
         continue;
       }
-      if (isAway(plan.model, host)) continue;
+      if (!isSchedulable(host)) continue;
       const reason = unfitReason(plan.model, spec, host);
-      if (reason === null) relocateResized(plan, { unit: spec, host, stored });
-      else evict(plan, { unit: spec, host, reason });
+      if (reason === null) relocateIfOutgrown(plan, { unit: spec, host }, stored);
+      else evict(plan, { unit: spec, host }, reason);
     }
   }
 }
 
-/** Evicts units from machines on which they have failed, if another machine should be tried now. */
-export function evictFailed(plan: PlanState, units: readonly Unit[]): void {
+/** Evicts failed units whose `Reschedule=` delay is over, so that they try another machine. */
+export function evictFailedUnits(plan: PlanState, units: readonly Unit[]): void {
   for (const { name } of units) {
     const move = plan.failing.moves.get(name);
     const unit = plan.model.specs.get(name);
     const host = move && plan.model.hosts.get(move.machine);
     if (move === undefined || unit === undefined || host?.placed.has(name) !== true) continue;
-    evict(plan, { unit, host, reason: move.reason });
+    evict(plan, { unit, host }, move.reason);
   }
 }
 
-/** The units that this one replaces leave its machine. If they cannot, it has to leave itself. */
+/** Evicts the units that a placed unit replaces. If they cannot leave, evicts the unit itself. */
 export function preemptInPlace(plan: PlanState, { name }: Unit): void {
   const unit = plan.model.specs.get(name);
   if (unit === undefined || unit.replaces.length === 0 || plan.model.unreadableUnits.has(name))
     return;
   for (const { machine } of assignmentsOf(plan, name)) {
     const host = plan.model.hosts.get(machine);
-    if (host?.placed.has(name) !== true || isAway(plan.model, host)) continue;
-    const check = checkPlacedUnits(plan, unit, host);
-    if (check.type === 'occupied')
-      preempt(plan, { to: unit, host, moves: check.moves, absent: null });
-    if (check.type === 'refused') evict(plan, { unit, host, reason: check.refusal.reason });
+    if (host?.placed.has(name) !== true || !isSchedulable(host)) continue;
+    const check = checkReplacedUnits(plan, unit, host);
+    if (check.type === 'occupied') preempt(plan, { unit, host }, check.moves, null);
+    if (check.type === 'refused') evict(plan, { unit, host }, check.refusal.reason);
   }
 }
 
-/** Whether musterd was stopped there. The units run on, but no agent could stop them. */
-function isAway({ snapshot }: Model, host: Host): boolean {
-  return snapshot.machines.get(host.id)?.awaySince !== null;
-}
-
-/**
- * Why a unit has to leave its machine; null: it stays. Where musterd was stopped, every unit stays.
- */
+/** Returns why a unit has to leave, or null. Where musterd is stopped, no agent could stop it. */
 export function unfitReason(model: Model, unit: UnitSpec, host: Host): string | null {
-  return isAway(model, host) ? null : evictionReason(model, unit, host);
+  return isSchedulable(host) ? evictionReason(model, unit, host) : null;
 }

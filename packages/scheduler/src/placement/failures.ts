@@ -1,8 +1,8 @@
 import {
-  activityOf,
+  processActivityOf,
   conditionOf,
-  failureText,
-  hasCountersOf,
+  formatUnitFailure,
+  hasCurrentCounters,
   isActive,
   isDown,
   isServing,
@@ -10,24 +10,34 @@ import {
   rescheduleDelayMs,
   waitsForTurn,
 } from '@muster/core';
-import type { Assignment, PlacementFailures, Reschedule, Unit, UnitState } from '@muster/core';
+import type {
+  Assignment,
+  PlacementFailures,
+  ReschedulePolicy,
+  Unit,
+  UnitState,
+} from '@muster/core';
 import type { Model } from '../model/model.ts';
-import { answeringState } from '../hosts/unit-status.ts';
-import type { FailedMove, ReschedulePlan, ObservedCondition, ObservedConditions } from './plan.ts';
+import { upToDateState } from '../hosts/unit-status.ts';
+import type {
+  DueReschedule,
+  RescheduleObservation,
+  RescheduleObservations,
+  ReschedulePlan,
+} from './plan.ts';
 
 const maxMachines = 64;
 
 /**
- * Decides which failed units should be tried on another machine now (`Reschedule=on-failure`).
- * Pure. A delay begins when this leader first sees the failure, so that it depends on no other
- * clock.
+ * Decides which failed units are tried on another machine now (`Reschedule=on-failure`). Pure. The
+ * delay starts when this leader first sees the failure, so that no other clock matters.
  */
 export function planReschedules(
   model: Model,
-  { now, before }: { readonly now: number; readonly before: ObservedConditions },
+  { now, before }: { readonly now: number; readonly before: RescheduleObservations },
 ): ReschedulePlan {
-  const observedConditions = new Map<string, ObservedCondition>();
-  const moves = new Map<string, FailedMove>();
+  const observedConditions = new Map<string, RescheduleObservation>();
+  const moves = new Map<string, DueReschedule>();
   const recovered = new Set<string>();
   const exhausted: { unit: string; machine: string }[] = [];
   const deadlines: number[] = [];
@@ -37,7 +47,7 @@ export function planReschedules(
     if (reschedule === null || copy === null) continue;
     const { assignment, state } = copy;
     const condition = observedIn(state);
-    const failures = failuresOf(model, name);
+    const failures = storedFailuresOf(model, name);
     if (condition === null || (condition === 'up' && failures === null)) continue;
     const of = `${assignment.machine} ${assignment.modRevision} ${state.invocationId ?? ''}`;
     const seen = before.get(name);
@@ -46,38 +56,35 @@ export function planReschedules(
     observedConditions.set(name, observation);
     const due = dueAt(reschedule, observation, failures);
     if (due === null) {
-      const { machine } = copy.assignment;
-      if (condition === 'failed') exhausted.push({ unit: name, machine });
+      if (condition === 'failed') exhausted.push({ unit: name, machine: assignment.machine });
     } else if (now < due) deadlines.push(due);
     else if (condition === 'up') recovered.add(name);
-    else moves.set(name, failedMoveOf({ reschedule, failures, ...copy }));
+    else moves.set(name, failedMoveOf(copy, reschedule, failures));
   }
   exhausted.sort((a, b) => (a.unit < b.unit ? -1 : 1));
   return { observedConditions, moves, recovered, exhausted, deadlines };
 }
 
 /** Whether `planReschedules` has something to do for the unit, now or later. */
-export function hasFailureToHandle(model: Model, name: string): boolean {
+export function needsRescheduleDecision(model: Model, name: string): boolean {
   if (model.specs.get(name)?.requirements.reschedule == null) return false;
   const copy = currentCopy(model, name);
   const condition = copy && observedIn(copy.state);
-  return condition === 'failed' || (condition === 'up' && failuresOf(model, name) !== null);
+  return condition === 'failed' || (condition === 'up' && storedFailuresOf(model, name) !== null);
 }
 
-/**
- * The stored failures of a unit; null: there are none, or the unit was changed or restarted since.
- */
-export function failuresOf({ snapshot }: Model, name: string): PlacementFailures | null {
+/** Returns a unit's stored failures. Null if there are none since its last change or restart. */
+export function storedFailuresOf({ snapshot }: Model, name: string): PlacementFailures | null {
   const failures = snapshot.placements.get(name)?.failures;
   return failures?.unitRevision === snapshot.units.get(name)?.modRevision
     ? (failures ?? null)
     : null;
 }
 
-/** When the next decision is due, in boot-clock ms; null: never. */
+/** Returns when to reschedule the unit or reset its failures, in boot-clock ms. Null if never. */
 function dueAt(
-  reschedule: Reschedule,
-  { condition, since }: ObservedCondition,
+  reschedule: ReschedulePolicy,
+  { condition, since }: RescheduleObservation,
   failures: PlacementFailures | null,
 ): number | null {
   if (condition === 'up') return failures === null ? null : since + reschedule.resetMs;
@@ -93,8 +100,7 @@ interface Copy {
 }
 
 /**
- * The unit on its only machine; null: the machine has not carried out the current request, or there
- * is no such machine.
+ * Returns the unit's single holder, or null if there is none or it lags behind the unit's record.
  */
 function currentCopy(model: Model, name: string): Copy | null {
   const { snapshot, unreadableUnits } = model;
@@ -104,12 +110,12 @@ function currentCopy(model: Model, name: string): Copy | null {
   if (unreadableUnits.has(name) || parseUnitName(name).isTemplate) return null;
   const [assignment, ...others] = [...byMachine.values()].filter(({ role }) => role === 'holder');
   if (assignment === undefined || others.length > 0) return null;
-  const isSameContent = assignment.hash === unit.hash && hasCountersOf(unit, assignment);
+  const isSameContent = assignment.hash === unit.hash && hasCurrentCounters(unit, assignment);
   const isCurrent =
     (isSameContent || waitsForTurn(unit, assignment)) &&
     assignment.incarnation === unit.createRevision &&
     assignment.desiredState === 'launched';
-  const state = answeringState(model, name, assignment.machine);
+  const state = upToDateState(model, name, assignment.machine);
   if (!isCurrent || state === null) return null;
   // Where musterd was stopped, no agent could stop the unit.
   const isThere = snapshot.machines.get(assignment.machine)?.awaySince === null;
@@ -119,36 +125,32 @@ function currentCopy(model: Model, name: string): Copy | null {
 /** Results of start jobs that never ran the unit because of a problem on the machine. */
 const failedJobs = ['dependency', 'failed', 'timeout', 'assert', 'unsupported'];
 
-/** null: neither up nor failed, or not known yet. */
-function observedIn(state: UnitState): ObservedCondition['condition'] | null {
+/** Classifies a state as up or failed. Null if it is neither, or not known yet. */
+function observedIn(state: UnitState): RescheduleObservation['condition'] | null {
   const { result, problem } = state;
-  // After a failed pull the old copy runs on. Another machine might not start it at all.
-  // An unhealthy copy stays as well: the cause is rarely its machine.
+  // An active copy never counts as failed. After a failed pull, another machine might not start it
+  // at all, and the cause of a failing health check is rarely the machine.
   if (isActive(state)) {
     const isUp = isServing(state) && conditionOf({ ...state, check: null }, 'launched') === 'up';
     return isUp ? 'up' : null;
   }
-  if (problem !== null || activityOf(state) === 'failed') return 'failed';
+  if (problem !== null || processActivityOf(state) === 'failed') return 'failed';
   if (!isDown(state) || result === null) return null;
   if (failedJobs.includes(result)) return 'failed';
   return result === 'success' ? 'up' : null;
 }
 
-function failedMoveOf({
-  reschedule,
-  failures,
-  unit,
-  assignment: { machine },
-  state,
-}: Copy & {
-  readonly reschedule: Reschedule;
-  readonly failures: PlacementFailures | null;
-}): FailedMove {
+function failedMoveOf(
+  { unit, assignment: { machine }, state }: Copy,
+  reschedule: ReschedulePolicy,
+  failures: PlacementFailures | null,
+): DueReschedule {
   const attempts = (failures?.attempts ?? 0) + 1;
   const others = (failures?.machines ?? []).filter((each) => each !== machine);
   const machines = [...others, machine].slice(-maxMachines);
   const why =
-    state.problem ?? failureText(state.unit, state.result ?? state.subState, state.exit ?? null);
+    state.problem ??
+    formatUnitFailure(state.unit, state.result ?? state.subState, state.exit ?? null);
   const of = reschedule.limit === Infinity ? '' : ` of ${reschedule.limit}`;
   return {
     machine,

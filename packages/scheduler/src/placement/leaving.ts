@@ -1,20 +1,19 @@
-import { heirsOf, isDown } from '@muster/core';
+import { renamedUnitsOf, isDown } from '@muster/core';
 import type { Assignment } from '@muster/core';
-import { lastLaunched } from '@muster/core/recovery';
-import { assignmentsOf, isForgotten } from './plan-state.ts';
+import { lastLaunchedKeptCopy } from '@muster/core/recovery';
+import { assignmentsOf, isMachineForgotten } from './plan-state.ts';
 import type { PlanState } from './plan-state.ts';
-import { answeringState } from '../hosts/unit-status.ts';
+import { upToDateState } from '../hosts/unit-status.ts';
 
 /**
- * Whether an assignment has to stay, marked as leaving, until the machine reports that the unit has
- * ended. This is always so for a unit with `OnPartition=stop`, and for one whose data an heir
- * waits for. For any other, even a destroyed one, it is so if the machine has not answered the
- * assignment: there is no state yet whose end the leader could see.
- * It is also so for an open run of a job with `Once=yes`, whose end only that machine can report.
- * The same holds for the last trigger of a timer with `Persistent=`, and for its job's result.
- * See docs/internals/partition-proof.md.
+ * Whether an assignment has to stay, marked as leaving, until its machine reports the unit as
+ * stopped (docs/internals/partition-proof.md). Even a destroyed unit needs that in these cases:
+ * - The unit has `OnPartition=stop`, or a renamed unit waits for its data.
+ * - The machine has not answered yet, so there is no state whose removal would show the stop.
+ * - Only that machine can report the end of an open run of a job with `Once=yes`, the last trigger
+ *   of a timer with `Persistent=`, or the result of a timer's job.
  */
-export function hasToEndFirst(plan: PlanState, stored: Assignment): boolean {
+export function mustAwaitStopReport(plan: PlanState, stored: Assignment): boolean {
   const { model } = plan;
   const { unit, machine, role, isLeaving } = stored;
   if (role !== 'holder' || model.specs.get(unit)?.requirements.isGlobal === true) {
@@ -22,19 +21,18 @@ export function hasToEndFirst(plan: PlanState, stored: Assignment): boolean {
   }
   const isBound = stored.onPartition === 'stop';
   const present = model.snapshot.machines.get(machine);
-  const hasHeir =
+  const isRenamed =
     !model.snapshot.units.has(unit) &&
-    heirsOf(model.snapshot, unit).some((heir) => model.snapshot.units.has(heir));
-  // The heir can run only on this machine, so it waits for its return in any case.
-  if (present === undefined && hasHeir) return !isForgotten(plan, machine);
-  if (present === undefined) return isBound && !isCertainlyGone(plan, machine);
-  const state = answeringState(model, unit, machine);
+    renamedUnitsOf(model.snapshot, unit).some((heir) => model.snapshot.units.has(heir));
+  // The renamed unit can run only on this machine, so it has to wait for it in any case.
+  if (present === undefined && isRenamed) return !isMachineForgotten(plan, machine);
+  if (present === undefined) return isBound && !isMachineCertainlyGone(plan, machine);
+  const state = upToDateState(model, unit, machine);
   if (isLeaving === true) {
-    // If the agent reports a problem, it cannot stop the unit like this. The assignment is removed
-    // instead.
+    // If the agent reports a problem, it cannot stop the unit this way, so remove the assignment.
     return !isDown(state) && state?.problem == null;
   }
-  if (isBound || hasHeir) return true;
+  if (isBound || isRenamed) return true;
   const mayTrigger = state?.timer?.stamp !== undefined && !isDown(state);
   const owesReport =
     (mayTrigger || state?.timer?.run?.result === 'running') && model.snapshot.units.has(unit);
@@ -48,7 +46,7 @@ export function hasToEndFirst(plan: PlanState, stored: Assignment): boolean {
  * reported its shutdown, or it has been absent for long enough. If not, this sets a deadline for
  * the next plan.
  */
-export function isCertainlyGone(
+export function isMachineCertainlyGone(
   { model, options, deadlines }: PlanState,
   machine: string,
 ): boolean {
@@ -61,7 +59,7 @@ export function isCertainlyGone(
   return false;
 }
 
-/** The assignment as it is stored until the unit has ended there. */
+/** Returns the assignment marked as leaving, which tells its machine to stop the unit. */
 export function leavingAssignment(
   stored: Assignment,
   reason: string,
@@ -70,15 +68,15 @@ export function leavingAssignment(
   return { ...rest, desiredState: 'loaded', role: 'holder', isLeaving: true, reason };
 }
 
-/** Machines on which the unit may still run although it does not belong there; sorted. */
-export function stillEndingOn(
+/** Lists the machines on which the unit may still run although it does not belong there, sorted. */
+export function machinesStillStopping(
   plan: PlanState,
   name: string,
   isWanted: (machine: string) => boolean,
 ): string[] {
   const { snapshot } = plan.model;
-  // Of several kept copies none would end, so the unit goes to the one that was launched last.
-  const last = plan.model.kept.has(name) ? lastLaunched(snapshot, name) : null;
+  // Kept copies never stop by themselves, so only the one that was launched last counts.
+  const last = plan.model.kept.has(name) ? lastLaunchedKeptCopy(snapshot, name) : null;
   const reporting = [...(snapshot.states.get(name)?.keys() ?? [])].filter((machine) => {
     const isKept = snapshot.states.get(name)?.get(machine)?.kept !== undefined;
     if (isKept && last !== null && last.machine !== machine) return false;
@@ -86,7 +84,7 @@ export function stillEndingOn(
     return snapshot.machines.has(machine) && !isLeft;
   });
   const leaving = assignmentsOf(plan, name)
-    .filter((stored) => hasToEndFirst(plan, stored))
+    .filter((stored) => mustAwaitStopReport(plan, stored))
     .map(({ machine }) => machine);
   return [...new Set([...reporting, ...leaving])].filter((machine) => !isWanted(machine)).sort();
 }

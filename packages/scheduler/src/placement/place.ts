@@ -1,23 +1,23 @@
-import { predecessorsOf } from '@muster/core';
+import { previousDataOwners } from '@muster/core';
 import type { Assignment } from '@muster/core';
-import { markIncoming, addUnit, removeUnit } from '../hosts/host.ts';
-import { replacedOn } from '../constraints/replaces.ts';
+import { addUnit, markIncoming, removeUnit } from '../hosts/host.ts';
+import { findReplacerOnHost } from '../constraints/replaces.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { assignmentsOf, failuresToStore, isForgotten, evict } from './plan-state.ts';
-import type { PlanState, DesiredPlacements } from './plan-state.ts';
-import { isCertainlyGone, stillEndingOn } from './leaving.ts';
-import type { Move, HostAvailability } from './preempt.ts';
+import { assignmentsOf, evict, failuresToStore, isMachineForgotten } from './plan-state.ts';
+import type { DesiredPlacements, PlanState, UnitOnHost } from './plan-state.ts';
+import { isMachineCertainlyGone, machinesStillStopping } from './leaving.ts';
+import type { EvictionMove, PreemptionOutlook } from './preempt.ts';
 import { scoreReason } from '../selection/score.ts';
 import { chooseHost } from './choose-host.ts';
-import type { UnplacedUnit } from './choose-host.ts';
-import { dataPhrase, homeOf } from '../constraints/sticky.ts';
-import type { Unplaced } from './plan.ts';
+import type { UnitToPlace } from './choose-host.ts';
+import { describeDataLocation, stickyHomeOf } from '../constraints/sticky.ts';
+import type { UnplacedUnit } from './plan.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 
 /** Finds a machine for a unit, or records why there is none. */
-export function placeUnit(plan: PlanState, unplacedUnit: UnplacedUnit): void {
-  const { unit, wanted, absentHolder } = unplacedUnit;
+export function placeUnit(plan: PlanState, toPlace: UnitToPlace): void {
+  const { unit, wanted, absentHolder } = toPlace;
   const reservedHost = plan.groupReservations.get(unit.name);
   if (absentHolder !== null && !mayReplaceHolder(plan, unit, absentHolder)) {
     if (reservedHost !== undefined) markIncoming(reservedHost, unit.name);
@@ -26,17 +26,21 @@ export function placeUnit(plan: PlanState, unplacedUnit: UnplacedUnit): void {
   const moveReason = absentHolder === null ? null : abandonMachine(plan, wanted, absentHolder);
   releaseReservations(plan, unit.name);
   const successor = plan.successors.get(unit.name)?.to;
-  const endingOn = stillEndingOn(plan, unit.name, (id) => wanted.has(id) || id === successor);
+  const endingOn = machinesStillStopping(
+    plan,
+    unit.name,
+    (id) => wanted.has(id) || id === successor,
+  );
   recordWithdrawalReason(plan, unit, endingOn);
   if (absentHolder === null) recordFailureReason(plan, unit);
-  const {
-    best,
-    alsoPlaced = [],
-    refusals,
-  } = chooseHost(plan, unplacedUnit, { endingOn, reservedHost });
+  const { best, alsoPlaced = [], refusals } = chooseHost(plan, toPlace, endingOn, reservedHost);
   if (best === null) {
     plan.unplaced.push(unplacedOf(plan, unit, refusals));
-    if (endingOn.length > 0) reserveBestHost(plan, unplacedUnit, reservedHost);
+    if (endingOn.length > 0) {
+      // Reserve a machine while the unit still stops elsewhere, so that one is left for it.
+      const later = chooseHost(plan, toPlace, [], reservedHost).best;
+      if (later?.availability.type === 'free') reserveHost(plan, unit, later.host);
+    }
     reserveInheritedHome(plan, unit);
     return;
   }
@@ -44,21 +48,15 @@ export function placeUnit(plan: PlanState, unplacedUnit: UnplacedUnit): void {
   const why = scoreReason(plan.model, unit, host);
   addUnit(host, unit);
   for (const other of alsoPlaced) reserve(plan, other, host);
-  if (availability.type !== 'free') {
-    const absent = absentHolder?.machine ?? null;
-    waitForPreemption(plan, { unit, host, availability, absent });
-    return;
-  }
+  if (availability.type !== 'free')
+    return waitForPreemption(plan, { unit, host }, availability, absentHolder?.machine ?? null);
   if (absentHolder !== null && isBound(unit, absentHolder)) {
-    // The unit has ended there, so that no released copy remains.
+    // The unit has certainly stopped on the absent machine, so keep no released copy.
     wanted.delete(absentHolder.machine);
     plan.withdrawalReasons.set(copyKey(unit.name, absentHolder.machine), 'its machine is gone');
   } else if (absentHolder !== null && wanted.has(absentHolder.machine)) {
-    wanted.set(absentHolder.machine, {
-      ...absentHolder,
-      role: 'released',
-      reason: 'machine is gone',
-    });
+    const reason = 'machine is gone';
+    wanted.set(absentHolder.machine, { ...absentHolder, role: 'released', reason });
   }
   const reason = plan.relocations.get(unit.name)?.reason ?? moveReason ?? why;
   wanted.set(host.id, { machine: host.id, role: 'holder', reason });
@@ -68,15 +66,15 @@ export function placeUnit(plan: PlanState, unplacedUnit: UnplacedUnit): void {
 function unplacedOf(
   { model }: PlanState,
   unit: UnitSpec,
-  machines: Unplaced['machines'],
-): Unplaced {
-  const home = homeOf(model.snapshot, unit);
+  machines: UnplacedUnit['machines'],
+): UnplacedUnit {
+  const home = stickyHomeOf(model.snapshot, unit);
   if (home === null) {
     const reason =
       model.schedulable.length === 0 ? 'there is no machine' : 'no machine can take it';
     return { unit: unit.name, reason, machines };
   }
-  const where = dataPhrase(model.snapshot, unit.name, home);
+  const where = describeDataLocation(model.snapshot, unit.name, home);
   return {
     unit: unit.name,
     reason: model.hosts.has(home) ? `${where}, which cannot take it now` : where,
@@ -85,15 +83,15 @@ function unplacedOf(
 }
 
 /**
- * The assignment to an absent machine stays until the unit has a new machine. If an operator has
- * forgotten the machine, the assignment is removed at once. @returns why the unit moves
+ * Returns why the unit leaves an absent machine. If an operator has forgotten that machine, the
+ * assignment is removed at once. Otherwise it stays until the unit has a new machine.
  */
 function abandonMachine(
   plan: PlanState,
   wanted: DesiredPlacements,
   { unit, machine }: Assignment,
 ): string {
-  if (!isForgotten(plan, machine)) return `machine ${machine} is gone`;
+  if (!isMachineForgotten(plan, machine)) return `machine ${machine} is gone`;
   wanted.delete(machine);
   plan.withdrawalReasons.set(copyKey(unit, machine), 'its machine was forgotten');
   return `machine ${machine} was forgotten`;
@@ -109,16 +107,14 @@ function releaseReservations(plan: PlanState, name: string): void {
   }
 }
 
-/**
- * Reserves a machine for a unit that was chosen together with others, until it is decided itself.
- */
+/** Reserves a host for a unit that was chosen together with others, until it is placed itself. */
 function reserve(plan: PlanState, unit: UnitSpec, host: Host): void {
   if (host.placed.has(unit.name) || plan.decided.has(unit.name)) return;
   addUnit(host, unit);
   plan.groupReservations.set(unit.name, host);
 }
 
-/** Finds out why the unit left its machine if that was decided by an earlier leader. */
+/** Reconstructs why the unit left its machine, in case an earlier leader decided that. */
 function recordWithdrawalReason(
   plan: PlanState,
   unit: UnitSpec,
@@ -129,7 +125,7 @@ function recordWithdrawalReason(
   if (leaving !== undefined) plan.relocations.set(unit.name, { reason: leaving.reason, to: null });
   for (const machine of endingOn) {
     const host = plan.model.hosts.get(machine);
-    const replaced = host && replacedOn(unit, host, plan.model.replacements);
+    const replaced = host && findReplacerOnHost(unit, host, plan.model.replacements);
     const reason = replaced && `replaced by ${replaced.by}`;
     if (reason) plan.relocations.set(unit.name, { reason, to: null });
   }
@@ -147,17 +143,17 @@ function isBound({ requirements }: UnitSpec, stored: Assignment): boolean {
 
 function mayReplaceHolder(plan: PlanState, unit: UnitSpec, holder: Assignment): boolean {
   const { machine } = holder;
-  if (homeOf(plan.model.snapshot, unit) === machine && !isForgotten(plan, machine)) {
+  if (stickyHomeOf(plan.model.snapshot, unit) === machine && !isMachineForgotten(plan, machine)) {
     plan.unplaced.push(unplacedOf(plan, unit, []));
     return false;
   }
   if (!plan.options.absentSince.has(machine)) return false;
-  if (isBound(unit, holder) && !isCertainlyGone(plan, machine)) {
+  if (isBound(unit, holder) && !isMachineCertainlyGone(plan, machine)) {
     const reason = `its machine ${machine} is absent and has to be for longer before OnPartition=stop allows another`;
     plan.unplaced.push({ unit: unit.name, reason, namesAbsence: true, machines: [] });
     return false;
   }
-  if (unit.requirements.machineId === null || isForgotten(plan, machine)) return true;
+  if (unit.requirements.machineId === null || isMachineForgotten(plan, machine)) return true;
   const reason = `its machine ${machine} is absent and MachineID allows no other`;
   plan.unplaced.push({ unit: unit.name, reason, namesAbsence: true, machines: [] });
   return false;
@@ -169,21 +165,12 @@ function mayReplaceHolder(plan: PlanState, unit: UnitSpec, holder: Assignment): 
  */
 function waitForPreemption(
   plan: PlanState,
-  {
-    unit,
-    host,
-    availability,
-    absent,
-  }: {
-    unit: UnitSpec;
-    host: Host;
-    availability: Exclude<HostAvailability, { type: 'free' }>;
-    absent: string | null;
-  },
+  { unit, host }: UnitOnHost,
+  availability: Exclude<PreemptionOutlook, { type: 'free' }>,
+  absent: string | null,
 ): void {
-  if (availability.type === 'occupied')
-    preempt(plan, { to: unit, host, moves: availability.moves, absent });
-  // Its followers have to wait for it.
+  if (availability.type === 'occupied') preempt(plan, { unit, host }, availability.moves, absent);
+  // Units that depend on this one through `MachineOf=` have to wait as well.
   markIncoming(host, unit.name);
   const knownReason = plan.relocations.get(unit.name)?.reason ?? null;
   plan.relocations.set(unit.name, { reason: knownReason, to: host.id });
@@ -196,37 +183,31 @@ function waitForPreemption(
 }
 
 /**
- * Units leave a machine for `to`, which replaces them. Their new machines are reserved.
- * @param absent - the absent machine from which `to` comes; null: there is none
+ * Evicts the units that `unit` replaces from the host, and reserves their new machines.
+ * @param absent - the absent machine from which `unit` fails over, or null
  */
 export function preempt(
   plan: PlanState,
-  {
-    to,
-    host,
-    moves,
-    absent,
-  }: { to: UnitSpec; host: Host; moves: readonly Move[]; absent: string | null },
+  { unit, host }: UnitOnHost,
+  moves: readonly EvictionMove[],
+  absent: string | null,
 ): void {
   for (const move of moves) {
     const { name } = move.unit;
     if (absent !== null) plan.displacedBy.set(name, absent);
-    const isReplaced = plan.model.replacements.patternFor(to, name) !== null;
-    const reason = `${isReplaced ? '' : 'follows a unit '}replaced by ${to.name}`;
-    relocate(plan, { ...move, host, reason });
+    const isReplaced = plan.model.replacements.patternFor(unit, name) !== null;
+    const reason = `${isReplaced ? '' : 'follows a unit '}replaced by ${unit.name}`;
+    relocate(plan, move, host, reason);
   }
 }
 
 /** Evicts a unit and reserves another machine for it. */
-export function relocate(
-  plan: PlanState,
-  { unit, to, host, reason }: Move & { readonly host: Host; readonly reason: string },
-): void {
-  evict(plan, { unit, host, reason });
-  reserveHost(plan, unit, to);
+export function relocate(plan: PlanState, move: EvictionMove, from: Host, reason: string): void {
+  evict(plan, { unit: move.unit, host: from }, reason);
+  reserveHost(plan, move.unit, move.to);
 }
 
-/** A unit that was global until now may already be on the host. Then nothing is reserved. */
+/** Reserves room on the host, unless the unit is there already because it was global until now. */
 function reserveHost(plan: PlanState, unit: UnitSpec, host: Host): void {
   if (host.placed.has(unit.name)) return;
   addUnit(host, unit);
@@ -234,23 +215,10 @@ function reserveHost(plan: PlanState, unit: UnitSpec, host: Host): void {
   plan.reservations.set(unit.name, host);
 }
 
-/** No other unit may take the room that a predecessor leaves for its heir. */
+/** Reserves the home of a renamed unit, so that no other unit takes the old unit's room. */
 function reserveInheritedHome(plan: PlanState, unit: UnitSpec): void {
   const { snapshot, hosts } = plan.model;
-  if (predecessorsOf(snapshot, unit.name).length === 0) return;
-  const host = hosts.get(homeOf(snapshot, unit) ?? '');
+  if (previousDataOwners(snapshot, unit.name).length === 0) return;
+  const host = hosts.get(stickyHomeOf(snapshot, unit) ?? '');
   if (host !== undefined) reserveHost(plan, unit, host);
-}
-
-/**
- * Reserves a machine for a unit that still has to end elsewhere. Otherwise none may be left when it
- * has ended.
- */
-function reserveBestHost(
-  plan: PlanState,
-  unplacedUnit: UnplacedUnit,
-  reservedHost: Host | undefined,
-): void {
-  const { best } = chooseHost(plan, unplacedUnit, { endingOn: [], reservedHost });
-  if (best?.availability.type === 'free') reserveHost(plan, unplacedUnit.unit, best.host);
 }

@@ -3,59 +3,59 @@ import { startTermination } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import type { Model } from '../model/model.ts';
-import { failuresOf } from './failures.ts';
-import type { PlanOptions, ReschedulePlan, Relocation, Unplaced } from './plan.ts';
+import { storedFailuresOf } from './failures.ts';
+import type { PlanOptions, PendingRelocation, ReschedulePlan, UnplacedUnit } from './plan.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
 import type { UpTimer } from './up-timer.ts';
 
-/** Where a unit should be, by machine. */
+/** The machines that should have a unit, with the role and the reason for each. */
 export type DesiredPlacements = Map<string, Pick<Assignment, 'machine' | 'role' | 'reason'>>;
 
-/** A plan while it is being made. */
+/** The mutable working state of one planning pass. */
 export interface PlanState {
   readonly model: Model;
   readonly options: PlanOptions;
   readonly changes: PlacementChange[];
-  readonly unplaced: Unplaced[];
+  readonly unplaced: UnplacedUnit[];
   /** Units that have left their machine, or wait until others have left the new one. */
-  readonly relocations: Map<string, Relocation>;
-  /** copy → why this plan withdraws it. */
+  readonly relocations: Map<string, PendingRelocation>;
+  /** Why this plan withdraws each copy. */
   readonly withdrawalReasons: Map<CopyKey, string>;
   /**
-   * unit that is evicted for another one → the absent machine from which that other unit comes. If
-   * this machine is back, the eviction is not written.
+   * Maps each preempted unit to the absent machine from which its replacer fails over. If that
+   * machine is back, the eviction is not written.
    */
   readonly displacedBy: Map<string, string>;
-  /** unit → the host on which it has a reservation. The unit is in `placed` of that host. */
+  /** The host reserved for each unit that cannot start yet. The unit is in that host's `placed`. */
   readonly reservations: Map<string, Host>;
-  /** unit → the host that was reserved when it was chosen together with units that it follows. */
+  /** The host reserved for each unit that was chosen together with its peers, or by a move. */
   readonly groupReservations: Map<string, Host>;
-  /** unit → the move that it is part of. */
+  /** The move that each unit is in the middle of. */
   readonly activeMoves: Map<string, StartedMove>;
-  /** unit → the placements that its move requires now. */
+  /** The placements that a move dictates for each of its units in this plan. */
   readonly movePlacements: Map<string, DesiredPlacements>;
-  /** unit → the machine that has it as a successor, until it is the holder there. */
+  /** The machine on which each unit is prepared as a successor, until it is the holder there. */
   readonly successors: Map<string, Pick<StartedMove, 'to' | 'reason'>>;
   /** Copies that have `Assignment.isPaused` after this plan. All others lose it. */
   readonly paused: Set<CopyKey>;
   /** Units whose old copy may not end yet, because their move is not complete. */
   readonly retainedCopies: Set<string>;
-  /** Copies whose turn has come, so that they get their new content in this plan. */
+  /** Copies whose turn in a rolling change has come, so that this plan gives them the new file. */
   readonly turns: Set<CopyKey>;
-  /** Templates and units whose change no copy has proven for `CanarySec=` yet. */
+  /** Templates and units in a rolling change of which no new copy has lasted `CanarySec=` yet. */
   readonly canaries: Set<string>;
   /** Copies that get the latest values of their credentials in this plan. */
   readonly credentialTurns: Set<CopyKey>;
-  /** copy → the `Assignment.restartOf` that it gets in this plan; null: it loses it. */
+  /** The new `Assignment.restartOf` of each copy that gets one. Null clears the field. */
   readonly checkRestarts: Map<CopyKey, string | null>;
-  /** unit → the unit with its new content, which it gets on the next machine that it comes to. */
+  /** The new specs of units that get their new file on their next machine. */
   readonly renewing: Map<string, UnitSpec>;
-  /** Units that are decided: nothing moves them any more in this plan. */
+  /** The units whose placement is final in this plan. */
   readonly decided: Set<string>;
   readonly upTimer: UpTimer;
   readonly failing: ReschedulePlan;
-  /** Times in boot-clock ms at which the same model leads to another plan. */
+  /** Times in boot-clock ms at which to plan again, even if no record changes. */
   readonly deadlines: number[];
 }
 
@@ -66,31 +66,33 @@ export function assignmentsOf(plan: PlanState, name: string): Assignment[] {
   return [...byMachine.values()].sort((a, b) => (a.machine < b.machine ? -1 : 1));
 }
 
-/** Whether an operator has forgotten the absent machine, so that no assignments to it are kept. */
-export function isForgotten({ options }: PlanState, machine: string): boolean {
+/** Whether an operator has forgotten this failed machine, so that its assignments are removed. */
+export function isMachineForgotten({ options }: PlanState, machine: string): boolean {
   return options.forgotten?.has(machine) === true && options.absentSince.has(machine);
 }
 
+export interface UnitOnHost {
+  readonly unit: UnitSpec;
+  readonly host: Host;
+}
+
 /** Evicts a unit from a present machine. It is placed again after it has ended there. */
-export function evict(
-  plan: PlanState,
-  { unit, host, reason }: { unit: UnitSpec; host: Host; reason: string },
-): void {
+export function evict(plan: PlanState, { unit, host }: UnitOnHost, reason: string): void {
   startTermination(host, unit.name, unit);
   plan.relocations.set(unit.name, { reason, to: null });
   plan.withdrawalReasons.set(copyKey(unit.name, host.id), reason);
 }
 
-/** How many reasons of machines are reported for a unit that cannot be placed. */
+/** Returns the maximum number of machines whose refusals are reported for an unplaced unit. */
 export function maxReasonsFor({ options }: PlanState, name: string): number {
   return options.checkAllFor?.has(name) === true ? Infinity : (options.maxReasons ?? Infinity);
 }
 
-/** The failures to be stored with the placement; null: none. */
+/** Returns the failure history to store in the unit's placement, or null for none. */
 export function failuresToStore(
   { model, failing }: PlanState,
   name: string,
 ): PlacementFailures | null {
   if (failing.recovered.has(name)) return null;
-  return failing.moves.get(name)?.failures ?? failuresOf(model, name);
+  return failing.moves.get(name)?.failures ?? storedFailuresOf(model, name);
 }

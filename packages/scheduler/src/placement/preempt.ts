@@ -1,43 +1,41 @@
-import type { Refusal } from '@muster/core';
-import { terminatingMatches } from '../constraints/conflicts.ts';
-import { blockedBy } from '../constraints/constraint.ts';
+import type { PlacementRefusal } from '@muster/core';
+import { terminatingUnitsMatching } from '../constraints/conflicts.ts';
+import { refusalBlaming } from '../constraints/constraint.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';
 import { missingResources } from '../constraints/resources.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import type { PlanState } from './plan-state.ts';
-import { groupRejectionReason } from '../selection/group-filter.ts';
-import { hostsFor } from '../selection/feasible-hosts.ts';
-import { plannedMachine } from '../selection/planned-machine.ts';
-import { bestOf, scorerFor } from '../selection/score.ts';
+import type { PlanState, UnitOnHost } from './plan-state.ts';
+import { candidateHostsFor, groupRejectionReason } from '../selection/group-filter.ts';
+import { bestHost, rolloutPlannedMachine, scorerFor } from '../selection/score.ts';
 
 /** A unit that has to leave its machine, and the machine that can take it. */
-export interface Move {
+export interface EvictionMove {
   readonly unit: UnitSpec;
   readonly to: Host;
 }
 
 /**
- * Whether a unit with `Replaces=` can be placed on a machine.
- * - `free`: at once.
- * - `pending`: when these units have ended there. Some may have been placed there only just now,
- *   and cannot be evicted before they have arrived.
- * - `occupied`: these units have to leave first.
+ * Whether a machine has room for a unit with `Replaces=`:
+ * - `free`: it has room now.
+ * - `pending`: it will when these units have stopped. Some may have been placed there only just
+ *   now, and cannot be evicted before they have reported a state.
+ * - `occupied`: these units have to be evicted first.
  */
-export type HostAvailability =
+export type PreemptionOutlook =
   | { readonly type: 'free' }
   | { readonly type: 'pending'; readonly units: readonly string[] }
-  | { readonly type: 'occupied'; readonly moves: readonly Move[] };
+  | { readonly type: 'occupied'; readonly moves: readonly EvictionMove[] };
 
-/** `refused`: a unit would have to leave but cannot, or the machine lacks resources. */
-export type PreemptionCheck =
-  HostAvailability | { readonly type: 'refused'; readonly refusal: Refusal };
+/** The result is `refused` if a replaced unit cannot leave, or if resources are lacking. */
+type PreemptionCheck =
+  PreemptionOutlook | { readonly type: 'refused'; readonly refusal: PlacementRefusal };
 
-/** Checks a machine that meets all other constraints. Changes nothing. */
+/** Checks preemption on a machine that meets all other constraints. Changes nothing. */
 export function checkPreemption(plan: PlanState, unit: UnitSpec, host: Host): PreemptionCheck {
   const ending = endingOn(plan, unit, host);
   if ('reason' in ending) return { type: 'refused', refusal: ending };
-  const check = checkPlacedUnits(plan, unit, host);
+  const check = checkReplacedUnits(plan, unit, host);
   if (check.type === 'refused') return check;
   const evicted = check.type === 'occupied' ? check.moves.map((move) => move.unit.name) : [];
   const arriving = check.type === 'pending' ? check.units : [];
@@ -46,11 +44,8 @@ export function checkPreemption(plan: PlanState, unit: UnitSpec, host: Host): Pr
   return check.type === 'free' && ending.length > 0 ? { type: 'pending', units: ending } : check;
 }
 
-/**
- * The same check for a unit that is already on the machine. It considers only units that belong
- * there.
- */
-export function checkPlacedUnits(plan: PlanState, unit: UnitSpec, host: Host): PreemptionCheck {
+/** Like `checkPreemption`, but ignores terminating units and resources. */
+export function checkReplacedUnits(plan: PlanState, unit: UnitSpec, host: Host): PreemptionCheck {
   const { replacements, snapshot } = plan.model;
   const replaced = [...host.placed.values()].filter(
     ({ name }) => !host.incoming.has(name) && replacements.patternFor(unit, name) !== null,
@@ -58,35 +53,33 @@ export function checkPlacedUnits(plan: PlanState, unit: UnitSpec, host: Host): P
   const [first] = replaced.sort(byName);
   if (first === undefined) return { type: 'free' };
   const leaving = withFollowers(plan, replaced, host);
-  const moves = immovableReason(plan, unit, leaving) ?? tryMoves(plan, { unit, host, leaving });
+  const moves = immovableReason(plan, unit, leaving) ?? tryMoves(plan, { unit, host }, leaving);
   if (typeof moves === 'string') {
     const pattern = replacements.patternFor(unit, first.name) ?? '';
-    const refusal = blockedBy(first.name, `is there, matches Replaces=${pattern}, and ${moves}`);
-    return { type: 'refused', refusal };
+    const what = `is there, matches Replaces=${pattern}, and ${moves}`;
+    return { type: 'refused', refusal: refusalBlaming(first.name, what) };
   }
-  // Without a state of a unit, the leader could not see when it has ended.
+  // Until a unit has reported a state, the leader could not tell when it has stopped.
   const arriving = leaving.filter(({ name }) => snapshot.states.get(name)?.has(host.id) !== true);
   if (arriving.length === 0) return { type: 'occupied', moves };
   return { type: 'pending', units: arriving.map(({ name }) => name) };
 }
 
-/**
- * Replaced units that do not belong there but may still run. A refusal: why one of them may run for
- * long.
- */
-function endingOn(plan: PlanState, unit: UnitSpec, host: Host): string[] | Refusal {
+/** Lists the replaced units that are terminating on the host. Refuses if one may run for long. */
+function endingOn(plan: PlanState, unit: UnitSpec, host: Host): string[] | PlacementRefusal {
   const { replacements, snapshot, unreadableUnits } = plan.model;
   const ending = new Set<string>();
   for (const glob of unit.replaces) {
     // Sorted, so that users see the same reason each time.
-    for (const name of terminatingMatches(host, glob).sort()) {
+    for (const name of terminatingUnitsMatching(host, glob).sort()) {
       if (replacements.patternFor(unit, name) === null) continue;
       if (unreadableUnits.has(name)) {
-        return blockedBy(name, `is there, matches Replaces=${glob.pattern}, and cannot be read`);
+        const what = `is there, matches Replaces=${glob.pattern}, and cannot be read`;
+        return refusalBlaming(name, what);
       }
       if (snapshot.assignments.get(name)?.get(host.id)?.role === 'released') {
         const what = `runs there until it runs elsewhere, and matches Replaces=${glob.pattern}`;
-        return blockedBy(name, what);
+        return refusalBlaming(name, what);
       }
       ending.add(name);
     }
@@ -94,29 +87,21 @@ function endingOn(plan: PlanState, unit: UnitSpec, host: Host): string[] | Refus
   return [...ending].sort();
 }
 
-/** These units and all units on the host that follow them. */
-function withFollowers(
-  { model: { affinity } }: PlanState,
-  units: readonly UnitSpec[],
-  host: Host,
-): UnitSpec[] {
+/** Returns these units and all units on the host that depend on them through `MachineOf=`. */
+function withFollowers({ model }: PlanState, units: readonly UnitSpec[], host: Host): UnitSpec[] {
   const leaving = new Map(units.map((unit) => [unit.name, unit]));
   for (let before = 0; before < leaving.size;) {
     before = leaving.size;
     for (const other of host.placed.values()) {
-      const follows = affinity.of(other.name).some((peer) => leaving.has(peer));
+      const follows = model.affinity.of(other.name).some((peer) => leaving.has(peer));
       if (follows && !host.incoming.has(other.name)) leaving.set(other.name, other);
     }
   }
   return [...leaving.values()].sort(byName);
 }
 
-/** Why one of the units cannot be moved, as the end of a sentence; null: all can be moved. */
-function immovableReason(
-  plan: PlanState,
-  unit: UnitSpec,
-  leaving: readonly UnitSpec[],
-): string | null {
+/** Returns why one of the units cannot be moved, as the end of a sentence, or else null. */
+function immovableReason(plan: PlanState, unit: UnitSpec, leaving: UnitSpec[]): string | null {
   for (const { name, requirements } of leaving) {
     if (requirements.isGlobal) return `${name} is global`;
     if (name === unit.name || plan.model.affinity.of(unit.name).includes(name)) {
@@ -128,13 +113,13 @@ function immovableReason(
 }
 
 /**
- * Tries to place the unit on this machine and the others elsewhere. A string: why that is
- * impossible, as the end of a sentence.
+ * Tries to fit the unit here and the others elsewhere. On failure, returns the end of a sentence.
  */
 function tryMoves(
   plan: PlanState,
-  { unit, host, leaving }: { unit: UnitSpec; host: Host; leaving: readonly UnitSpec[] },
-): Move[] | string {
+  { unit, host }: UnitOnHost,
+  leaving: UnitSpec[],
+): EvictionMove[] | string {
   const wasThere = host.placed.has(unit.name);
   for (const { name } of leaving) removeUnit(host, name);
   addUnit(host, unit);
@@ -145,10 +130,14 @@ function tryMoves(
 }
 
 /**
- * Finds other machines for a unit and its followers, without any other unit leaving for them; null:
- * not all can move. Changes nothing.
+ * Finds other machines for a unit and the units that depend on it, without further evictions.
+ * Returns null unless all of them can move. Changes nothing.
  */
-export function movesElsewhere(plan: PlanState, unit: UnitSpec, host: Host): Move[] | null {
+export function findEvictionTargets(
+  plan: PlanState,
+  unit: UnitSpec,
+  host: Host,
+): EvictionMove[] | null {
   const leaving = withFollowers(plan, [unit], host);
   if (leaving.some(({ name, requirements }) => requirements.isGlobal || plan.decided.has(name))) {
     return null;
@@ -163,9 +152,9 @@ function tryElsewhere(
   plan: PlanState,
   leaving: readonly UnitSpec[],
   from: Host,
-): Move[] | { readonly stuck: UnitSpec } {
-  const moves: Move[] = [];
-  const tried: Move[] = [];
+): EvictionMove[] | { readonly stuck: UnitSpec } {
+  const moves: EvictionMove[] = [];
+  const tried: EvictionMove[] = [];
   let stuck: UnitSpec | undefined;
   for (const group of groupsOf(plan, leaving)) {
     const to = hostFor(plan, group, from);
@@ -186,7 +175,7 @@ function tryElsewhere(
   return stuck === undefined ? moves : { stuck };
 }
 
-/** Groups the units that have to move to the same machine, because one follows the other. */
+/** Groups the units that have to move to the same machine because of `MachineOf=`. */
 function groupsOf(plan: PlanState, units: readonly UnitSpec[]): UnitSpec[][] {
   const groups: UnitSpec[][] = [];
   for (const unit of units) {
@@ -201,13 +190,13 @@ function areTied({ model: { affinity } }: PlanState, a: UnitSpec, b: UnitSpec): 
   return affinity.of(a.name).includes(b.name) || affinity.of(b.name).includes(a.name);
 }
 
-/** The best other machine that takes the whole group without others leaving. */
+/** Returns the best other machine that takes the whole group without evictions. */
 function hostFor(plan: PlanState, group: readonly UnitSpec[], from: Host): Host | null {
   const [unit] = group;
   if (unit === undefined) return null;
-  return bestOf(
-    [hostsFor(plan, group)],
-    scorerFor(plan.model, { unit, planned: plannedMachine(plan.model.snapshot, unit.name) }),
+  return bestHost(
+    [candidateHostsFor(plan, group)],
+    scorerFor(plan.model, { unit, planned: rolloutPlannedMachine(plan.model.snapshot, unit.name) }),
     (host) => host !== from && groupRejectionReason(plan, group, host) === null,
   );
 }

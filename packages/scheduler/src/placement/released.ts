@@ -1,14 +1,13 @@
-import { isActive, isDown, isTrigger } from '@muster/core';
+import { isActive, isDown, isTriggerUnit } from '@muster/core';
 import type { Assignment } from '@muster/core';
-import { isProven } from './arrivals.ts';
-import { isForgotten } from './plan-state.ts';
-import type { PlanState, DesiredPlacements } from './plan-state.ts';
-import { addUnit, removeUnit } from '../hosts/host.ts';
+import { isUpForMinReady } from './availability.ts';
+import { isMachineForgotten } from './plan-state.ts';
+import type { DesiredPlacements, PlanState } from './plan-state.ts';
+import { addUnit, isSchedulable, removeUnit } from '../hosts/host.ts';
 import { missingResources } from '../constraints/resources.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import type { Host } from '../hosts/host.ts';
-import { failureVerb, hasFailedOn, presentState } from '../hosts/unit-status.ts';
-import { specOn } from '../model/rolling-units.ts';
+import { failureVerb, hasFailedOn, reportedState } from '../hosts/unit-status.ts';
+import { assignedSpecOn } from '../model/rolling-units.ts';
 import { rejectionReason } from '../constraints/filter.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 
@@ -16,7 +15,7 @@ import { copyKey } from '../hosts/copy-key.ts';
  * Keeps the record of a released copy as long as the copy may run: until its machine reports that
  * it is down. muster never starts a released copy, but its timer, socket or path unit may.
  */
-export function keepReleased(
+export function keepReleasedCopy(
   plan: PlanState,
   wanted: DesiredPlacements,
   assignment: Assignment,
@@ -25,83 +24,62 @@ export function keepReleased(
   const leaves = (reason: string): void =>
     void plan.withdrawalReasons.set(copyKey(unit, machine), reason);
   if (!plan.model.hosts.has(machine)) {
-    if (isForgotten(plan, machine)) return leaves('its machine was forgotten');
-  } else if (isDown(presentState(plan.model, unit, machine)) && !mayBeTriggered(plan, assignment)) {
+    if (isMachineForgotten(plan, machine)) return leaves('its machine was forgotten');
+  } else if (
+    isDown(reportedState(plan.model, unit, machine)) &&
+    !mayBeTriggered(plan, assignment)
+  ) {
     return leaves('it does not run there any more');
   }
   wanted.set(machine, assignment);
 }
 
-/** Whether the old copy of a timer, socket or path unit there would fail without this unit's file. */
+/** Whether a released timer, socket or path unit on that machine still needs this unit's file. */
 function mayBeTriggered(plan: PlanState, { unit, machine, desiredState }: Assignment): boolean {
   if (desiredState !== 'loaded') return false;
   const { affinity, snapshot } = plan.model;
   return [...affinity.of(unit), ...(affinity.followers.get(unit) ?? [])].some(
     (peer) =>
-      isTrigger(peer) &&
+      isTriggerUnit(peer) &&
       snapshot.assignments.get(peer)?.get(machine)?.role === 'released' &&
-      !isDown(presentState(plan.model, peer, machine)),
+      !isDown(reportedState(plan.model, peer, machine)),
   );
 }
 
 /**
- * Decides about released copies of a unit whose holder is present. They end when the unit is up
- * there. If the unit has failed there, a copy that still runs becomes the holder again. Nothing is
- * decided while musterd is stopped on the holder: its last report may be out of date.
+ * Resolves the released copies of a unit whose holder is present. They are removed once the holder
+ * is available. If the holder has failed, a running released copy becomes the holder again. Nothing
+ * happens while musterd is stopped on the holder, whose state may then be stale.
  */
-export function decideReleased(
+export function resolveReleasedCopies(
   plan: PlanState,
   { unit, wanted, holder }: { unit: UnitSpec; wanted: DesiredPlacements; holder: string },
 ): void {
   const released = [...wanted.values()].filter(({ role }) => role === 'released');
-  if (released.length === 0 || schedulableHost(plan, holder) === null) return;
+  if (released.length === 0 || !isSchedulable(plan.model.hosts.get(holder))) return;
   if (plan.retainedCopies.has(unit.name)) return;
-  if (isProven(plan, unit.name, holder)) {
+  if (isUpForMinReady(plan, unit.name, holder)) {
     for (const { machine } of released) wanted.delete(machine);
     return;
   }
   if (!hasFailedOn(plan.model, unit.name, holder)) return;
   const how = failureVerb(plan.model, unit.name, holder);
   const running = released.find(({ machine }) => canBecomeHolder(plan, unit, machine));
-  if (running !== undefined)
-    restoreHolder(plan, { unit, wanted, how, from: holder, to: running.machine });
+  if (running === undefined) return;
+  // The running released copy becomes the holder again, in place of the failed one.
+  const to = running.machine;
+  const [failedHost, runningHost] = [plan.model.hosts.get(holder), plan.model.hosts.get(to)];
+  if (failedHost !== undefined) removeUnit(failedHost, unit.name);
+  if (runningHost !== undefined) addUnit(runningHost, unit);
+  wanted.delete(holder);
+  wanted.set(to, { machine: to, role: 'holder', reason: `it runs there and ${how} on ${holder}` });
+  plan.withdrawalReasons.set(copyKey(unit.name, holder), `it ${how} there and runs on ${to}`);
 }
 
 function canBecomeHolder(plan: PlanState, unit: UnitSpec, machine: string): boolean {
-  const host = schedulableHost(plan, machine);
-  const state = presentState(plan.model, unit.name, machine);
-  if (host === null || !isActive(state)) return false;
-  const copy = specOn(plan.model, unit.name, machine) ?? unit;
+  const host = plan.model.hosts.get(machine);
+  const state = reportedState(plan.model, unit.name, machine);
+  if (!isSchedulable(host) || !isActive(state)) return false;
+  const copy = assignedSpecOn(plan.model, unit.name, machine) ?? unit;
   return rejectionReason(plan, copy, host) === null && missingResources(copy, host) === null;
-}
-
-function schedulableHost({ model }: PlanState, machine: string): Host | null {
-  const host = model.hosts.get(machine);
-  return host === undefined || host.rank < 0 ? null : host;
-}
-
-/** Makes a running copy the holder, instead of one that does not run. */
-function restoreHolder(
-  plan: PlanState,
-  {
-    unit,
-    wanted,
-    how,
-    from,
-    to,
-  }: {
-    unit: UnitSpec;
-    wanted: DesiredPlacements;
-    how: 'failed' | 'ended';
-    from: string;
-    to: string;
-  },
-): void {
-  const { hosts } = plan.model;
-  const [failed, running] = [hosts.get(from), hosts.get(to)];
-  if (failed !== undefined) removeUnit(failed, unit.name);
-  if (running !== undefined) addUnit(running, unit);
-  wanted.delete(from);
-  wanted.set(to, { machine: to, role: 'holder', reason: `it runs there and ${how} on ${from}` });
-  plan.withdrawalReasons.set(copyKey(unit.name, from), `it ${how} there and runs on ${to}`);
 }

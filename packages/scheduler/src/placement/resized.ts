@@ -1,30 +1,33 @@
-import { amountOn } from '@muster/core';
-import type { Assignment, Resources } from '@muster/core';
-import { assignmentsOf, evict } from './plan-state.ts';
-import type { PlanState } from './plan-state.ts';
+import { amountOnMachine } from '@muster/core';
+import type { Assignment, UnitResources } from '@muster/core';
+import { evict } from './plan-state.ts';
+import type { PlanState, UnitOnHost } from './plan-state.ts';
 import { isOlder } from '../hosts/unit-spec.ts';
-import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { movesElsewhere } from './preempt.ts';
-import { readResourceUser } from '../hosts/previous-content.ts';
-import { isUpWith } from '../constraints/ports.ts';
+import { findEvictionTargets } from './preempt.ts';
+import { readResourceConsumer } from '../hosts/previous-content.ts';
+import { isUpWithPort } from '../constraints/ports.ts';
 import { relocate } from './place.ts';
 import {
-  hasPort,
-  portPhrase,
+  describePortConflict,
   findPortConflict,
+  hasPort,
   resourceShortage,
 } from '../hosts/host-resources.ts';
+
+/** A placed unit with a changed file. */
+interface Resized extends UnitOnHost {
+  /** The resources of its previous file. */
+  readonly before: UnitResources | null;
+}
 
 /**
  * Moves a unit whose changed file needs more than its machine has left, if another machine has
  * enough. Otherwise the unit stays, which is better than not running. If it needs a port that
  * another unit there has, it leaves in any case, because it could not run there.
  */
-export function relocateResized(
-  plan: PlanState,
-  { unit, host, stored }: { unit: UnitSpec; host: Host; stored: Assignment },
-): void {
+export function relocateIfOutgrown(plan: PlanState, placed: UnitOnHost, stored: Assignment): void {
+  const { unit, host } = placed;
   const { resources } = unit.requirements;
   if (resources === null || !hasChanged(plan, unit.name, stored)) return;
   const before = resourcesBefore(plan, stored);
@@ -32,14 +35,13 @@ export function relocateResized(
   const portConflict = newPortConflict(plan, { unit, host, before });
   const reason = portConflict ?? growthShortage(plan, { unit, host, before });
   if (reason === null) return;
-  const moves = movesElsewhere(plan, unit, host);
+  const moves = findEvictionTargets(plan, unit, host);
   if (moves === null) {
-    if (portConflict !== null) evict(plan, { unit, host, reason });
+    if (portConflict !== null) evict(plan, placed, reason);
     return;
   }
   for (const move of moves) {
-    const why = move.unit === unit ? reason : `follows ${unit.name}`;
-    relocate(plan, { ...move, host, reason: why });
+    relocate(plan, move, host, move.unit === unit ? reason : `follows ${unit.name}`);
   }
 }
 
@@ -48,13 +50,10 @@ function hasChanged({ model }: PlanState, name: string, stored: Assignment): boo
 }
 
 /**
- * Why the unit cannot have a port that it did not need before; null: it can. If several units want
- * a port at once, the oldest gets it. A unit that had the port before, or runs with it, keeps it.
+ * Returns a conflict over a port that the unit's new file adds, or null. If several units add a
+ * port at once, the oldest gets it. A unit that had the port before, or runs with it, keeps it.
  */
-function newPortConflict(
-  plan: PlanState,
-  { unit, host, before }: { unit: UnitSpec; host: Host; before: Resources | null },
-): string | null {
+function newPortConflict(plan: PlanState, { unit, host, before }: Resized): string | null {
   const { resources } = unit.requirements;
   if (resources === null) return null;
   const ports = resources.ports.filter((port) => !hasPort(before, port));
@@ -65,22 +64,19 @@ function newPortConflict(
     const theirs = stored === undefined ? null : resourcesBefore(plan, stored);
     return ports.some(
       (claim) =>
-        hasPort(theirs ?? null, claim) || isUpWith(plan.model, host, { name, claim }) === true,
+        hasPort(theirs ?? null, claim) || isUpWithPort(plan.model, host, { name, claim }) === true,
     );
   };
   const needed = { name: unit.name, requirements: { resources: { ...resources, ports } } };
   const taken = findPortConflict(host.hostResources, needed, { counts });
-  return taken && portPhrase(taken.claim, taken.by, !host.placed.has(taken.by));
+  return taken && describePortConflict(taken.claim, taken.by, !host.placed.has(taken.by));
 }
 
 /**
- * The unit needs more resources than before. Returns why the machine cannot provide them; null: it
- * can. If several units need more, the oldest are served first.
+ * Returns why the machine cannot meet the unit's increased needs, or null. If several units grow at
+ * once, the oldest are served first.
  */
-function growthShortage(
-  plan: PlanState,
-  { unit, host, before }: { unit: UnitSpec; host: Host; before: Resources | null },
-): string | null {
+function growthShortage(plan: PlanState, { unit, host, before }: Resized): string | null {
   const younger = [...host.placed.values()]
     .filter((other) => isOlder(unit, other) && isChangedOn(plan, other.name, host))
     .map(({ name }) => name);
@@ -88,45 +84,39 @@ function growthShortage(
 }
 
 /**
- * Why the machine cannot provide those resources of which the unit needs more than before; null: it
- * can.
+ * Checks only the resources of which the unit needs more than before. Null if there is enough.
  * @param without - units whose reservations do not count
  */
 export function shortageAfterGrowth(
-  { unit, host, before }: { unit: UnitSpec; host: Host; before: Resources | null },
+  { unit, host, before }: Resized,
   without: ReadonlySet<string>,
 ): string | null {
   const { resources } = unit.requirements;
   if (resources === null) return null;
   const previousAmount = (kind: string): number => {
     const need = before?.needs.find((each) => each.kind === kind);
-    return need === undefined ? 0 : amountOn(host.hostResources.total, need);
+    return need === undefined ? 0 : amountOnMachine(host.hostResources.total, need);
   };
   const needs = resources.needs.filter(
-    (need) => amountOn(host.hostResources.total, need) > previousAmount(need.kind),
+    (need) => amountOnMachine(host.hostResources.total, need) > previousAmount(need.kind),
   );
   const isSameCpus = resources.allowedCpus?.option === before?.allowedCpus?.option;
   const allowedCpus = isSameCpus ? null : resources.allowedCpus;
-  const needed = {
-    name: unit.name,
-    requirements: { resources: { ...resources, needs, allowedCpus } },
-  };
+  const requirements = { resources: { ...resources, needs, allowedCpus } };
+  const needed = { name: unit.name, requirements };
   return resourceShortage(host.hostResources, needed, without)?.reason ?? null;
 }
 
 function isChangedOn(plan: PlanState, name: string, host: Host): boolean {
-  const stored = assignmentsOf(plan, name).find(({ machine }) => machine === host.id);
+  const stored = plan.model.snapshot.assignments.get(name)?.get(host.id);
   return stored !== undefined && hasChanged(plan, name, stored);
 }
 
-/**
- * What the unit needed with the version of its file that is assigned; undefined: that version is
- * not stored any more.
- */
+/** Returns the resources of the assigned file version. Undefined if that is no longer stored. */
 function resourcesBefore(
   { model }: PlanState,
   { unit, hash }: Assignment,
-): Resources | null | undefined {
-  const user = readResourceUser(unit, model.snapshot.files.get(hash));
+): UnitResources | null | undefined {
+  const user = readResourceConsumer(unit, model.snapshot.files.get(hash));
   return user === null ? undefined : user.requirements.resources;
 }

@@ -1,21 +1,21 @@
-import { isHolder, outcomeOf, runContentOf, storedFacts } from '@muster/core';
-import type { Assignment, ClusterSnapshot, PlacementChange, Run, Unit } from '@muster/core';
-import { answeringState } from '../hosts/unit-status.ts';
+import { isHolder, outcomeOf, jobRunContentHash, unitFactsIn } from '@muster/core';
+import type { Assignment, ClusterSnapshot, PlacementChange, JobRun, Unit } from '@muster/core';
+import { holderOf, upToDateState } from '../hosts/unit-status.ts';
 import type { PlanState } from './plan-state.ts';
 
 type Next = Omit<Assignment, 'modRevision'>;
 
-/** Of a job with more runs than this, the oldest ones are forgotten. */
+/** The length of a job's run history. Older runs are dropped. */
 const maxRuns = 200;
 
 /**
- * Decides the runs of a job with `Once=yes`. A run is stored in the transaction that gives it to a
- * machine, and is valid only for that assignment and that boot. So no failure can make a second
- * machine, or a second boot, begin it.
+ * Decides the runs of a job with `Once=yes`. A run is stored in the transaction that assigns it,
+ * and is valid only for that assignment and that boot. So no failure can make a second machine, or
+ * a second boot, start it.
  * @param all - the assignments that the unit has after this plan
- * @returns these assignments with their runs, and the record if it changes
+ * @returns these assignments with their runs, and the `runs` record if it changes
  */
-export function decideRuns(
+export function decideJobRuns(
   plan: PlanState,
   name: string,
   all: readonly Next[],
@@ -23,7 +23,7 @@ export function decideRuns(
   const { snapshot } = plan.model;
   const record = snapshot.runs.get(name);
   const unit = snapshot.units.get(name);
-  const isOnce = unit !== undefined && storedFacts(snapshot, name, unit.hash).isOnce;
+  const isOnce = unit !== undefined && unitFactsIn(snapshot, name, unit.hash).isOnce;
   if (record === undefined && !isOnce && !all.some((next) => contentOf(snapshot, next) !== null))
     return { assignments: all };
   const known = (record?.runs ?? []).flatMap((run) => updated(plan, name, run, all) ?? []);
@@ -32,7 +32,7 @@ export function decideRuns(
   if (earlier !== null && !runs.has(earlier.run.content)) {
     const { run, assignment } = earlier;
     if (run.outcome !== 'open') runs.set(run.content, run);
-    // The option takes effect when that run has ended, so that its result is not lost.
+    // A new `Once=yes` takes effect only after the current run, so that its result is not lost.
     else if (all.some((next) => isStillLaunched(next, assignment))) {
       return { assignments: all.map((next) => (isHolder(next) ? assignment : next)) };
     } else runs.set(run.content, { ...run, outcome: 'lost' });
@@ -40,7 +40,7 @@ export function decideRuns(
   const assignments = all.map((next) => {
     const content = contentOf(snapshot, next);
     if (content === null) return next;
-    // A copy that is ending keeps its run, so that its machine can say what became of that.
+    // A copy that is stopping keeps its run, so that its machine can report the outcome.
     const isEnding = next.role === 'released' || next.isLeaving === true;
     if (isEnding) return { ...next, run: storedRun(snapshot, next) ?? null };
     const isDue = unit !== undefined && needsRun(unit, next, runs.get(content));
@@ -56,43 +56,47 @@ export function decideRuns(
   return { assignments, runs: { unit: name, runs: kept, modRevision: record?.modRevision ?? 0 } };
 }
 
-/** Whether `decideRuns` has nothing to do for a unit with this assignment, whatever is reported. */
-export function areRunsSettled(snapshot: ClusterSnapshot, unit: Unit, next: Assignment): boolean {
+/** Whether `decideJobRuns` has nothing to do for this assignment, whatever state is reported. */
+export function areJobRunsSettled(
+  snapshot: ClusterSnapshot,
+  unit: Unit,
+  next: Assignment,
+): boolean {
   const runs = snapshot.runs.get(unit.name)?.runs ?? [];
   if (runs.some(isUndecided)) return false;
   const content = contentOf(snapshot, next);
   if (content === null) return true;
   const run = runs.findLast((each) => each.content === content);
-  return !needsRun(unit, next, run) && isSameRun(next.run, run ?? null);
+  return !needsRun(unit, next, run) && isSameJobRun(next.run, run ?? null);
 }
 
-export function isSameRun(a: Assignment['run'], b: Assignment['run']): boolean {
+export function isSameJobRun(a: Assignment['run'], b: Assignment['run']): boolean {
   return a == null || b == null ? a === b : a.id === b.id && a.outcome === b.outcome;
 }
 
-/** Lets the run be found with any later sandbox, also when the revision with its file has expired. */
-function withOwnContent(snapshot: ClusterSnapshot, run: Run, all: readonly Next[]): Run {
+/** Adds the hash without the sandbox, so that the run is still found after the sandbox changes. */
+function withOwnContent(snapshot: ClusterSnapshot, run: JobRun, all: readonly Next[]): JobRun {
   const next = all.find((each) => contentOf(snapshot, each) === run.content);
-  const ownContent = next && storedFacts(snapshot, next.unit, next.hash).ownContent;
+  const ownContent = next && unitFactsIn(snapshot, next.unit, next.hash).ownContent;
   return ownContent == null ? run : { ...run, ownContent };
 }
 
-/** A run replaces those before it only when it is decided, because it may turn out never to begin. */
-function withoutReplaced(runs: readonly Run[]): Run[] {
+/** Drops superseded runs. An undecided run supersedes none, because it may never start. */
+function withoutReplaced(runs: readonly JobRun[]): JobRun[] {
   const lastDecided = new Map(
     runs.flatMap((run, i) => (isUndecided(run) ? [] : [[run.content, i]])),
   );
   return runs.filter(({ content }, i) => i >= (lastDecided.get(content) ?? 0));
 }
 
-function isUndecided({ outcome }: Run): boolean {
+function isUndecided({ outcome }: JobRun): boolean {
   return outcome === 'open' || outcome === 'lost';
 }
 
-/** null: the file of the assignment does not have `Once=yes`. */
+/** Returns the content hash that identifies the job's runs. Null without `Once=yes`. */
 function contentOf(snapshot: ClusterSnapshot, { unit, hash }: Next): string | null {
-  const facts = storedFacts(snapshot, unit, hash);
-  return facts.isOnce ? runContentOf(snapshot, unit, facts) : null;
+  const facts = unitFactsIn(snapshot, unit, hash);
+  return facts.isOnce ? jobRunContentHash(snapshot, unit, facts) : null;
 }
 
 function storedRun(
@@ -102,25 +106,25 @@ function storedRun(
   return assignments.get(unit)?.get(machine)?.run;
 }
 
-function needsRun(unit: Unit, next: Next, run: Run | undefined): boolean {
+function needsRun(unit: Unit, next: Next, run: JobRun | undefined): boolean {
   if (next.desiredState !== 'launched') return false;
   // In a rolling restart, the counter reaches the assignment when the unit has its turn.
   return run === undefined || (run.rerun < (unit.rerun ?? 0) && next.restarts >= unit.restarts);
 }
 
-/** null: no agent could begin the run now, and it would be lost if the machine did not come back. */
+/** Returns null if no agent runs on the machine: the run would be lost if it never came back. */
 function newRun(
   { machines, revision }: ClusterSnapshot,
   { rerun = 0 }: Unit,
-  { machine, content }: Pick<Run, 'machine' | 'content'>,
-): Run | null {
+  { machine, content }: Pick<JobRun, 'machine' | 'content'>,
+): JobRun | null {
   const present = machines.get(machine);
   if (present?.awaySince !== null) return null;
   return { id: revision, content, rerun, machine, bootId: present.bootId, outcome: 'open' };
 }
 
-/** Returns the run with what has become known of it. null: it is certain that it never began. */
-function updated(plan: PlanState, unit: string, run: Run, all: readonly Next[]): Run | null {
+/** Updates a run's outcome from the reported state. Null if the run certainly never started. */
+function updated(plan: PlanState, unit: string, run: JobRun, all: readonly Next[]): JobRun | null {
   if (!isUndecided(run)) return run;
   const { snapshot } = plan.model;
   const { machine, id } = run;
@@ -140,23 +144,23 @@ function updated(plan: PlanState, unit: string, run: Run, all: readonly Next[]):
   return isAlive && isAssigned ? run : { ...run, outcome: 'lost' };
 }
 
-/** Finds the run of a job that has got `Once=yes` after it was launched, with no other change. */
+/** Reconstructs the run of a job whose only change since its launch is a new `Once=yes`. */
 function runWithoutOption(
   { model }: PlanState,
   unit: Unit,
-): { readonly run: Run; readonly assignment: Assignment } | null {
+): { readonly run: JobRun; readonly assignment: Assignment } | null {
   const { snapshot } = model;
-  const facts = storedFacts(snapshot, unit.name, unit.hash);
+  const facts = unitFactsIn(snapshot, unit.name, unit.hash);
   const content = facts.jobContent;
-  const assignment = [...(snapshot.assignments.get(unit.name)?.values() ?? [])].find(isHolder);
+  const assignment = holderOf(snapshot, unit.name);
   if (assignment?.desiredState !== 'launched' || assignment.run !== undefined) return null;
-  if (content === null || storedFacts(snapshot, unit.name, assignment.hash).jobContent !== content)
+  if (content === null || unitFactsIn(snapshot, unit.name, assignment.hash).jobContent !== content)
     return null;
   const { machine } = assignment;
-  const state = answeringState(model, unit.name, machine);
+  const state = upToDateState(model, unit.name, machine);
   const words = { done: 'succeeded', failed: 'failed', open: 'open' } as const;
   const outcome = words[state === null ? 'open' : outcomeOf(state, assignment, facts)];
-  // The id is older than that of any run which this plan begins.
+  // This id is lower than that of any run which this plan starts.
   const id = snapshot.revision - 1;
   return { assignment, run: { id, content, rerun: 0, machine, bootId: '', outcome } };
 }

@@ -1,39 +1,51 @@
-import { templateOf, takesNoUnits, knowsFeature } from '@muster/core';
-import type { ChangedRecords, ClusterSnapshot, CorruptRecord, Packing } from '@muster/core';
+import { isHolder, knowsFeature, isCordonedOrDraining, templateOf } from '@muster/core';
+import type {
+  ByUnitAndMachine,
+  ChangedRecords,
+  ClusterSnapshot,
+  CorruptRecord,
+  PackingStrategy,
+} from '@muster/core';
+import { projectLimitsIn, owningProjectOf } from '@muster/core/confinement';
+import type { LimitsByProject } from '@muster/core/confinement';
 import { keptCopiesOf } from '@muster/core/recovery';
-import { keptReason } from '../model/kept-units.ts';
+import { keptSinceRestoreReason } from '../model/kept-units.ts';
 import { isSettled } from './is-settled.ts';
-import { isAnyWaiting, presentContent, withStickyOf } from '../model/rolling-units.ts';
+import {
+  hasCopyAwaitingTurn,
+  withAssignedFileHash,
+  withNewStickyOption,
+} from '../model/rolling-units.ts';
 import { readUnitSpec } from '../model/read-unit-spec.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
-import { ChangedLimits } from './changed-limits.ts';
-import { allRecordsOf } from './changed-records.ts';
-import { removeUnit } from '../hosts/host.ts';
+import {
+  addUnit,
+  effectiveMetadata,
+  emptyHost,
+  markTerminated,
+  markTerminating,
+  rebuildHostResources,
+  removeUnit,
+} from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import type { Host } from '../hosts/host.ts';
-import { effectiveMetadata, emptyHost, rebuildHostResources } from '../hosts/host.ts';
-import type { OwnHost } from '../hosts/host.ts';
+import type { Host, MutableHost } from '../hosts/host.ts';
 import { HostIndex } from '../model/host-index.ts';
 import type { Model } from '../model/model.ts';
-import { AffinityGraph } from '../constraints/affinity-graph.ts';
+import { MachineOfGraph } from '../constraints/affinity-graph.ts';
 import { ReplacementGraph } from '../constraints/replacement-graph.ts';
-import { portUsers } from '../hosts/host-resources.ts';
-import { hasFailureToHandle } from '../placement/failures.ts';
-import { loadScorer } from '../selection/score.ts';
+import { unitsSharingPorts } from '../hosts/host-resources.ts';
+import { needsRescheduleDecision } from '../placement/failures.ts';
+import { hostLoadScorer } from '../selection/score.ts';
 import { SetsByKey } from '../collections/sets-by-key.ts';
-import { GroupCounts } from '../model/group-counts.ts';
-import { groupCorruptRecords } from '../model/unreadable.ts';
-import { hasOtherContent, updateHostContents } from '../hosts/host-contents.ts';
+import { UnitsPerHostByGroup } from '../model/group-counts.ts';
 import { CredentialIndex } from '../model/credential-index.ts';
-import { hasRestartToHandle } from '../turns/check-restarts.ts';
+import { needsCheckRestartDecision } from '../turns/check-restarts.ts';
+import { allocateForOldUnitFiles } from '../hosts/previous-content.ts';
 
-/**
- * Builds the model of a snapshot from scratch. @param cache - gets all units, and loses those that
- * are gone
- */
+/** Builds the model of a snapshot from scratch, and updates the cache of parsed unit files. */
 export function buildModel(snapshot: ClusterSnapshot, cache: UnitSpecCache): Model {
   for (const name of cache.keys()) if (!snapshot.units.has(name)) cache.delete(name);
-  return new IncrementalModel(cache).update(snapshot, allRecordsOf(snapshot));
+  return new IncrementalModel(cache).update(snapshot, allRecordsAsChanged(snapshot));
 }
 
 /**
@@ -43,21 +55,21 @@ export function buildModel(snapshot: ClusterSnapshot, cache: UnitSpecCache): Mod
 export class IncrementalModel {
   readonly #cache: UnitSpecCache;
   readonly #index = new HostIndex();
-  readonly #hosts = new Map<string, OwnHost>();
-  readonly #groupCounts = new GroupCounts(this.#hosts, this.#index);
+  readonly #hosts = new Map<string, MutableHost>();
+  readonly #groupCounts = new UnitsPerHostByGroup(this.#hosts, this.#index);
   readonly #specs = new Map<string, UnitSpec>();
-  readonly #affinity = new AffinityGraph(this.#specs);
+  readonly #affinity = new MachineOfGraph(this.#specs);
   readonly #unreadableUnits = new Map<string, string>();
-  /** Units whose file cannot be read → the problem. */
+  /** Maps each unit whose file cannot be read to the error. */
   readonly #unreadableFiles = new Map<string, string>();
   readonly #kept = new Set<string>();
   readonly #absent = new Set<string>();
   readonly #assigned = new SetsByKey();
-  /** machine → units that are assigned to it or that it reports. */
+  /** For each machine, the units that are assigned to it or that it reports. */
   readonly #known = new SetsByKey();
   readonly #instances = new SetsByKey();
   readonly #globals = new Set<string>();
-  /** Units that may have another version of their file on some machine. */
+  /** Units that may have an outdated version of their file on some machine. */
   readonly #outdated = new Set<string>();
   readonly #pending = new Map<string, UnitSpec>();
   readonly #pendingCache: UnitSpecCache = new Map();
@@ -72,11 +84,11 @@ export class IncrementalModel {
   #replacements = new ReplacementGraph(this.#specs);
   /** Units whose assignments and states have all been read in this update. */
   readonly #read = new Set<string>();
-  /** Units that may be settled, or not settled any more, after this update. */
+  /** Units for which `isSettled` has to be evaluated again in this update. */
   readonly #dirty = new Set<string>();
   /** Units that may have failed or recovered. */
   readonly #dirtyFailures = new Set<string>();
-  #placement: Packing | null = null;
+  #placement: PackingStrategy | null = null;
   #hasSchedulableChanged = false;
   #haveReplacersChanged = false;
 
@@ -91,10 +103,10 @@ export class IncrementalModel {
     for (const machine of changed.machines) this.#readMachine(snapshot, machine);
     this.#readFiles(snapshot, changed.files);
     for (const name of changed.units) this.#readUnit(snapshot, name);
-    // A stored failure decides which file the units get.
+    // A stored failure of a rolling change affects which file its units get.
     for (const name of changed.changes)
       for (const unit of [name, ...this.#instances.of(name)]) this.#readUnit(snapshot, unit);
-    // The copies on present machines tell which unit file a unit has during a rolling change.
+    // During a rolling change, a unit's current file depends on which machines are present.
     const moved = [...changed.machines].flatMap((machine) => [...this.#known.of(machine)]);
     for (const name of new Set([...changed.assignments.keys(), ...moved])) {
       if (snapshot.units.get(name)?.rolling !== undefined) this.#readUnit(snapshot, name);
@@ -175,15 +187,14 @@ export class IncrementalModel {
     if (!isKept && !this.#kept.has(name)) return;
     toggle(this.#kept, name, isKept);
     this.#updateUnreadable(name);
-    const why = this.#unreadableUnits.get(name) ?? keptReason(snapshot, name);
+    const why = this.#unreadableUnits.get(name) ?? keptSinceRestoreReason(snapshot, name);
     if (why !== null) this.#unreadableUnits.set(name, why);
     this.#markDirty(name);
   }
 
   #updateAbsence(id: string): void {
     const isThere = this.#hosts.has(id) || this.#unreadableRecords.machines.has(id);
-    if (!isThere && this.#assigned.sets.has(id)) this.#absent.add(id);
-    else this.#absent.delete(id);
+    toggle(this.#absent, id, !isThere && this.#assigned.sets.has(id));
   }
 
   #readMachine(snapshot: ClusterSnapshot, id: string): void {
@@ -195,10 +206,8 @@ export class IncrementalModel {
       host.rank = -1;
       this.#hosts.delete(id);
     } else if (host === undefined) {
-      this.#hosts.set(
-        id,
-        emptyHost(machine, { index: this.#index, groupCounts: this.#groupCounts }),
-      );
+      const listeners = { index: this.#index, groupCounts: this.#groupCounts };
+      this.#hosts.set(id, emptyHost(machine, listeners));
     }
     this.#hasSchedulableChanged = true;
     this.#updateAbsence(id);
@@ -216,7 +225,7 @@ export class IncrementalModel {
       now.hasDiskProblem = machine.diskProblem !== undefined;
       now.lostAddress = machine.lostAddress;
       const maintenance = snapshot.maintenance.get(id);
-      now.maintenance = takesNoUnits(maintenance) ? maintenance : null;
+      now.maintenance = isCordonedOrDraining(maintenance) ? maintenance : null;
       now.hostResources = rebuildHostResources(machine, now);
       this.#groupCounts.metadataChanged();
     }
@@ -228,8 +237,8 @@ export class IncrementalModel {
   }
 
   /**
-   * A new file can make units readable, and a removed one unreadable. Files also tell which
-   * resources are in use where an older version runs.
+   * Handles added and removed unit files. They can make units readable or unreadable, and they
+   * define the resources that copies with an older version use.
    */
   #readFiles(snapshot: ClusterSnapshot, changed: ReadonlySet<string>): void {
     if (changed.size === 0) return;
@@ -251,7 +260,7 @@ export class IncrementalModel {
     this.#affinity.setWanted(name, unit !== undefined && unit.desiredState !== 'inactive');
     const template = templateOf(name);
     if (template !== null) this.#instances.set(template, name, unit !== undefined);
-    const present = unit === undefined ? undefined : presentContent(unit, snapshot);
+    const present = unit === undefined ? undefined : withAssignedFileHash(unit, snapshot);
     const read = present && readUnitSpec(present, snapshot, this.#cache);
     this.#readPending(snapshot, name);
     if (unit === undefined) this.#cache.delete(name);
@@ -259,9 +268,9 @@ export class IncrementalModel {
     else this.#unreadableFiles.delete(name);
     this.#updateUnreadable(name);
     this.#markDirty(name);
-    const spec = typeof read === 'object' ? withStickyOf(this.#pending.get(name), read) : undefined;
-    // The file is the same as before. An unreadable unit is always processed, and so is a rolling
-    // change, in which machines have different files.
+    const spec =
+      typeof read === 'object' ? withNewStickyOption(this.#pending.get(name), read) : undefined;
+    // Skip a unit with an unchanged spec, unless its copies may differ in a rolling change.
     const isSame = spec !== undefined && spec === this.#specs.get(name);
     if (isSame && unit?.rolling === undefined) return;
     this.#setSpec(name, spec);
@@ -271,7 +280,7 @@ export class IncrementalModel {
   #readPending(snapshot: ClusterSnapshot, name: string): void {
     const unit = snapshot.units.get(name);
     const next =
-      unit !== undefined && isAnyWaiting(unit, snapshot)
+      unit !== undefined && hasCopyAwaitingTurn(unit, snapshot)
         ? readUnitSpec(unit, snapshot, this.#pendingCache)
         : undefined;
     if (typeof next === 'object') this.#pending.set(name, next);
@@ -297,8 +306,7 @@ export class IncrementalModel {
       this.#replacements.forget(name);
     } else this.#specs.set(name, spec);
     this.#affinity.changed(name, before);
-    if (spec?.requirements.isGlobal === true) this.#globals.add(name);
-    else this.#globals.delete(name);
+    toggle(this.#globals, name, spec?.requirements.isGlobal === true);
     const replaces = (before?.replaces.length ?? 0) + (spec?.replaces.length ?? 0);
     if (replaces > 0) this.#haveReplacersChanged = true;
   }
@@ -310,7 +318,7 @@ export class IncrementalModel {
     }
   }
 
-  /** Updates what a machine has of a unit. */
+  /** Updates the indexes and the host for one unit on one machine. */
   #readPlace(snapshot: ClusterSnapshot, name: string, machine: string): void {
     const assignment = snapshot.assignments.get(name)?.get(machine);
     const state = snapshot.states.get(name)?.get(machine);
@@ -319,21 +327,17 @@ export class IncrementalModel {
     const host = this.#hosts.get(machine);
     if (host === undefined) return this.#updateAbsence(machine);
     const before = host.placed.get(name);
-    const rivals = portUsers(host.hostResources, name);
+    const rivals = unitsSharingPorts(host.hostResources, name);
     updateHostContents(host, snapshot, { name, unit: this.#specs.get(name) });
     if (hasOtherContent(snapshot, name, machine)) this.#outdated.add(name);
-    // The state of a unit can decide who keeps a port. Units with the same port are therefore
-    // checked again.
-    rivals.push(...portUsers(host.hostResources, name));
+    // A unit's state can decide who keeps a port, so check the units with the same port again.
+    rivals.push(...unitsSharingPorts(host.hostResources, name));
     for (const rival of rivals) this.#dirty.add(rival);
     const now = host.placed.get(name);
     if (now !== before) this.#markNeighboursDirty(host, [before, now]);
   }
 
-  /**
-   * A unit that arrives or leaves can cause or end a conflict, so all units of that machine are
-   * checked again.
-   */
+  /** Marks all units of the host as dirty if the added or removed unit may affect a conflict. */
   #markNeighboursDirty(host: Host, changed: readonly (UnitSpec | undefined)[]): void {
     const hasConflicts = changed.some((unit) => unit !== undefined && unit.conflicts.length > 0);
     if (!hasConflicts && host.withConflicts.size === 0) return;
@@ -342,12 +346,12 @@ export class IncrementalModel {
 
   #updateSchedulable(snapshot: ClusterSnapshot): void {
     const { machines } = snapshot;
-    const isSchedulable = ({ id }: Host): boolean => machines.get(id)?.awaySince === null;
+    const hasAgent = ({ id }: Host): boolean => machines.get(id)?.awaySince === null;
     const hosts = [...this.#hosts.values()];
     for (const host of hosts) host.rank = -1;
     this.#index.setSchedulable(
-      hosts.filter(isSchedulable).sort((a, b) => (a.id < b.id ? -1 : 1)),
-      { hostCount: hosts.length, loadOf: loadScorer(snapshot) },
+      hosts.filter(hasAgent).sort((a, b) => (a.id < b.id ? -1 : 1)),
+      { hostCount: hosts.length, loadOf: hostLoadScorer(snapshot) },
     );
     this.#hasSchedulableChanged = false;
   }
@@ -374,23 +378,105 @@ export class IncrementalModel {
       toggle(this.#orphans, name, unit === undefined && isKnown);
     }
     for (const name of this.#dirtyFailures) {
-      toggle(this.#failing, name, hasFailureToHandle(model, name));
-      toggle(this.#unhealthy, name, hasRestartToHandle(model, name));
+      toggle(this.#failing, name, needsRescheduleDecision(model, name));
+      toggle(this.#unhealthy, name, needsCheckRestartDecision(model, name));
     }
     this.#dirty.clear();
     this.#dirtyFailures.clear();
   }
 }
 
-function isKnownOn(
-  { assignments, states }: ClusterSnapshot,
-  name: string,
-  machine: string,
-): boolean {
+function isKnownOn(snapshot: ClusterSnapshot, name: string, machine: string): boolean {
+  const { assignments, states } = snapshot;
   return assignments.get(name)?.has(machine) === true || states.get(name)?.has(machine) === true;
 }
 
 function toggle<T>(set: Set<T>, item: T, isIn: boolean): void {
   if (isIn) set.add(item);
   else set.delete(item);
+}
+
+/** Marks all records of a snapshot as changed, for a model that has none of them yet. */
+export function allRecordsAsChanged(snapshot: ClusterSnapshot): ChangedRecords {
+  const { units, placements, machines, settings, maintenance, assignments, states } = snapshot;
+  return {
+    isAll: true,
+    addresses: new Set(snapshot.addresses.keys()),
+    changes: new Set(),
+    credentials: new Set(snapshot.credentials.keys()),
+    units: new Set([...units.keys(), ...placements.keys()]),
+    machines: new Set([...machines.keys(), ...settings.keys(), ...maintenance.keys()]),
+    files: new Set(),
+    assignments: machinesByUnit(assignments),
+    states: machinesByUnit(states),
+  };
+}
+
+function machinesByUnit<T>(records: ByUnitAndMachine<T>): Map<string, ReadonlySet<string>> {
+  return new Map([...records].map(([unit, byMachine]) => [unit, new Set(byMachine.keys())]));
+}
+
+/** Finds the units that may have to leave their machines because limits have changed. */
+class ChangedLimits {
+  #known: LimitsByProject = new Map();
+
+  /** Returns the units of the projects whose limits differ from those of the last call. */
+  unitsIn(snapshot: ClusterSnapshot): string[] {
+    const all = projectLimitsIn(snapshot);
+    const changed = [...all.keys(), ...this.#known.keys()].filter(
+      (project) => all.get(project) !== this.#known.get(project),
+    );
+    if (changed.length === 0) return [];
+    this.#known = new Map(all);
+    return [...snapshot.units.keys()].filter((name) => owningProjectOf(name, changed) !== null);
+  }
+}
+
+/** The units and machines whose records in etcd cannot be parsed. */
+interface UnreadableRecords {
+  /** Maps each unit to the key of its corrupt record and the parse error. */
+  readonly units: ReadonlyMap<string, string>;
+  readonly machines: ReadonlySet<string>;
+}
+
+function groupCorruptRecords(corrupt: readonly CorruptRecord[]): UnreadableRecords {
+  const units = new Map<string, string>();
+  const machines = new Set<string>();
+  for (const { key, problem } of corrupt) {
+    const unit = /\/(?:unit|placement|home|runs|assignment\/[^/]+)\/([^/]+)$/.exec(key)?.[1];
+    if (unit !== undefined) units.set(unit, `${key}: ${problem}`);
+    const machine = /\/machine\/([^/]+)$/.exec(key)?.[1];
+    if (machine !== undefined) machines.add(machine);
+  }
+  return { units, machines };
+}
+
+/**
+ * Updates a host from the snapshot for one unit: whether the unit is placed there, whether it is
+ * still terminating there, and which resources it uses.
+ * @param unit - undefined if the unit does not exist or its file cannot be read
+ */
+function updateHostContents(
+  host: Host,
+  snapshot: ClusterSnapshot,
+  { name, unit }: { readonly name: string; readonly unit: UnitSpec | undefined },
+): void {
+  const assignment = snapshot.assignments.get(name)?.get(host.id);
+  const holds = assignment !== undefined && isHolder(assignment) && unit !== undefined;
+  if (holds) addUnit(host, unit);
+  else removeUnit(host, name);
+  if (!holds && isKnownOn(snapshot, name, host.id)) markTerminating(host, name, unit ?? null);
+  else markTerminated(host, name);
+  allocateForOldUnitFiles(host.hostResources, snapshot, { unit: name, machine: host.id });
+  host.index.resourcesChanged(host);
+}
+
+/** Whether the machine was assigned, or runs, an outdated version of the unit file. */
+function hasOtherContent(snapshot: ClusterSnapshot, name: string, machine: string): boolean {
+  const { units, assignments, states } = snapshot;
+  const current = units.get(name)?.hash;
+  return [assignments, states].some((records) => {
+    const hash = records.get(name)?.get(machine)?.hash;
+    return hash !== undefined && hash !== current;
+  });
 }

@@ -1,21 +1,20 @@
 import { isHolder } from '@muster/core';
-import type { Assignment, Placement, Unit } from '@muster/core';
+import type { Assignment, Unit } from '@muster/core';
 import { assignmentFor, isSamePlacement, sameAssignment } from '../placement/changes.ts';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { unfitReason } from '../placement/evict.ts';
 import { isWanted } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { failuresOf } from '../placement/failures.ts';
-import { areRunsSettled } from '../placement/runs.ts';
+import { storedFailuresOf } from '../placement/failures.ts';
+import { areJobRunsSettled } from '../placement/runs.ts';
 
 /**
- * Whether a plan has nothing to do for a unit, whatever it decides about others, except those that
- * it follows. Most units are settled, and a plan skips them. A wrong `false` only costs time.
+ * Whether a plan can skip the unit, unless one of its `MachineOf=` peers moves. Most units are
+ * settled. A wrong `false` only costs time.
  *
- * The answer depends on the unit's own records, on the other units of its machines, on where the
- * units are that it follows, and on which units have `Replaces=`. For a global unit it depends on
- * all machines.
+ * The result depends on the unit's own records, the other units on its machines, where its peers
+ * are, and which units have `Replaces=`. For a global unit it depends on all machines.
  */
 export function isSettled(model: Model, unit: Unit): boolean {
   const { specs, unreadableUnits, snapshot } = model;
@@ -25,8 +24,9 @@ export function isSettled(model: Model, unit: Unit): boolean {
     return false;
   }
   const stored = [...(snapshot.assignments.get(name)?.values() ?? [])];
-  const machines = stored.map(({ machine, role }) => ({ machine, role })).sort(byMachine);
-  const failures = failuresOf(model, name);
+  const machines = stored.map(({ machine, role }) => ({ machine, role }));
+  machines.sort((a, b) => (a.machine < b.machine ? -1 : 1));
+  const failures = storedFailuresOf(model, name);
   if (!isSamePlacement(snapshot.placements.get(name), { machines, failures })) return false;
   if (!isWanted(unit)) return machines.length === 0;
   if (spec.requirements.isSticky !== snapshot.homes.has(name)) return false;
@@ -36,7 +36,7 @@ export function isSettled(model: Model, unit: Unit): boolean {
   return isEnough && stored.every((assignment) => mayStay(model, { unit, spec, assignment }));
 }
 
-/** `Replaces=` can make a unit leave a machine on which it runs well. */
+/** Whether the unit replaces others or is replaced, which can evict even a healthy unit. */
 function hasReplacements({ replacements }: Model, { name, replaces }: UnitSpec): boolean {
   return replaces.length > 0 || replacements.replacersOf(name).length > 0;
 }
@@ -66,13 +66,7 @@ function mayStay(
       assignment,
       assignmentFor(model, unit, { place: assignment, stored: assignment }),
     ) &&
-    areRunsSettled(model.snapshot, unit, assignment) &&
+    areJobRunsSettled(model.snapshot, unit, assignment) &&
     unfitReason(model, spec, host) === null
   );
-}
-
-type Place = Placement['machines'][number];
-
-function byMachine(a: Place, b: Place): number {
-  return a.machine < b.machine ? -1 : 1;
 }

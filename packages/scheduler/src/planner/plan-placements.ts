@@ -1,44 +1,41 @@
-import { isHolder, predecessorsOf } from '@muster/core';
-import type { Assignment, Refusal, Unit } from '@muster/core';
-import { changeWrites, reviewChanges } from '../changes/plan-changes.ts';
-import { recordChange } from '../placement/changes.ts';
-import { assignmentsOf, isForgotten } from '../placement/plan-state.ts';
-import type { PlanState, DesiredPlacements } from '../placement/plan-state.ts';
-import type { Plan, PlanOptions, Relocation } from '../placement/plan.ts';
-import { startTermination, addUnit } from '../hosts/host.ts';
+import { previousDataOwners } from '@muster/core';
+import type { Assignment, PlacementRefusal, Unit } from '@muster/core';
+import { evaluateRollingChanges, planChangeRecordWrites } from '../changes/plan-changes.ts';
+import { addPlacementChange } from '../placement/changes.ts';
+import { assignmentsOf, isMachineForgotten } from '../placement/plan-state.ts';
+import type { DesiredPlacements, PlanState } from '../placement/plan-state.ts';
+import type { Plan, PlanOptions, PendingRelocation } from '../placement/plan.ts';
+import { addUnit, startTermination } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
-import { evictUnfit, preemptInPlace, evictFailed } from '../placement/evict.ts';
-import { hasArrived, isWanted } from '../hosts/unit-status.ts';
+import { evictFailedUnits, evictUnfitUnits, preemptInPlace } from '../placement/evict.ts';
+import { hasReachedDesiredState, holderOf, isWanted } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { refusalsOf } from '../placement/choose-host.ts';
-import { mayWait } from '../placement/new-units.ts';
+import { collectRefusals } from '../placement/choose-host.ts';
 import { placeUnit } from '../placement/place.ts';
 import { placementOrder } from '../placement/placement-order.ts';
 import { rejectionReason } from '../constraints/filter.ts';
-import { isFull } from '../constraints/resources.ts';
-import { keepReleased, decideReleased } from '../placement/released.ts';
+import { isHostTooFull } from '../constraints/resources.ts';
+import { keepReleasedCopy, resolveReleasedCopies } from '../placement/released.ts';
 import { planReschedules } from '../placement/failures.ts';
 import { applyTurns, decideTurns } from '../turns/turns.ts';
-import type { SteadyUsers } from '../turns/steady-users.ts';
+import type { CredentialUserCache } from '../turns/credential-user-cache.ts';
 import { decideCheckRestarts } from '../turns/check-restarts.ts';
 import { continueMoves } from '../moves/move-progress.ts';
-import { prepareHeir } from '../moves/successors.ts';
-import { pausedForReboots } from '../reboots/pause-jobs.ts';
-import { copyKey, copyOf } from '../hosts/copy-key.ts';
+import { prepareRenamedUnit } from '../moves/successors.ts';
+import { copiesPausedForReboots } from '../reboots/pause-jobs.ts';
+import { copyKey, parseCopyKey } from '../hosts/copy-key.ts';
 import { UpTimer } from '../placement/up-timer.ts';
 
 /**
- * Decides where every unit of the cluster belongs. Pure: the same model gives the same plan. The
- * hosts of the model are changed: afterwards they are as the plan will have them.
- *
- * A unit stays where it is unless the plan can name a reason. Units with unreadable records are
- * left as they are.
+ * Decides where every unit of the cluster belongs. The same model gives the same plan, and its
+ * hosts are mutated to match the plan. A unit stays where it is unless the plan can name a reason.
+ * Units with unreadable records are left as they are.
  */
 export function planPlacements(
   model: Model,
   options: PlanOptions,
-  steady: SteadyUsers | null = null,
+  steady: CredentialUserCache | null = null,
 ): Plan {
   const relocations = unfinishedRelocations(model, options.relocations ?? new Map());
   const { now, observedConditions } = options;
@@ -56,7 +53,7 @@ export function planPlacements(
     activeMoves: new Map(),
     movePlacements: new Map(),
     successors: new Map(),
-    paused: new Set(pausedForReboots(model)),
+    paused: new Set(copiesPausedForReboots(model)),
     retainedCopies: new Set(),
     turns: new Set(),
     canaries: new Set(),
@@ -69,13 +66,13 @@ export function planPlacements(
     deadlines: [...failing.deadlines],
   };
   withdrawDestroyed(plan);
-  const reviews = reviewChanges(plan);
+  const reviews = evaluateRollingChanges(plan);
   const moves = continueMoves(plan);
   const rolling = decideTurns(plan, steady);
   decideCheckRestarts(plan);
   const toDecide = placementOrder(model, unitsToDecide(plan), (unit) => isMoving(model, unit));
-  evictUnfit(plan, toDecide);
-  evictFailed(plan, toDecide);
+  evictUnfitUnits(plan, toDecide);
+  evictFailedUnits(plan, toDecide);
   for (const unit of toDecide) preemptInPlace(plan, unit);
   applyTurns(plan);
   const { maxChanges = Infinity } = options;
@@ -87,7 +84,7 @@ export function planPlacements(
   const wakeAt = deadlines.length === 0 ? null : deadlines.reduce((a, b) => Math.min(a, b));
   const { cycles } = model.replacements;
   return {
-    ...changeWrites(plan, reviews),
+    ...planChangeRecordWrites(plan, reviews),
     changes,
     unplaced,
     relocations,
@@ -101,58 +98,46 @@ export function planPlacements(
   };
 }
 
-/**
- * Whether the unit should be on a machine, but has left one on which it still has to end, or takes
- * over from a predecessor.
- */
-function isMoving(model: Model, { name, desiredState }: Unit): boolean {
-  if (predecessorsOf(model.snapshot, name).length > 0) return true;
-  return desiredState !== 'inactive' && model.snapshot.states.has(name) && !hasHolder(model, name);
-}
-
-function hasHolder({ snapshot }: Model, name: string): boolean {
-  const byMachine = snapshot.assignments.get(name);
-  return byMachine !== undefined && [...byMachine.values()].some(isHolder);
+/** Whether the unit needs a machine while it still stops on its old one, or was renamed. */
+function isMoving({ snapshot }: Model, { name, desiredState }: Unit): boolean {
+  if (previousDataOwners(snapshot, name).length > 0) return true;
+  return desiredState !== 'inactive' && snapshot.states.has(name) && !holderOf(snapshot, name);
 }
 
 /** Whether a present machine has an assignment of the unit, other than for a released copy. */
-function isHeld({ snapshot, hosts }: Model, name: string): boolean {
+function isAssigned({ snapshot, hosts }: Model, name: string): boolean {
   const assignments = [...(snapshot.assignments.get(name)?.values() ?? [])];
   return assignments.some((a) => a.role === 'holder' && hosts.has(a.machine));
 }
 
-/** Units of the previous plan that are still between two machines. */
+/** Keeps those relocations of the previous plan whose units are still between two machines. */
 function unfinishedRelocations(
   model: Model,
-  before: ReadonlyMap<string, Relocation>,
-): Map<string, Relocation> {
+  before: ReadonlyMap<string, PendingRelocation>,
+): Map<string, PendingRelocation> {
   return new Map(
     [...before].filter(([name]) => {
       const unit = model.snapshot.units.get(name);
-      return unit !== undefined && unit.desiredState !== 'inactive' && !isHeld(model, name);
+      return unit !== undefined && unit.desiredState !== 'inactive' && !isAssigned(model, name);
     }),
   );
 }
 
 /**
- * The units that this plan has to decide: those that are not settled, and all their followers,
- * because a unit that moves may take them along.
+ * Returns the units that are not settled or have an action due, and those that depend on them
+ * through `MachineOf=`, because a unit that moves may take them along.
  */
 function unitsToDecide(plan: PlanState): Unit[] {
   const { model, failing, turns, credentialTurns, checkRestarts, paused } = plan;
   const { unsettled, affinity, snapshot } = model;
-  const { rebalance, moves } = snapshot;
-  const moved = [...(rebalance?.moves ?? []), ...(moves?.moves ?? [])].flatMap(
-    (move) => move.units,
-  );
+  const moves = [...(snapshot.rebalance?.moves ?? []), ...(snapshot.moves?.moves ?? [])];
+  const copies = [...turns, ...credentialTurns, ...checkRestarts.keys(), ...paused];
   const names = new Set([
     ...unsettled,
     ...failing.moves.keys(),
     ...failing.recovered,
-    ...moved,
-    ...[...turns, ...credentialTurns, ...checkRestarts.keys(), ...paused].map(
-      (copy) => copyOf(copy).unit,
-    ),
+    ...moves.flatMap((move) => move.units),
+    ...copies.map((copy) => parseCopyKey(copy).unit),
   ]);
   // The loop also visits names that are added to the set meanwhile.
   for (const name of names) {
@@ -164,13 +149,13 @@ function unitsToDecide(plan: PlanState): Unit[] {
 function withdrawDestroyed(plan: PlanState): void {
   const { orphans, unreadableUnits } = plan.model;
   for (const name of [...orphans].sort()) {
-    if (!unreadableUnits.has(name)) recordChange(plan, name, new Map());
+    if (!unreadableUnits.has(name)) addPlacementChange(plan, name, new Map());
   }
 }
 
 function decideUnit(plan: PlanState, unit: Unit): void {
   plan.decided.add(unit.name);
-  prepareHeir(plan, unit.name);
+  prepareRenamedUnit(plan, unit.name);
   const spec = plan.renewing.get(unit.name) ?? plan.model.specs.get(unit.name);
   if (spec === undefined || plan.model.unreadableUnits.has(unit.name)) {
     const reason = plan.model.unreadableUnits.get(unit.name) ?? 'its record does not parse';
@@ -178,7 +163,7 @@ function decideUnit(plan: PlanState, unit: Unit): void {
     return;
   }
   if (!isWanted(unit)) {
-    recordChange(plan, unit.name, new Map());
+    addPlacementChange(plan, unit.name, new Map());
   } else if (spec.requirements.isGlobal) {
     decideGlobal(plan, spec);
   } else {
@@ -190,50 +175,44 @@ function decideGlobal(plan: PlanState, unit: UnitSpec): void {
   const { model } = plan;
   const wanted: DesiredPlacements = new Map();
   for (const assignment of assignmentsOf(plan, unit.name)) {
-    if (assignment.isLeaving === true) continue;
-    const host = model.hosts.get(assignment.machine);
-    if (host === undefined && isForgotten(plan, assignment.machine)) {
-      plan.withdrawalReasons.set(
-        copyKey(unit.name, assignment.machine),
-        'its machine was forgotten',
-      );
+    const { machine, isLeaving } = assignment;
+    if (isLeaving === true) continue;
+    const host = model.hosts.get(machine);
+    if (host === undefined && isMachineForgotten(plan, machine)) {
+      plan.withdrawalReasons.set(copyKey(unit.name, machine), 'its machine was forgotten');
       continue;
     }
     // An absent machine keeps its assignment: a short outage must not stop a global unit.
     if (host === undefined || host.placed.has(unit.name)) {
-      wanted.set(assignment.machine, { ...assignment, role: 'holder' });
+      wanted.set(machine, { ...assignment, role: 'holder' });
     }
   }
-  const refuse = (host: Host): Refusal | null => rejectionReason(plan, unit, host);
+  const refuse = (host: Host): PlacementRefusal | null => rejectionReason(plan, unit, host);
   for (const host of model.schedulable) {
     if (wanted.has(host.id)) continue;
-    // A quick check: as long as another machine takes the unit, the reason is not needed.
-    if (unit.replaces.length === 0 && isFull(unit, host)) continue;
+    // Use the quick check first. The reason is needed only if no machine takes the unit.
+    if (unit.replaces.length === 0 && isHostTooFull(unit, host)) continue;
     if (refuse(host) !== null) continue;
     addUnit(host, unit);
     wanted.set(host.id, { machine: host.id, role: 'holder', reason: 'global unit' });
   }
   if (wanted.size === 0) {
-    plan.unplaced.push({
-      unit: unit.name,
-      reason: 'no machine matches',
-      machines: refusalsOf(plan, unit.name, refuse),
-    });
+    const machines = collectRefusals(plan, unit.name, refuse);
+    plan.unplaced.push({ unit: unit.name, reason: 'no machine matches', machines });
   }
-  recordChange(plan, unit.name, wanted);
+  addPlacementChange(plan, unit.name, wanted);
 }
 
 function decideSingle(plan: PlanState, unit: UnitSpec): void {
   const { model } = plan;
   const movePlacements = plan.movePlacements.get(unit.name);
-  if (movePlacements !== undefined) return recordChange(plan, unit.name, movePlacements);
+  if (movePlacements !== undefined) return addPlacementChange(plan, unit.name, movePlacements);
   const wanted: DesiredPlacements = new Map();
-  const current = assignmentsOf(plan, unit.name);
   let absentHolder: Assignment | null = null;
-  for (const assignment of current) {
+  for (const assignment of assignmentsOf(plan, unit.name)) {
     if (assignment.isLeaving === true || assignment.role === 'successor') continue;
     const host = model.hosts.get(assignment.machine);
-    if (assignment.role === 'released') keepReleased(plan, wanted, assignment);
+    if (assignment.role === 'released') keepReleasedCopy(plan, wanted, assignment);
     else if (host?.placed.has(unit.name) === true) wanted.set(assignment.machine, assignment);
     else if (host === undefined) {
       absentHolder = assignment;
@@ -244,13 +223,13 @@ function decideSingle(plan: PlanState, unit: UnitSpec): void {
   if (holder === undefined || (absentHolder !== null && holder.machine === absentHolder.machine)) {
     placeUnit(plan, { unit, wanted, absentHolder });
   } else {
-    decideReleased(plan, { unit, wanted, holder: holder.machine });
+    resolveReleasedCopies(plan, { unit, wanted, holder: holder.machine });
   }
   const move = plan.successors.get(unit.name);
   if (move !== undefined && !wanted.has(move.to)) {
     wanted.set(move.to, { machine: move.to, role: 'successor', reason: move.reason });
   }
-  recordChange(plan, unit.name, wanted);
+  addPlacementChange(plan, unit.name, wanted);
 }
 
 /**
@@ -265,15 +244,34 @@ function keepOneHolder(
   const holders = [...wanted.values()].filter((place) => place.role === 'holder');
   const { hosts, specs } = plan.model;
   const kept =
-    holders.find((place) => hasArrived(plan.model, name, place.machine)) ??
+    holders.find((place) => hasReachedDesiredState(plan.model, name, place.machine)) ??
     holders.find((place) => hosts.has(place.machine)) ??
     holders[0];
   for (const other of holders) {
     if (other === kept) continue;
     wanted.delete(other.machine);
     const host = hosts.get(other.machine);
-    if (host === undefined) continue;
-    startTermination(host, name, specs.get(name) ?? null);
+    if (host !== undefined) startTermination(host, name, specs.get(name) ?? null);
   }
   return kept;
+}
+
+/**
+ * Whether placing the unit may be left to a later plan, as if it had been launched later. That is
+ * so if it has never been on a machine, and no other unit's placement depends on it.
+ */
+function mayWait({ model, relocations, activeMoves }: PlanState, name: string): boolean {
+  const { snapshot, specs, affinity, unreadableUnits } = model;
+  const { placements, assignments, states, addresses, homes } = snapshot;
+  const traces = [placements, assignments, states, addresses, homes, relocations, activeMoves];
+  const spec = specs.get(name);
+  return (
+    !traces.some((records) => records.has(name)) &&
+    !unreadableUnits.has(name) &&
+    spec?.replaces.length === 0 &&
+    // A rollout would soon skip an unplaced global unit, and destroy the old units.
+    !spec.requirements.isGlobal &&
+    affinity.of(name).length === 0 &&
+    !affinity.followers.has(name)
+  );
 }

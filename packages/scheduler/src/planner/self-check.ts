@@ -1,10 +1,9 @@
 import type { Clock, Log } from '@muster/core';
-import type { PlanOptions } from '../placement/plan.ts';
+import type { Plan, PlanOptions } from '../placement/plan.ts';
 import type { Model } from '../model/model.ts';
-import type { Plan } from '../placement/plan.ts';
 import type { Planner } from './planner.ts';
 
-export interface PlanCheckOptions {
+interface PlanCheckOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly checkMs?: number;
@@ -12,19 +11,16 @@ export interface PlanCheckOptions {
 }
 
 const everyMs = 5 * 60_000;
-/**
- * The next check comes after at least this many times the duration of the last one: checks take 0.2
- * % of the time.
- */
+/** The pause after a check is at least this multiple of its duration, so checks take 0.2 %. */
 const minPauseFactor = 500;
 
 /**
  * Compares a plan with one from scratch every few minutes. They should always be equal. If not, the
  * plan from scratch is used, and the difference is logged and counted.
  */
-export class SelfCheck {
+export class PlanSelfCheck {
   readonly #options: PlanCheckOptions;
-  /** Boot-clock ms. */
+  /** When the next check is due, in boot-clock ms. */
   #next: number;
 
   constructor(options: PlanCheckOptions) {
@@ -33,10 +29,7 @@ export class SelfCheck {
   }
 
   /** Makes a plan, and checks it if a check is due. */
-  checked(
-    planner: Planner,
-    { model, options }: { readonly model: Model; readonly options: PlanOptions },
-  ): Plan {
+  checked(planner: Planner, model: Model, options: PlanOptions): Plan {
     const { clock, log, observer, checkMs = everyMs } = this.#options;
     const plan = planner.plan(model, options);
     const began = clock.monotonic();

@@ -1,39 +1,30 @@
-import { rebootFacts } from '@muster/core';
+import { rebootFactsOf } from '@muster/core';
 import type { RebootTask } from '@muster/core';
 import type { Reboot, RebootContext, RebootDecision } from './context.ts';
-import { decideStep } from './steps.ts';
+import { decideRebootStep } from './steps.ts';
 
 /**
- * Decides about each machine that has to reboot: first those that are under way, then the others in
- * the order in which they begin. Only the first step may be carried out, because the later ones
- * were decided without it.
+ * Decides the next step of each reboot: first of those in progress, then of the waiting ones in
+ * queue order. Only the first step may be carried out, because the later ones do not account for
+ * it.
  */
 export function decideReboots(context: RebootContext): (Reboot & RebootDecision)[] {
   const all = rebootsOf(context);
   const underWay = all.filter(({ task }) => task.state !== 'waiting');
-  const waiting = inOrder(
-    context,
-    all.filter(({ task }) => task.state === 'waiting'),
-  );
+  const waiting = all.filter(({ task }) => task.state === 'waiting');
   const decided = underWay.map((reboot) => {
-    return {
-      ...reboot,
-      ...decideStep(
-        context,
-        reboot,
-        underWay.filter((other) => other !== reboot),
-      ),
-    };
+    const others = underWay.filter((other) => other !== reboot);
+    return { ...reboot, ...decideRebootStep(context, reboot, others) };
   });
   const isRetry = ({ id, task }: Reboot): boolean =>
     task.isUpdate === true && context.givenUp.includes(id);
-  for (const reboot of waiting) {
-    // Otherwise machines that are given up in turn would keep their zone ahead of all others.
+  for (const reboot of inOrder(context, waiting)) {
+    // A retry yields, or machines that keep failing would keep their zone ahead of all others.
     const hasToYield =
       isRetry(reboot) && underWay.some(({ task }) => task.group === reboot.task.group);
     const decision: RebootDecision = hasToYield
       ? { why: 'it was given up lately, and comes last' }
-      : decideStep(context, reboot, underWay);
+      : decideRebootStep(context, reboot, underWay);
     decided.push({ ...reboot, ...decision });
     if (decision.next?.state === 'draining') underWay.push({ ...reboot, task: decision.next });
   }
@@ -46,7 +37,7 @@ function rebootsOf({ model: { snapshot }, at }: RebootContext): Reboot[] {
     if (task?.type !== 'reboot') continue;
     const machine = snapshot.machines.get(id);
     const isOpen = task.state === 'waiting' && machine?.bootId === task.bootId;
-    tasks.set(id, isOpen ? { ...task, ...rebootFacts(snapshot, machine) } : task);
+    tasks.set(id, isOpen ? { ...task, ...rebootFactsOf(snapshot, machine) } : task);
   }
   const update = {
     type: 'reboot',
@@ -58,12 +49,12 @@ function rebootsOf({ model: { snapshot }, at }: RebootContext): Reboot[] {
   } as const;
   for (const machine of snapshot.machines.values()) {
     if (machine.system?.rebootNeed !== 'yes' || tasks.has(machine.id)) continue;
-    tasks.set(machine.id, { ...update, ...rebootFacts(snapshot, machine) });
+    tasks.set(machine.id, { ...update, ...rebootFactsOf(snapshot, machine) });
   }
   return [...tasks].map(([id, task]) => ({ id, task }));
 }
 
-/** Reboots that users asked for come first, and abandoned ones last. The rest is by zone and name. */
+/** Sorts reboots that users requested first and abandoned ones last, then by zone and name. */
 function inOrder({ model, givenUp }: RebootContext, reboots: readonly Reboot[]): Reboot[] {
   const keyed = reboots.map((reboot) => {
     const { id, task } = reboot;

@@ -1,51 +1,51 @@
-import { anyOtherVersion } from '@muster/core';
-import type { MachineSystem, RebootTask } from '@muster/core';
+import { unknownNextOsVersion } from '@muster/core';
+import type { MachineOsStatus, RebootTask } from '@muster/core';
 import {
-  checkStatusOn,
   conditionOn,
-  hasArrived,
   hasFailedOn,
-  hasFinished,
+  hasJobFinished,
+  hasReachedDesiredState,
+  healthStatusOn,
 } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { Reboot, RebootContext } from './context.ts';
-import { membersUnknown } from './etcd-rule.ts';
+import { etcdMembersUnknownReason } from './etcd-rule.ts';
 
-/** Says why a machine is not well after its reboot. null: it is. */
-export function ailment(context: RebootContext, reboot: Reboot): string | null {
+/** Returns why a machine is unhealthy after its reboot, or null if it is healthy. */
+export function healthProblemAfterReboot(context: RebootContext, reboot: Reboot): string | null {
   const machine = context.model.snapshot.machines.get(reboot.id);
   if (machine === undefined) return 'it is absent';
   if (machine.awaySince !== null) return 'musterd was stopped there';
   return (
-    systemAilment(machine.system, reboot.task) ??
-    unitAilment(context.model, reboot) ??
-    memberAilment(context, reboot.task)
+    systemProblem(machine.system, reboot.task) ??
+    unitProblem(context.model, reboot) ??
+    etcdMemberProblem(context, reboot.task)
   );
 }
 
-/** Returns what has failed on a machine, so that its reboot is not blamed. null: not reported yet. */
-export function failedUnits(model: Model, id: string): readonly string[] | null {
+/** Lists the units that have failed on a machine before its reboot. Null if not reported yet. */
+export function unitsFailedBeforeReboot(model: Model, id: string): readonly string[] | null {
   const ofHost = model.snapshot.machines.get(id)?.system?.failedUnits;
   if (ofHost === undefined) return null;
   return [...ofHost, ...unitsOn(model, id).filter((name) => isFailing(model, name, id))];
 }
 
-function systemAilment(system: MachineSystem | undefined, task: RebootTask): string | null {
+function systemProblem(system: MachineOsStatus | undefined, task: RebootTask): string | null {
   if (system?.failedUnits === undefined) return 'it has not reported on its system yet';
   const {
     version = 'an unknown version',
     rebootNeed,
-    nextVersion = anyOtherVersion,
+    nextVersion = unknownNextOsVersion,
     source,
   } = system;
   const isOld = system.version === task.version;
-  if (task.nextVersion === anyOtherVersion) {
+  if (task.nextVersion === unknownNextOsVersion) {
     if (isOld) return `still ${version}, a new version was expected`;
   } else if (task.nextVersion !== undefined && version !== task.nextVersion) {
     return `${isOld ? 'still' : 'it has'} ${version}, ${task.nextVersion} was expected`;
   }
   const by = source === undefined ? '' : ` (${source})`;
-  const isForNewer = nextVersion !== anyOtherVersion && nextVersion !== task.nextVersion;
+  const isForNewer = nextVersion !== unknownNextOsVersion && nextVersion !== task.nextVersion;
   if (task.wasNeeded === true && rebootNeed === 'yes' && !isForNewer)
     return `a reboot is still needed${by}`;
   if (task.wasNeeded === true && rebootNeed === 'unknown')
@@ -54,24 +54,24 @@ function systemAilment(system: MachineSystem | undefined, task: RebootTask): str
   return failed === undefined ? null : `${failed} of the host has failed, it had not before`;
 }
 
-function unitAilment(model: Model, { id, task }: Reboot): string | null {
+function unitProblem(model: Model, { id, task }: Reboot): string | null {
   const names = unitsOn(model, id).filter((name) => task.failedBefore?.includes(name) !== true);
   const failed = names.find((name) => isFailing(model, name, id));
   if (failed !== undefined) {
-    const isUnhealthy = checkStatusOn(model, failed, id) === 'failing';
+    const isUnhealthy = healthStatusOn(model, failed, id) === 'failing';
     return `${failed} ${isUnhealthy ? 'is unhealthy' : 'has failed'} there`;
   }
-  const starting = names.find((name) => !hasArrived(model, name, id));
+  const starting = names.find((name) => !hasReachedDesiredState(model, name, id));
   return starting === undefined ? null : `${starting} is not up yet`;
 }
 
-function memberAilment(
+function etcdMemberProblem(
   { members }: RebootContext,
   { etcdMembers = [] }: RebootTask,
 ): string | null {
   if (etcdMembers.length === 0) return null;
   const all = members();
-  if (all === null) return membersUnknown;
+  if (all === null) return etcdMembersUnknownReason;
   const silent = all.find(({ id, answers }) => etcdMembers.includes(id) && !answers);
   return silent === undefined
     ? null
@@ -83,11 +83,11 @@ function unitsOn({ hosts }: Model, id: string): string[] {
 }
 
 /**
- * The assignments stay as they are during a reboot, and do not say which units were up before it.
- * So a service that is skipped counts as failing. If it was skipped before too, it is not blamed.
+ * A skipped service counts as failing, because assignments do not say which units were up before a
+ * reboot. If it was skipped before too, `failedBefore` excuses it.
  */
 function isFailing(model: Model, name: string, id: string): boolean {
   const condition = conditionOn(model, name, id);
-  if (condition === 'skipped') return !hasFinished(model, name, id);
+  if (condition === 'skipped') return !hasJobFinished(model, name, id);
   return condition === 'restarting' || hasFailedOn(model, name, id);
 }

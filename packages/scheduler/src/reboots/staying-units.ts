@@ -1,37 +1,41 @@
-import { activityOf, movesUnderWay } from '@muster/core';
+import { processActivityOf, movesUnderWay } from '@muster/core';
+import type { StartedMove } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
-import { presentState } from '../hosts/unit-status.ts';
+import { reportedState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { depart, groupsOn } from '../moves/departure.ts';
-import type { Departure } from '../moves/departure.ts';
-import { DownBudget, unspent } from '../moves/down-budget.ts';
-import { endingUnits } from '../moves/successors.ts';
+import { affinityGroupsOn, decideMove } from '../moves/decide-move.ts';
+import type { MoveDecision } from '../moves/decide-move.ts';
+import { DisruptionBudget, readOnlyBudget } from '../moves/disruption-budget.ts';
+import { stoppingUnits } from '../moves/successors.ts';
 import { triggeredJobs } from '../moves/triggered-jobs.ts';
 import type { Reboot } from './context.ts';
+import { allMoves, unitsStoppedBy } from '../model/stored-moves.ts';
 
 /** The expected result of the drain of a machine. */
-export interface Forecast {
+interface Forecast {
   /** The units that would go to other machines. */
   readonly leaving: ReadonlySet<string>;
-  /** Why one of the others would then keep the machine from rebooting. null: none would. */
-  readonly obstacle: string | null;
+  /** Why one of the remaining units would then block the reboot. Null if none would. */
+  readonly blocker: string | null;
 }
 
 const wayOut = 'a reboot with --force stops it nevertheless';
 
 /**
- * Says which unit keeps a machine from rebooting. null: nothing can move, and the rest may go down.
- * Jobs that have a trigger are left to `pauseForReboot`.
+ * Returns which unit blocks a machine's reboot, or null if nothing more can move and the rest may
+ * go down. Jobs that have a trigger are left to `pauseJobsForReboot`.
  */
-export function unitObstacle(model: Model, { id, task }: Reboot): string | null {
+export function unitRebootBlocker(model: Model, { id, task }: Reboot): string | null {
   const host = model.hosts.get(id);
   if (host === undefined) return 'it is absent';
   const isForced = task.isForced === true;
-  const move = movesOf(model).find(({ from, to }) => from === id || to === id);
+  const isHere = ({ from, to }: StartedMove): boolean => from === id || to === id;
+  const { snapshot } = model;
+  const move = movesUnderWay(snapshot.moves).find(isHere) ?? snapshot.rebalance?.moves.find(isHere);
   if (move !== undefined) return `${move.units.join(', ')}: on the way to ${move.to}`;
-  const kept = isForced ? null : keptObstacle(model, id);
+  const kept = isForced ? null : keptBlocker(model, id);
   if (kept !== null) return kept;
-  const [ending] = endingUnits(model, host);
+  const [ending] = stoppingUnits(model, host);
   if (ending !== undefined && !isForced) return `${ending}: it has not ended there yet`;
   const failed = new Map(Object.entries(task.failed ?? {}));
   const { departures, budget } = departuresFrom(model, host, isForced);
@@ -39,14 +43,14 @@ export function unitObstacle(model: Model, { id, task }: Reboot): string | null 
   for (const departure of departures) {
     const { group } = departure;
     const failure = group.map(({ name }) => failed.get(name)).find((why) => why !== undefined);
-    // The other machines may have the update already, which would then break the unit here too.
+    // The other machines may already have the OS update, which would break the unit here too.
     if (failure !== undefined && !isForced)
       return `${group[0].name}: it does not run elsewhere (${failure})`;
     if (failure !== undefined) continue;
     if (departure.type === 'goes') return `${group[0].name}: it has to move`;
     if (departure.type === 'waits') return `${group[0].name}: ${departure.reason}`;
     if (isForced) continue;
-    const starting = group.find(({ name }) => !jobs.has(name) && isStarting(model, name, id));
+    const starting = group.find(({ name }) => !jobs.has(name) && isUnitStarting(model, name, id));
     if (starting !== undefined) return `${starting.name}: it runs now`;
     const refusal = refusalOf(departure, { id, budget, jobs, leaving: new Set() });
     if (refusal !== null) return refusal;
@@ -54,62 +58,53 @@ export function unitObstacle(model: Model, { id, task }: Reboot): string | null 
   return isForced ? null : unpausable(model, host, new Set());
 }
 
-export function forecast(model: Model, { id, task }: Reboot): Forecast {
+export function forecastDrain(model: Model, { id, task }: Reboot): Forecast {
   const host = model.hosts.get(id);
-  if (host === undefined) return { leaving: new Set(), obstacle: null };
+  if (host === undefined) return { leaving: new Set(), blocker: null };
   const isForced = task.isForced === true;
   const { departures, budget } = departuresFrom(model, host, isForced);
   const mayGo = departures.filter(({ type }) => type === 'goes' || type === 'waits');
   const names = mayGo.flatMap(({ group }) => group.map(({ name }) => name));
   const leaving = new Set(model.hosts.size > 1 ? names : []);
   const staying = { id, budget, leaving, jobs: jobsOn(model, host) };
-  if (isForced) return { leaving, obstacle: null };
+  if (isForced) return { leaving, blocker: null };
   const [refusal] = departures.flatMap((each) => refusalOf(each, staying) ?? []);
-  const obstacle = keptObstacle(model, id) ?? refusal ?? unpausable(model, host, leaving);
-  return { leaving, obstacle };
+  const blocker = keptBlocker(model, id) ?? refusal ?? unpausable(model, host, leaving);
+  return { leaving, blocker };
 }
 
-/** A kept unit would not come back after the reboot, or would come back as the backup has it. */
-function keptObstacle(model: Model, id: string): string | null {
-  const name = [...model.kept].sort().find((each) => presentState(model, each, id)?.kept);
+/** A kept unit blocks a reboot, because it would come back as the backup has it, or not at all. */
+function keptBlocker(model: Model, id: string): string | null {
+  const name = [...model.kept].sort().find((each) => reportedState(model, each, id)?.kept);
   return name === undefined ? null : `${name}: it is kept there since a restore; ${wayOut}`;
 }
 
-/** Whether a unit starts, or is a oneshot at work. */
-export function isStarting(model: Model, name: string, id: string): boolean {
-  const state = presentState(model, name, id);
-  return state !== null && activityOf(state) === 'starting';
-}
-
-function movesOf({ snapshot }: Model) {
-  return [...movesUnderWay(snapshot.moves), ...(snapshot.rebalance?.moves ?? [])];
+/** Whether a unit is starting, which includes a running oneshot. */
+export function isUnitStarting(model: Model, name: string, id: string): boolean {
+  const state = reportedState(model, name, id);
+  return state !== null && processActivityOf(state) === 'starting';
 }
 
 function jobsOn(model: Model, host: Host): ReadonlySet<string> {
   return new Set(triggeredJobs(model, host.placed.keys(), host.id).jobs.map(({ unit }) => unit));
 }
 
-/** The model is not changed. */
+/** Simulates the drain of a host, without changing the model. */
 function departuresFrom(
   model: Model,
   host: Host,
   isForced: boolean,
-): { readonly departures: readonly Departure[]; readonly budget: DownBudget } {
-  const busy = new Set(
-    movesOf(model).flatMap(({ order, units }) => (order === 'stop-first' ? units : [])),
+): { readonly departures: readonly MoveDecision[]; readonly budget: DisruptionBudget } {
+  const busy = new Set(unitsStoppedBy(allMoves(model.snapshot)));
+  const budget = new DisruptionBudget(model, busy);
+  const leaving = { isForced, budget: readOnlyBudget(budget), busy };
+  const departures = model.index.tentatively(() =>
+    affinityGroupsOn(model, host).map((group) => decideMove(model, group, host, leaving)),
   );
-  const budget = new DownBudget(model, busy);
-  const leaving = { isForced, budget: unspent(budget), busy, isTarget: () => true };
-  model.index.beginTrial();
-  try {
-    const departures = groupsOn(model, host).map((group) => depart(model, group, host, leaving));
-    return { departures, budget };
-  } finally {
-    model.index.rollBack();
-  }
+  return { departures, budget };
 }
 
-/** Says why the triggers among the units that do not leave cannot be stopped for the reboot. */
+/** Returns why the triggers that stay on the host cannot be paused for the reboot, or null. */
 function unpausable(model: Model, host: Host, leaving: ReadonlySet<string>): string | null {
   const staying = [...host.placed.keys()].filter((name) => !leaving.has(name));
   const { refusal } = triggeredJobs(model, staying, host.id);
@@ -118,12 +113,12 @@ function unpausable(model: Model, host: Host, leaving: ReadonlySet<string>): str
 
 interface Staying extends Pick<Forecast, 'leaving'> {
   readonly id: string;
-  readonly budget: DownBudget;
+  readonly budget: DisruptionBudget;
   readonly jobs: ReadonlySet<string>;
 }
 
-/** Says why units that do not leave may not go down with their machine. */
-function refusalOf(departure: Departure, { id, budget, leaving, jobs }: Staying): string | null {
+/** Returns why units that stay on the machine may not go down with it, or null. */
+function refusalOf(departure: MoveDecision, { id, budget, leaving, jobs }: Staying): string | null {
   if (departure.type === 'held')
     return `${departure.group[0].name}: ${departure.reason}; ${wayOut}`;
   if (departure.type !== 'stays') return null;

@@ -1,37 +1,36 @@
 import {
   defaultUpdateSettings,
   formatTimeSpan,
-  loopRemedy,
-  rebootFacts,
+  rebootLoopRemedy,
+  rebootFactsOf,
   windowState,
 } from '@muster/core';
 import type { Machine, RebootTask } from '@muster/core';
-import type { Pause } from '../moves/triggered-jobs.ts';
+import type { JobPauseStep } from '../moves/triggered-jobs.ts';
 import type { Reboot, RebootContext, RebootDecision } from './context.ts';
-import { etcdObstacle } from './etcd-rule.ts';
-import { ailment, failedUnits } from './health.ts';
-import { beginObstacle, updateObstacle } from './may-begin.ts';
-import { pauseForReboot } from './pause-jobs.ts';
-import { countFutileReboot, loopProblem } from './reboot-loop.ts';
-import { forecast, unitObstacle } from './staying-units.ts';
+import { etcdRebootBlocker } from './etcd-rule.ts';
+import { unitsFailedBeforeReboot, healthProblemAfterReboot } from './health.ts';
+import { osUpdateBlocker, rebootStartBlocker } from './may-begin.ts';
+import { pauseJobsForReboot } from './pause-jobs.ts';
+import { forecastDrain, unitRebootBlocker } from './staying-units.ts';
 
-/** An update that has not got its machine down by then makes way for the next machine. */
+/** An OS update that has not rebooted its machine within this time yields to the next machine. */
 const giveUpMs = 3_600_000;
-/** A drained machine gives its slot back after so long, if it could not begin now. */
+/** A drained machine gives up its slot after etcd or its units have blocked it for this long. */
 const blockedLimitMs = 5 * 60_000;
-/** Stopped triggers run again when something else has held the reboot up for so long. */
+/** Paused triggers are resumed when something else has blocked the reboot for this long. */
 const pauseLimitMs = 10_000;
-/** A job that stays and is no oneshot may never end, and is waited for only so long. */
+/** The timeout for a running job that is not a oneshot, since it may never exit. */
 const serviceLimitMs = 15 * 60_000;
 const rebootLimitMs = 15 * 60_000;
 const checkLimitMs = 10 * 60_000;
 
 /**
- * Decides the next step of one reboot. The slot of a machine that may be down is never freed by
- * time: only its check, or an operator, ends its task.
+ * Decides the next step of one reboot. A timeout never frees the slot of a machine that may be
+ * down: only a passed health check or an operator ends its task.
  * @param others - all other reboots that are past `waiting`
  */
-export function decideStep(
+export function decideRebootStep(
   context: RebootContext,
   reboot: Reboot,
   others: readonly Reboot[],
@@ -47,18 +46,15 @@ export function decideStep(
     (isPermitted || machine === undefined) &&
     context.hasLasted(`${id} down ${task.since}`, rebootLimitMs);
   const limit = `${formatTimeSpan(rebootLimitMs)} after ${isPermitted ? 'its permission' : 'it vanished'}`;
-  // Without its permission a machine does not reboot, and may only have lost its lease.
+  // A machine does not reboot without permission, so it may only have lost its lease.
   const absence = isPermitted ? 'it is not back yet' : 'it is absent';
   const decision =
     machine === undefined || machine.system?.goesDown === true || machine.isShuttingDown === true
       ? { why: machine === undefined ? absence : 'it goes down' }
       : prepare(context, reboot, machine, others);
   if (!isLate || decision.next !== undefined) return decision;
-  return withProblem(
-    task,
-    decision.why,
-    machine === undefined ? `not back ${limit}` : `not rebooted ${limit}`,
-  );
+  const problem = machine === undefined ? `not back ${limit}` : `not rebooted ${limit}`;
+  return withProblem(task, decision.why, problem);
 }
 
 function booted(context: RebootContext, task: RebootTask, machine: Machine): RebootDecision {
@@ -77,14 +73,14 @@ function booted(context: RebootContext, task: RebootTask, machine: Machine): Reb
   };
 }
 
-/** Says why the machine could not reboot after a drain, which therefore does not begin. */
-function obstacleAfterDrain(
+/** Returns what would block the reboot even after a drain, so that the drain does not begin. */
+function blockerAfterDrain(
   context: RebootContext,
   reboot: Reboot,
   others: readonly Reboot[],
 ): string | null {
-  const { leaving, obstacle } = forecast(context.model, reboot);
-  return etcdObstacle(context, reboot, others, leaving) ?? obstacle;
+  const { leaving, blocker } = forecastDrain(context.model, reboot);
+  return etcdRebootBlocker(context, reboot, others, leaving) ?? blocker;
 }
 
 function begin(context: RebootContext, reboot: Reboot, others: readonly Reboot[]): RebootDecision {
@@ -97,13 +93,14 @@ function begin(context: RebootContext, reboot: Reboot, others: readonly Reboot[]
   if (accepted?.bootId === task.bootId && accepted.nextVersion === task.nextVersion) {
     return { why: 'it was taken as it is: `musterctl reboot` tries again' };
   }
-  const why = beginObstacle(context, reboot, others) ?? obstacleAfterDrain(context, reboot, others);
+  const why =
+    rebootStartBlocker(context, reboot, others) ?? blockerAfterDrain(context, reboot, others);
   if (why !== null) return task.isUpdate === true ? { why } : wait(context, reboot, why);
   const units = model.hosts.get(id)?.placed.size ?? 0;
   return { next: { ...task, state: 'draining', since: at, units }, why: 'it is next' };
 }
 
-/** Gives a machine that is still up its permission, and withdraws that when it no longer holds. */
+/** Permits a drained machine to reboot, and withdraws the permission if it no longer applies. */
 function prepare(
   context: RebootContext,
   reboot: Reboot,
@@ -114,73 +111,59 @@ function prepare(
   const { id, task } = reboot;
   const [failure] = task.isUpdate === true ? Object.values(task.failed ?? {}) : [];
   if (failure !== undefined && task.state === 'draining') {
-    // The machines before were checked without these units, so that the update may be the cause.
-    return withProblem(
-      unpaused(task),
-      '`musterctl reboot` goes on nevertheless',
-      `a unit does not run where it was moved: ${failure}`,
-    );
+    // The update may be the cause, because earlier machines were checked without these units.
+    const problem = `a unit does not run where it was moved: ${failure}`;
+    return withProblem(unpaused(task), '`musterctl reboot` goes on nevertheless', problem);
   }
-  const unwanted = updateObstacle(context, reboot);
+  const unwanted = osUpdateBlocker(context, reboot);
   if (unwanted !== null) return { next: null, why: unwanted };
   if (task.isUpdate === true && hasLasted(`${id} out`, giveUpMs)) {
     return { next: null, why: `it could not be rebooted within ${formatTimeSpan(giveUpMs)}` };
   }
-  // Machines that are only drained do not count, or two of them could wait for each other.
+  // Machines that are only draining do not count, or two of them could wait for each other.
   const down = others.filter((other) => other.task.state !== 'draining');
   const other =
-    beginObstacle(context, reboot, down) ??
-    unitObstacle(model, reboot) ??
-    etcdObstacle(context, reboot, down);
+    rebootStartBlocker(context, reboot, down) ??
+    unitRebootBlocker(model, reboot) ??
+    etcdRebootBlocker(context, reboot, down);
   const job = other === null && task.isForced !== true ? awaitedJob(context, reboot) : null;
-  const obstacle = job === null ? other : `${job.unit}: ${job.reason}`;
+  const blocker = job === null ? other : `${job.unit}: ${job.reason}`;
   const group = task.isUpdate === true ? model.snapshot.updateGroups.get(task.group) : undefined;
   const window = group === undefined ? null : windowState(group, at).period;
   // A newer update may have arrived meanwhile. The machine keeps its slot, and its old version.
-  const {
-    group: _group,
-    zone: _zone,
-    version: _version,
-    kernel: _kernel,
-    ...facts
-  } = rebootFacts(model.snapshot, machine);
+  const info = rebootFactsOf(model.snapshot, machine);
+  const { group: _group, zone: _zone, version: _version, kernel: _kernel, ...facts } = info;
   if (task.state === 'rebooting') {
     const isOutdated =
       window?.end !== task.window?.end ||
       (facts.nextVersion ?? task.nextVersion) !== task.nextVersion ||
       hasNewUnits(context, id);
-    if (obstacle === null && !isOutdated)
-      return { why: machine.system?.staysUp ?? 'it may reboot' };
+    if (blocker === null && !isOutdated) return { why: machine.system?.staysUp ?? 'it may reboot' };
     const { window: _window, problem: _problem, ...rest } = task;
-    return {
-      next: { ...rest, state: 'draining', since: at },
-      why: obstacle ?? 'its permission is out of date',
-    };
+    const why = blocker ?? 'its permission is out of date';
+    return { next: { ...rest, state: 'draining', since: at }, why };
   }
   if (other !== null) return holdUp(context, reboot, down, other);
-  if (obstacle !== null && task.pausesJobs !== true)
-    return { next: { ...task, pausesJobs: true }, why: obstacle };
-  if (obstacle !== null || task.failedBefore === undefined) {
-    return wait(context, reboot, obstacle ?? 'it has not reported on its system yet');
+  if (blocker !== null && task.pausesJobs !== true)
+    return { next: { ...task, pausesJobs: true }, why: blocker };
+  if (blocker !== null || task.failedBefore === undefined) {
+    return wait(context, reboot, blocker ?? 'it has not reported on its system yet');
   }
-  const next = {
-    ...task,
-    ...facts,
-    state: 'rebooting' as const,
-    since: at,
-    ...(window === null ? {} : { window }),
-  };
-  return { next, why: 'it may reboot' };
+  const next = { ...task, ...facts, state: 'rebooting' as const, since: at };
+  return { next: window === null ? next : { ...next, window }, why: 'it may reboot' };
 }
 
-function awaitedJob({ model, hasLasted }: RebootContext, { id, task }: Reboot): Pause['waitsFor'] {
+function awaitedJob(
+  { model, hasLasted }: RebootContext,
+  { id, task }: Reboot,
+): JobPauseStep['waitsFor'] {
   const isOverdue =
     task.pausesJobs === true &&
     (task.state === 'rebooting' || hasLasted(`${id} paused`, serviceLimitMs));
-  return pauseForReboot(model, id, !isOverdue).waitsFor;
+  return pauseJobsForReboot(model, id, !isOverdue).waitsFor;
 }
 
-/** Lets a machine that is drained wait, without keeping its jobs or other machines waiting too. */
+/** Makes a blocked reboot wait. After timeouts, resumes its jobs and gives up its slot. */
 function holdUp(
   context: RebootContext,
   reboot: Reboot,
@@ -192,7 +175,7 @@ function holdUp(
   if (task.pausesJobs === true && hasLasted(`${id} paused in vain`, pauseLimitMs))
     return { next: unpaused(task), why };
   // A machine that is rebooted again has not passed its check, and so keeps its slot.
-  const isBlocked = task.isRepeated !== true && obstacleAfterDrain(context, reboot, down) !== null;
+  const isBlocked = task.isRepeated !== true && blockerAfterDrain(context, reboot, down) !== null;
   if (!isBlocked || !hasLasted(`${id} blocked`, blockedLimitMs)) return wait(context, reboot, why);
   const waiting = { ...unpaused(task), state: 'waiting' as const, since: at };
   return { next: task.isUpdate === true ? null : waiting, why };
@@ -202,13 +185,13 @@ function unpaused({ pausesJobs: _pausesJobs, ...task }: RebootTask): RebootTask 
   return task;
 }
 
-/** Notes what has failed as early as possible, because anybody may reboot the machine meanwhile. */
+/** Records the failed units as early as possible, because anybody may reboot the machine. */
 function wait({ model }: RebootContext, { id, task }: Reboot, why: string): RebootDecision {
-  const failedBefore = task.failedBefore === undefined ? failedUnits(model, id) : null;
+  const failedBefore = task.failedBefore === undefined ? unitsFailedBeforeReboot(model, id) : null;
   return failedBefore === null ? { why } : { next: { ...task, failedBefore }, why };
 }
 
-/** A machine does not use a permission that is older than one of its assignments. */
+/** Whether a unit was assigned after the permission, which the machine then does not use. */
 function hasNewUnits({ model: { snapshot, hosts } }: RebootContext, id: string): boolean {
   const permitted = snapshot.maintenance.get(id)?.modRevision ?? 0;
   return [...(hosts.get(id)?.placed.keys() ?? [])].some((name) => {
@@ -219,11 +202,11 @@ function hasNewUnits({ model: { snapshot, hosts } }: RebootContext, id: string):
 function check(context: RebootContext, reboot: Reboot): RebootDecision {
   const { model, hasLasted } = context;
   const { id, task } = reboot;
-  if (task.isLooping === true) return { why: loopRemedy(id) };
+  if (task.isLooping === true) return { why: rebootLoopRemedy(id) };
   const { settleMs } = model.snapshot.updateGroups.get(task.group) ?? defaultUpdateSettings;
-  // A machine that is well only now and then is a problem too, but one short break is not.
+  // The overall timeout catches a machine whose health flaps, but tolerates one short failure.
   const isOverdue = hasLasted(`${id} checking ${task.bootId}`, checkLimitMs + 2 * settleMs);
-  const why = ailment(context, reboot);
+  const why = healthProblemAfterReboot(context, reboot);
   if (why !== null) {
     const isLate = hasLasted(`${id} unwell ${task.bootId}`, checkLimitMs) || isOverdue;
     if (!isLate || task.ailment !== undefined) return { why };
@@ -236,4 +219,26 @@ function check(context: RebootContext, reboot: Reboot): RebootDecision {
 
 function withProblem(task: RebootTask, why: string, problem: string): RebootDecision {
   return task.problem === problem ? { why } : { next: { ...task, problem }, why };
+}
+
+const dayMs = 24 * 3_600_000;
+const maxFutileReboots = 3;
+
+const loopProblem = `it was rebooted ${maxFutileReboots} times within a day, without a new version of the system or the kernel`;
+
+/**
+ * Records a finished update reboot that changed neither the OS nor the kernel version. Returns null
+ * for any other reboot.
+ */
+function countFutileReboot(
+  { model, at }: RebootContext,
+  task: RebootTask,
+  { id, system }: Machine,
+): { readonly futileReboots: readonly number[]; readonly isLooping: boolean } | null {
+  if (task.isUpdate !== true || task.state === 'checking') return null;
+  if (system?.version !== task.version || system?.kernel !== task.kernel) return null;
+  const before = model.snapshot.maintenance.get(id)?.futileReboots ?? [];
+  const recent = before.filter((each) => at - each < dayMs);
+  const futileReboots = [...recent, at].slice(-maxFutileReboots);
+  return { futileReboots, isLooping: futileReboots.length === maxFutileReboots };
 }

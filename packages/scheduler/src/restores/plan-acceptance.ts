@@ -1,23 +1,29 @@
-import { isDown, isHolder, storedFacts } from '@muster/core';
-import type { Assignment, ClusterSnapshot, DueUnit, PlacementChange } from '@muster/core';
-import { heldUndos, isVetoed, previewAcceptance } from '@muster/core/recovery';
-import type { Relocation } from '@muster/core/recovery';
+import { isDown, isHolder, unitFactsIn } from '@muster/core';
+import type { Assignment, ClusterSnapshot, DueUnitWrite, PlacementChange } from '@muster/core';
+import {
+  undosPendingInHold,
+  wasStoppedDuringHold,
+  previewRestoreAcceptance,
+} from '@muster/core/recovery';
+import type { KeptUnitRelocation } from '@muster/core/recovery';
 import type { Model } from '../model/model.ts';
 import { assignmentFor, sameAssignment } from '../placement/changes.ts';
-import { leftMachines } from '../placement/left-machines.ts';
+import { previousMachines } from '../placement/left-machines.ts';
 
 /**
- * Returns the changes that make the restored records fit what the machines run. When they are written,
- * it returns none. Pure.
+ * Returns the changes that reconcile the restored records with what the machines run. Once they
+ * are written, it returns none. Pure.
  *
- * No unit is assigned here. A unit only loses the machines that do not run it, and the first plan
- * after the hold places it where its copy is. So a machine that claims a unit gets it, and with it
- * its credentials, only if all constraints of the unit allow that.
+ * It adds no assignment, and only removes those on machines that do not run the unit. The first
+ * plan after the hold then places the unit where its copy is. So a machine that claims a unit gets
+ * it, and with it its credentials, only if all constraints allow that.
  */
-export function planAcceptance(model: Model): PlacementChange[] {
+export function planRestoreAcceptance(model: Model): PlacementChange[] {
   const { snapshot, kept } = model;
-  const undos = heldUndos(snapshot).changed;
-  const relocations = new Map(previewAcceptance(snapshot).relocations.map((r) => [r.unit, r]));
+  const undos = undosPendingInHold(snapshot).changed;
+  const relocations = new Map(
+    previewRestoreAcceptance(snapshot).relocations.map((r) => [r.unit, r]),
+  );
   return [...new Set([...snapshot.assignments.keys(), ...kept])].sort().flatMap((unit) => {
     const stored = [...(snapshot.assignments.get(unit)?.values() ?? [])];
     const relocation = relocations.get(unit);
@@ -28,13 +34,13 @@ export function planAcceptance(model: Model): PlacementChange[] {
     const assign = staying.flatMap((each) => caughtUp(model, each, undos.get(unit)) ?? []);
     const home = homeOf(snapshot, relocation);
     const isSame = staying.length === stored.length && assign.length === 0 && !('home' in home);
-    // etcd would refuse the change for ever, because the snapshot lacks a revision to compare.
+    // Skip a unit with an unreadable record: without its revision, etcd would refuse forever.
     if (isSame || snapshot.corrupt.some(({ key }) => key.endsWith(`/${unit}`))) return [];
     const machines = staying
       .map(({ machine, role }) => ({ machine, role }))
       .sort((a, b) => (a.machine < b.machine ? -1 : 1));
     const left = snapshot.units.has(unit)
-      ? leftMachines(snapshot.placements.get(unit), machines)
+      ? previousMachines(snapshot.placements.get(unit), machines)
       : undefined;
     const reason =
       relocation === undefined
@@ -57,7 +63,7 @@ export function planAcceptance(model: Model): PlacementChange[] {
 
 function homeOf(
   { homes, machines }: ClusterSnapshot,
-  relocation: Relocation | undefined,
+  relocation: KeptUnitRelocation | undefined,
 ): Pick<PlacementChange, 'home' | 'homeRevision'> {
   if (relocation?.setsHome !== true) return {};
   const { unit, machine } = relocation;
@@ -69,14 +75,14 @@ function homeOf(
 }
 
 /**
- * Gives an assignment now what the first plan after the hold would give it. The agent then keeps a copy
- * that differs, and takes no counter for a request. A copy that runs the latest file of a rolling
- * change may have had its turn since the backup, so it gets that as well.
+ * Updates an assignment now as the first plan after the hold would. The agent then keeps a copy
+ * that differs, and does not mistake a changed counter for a restart request. A copy that runs the
+ * latest file of a rolling change may have had its turn since the backup, so it gets that too.
  */
 function caughtUp(
   model: Model,
   stored: Assignment,
-  undo: DueUnit | undefined,
+  undo: DueUnitWrite | undefined,
 ): PlacementChange['assign'][number] | null {
   const { snapshot, specs } = model;
   const unit = snapshot.units.get(stored.unit);
@@ -84,13 +90,13 @@ function caughtUp(
   if (unit === undefined || !isHolder(stored)) return null;
   const isBack = snapshot.machines.has(stored.machine);
   const running = !isBack || state === undefined || isDown(state) ? null : state.hash;
-  if (undo !== undefined && running !== unit.hash && !isVetoed(snapshot, unit.name))
+  if (undo !== undefined && running !== unit.hash && !wasStoppedDuringHold(snapshot, unit.name))
     return running === stored.hash ? null : undone(snapshot, stored, undo);
   if (!isBack) return null;
-  // This stop is a request, so its counter follows after the hold.
-  if (isVetoed(snapshot, unit.name)) return stopped(stored);
+  // A user stopped the unit during the hold. The counter for that is raised after the hold.
+  if (wasStoppedDuringHold(snapshot, unit.name)) return stopped(stored);
   if (unit.rolling !== undefined && state?.hash !== unit.hash) return null;
-  const { trees, isOnce } = storedFacts(snapshot, unit.name, unit.hash);
+  const { trees, isOnce } = unitFactsIn(snapshot, unit.name, unit.hash);
   if (isOnce || stored.run !== undefined || !specs.has(unit.name)) return null;
   const turn = { place: stored, stored, hasTurn: true, hasCredentialTurn: true };
   const next = assignmentFor(model, unit, turn);
@@ -99,18 +105,18 @@ function caughtUp(
 }
 
 /**
- * Takes an undone file from a copy that does not run it. It would otherwise start with that file, here
- * or after a failover, and then wait for its turn. The first plan after the hold launches it.
+ * Reverts the assigned file of a copy that does not run the undone one, and would otherwise start
+ * with it, here or after a failover. The first plan after the hold launches the copy.
  */
 function undone(
   snapshot: ClusterSnapshot,
   stored: Assignment,
-  { name, hash, desiredState }: DueUnit,
+  { name, hash, desiredState }: DueUnitWrite,
 ): PlacementChange['assign'][number] | null {
   if (stored.hash === hash) return desiredState === 'launched' ? null : stopped(stored);
   const { modRevision: _, createRevision: __, hasTrees: ___, ...rest } = stored;
   const next = { ...rest, hash, desiredState: 'loaded' as const };
-  return storedFacts(snapshot, name, hash).trees.length === 0 ? next : { ...next, hasTrees: true };
+  return unitFactsIn(snapshot, name, hash).trees.length === 0 ? next : { ...next, hasTrees: true };
 }
 
 function stopped(stored: Assignment): PlacementChange['assign'][number] | null {

@@ -1,93 +1,92 @@
 import {
-  dueUnits,
-  earlyEnds,
+  dueUnitWrites,
+  planEarlyDestroys,
   groupBy,
-  groupNameOf,
-  heldUnits,
-  inheritedHomes,
-  isDropped,
-  isInOpenChange,
+  templateOrName,
+  unitsWaitingForOrder,
+  homesOfRenamedUnits,
+  isDroppedByRevision,
+  isInUnfinishedChange,
+  findRolloutBlockers,
   removalProgress,
   rolloutScope,
-  storedFacts,
+  unitFactsIn,
   unitProgress,
-  wantedRevision,
-  owedRuns,
+  currentProjectRevision,
 } from '@muster/core';
 import type {
   ClusterSnapshot,
-  DueUnit,
-  HomeWrite,
+  DueUnitWrite,
+  StickyHomeWrite,
   Project,
   ProjectRevision,
   RolloutScope,
   RolloutStep,
   Unit,
 } from '@muster/core';
-import { orderedAt, outlivesOrder } from '@muster/core/recovery';
-import { writeOf } from './unit-writes.ts';
+import { revisionRequestedAt, keptCopyBlocksDestroy } from '@muster/core/recovery';
+import { rolloutUnitWrite } from './unit-writes.ts';
 import { UpTimer } from '../placement/up-timer.ts';
-import type { Arrivals } from '../placement/up-timer.ts';
+import type { UpSinceTimes } from '../placement/up-timer.ts';
 
-export interface StepOptions {
-  /** Boot-clock ms. */
+interface StepOptions {
+  /** The current time, in boot-clock ms. */
   readonly now: number;
-  /** ms since the epoch. */
+  /** The current time, in ms since the epoch. */
   readonly at: number;
-  /** From the previous decision about this project. */
-  readonly arrivals: Arrivals;
+  /** Since when each copy has been up, from the previous decision about this project. */
+  readonly arrivals: UpSinceTimes;
 }
 
 interface Readiness {
-  readonly arrivals: Arrivals;
+  readonly arrivals: UpSinceTimes;
   /** Changed units that have not been up for `MinReadySec=`. */
-  readonly unproven: ReadonlySet<string>;
-  /** When the next of them will have been, in boot-clock ms. Infinity: none of them is up. */
+  readonly unavailable: ReadonlySet<string>;
+  /** When the next of those units will be available, in boot-clock ms. Infinity if none is up. */
   readonly wakeAt: number;
 }
 
-/** A unit that no agent has gets this long to be placed, before the rollout goes on without it. */
+/** How long a rollout waits for a unit to reach a machine with an agent, before skipping it. */
 const placementMs = 2_000;
 
 /**
- * Decides the next write of a rollout that is not complete: first the homes of heirs, the units and
- * `written`, then, when all of them are up, the units that have to go, and at last `done`. Pure.
+ * Decides the next write of an unfinished rollout. The order is: the homes of renamed units, the
+ * units, `written`, then (once all are up) the removal of dropped units, and finally `done`. Pure.
  */
-export function nextStep(
+export function nextRolloutStep(
   snapshot: ClusterSnapshot,
   project: Project,
   options: StepOptions,
 ): Readiness & { readonly step: RolloutStep | null } {
-  const revision = wantedRevision(snapshot, project);
+  const revision = currentProjectRevision(snapshot, project);
   if (revision === null) return { ...readinessOf(snapshot, [], [], options), step: null };
   const scope = rolloutScope(snapshot, project, revision);
   const { changed, toDestroy, destroyed } = scope;
   const canaries = canariesOf(snapshot, project, revision, scope);
   const readiness = readinessOf(snapshot, changed, canaries, options);
   const notUp = new Set([
-    ...readiness.unproven,
-    ...owedRuns(snapshot, project, revision, scope).keys(),
+    ...readiness.unavailable,
+    ...findRolloutBlockers(snapshot, project, revision, scope).keys(),
   ]);
-  // Only the end of its rolling change rules out that a crash of a unit is about to be stored.
+  // Wait until a unit's rolling change ends, because a crash may still be recorded until then.
   const onTrial = changed.filter(
-    (unit) => isInOpenChange(snapshot, unit) && unitProgress(snapshot, unit).state !== 'skipped',
+    (unit) =>
+      isInUnfinishedChange(snapshot, unit) && unitProgress(snapshot, unit).state !== 'skipped',
   );
-  const unproven = new Set([...notUp, ...onTrial.map(({ name }) => name)]);
-  const writing = writingStep(snapshot, project, revision, unproven);
+  const unavailable = new Set([...notUp, ...onTrial.map(({ name }) => name)]);
+  const writing = writingStep(snapshot, project, revision, unavailable);
   if (writing !== null) return { ...readiness, step: writing };
-  const early = earlyEnds(snapshot, revision, scope, notUp);
+  const early = planEarlyDestroys(snapshot, revision, scope, notUp);
   const isUp =
-    project.unwritten.length + unproven.size + early.waiting.size + early.awaited.size === 0;
+    project.unwritten.length + unavailable.size + early.waiting.size + early.awaited.size === 0;
   const going = toDestroy
     .filter(({ name }) => isUp || early.going.has(name))
-    .filter(({ name }) => !outlivesOrder(snapshot, name, orderedAt(snapshot, revision)));
+    .filter(
+      ({ name }) => !keptCopyBlocksDestroy(snapshot, name, revisionRequestedAt(snapshot, revision)),
+    );
+  const destroyedBy = { ...revision.origin, at: options.at };
   const writes = going.map(({ name, modRevision }) => {
-    return {
-      name,
-      expect: modRevision,
-      set: null,
-      destroyedBy: { ...revision.origin, at: options.at },
-    };
+    return { name, expect: modRevision, set: null, destroyedBy };
   });
   if (writes.length > 0) return { ...readiness, step: { type: 'units', project, writes } };
   const isOver =
@@ -109,13 +108,13 @@ function writingStep(
   revision: ProjectRevision,
   unproven: ReadonlySet<string>,
 ): RolloutStep | null {
-  const { due, blocked } = dueUnits(snapshot, project, revision);
+  const { due, blocked } = dueUnitWrites(snapshot, project, revision);
   const homes = homeWrites(snapshot, revision, due);
   if (homes.length > 0) return { type: 'homes', project, writes: homes };
-  const held = heldUnits(snapshot, { project, revision, due, blocked, unproven });
+  const held = unitsWaitingForOrder(snapshot, { project, revision, due, blocked, unproven });
   const writes = due
     .filter(({ name }) => !held.has(name))
-    .map((unit) => writeOf(snapshot, revision, unit));
+    .map((unit) => rolloutUnitWrite(snapshot, revision, unit));
   if (writes.length > 0) return { type: 'units', project, writes };
   const unwritten = [...blocked.keys(), ...held.keys()].sort();
   const isNoted =
@@ -124,17 +123,17 @@ function writingStep(
   return { type: 'progress', project: { ...project, written: revision.number, unwritten } };
 }
 
-/** An heir has its home before it exists, so that no leader can place it elsewhere. */
+/** A renamed unit gets its home before it is created, so that no leader places it elsewhere. */
 function homeWrites(
   snapshot: ClusterSnapshot,
   revision: ProjectRevision,
-  due: readonly DueUnit[],
-): HomeWrite[] {
+  due: readonly DueUnitWrite[],
+): StickyHomeWrite[] {
   const dropped = [...revision.dropped.keys()]
     .flatMap((name) => snapshot.units.get(name) ?? [])
-    .filter((unit) => isDropped(revision, unit));
+    .filter((unit) => isDroppedByRevision(revision, unit));
   const change = { units: revision.units, files: snapshot.files, due, dropped };
-  return [...inheritedHomes(snapshot, change)].flatMap(([unit, home]) => {
+  return [...homesOfRenamedUnits(snapshot, change)].flatMap(([unit, home]) => {
     const stored = snapshot.homes.get(unit);
     const isStored =
       stored?.machine === home?.machine &&
@@ -154,17 +153,18 @@ function canariesOf(
   const known = snapshot.projectRevisions.get(project)?.get(done.at(-1) ?? 0)?.units;
   return changed.filter((unit) => {
     const { name, hash, desiredState } = unit;
-    if (desiredState !== 'launched' || known?.get(groupNameOf(name))?.hash === hash) return false;
-    const { isOneshot, requirements } = storedFacts(snapshot, name, hash);
+    if (desiredState !== 'launched' || known?.get(templateOrName(name))?.hash === hash)
+      return false;
+    const { isOneshot, requirements } = unitFactsIn(snapshot, name, hash);
     if (isOneshot || requirements.replacement.canaryMs <= requirements.availability.minReadyMs)
       return false;
-    // A global unit that no machine has would be waited for in vain.
+    // Do not wait for a global unit that no machine takes.
     const { state, machines } = unitProgress(snapshot, unit);
     return state !== 'skipped' || machines.length > 0;
   });
 }
 
-/** @param canaries - those of the units that are unproven until one of their group has lasted */
+/** @param canaries - units that are unavailable until one of their group has lasted `CanarySec=` */
 function readinessOf(
   snapshot: ClusterSnapshot,
   units: readonly Unit[],
@@ -172,29 +172,29 @@ function readinessOf(
   options: StepOptions,
 ): Readiness {
   const timer = new UpTimer(options);
-  const isProven = (unit: Unit): boolean => {
+  const isAvailable = (unit: Unit): boolean => {
     const { name, hash, desiredState } = unit;
     const { state, machines } = unitProgress(snapshot, unit);
     if (state === 'skipped')
       return timer.hasLasted(snapshot, { unit: name, machine: null }, placementMs);
     if (state !== 'done' || desiredState !== 'launched') return state === 'done';
-    const { minReadyMs } = storedFacts(snapshot, name, hash).requirements.availability;
-    // The timer has to hear of every copy, so that their times run side by side.
+    const { minReadyMs } = unitFactsIn(snapshot, name, hash).requirements.availability;
+    // Query the timer for every copy, without short-circuiting, so that their times overlap.
     return machines
       .map((machine) => timer.hasLasted(snapshot, { unit: name, machine }, minReadyMs))
       .every(Boolean);
   };
-  const unproven = new Set(units.filter((unit) => !isProven(unit)).map(({ name }) => name));
+  const unavailable = new Set(units.filter((unit) => !isAvailable(unit)).map(({ name }) => name));
   const hasLasted = (unit: Unit): boolean => {
     const { state, machines } = unitProgress(snapshot, unit);
-    const { canaryMs } = storedFacts(snapshot, unit.name, unit.hash).requirements.replacement;
+    const { canaryMs } = unitFactsIn(snapshot, unit.name, unit.hash).requirements.replacement;
     return (state === 'done' ? machines : []).some((machine) =>
       timer.hasLasted(snapshot, { unit: unit.name, machine }, canaryMs),
     );
   };
-  for (const group of groupBy(canaries, ({ name }) => groupNameOf(name)).values()) {
-    if (!group.some(hasLasted)) for (const { name } of group) unproven.add(name);
+  for (const group of groupBy(canaries, ({ name }) => templateOrName(name)).values()) {
+    if (!group.some(hasLasted)) for (const { name } of group) unavailable.add(name);
   }
   const wakeAt = timer.deadlines.reduce((first, at) => Math.min(first, at), Infinity);
-  return { arrivals: timer.arrivals, unproven, wakeAt };
+  return { arrivals: timer.arrivals, unavailable, wakeAt };
 }

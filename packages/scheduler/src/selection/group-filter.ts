@@ -1,24 +1,34 @@
-import type { Refusal } from '@muster/core';
+import type { PlacementRefusal } from '@muster/core';
 import type { Model } from '../model/model.ts';
-import { firstByName, terminatingMatches } from '../constraints/conflicts.ts';
-import { blockedBy } from '../constraints/constraint.ts';
+import { firstByName, terminatingUnitsMatching } from '../constraints/conflicts.ts';
+import { refusalBlaming } from '../constraints/constraint.ts';
 import { machineMismatch } from '../constraints/machine.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';
-import { isFull, missingResources } from '../constraints/resources.ts';
+import { isHostTooFull, missingResources } from '../constraints/resources.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { rejectionReason } from '../constraints/filter.ts';
 
-/** Why a machine cannot take all units of the group without others leaving; null: it can. */
+/** Returns why a machine cannot take the whole group without evictions, or null if it can. */
 export function groupRejectionReason(
   context: { readonly model: Model },
   group: readonly UnitSpec[],
   host: Host,
-): Refusal | null {
+): PlacementRefusal | null {
   const placed = placeGroup(context, group, host);
   if ('reason' in placed) return placed;
   for (const name of placed) removeUnit(host, name);
   return null;
+}
+
+/** Like `groupRejectionReason`, but checks a single unit as `rejectionReason` does. */
+export function unitOrGroupRejection(
+  context: { readonly model: Model },
+  group: readonly [UnitSpec, ...UnitSpec[]],
+  host: Host,
+): PlacementRefusal | null {
+  if (group.length === 1) return rejectionReason(context, group[0], host);
+  return groupRejectionReason(context, group, host);
 }
 
 /**
@@ -34,8 +44,8 @@ export function fittingUnits(
   const fitting: UnitSpec[] = [];
   const placed: string[] = [];
   for (const group of groups) {
-    // A quick check first: of many similar units most do not fit, and the reason is not needed.
-    if (group.some((unit) => isFull(unit, host))) {
+    // Use the quick check first, because most units do not fit and no reason is needed.
+    if (group.some((unit) => isHostTooFull(unit, host))) {
       if (fitting.length === 0) break;
       continue;
     }
@@ -49,16 +59,14 @@ export function fittingUnits(
   return fitting;
 }
 
-/**
- * Whether the machine can take all groups together without others leaving. The host is not changed.
- */
-export function canTakeAll(
+/** Whether the machine can take all groups without evictions. The host is not changed. */
+export function canTakeAllGroups(
   context: { readonly model: Model },
   groups: readonly (readonly UnitSpec[])[],
   host: Host,
 ): boolean {
   const units = groups.flat();
-  if (units.some((unit) => machineMismatch(unit, host) !== null || isFull(unit, host)))
+  if (units.some((unit) => machineMismatch(unit, host) !== null || isHostTooFull(unit, host)))
     return false;
   const placed: string[] = [];
   const fits = groups.every((group) => {
@@ -71,20 +79,17 @@ export function canTakeAll(
   return fits;
 }
 
-/**
- * Places a group on the host.
- * @returns the names of the units that were placed. After a refusal none was placed.
- */
+/** Places a whole group on the host and returns the added names, or places nothing and refuses. */
 function placeGroup(
   context: { readonly model: Model },
   group: readonly UnitSpec[],
   host: Host,
-): readonly string[] | Refusal {
+): readonly string[] | PlacementRefusal {
   const together = new Set(group.map(({ name }) => name));
   const placed: string[] = [];
   for (const unit of group) {
     const refusal =
-      rejectionReason(context, unit, host, together) ?? preemptionObstacle(context, unit, host);
+      rejectionReason(context, unit, host, together) ?? preemptionBlocker(context, unit, host);
     if (refusal !== null) {
       for (const name of placed) removeUnit(host, name);
       if (unit === group[0]) return refusal;
@@ -98,17 +103,45 @@ function placeGroup(
   return placed;
 }
 
-/** Why a machine cannot take a unit with `Replaces=` if no unit leaves for it; null: it can. */
-function preemptionObstacle(
+/** Returns why a unit with `Replaces=` cannot be placed here without evictions, or else null. */
+function preemptionBlocker(
   context: { readonly model: Model },
   unit: UnitSpec,
   host: Host,
-): Refusal | null {
+): PlacementRefusal | null {
   if (unit.replaces.length === 0) return null;
+  const terminating = unit.replaces.flatMap((glob) => terminatingUnitsMatching(host, glob));
   const replaced = firstByName(
-    [...host.placed.keys(), ...unit.replaces.flatMap((glob) => terminatingMatches(host, glob))],
+    [...host.placed.keys(), ...terminating],
     (name) => context.model.replacements.patternFor(unit, name) !== null,
   );
-  if (replaced !== undefined) return blockedBy(replaced, 'is there and would have to leave');
+  if (replaced !== undefined) return refusalBlaming(replaced, 'is there and would have to leave');
   return missingResources(unit, host);
+}
+
+/**
+ * Returns the candidate hosts for a group of units, by load. The caller has to check each host, and
+ * has to undo every placement that it tries while it iterates.
+ */
+export function candidateHostsFor(
+  { model }: { readonly model: Model },
+  group: readonly UnitSpec[],
+): Iterable<Host> {
+  const [unit] = group;
+  if (unit === undefined) return [];
+  const together = new Set(group.map(({ name }) => name));
+  const follows = model.affinity.peersOf(unit).filter((peer) => !together.has(peer));
+  return model.index.mayTake(unit, { follows, usedHosts: hostsWithCopyOf(model, unit.name) });
+}
+
+/** Hosts on which the unit belongs, or that have an assignment or a state of it. */
+export function hostsWithCopyOf({ hosts, index, snapshot }: Model, name: string): Set<Host> {
+  const found = new Set(index.hostsOf(name));
+  for (const records of [snapshot.assignments, snapshot.states]) {
+    for (const machine of records.get(name)?.keys() ?? []) {
+      const host = hosts.get(machine);
+      if (host !== undefined) found.add(host);
+    }
+  }
+  return found;
 }

@@ -1,5 +1,12 @@
-import { meetsMetadataTest, metadataValue, predecessorsOf, templateOf } from '@muster/core';
-import type { Preferences, Spread } from '@muster/core';
+import {
+  previousDataOwners,
+  isRolledOut,
+  meetsMetadataTest,
+  metadataValue,
+  templateOf,
+  currentProjectRevision,
+} from '@muster/core';
+import type { ClusterSnapshot, Preferences, SpreadPreference } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { describeLoad, loadOf } from '../hosts/load.ts';
@@ -10,73 +17,61 @@ import type { Model } from '../model/model.ts';
  * smaller is better. If all are equal, the smaller machine id wins. Every choice between machines
  * uses this score.
  */
-export interface Score {
+export interface HostScore {
   readonly host: Host;
-  /**
-   * -1: the unit has not failed there. Otherwise the position of its failure there, 0 for the
-   * earliest.
-   */
+  /** The index of this machine among those where the unit failed, earliest first, or else -1. */
   readonly failedOn: number;
-  /** 0: a copy of the unit runs there. 1: other units are leaving there for it. 2: neither. */
+  /** 0 if a copy of the unit runs there, 1 if other units are being evicted for it, or else 2. */
   readonly existingCopy: number;
-  /**
-   * Followers of the unit there, as a negative number. On any other machine it would be without
-   * them.
-   */
+  /** The negated count of units there whose `MachineOf=` names this unit, and so need it there. */
   readonly followers: number;
-  /** 1: musterd cannot write to a disk there, so the unit probably cannot either. */
+  /** 1 if musterd cannot write to a disk there, so that the unit probably cannot either. */
   readonly disk: number;
-  /** 1: the plan of a rollout has named another machine. */
+  /** 1 if a rollout has planned the unit for another machine. */
   readonly unplanned: number;
-  /** Conditions of `PreferMetadata=` that are not met, and of `AvoidMetadata=` that are met. */
+  /** The number of unmet `PreferMetadata=` and met `AvoidMetadata=` conditions. */
   readonly preference: number;
-  /** Units there that match `AvoidUnits=`. */
+  /** The number of units there that match `AvoidUnits=`. */
   readonly avoidedUnits: number;
   /**
-   * Units of its group on machines with the same value of the `Spread=` key; Infinity: the machine
-   * does not have the key.
+   * The number of units of its group on machines with the same value of the `Spread=` key. Infinity
+   * if the machine does not have the key.
    */
   readonly spread: number;
-  /** 1: the unit is being moved, and would have to move again when this machine reboots. */
+  /** 1 if the unit is being moved, and would have to move again when this machine reboots. */
   readonly reboot: number;
   /** The load by `loadOf`. It is negative if units are packed, so that the fullest machine wins. */
   readonly load: number;
 }
 
-export interface Scored {
+interface Scored {
   readonly unit: UnitSpec;
   /** Machines on which the unit has failed, the latest last. */
   readonly failedOn?: readonly string[];
-  /** See `plannedMachine`. */
+  /** The machine that a rollout has planned for the unit. See `rolloutPlannedMachine`. */
   readonly planned?: string | undefined;
-  /** For a move: the machines that wait for a reboot. */
+  /** The machines that wait for a reboot. Only moves set this. */
   readonly toReboot?: ReadonlySet<string>;
-  readonly existingCopyOn?: (host: Host) => Score['existingCopy'];
+  readonly existingCopyOn?: (host: Host) => HostScore['existingCopy'];
   /** The smallest number that `existingCopyOn` can return. */
-  readonly minExistingCopy?: Score['existingCopy'];
+  readonly minExistingCopy?: HostScore['existingCopy'];
 }
 
-export interface Scorer {
+export interface HostScorer {
   /** The score of the host in its current state. */
-  readonly of: (host: Host) => Score;
+  readonly of: (host: Host) => HostScore;
+  /** Whether `of(host)` beats this score. Faster than `of`, as the first field usually decides. */
+  readonly isBetter: (host: Host, than: HostScore) => boolean;
   /**
-   * Whether `of(host)` would be better than this score. It is faster, because one number usually
-   * decides.
+   * The best possible score apart from load and id. A search can stop at a host that reaches it. It
+   * is valid until a unit is placed.
    */
-  readonly isBetter: (host: Host, than: Score) => boolean;
-  /**
-   * The best score that is possible, apart from load and id, as long as no unit is placed. A search
-   * can stop at a host that has it.
-   */
-  readonly optimum: Omit<Score, 'host' | 'load'>;
+  readonly optimum: Omit<HostScore, 'host' | 'load'>;
 }
 
-/**
- * A part of the score that can differ between hosts for this unit. The other parts are not
- * computed.
- */
-interface Term {
-  readonly name: keyof Scorer['optimum'];
+/** A field of the score that can differ between hosts for this unit. Others are not computed. */
+interface ScoreTerm {
+  readonly name: keyof HostScorer['optimum'];
   readonly on: (host: Host) => number;
   readonly optimum: () => number;
 }
@@ -84,14 +79,14 @@ interface Term {
 export function scorerFor(
   model: Pick<Model, 'groupCounts' | 'index' | 'hosts' | 'snapshot' | 'affinity'>,
   unit: Scored,
-): Scorer {
+): HostScorer {
   const terms = termsFor(model, unit);
   const { toReboot } = unit;
   if (toReboot !== undefined && toReboot.size > 0) {
     terms.push({ name: 'reboot', on: ({ id }) => (toReboot.has(id) ? 1 : 0), optimum: () => 0 });
   }
-  const load = loadScorer(model.snapshot);
-  const neutral: Scorer['optimum'] = {
+  const load = hostLoadScorer(model.snapshot);
+  const neutral: HostScorer['optimum'] = {
     failedOn: -1,
     existingCopy: 2,
     unplanned: 0,
@@ -102,8 +97,8 @@ export function scorerFor(
     spread: 0,
     reboot: 0,
   };
-  const computeTerms = (of: (term: Term) => number): Scorer['optimum'] => {
-    const found: Record<Term['name'], number> = { ...neutral };
+  const computeTerms = (of: (term: ScoreTerm) => number): HostScorer['optimum'] => {
+    const found: Record<ScoreTerm['name'], number> = { ...neutral };
     for (const term of terms) found[term.name] = of(term);
     return found;
   };
@@ -123,10 +118,10 @@ export function scorerFor(
 function termsFor(
   model: Pick<Model, 'groupCounts' | 'index' | 'hosts' | 'snapshot' | 'affinity'>,
   { unit, failedOn = [], existingCopyOn, minExistingCopy = 2, planned }: Scored,
-): Term[] {
+): ScoreTerm[] {
   const { groupCounts, index, hosts } = model;
   const { preferences } = unit.requirements;
-  const terms: Term[] = [];
+  const terms: ScoreTerm[] = [];
   if (failedOn.length > 0) {
     terms.push({ name: 'failedOn', on: ({ id }) => failedOn.indexOf(id), optimum: () => -1 });
   }
@@ -161,22 +156,25 @@ function termsFor(
   return terms;
 }
 
-/** Computes `Score.load`. `HostIndex` keeps the hosts sorted by it. */
-export function loadScorer(snapshot: Model['snapshot']): (host: Host) => number {
-  return isPacked(snapshot) ? (host) => -loadOf(host) : loadOf;
+/** Returns the function that computes `HostScore.load`, by which `HostIndex` sorts the hosts. */
+export function hostLoadScorer(snapshot: Model['snapshot']): (host: Host) => number {
+  return isPackingPolicy(snapshot) ? (host) => -loadOf(host) : loadOf;
 }
 
-/** Negative: `a` is better. */
-export function compareScores(a: Score, b: Score): number {
-  return compareBeforeLoad(a, b) || compareLoad(a, b);
+/** Returns a negative number if `a` is better. */
+export function compareScores(a: HostScore, b: HostScore): number {
+  return compareIgnoringLoad(a, b) || compareLoad(a, b);
 }
 
-function compareLoad(a: Pick<Score, 'host' | 'load'>, b: Pick<Score, 'host' | 'load'>): number {
+function compareLoad(
+  a: Pick<HostScore, 'host' | 'load'>,
+  b: Pick<HostScore, 'host' | 'load'>,
+): number {
   return a.load - b.load || (a.host.id < b.host.id ? -1 : 1);
 }
 
 /** Like `compareScores`, but without load and id. */
-export function compareBeforeLoad(a: Scorer['optimum'], b: Scorer['optimum']): number {
+export function compareIgnoringLoad(a: HostScorer['optimum'], b: HostScorer['optimum']): number {
   return (
     a.failedOn - b.failedOn ||
     a.existingCopy - b.existingCopy ||
@@ -192,31 +190,29 @@ export function compareBeforeLoad(a: Scorer['optimum'], b: Scorer['optimum']): n
 }
 
 /**
- * Returns the best host; null: none can take the unit.
- * @param hosts - several lists, each sorted by load. Hosts with a smaller `existingCopy` come
- *   first.
- * @param takes - whether a host can take the unit. It is called only if the host would be the best
- *   so far.
+ * Returns the host with the best score, or null if none can take the unit.
+ * @param hosts - lists that are each sorted by load; those with a smaller `existingCopy` first
+ * @param takes - whether a host can take the unit; called only if it would be the best so far
  */
-export function bestOf(
+export function bestHost(
   hosts: readonly Iterable<Host>[],
-  { of, isBetter, optimum }: Scorer,
+  { of, isBetter, optimum }: HostScorer,
   takes: (host: Host) => boolean,
 ): Host | null {
-  let best: Score | null = null;
+  let best: HostScore | null = null;
   for (const some of hosts) {
     for (const host of some) {
       if (best !== null && !isBetter(host, best)) continue;
       if (!takes(host)) continue;
       const score = of(host);
-      if (compareBeforeLoad(score, optimum) <= 0) return host;
+      if (compareIgnoringLoad(score, optimum) <= 0) return host;
       best = score;
     }
   }
   return best?.host ?? null;
 }
 
-/** host → followers of the unit there; null: there are none. */
+/** Counts the units on each host whose `MachineOf=` names this unit. Null if there are none. */
 function followersOf(
   { name }: UnitSpec,
   { affinity, index }: Pick<Model, 'affinity' | 'index'>,
@@ -228,16 +224,16 @@ function followersOf(
   return counts.size === 0 ? null : counts;
 }
 
-/** For people: why the machine was chosen. It has to be called before the unit is placed there. */
+/** Tells users why the machine was chosen. Call it before the unit is placed there. */
 export function scoreReason(
   model: Pick<Model, 'snapshot' | 'affinity' | 'index'>,
   unit: UnitSpec,
   host: Host,
 ): string {
-  const predecessors = predecessorsOf(model.snapshot, unit.name);
+  const predecessors = previousDataOwners(model.snapshot, unit.name);
   if (predecessors.length > 0) return `the data of ${predecessors.join(', ')} are there`;
   const load = describeLoad(host);
-  const byLoad = `${isPacked(model.snapshot) ? 'fullest' : 'least loaded'}${load === null ? '' : ` (${load})`}`;
+  const byLoad = `${isPackingPolicy(model.snapshot) ? 'fullest' : 'least loaded'}${load === null ? '' : ` (${load})`}`;
   const by = [
     ...(followersOf(unit, model)?.has(host) === true ? ['beside what follows it'] : []),
     ...(unit.requirements.preferences === null ? [] : ['by its preferences']),
@@ -245,7 +241,7 @@ export function scoreReason(
   return [...by, byLoad].join(', then ');
 }
 
-export function isPacked({ policy }: Model['snapshot']): boolean {
+export function isPackingPolicy({ policy }: Model['snapshot']): boolean {
   return policy?.placement === 'pack';
 }
 
@@ -256,12 +252,12 @@ function unmet({ prefer, avoid }: Preferences, { metadata }: Host): number {
   return count;
 }
 
-/** null: the unit has no group. */
+/** Scores hosts for `Spread=`. Null if the unit has no group to be spread with. */
 function spreadScorer(
   { name }: UnitSpec,
-  spread: Spread,
+  spread: SpreadPreference,
   { groupCounts, index }: Pick<Model, 'groupCounts' | 'index'>,
-): Pick<Term, 'on' | 'optimum'> | null {
+): Pick<ScoreTerm, 'on' | 'optimum'> | null {
   const template = templateOf(name);
   if (spread.units.length === 0 && template === null) return null;
   const group =
@@ -282,4 +278,14 @@ function spreadScorer(
       return optimum;
     },
   };
+}
+
+/** Returns the machine that the preview of a project's unfinished rollout chose for the unit. */
+export function rolloutPlannedMachine(snapshot: ClusterSnapshot, name: string): string | undefined {
+  for (const project of snapshot.projects.values()) {
+    if (isRolledOut(project)) continue;
+    const machine = currentProjectRevision(snapshot, project)?.planned?.get(name);
+    if (machine !== undefined) return machine;
+  }
+  return undefined;
 }

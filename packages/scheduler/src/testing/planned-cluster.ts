@@ -8,16 +8,19 @@ import {
 } from '@muster/core';
 import type { StoredLimits } from '@muster/core/confinement';
 import type {
+  Address,
   Assignment,
   Brake,
   Capacity,
-  Change,
+  RollingChange,
   ClusterSnapshot,
   CorruptRecord,
+  Credential,
   DrainTask,
-  Loss,
+  StickyHome,
+  MachineLoss,
   Machine,
-  MachineSettings,
+  OperatorMetadata,
   Maintenance,
   Placement,
   PlacementChange,
@@ -25,18 +28,15 @@ import type {
   Rebalance,
   RequestedMoves,
   Unit,
-  UnitCounts,
+  RestartCounters,
   UnitState,
   UpdateGroup,
-  Address,
-  Credential,
-  Home,
 } from '@muster/core';
 import type { RouteHost } from '@muster/core/routes';
 import { updateAbsences } from '../liveness/absence.ts';
-import type { Absences } from '../placement/plan.ts';
+import type { FailedMachineTimes } from '../placement/plan.ts';
 import { forgottenMachines } from '../liveness/brake.ts';
-import { difference, planFromScratch } from '../planner/full-plan.ts';
+import { findPlanDifference, planFromScratch } from '../planner/full-plan.ts';
 import type { PlanOptions } from '../placement/plan.ts';
 import { buildModel } from '../planner/incremental-model.ts';
 import { planPlacements } from '../planner/plan-placements.ts';
@@ -68,18 +68,18 @@ export class PlannedCluster {
   readonly placements = new Map<string, Placement>();
   readonly assignments = new Map<string, Map<string, Assignment>>();
   readonly states = new Map<string, Map<string, UnitState>>();
-  readonly settings = new Map<string, MachineSettings>();
+  readonly settings = new Map<string, OperatorMetadata>();
   readonly addresses = new Map<string, Map<string, Address>>();
   readonly routes = new Map<string, RouteHost>();
-  readonly homes = new Map<string, Home>();
-  readonly changes = new Map<string, Change>();
+  readonly homes = new Map<string, StickyHome>();
+  readonly changes = new Map<string, RollingChange>();
   readonly credentials = new Map<string, Credential>();
   readonly corrupt: CorruptRecord[] = [];
   brake: Brake | null = null;
   policy: Policy | null = null;
   rebalance: Rebalance | null = null;
   moves: RequestedMoves | null = null;
-  readonly losses = new Map<string, Loss>();
+  readonly losses = new Map<string, MachineLoss>();
   readonly maintenance = new Map<string, Maintenance>();
   readonly limits = new Map<string, StoredLimits>();
   readonly updateGroups = new Map<string, UpdateGroup>();
@@ -91,7 +91,7 @@ export class PlannedCluster {
   revision = 1;
   /** The leader's boot clock in ms. The store is always taken to have answered for long enough. */
   now = 0;
-  #absentSince: Absences = new Map();
+  #absentSince: FailedMachineTimes = new Map();
   readonly #planner = new Planner(new ChangeFinder(() => this.snapshot()), new Map());
   readonly #boots = new Map<string, number>();
 
@@ -193,7 +193,7 @@ export class PlannedCluster {
   }
 
   /** Requests restarts and starts of the unit. */
-  request(name: string, counts: UnitCounts): this {
+  request(name: string, counts: RestartCounters): this {
     const unit = this.units.get(name);
     if (unit === undefined) throw new Error(`there is no ${name}`);
     this.units.set(name, { ...unit, ...counts, modRevision: this.revision++ });
@@ -296,13 +296,13 @@ export class PlannedCluster {
       arrivals: this.arrivals,
     };
     const plan = this.#planner.plan(model, options);
-    const found = difference(plan, planFromScratch(model.snapshot, options, new Map()));
+    const found = findPlanDifference(plan, planFromScratch(model.snapshot, options, new Map()));
     if (found === null) return plan;
     throw new Error(`${found.part}: planned ${found.had}, and of all ${found.wanted}`);
   }
 
   /** Absent machines that count as failed. */
-  #absences(): Absences {
+  #absences(): FailedMachineTimes {
     const { absent } = buildModel(this.snapshot(), new Map());
     const { now } = this;
     this.#absentSince = updateAbsences(this.#absentSince, {

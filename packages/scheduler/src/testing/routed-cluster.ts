@@ -1,7 +1,7 @@
 import type { Machine } from '@muster/core';
-import { copiesByRoute, tableOf } from '@muster/core/routes';
+import { backendsByRoute, activeBackends } from '@muster/core/routes';
 import { Planner } from '../planner/planner.ts';
-import { planHosts } from '../routes/plan-hosts.ts';
+import { planRouteHosts } from '../routes/plan-hosts.ts';
 import { ChangeFinder } from './change-finder.ts';
 import { CheckedCluster } from './checked-cluster.ts';
 
@@ -38,7 +38,7 @@ export class RoutedCluster extends CheckedCluster {
     const { addresses } = this.#planner;
     const failed = new Map([...model.absent].map((id) => [id, 0]));
     const changes = addresses.plan(model, cluster.plan(), failed);
-    const { writes } = planHosts(model.snapshot, addresses.routed, changes);
+    const { writes } = planRouteHosts(model.snapshot, addresses.routed, changes);
     const hasWritten = super.lead();
     for (const record of writes)
       cluster.routes.set(record.host, { ...record, modRevision: cluster.revision++ });
@@ -59,9 +59,11 @@ export class RoutedCluster extends CheckedCluster {
     const route = routes.get('shop.test')?.paths.findLast(({ path }) => asked.startsWith(path));
     if (route === undefined) return '404';
     const all = [...addresses.values()].flatMap((stored) => [...stored.values()]);
-    const copies = copiesByRoute(all).get(`shop.test${route.path}`);
+    const copies = backendsByRoute(all).get(`shop.test${route.path}`);
     if (copies === undefined) return '503';
-    const table = tableOf(copies).map(({ unit, port }) => unit.replace('.service', `:${port}`));
+    const table = activeBackends(copies).map(({ unit, port }) =>
+      unit.replace('.service', `:${port}`),
+    );
     return table.sort().join(' ') || 'holds';
   }
 

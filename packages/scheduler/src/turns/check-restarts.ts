@@ -1,18 +1,21 @@
-import { changeOf, movesUnderWay, templateOf, unitsThatMayBeDown } from '@muster/core';
+import { rollingChangeOf, templateOf, unitsThatMayBeDown } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { copyKey } from '../hosts/copy-key.ts';
-import { answeringState, checkStatusOn, conditionOn, isRunning } from '../hosts/unit-status.ts';
+import { conditionOn, healthStatusOn, isRunning, upToDateState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { specOn } from '../model/rolling-units.ts';
+import { assignedSpecOn } from '../model/rolling-units.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 import { holdersOf } from './turn-context.ts';
+import { isSchedulable } from '../hosts/host.ts';
+import { movingUnits } from '../model/stored-moves.ts';
+import { isMarkedForRollback } from '../changes/rollbacks.ts';
 
 const maxIntervalMs = 15 * 60_000;
 
 /**
- * Decides which copies are restarted now for `CheckRestartSec=`, or because their files were replaced.
- * A restarted copy keeps `Assignment.restartOf` until it is up again, so that any leader knows which
- * ones use up the `MaxUnavailable=` of their group. It has to run after the turns are decided.
+ * Decides which copies are restarted now for `CheckRestartSec=`, or because their files were
+ * replaced. A copy keeps `Assignment.restartOf` until it is up again, so that any leader can count
+ * it against `MaxUnavailable=`. This has to run after the turns are decided.
  */
 export function decideCheckRestarts(plan: PlanState): void {
   const { unhealthy, specs, instances } = plan.model;
@@ -25,10 +28,10 @@ export function decideCheckRestarts(plan: PlanState): void {
 }
 
 /** Whether `decideCheckRestarts` has something to do for the unit, now or later. */
-export function hasRestartToHandle(model: Model, name: string): boolean {
+export function needsCheckRestartDecision(model: Model, name: string): boolean {
   for (const copy of model.snapshot.assignments.get(name)?.values() ?? []) {
     if (copy.restartOf !== undefined || runWithOldFiles(model, copy) !== null) return true;
-    const isUnhealthy = checkStatusOn(model, name, copy.machine) === 'failing';
+    const isUnhealthy = healthStatusOn(model, name, copy.machine) === 'failing';
     if (isUnhealthy && restartMsOf(model, copy) !== null) return true;
   }
   return false;
@@ -37,22 +40,21 @@ export function hasRestartToHandle(model: Model, name: string): boolean {
 function decideGroup(plan: PlanState, names: readonly string[]): void {
   const { model } = plan;
   const holders = names.flatMap((name) => holdersOf(model, name));
-  // Another copy may take the place of an absent one, which must not claim it again on its return.
+  // Clear the mark on absent machines: another copy may use that restart slot meanwhile.
   for (const { unit, machine, restartOf } of holders)
     if (restartOf !== undefined && !model.hosts.has(machine))
       plan.checkRestarts.set(copyKey(unit, machine), null);
   const copies = holders.filter(
     ({ desiredState, machine }) => desiredState === 'launched' && model.hosts.has(machine),
   );
-  const { rebalance, moves } = model.snapshot;
-  // A stored move ends when the assignment changes.
-  const moving = [...(rebalance?.moves ?? []), ...movesUnderWay(moves)].flatMap((m) => m.units);
+  // Moving units are skipped, because changing their assignment would cancel the move.
+  const moving = movingUnits(model.snapshot);
   const taken = new Set(
     copies.filter((copy) => copy.restartOf !== undefined || isBeingStarted(plan, copy)),
   );
   for (const copy of copies) {
     const { unit, machine, restartOf } = copy;
-    if (moving.includes(unit) || !canAct(model, copy)) continue;
+    if (moving.has(unit) || !canAct(model, copy)) continue;
     const restartMs = restartMsOf(model, copy);
     if (restartOf !== undefined && isRestartOver(plan, copy)) {
       plan.checkRestarts.set(copyKey(unit, machine), null);
@@ -60,9 +62,10 @@ function decideGroup(plan: PlanState, names: readonly string[]): void {
     }
     const unhealthyRun = restartMs === null ? null : dueRun(plan, copy, restartMs);
     const run = runWithOldFiles(model, copy) ?? unhealthyRun;
-    const limit = specOn(model, unit, machine)?.requirements.availability.maxUnavailable;
-    if (run === null || limit === undefined || hasTurn(plan, copy) || goesBack(model, copy))
-      continue;
+    const limit = assignedSpecOn(model, unit, machine)?.requirements.availability.maxUnavailable;
+    if (run === null || limit === undefined || hasTurn(plan, copy)) continue;
+    // A rollback restarts the copy in any case.
+    if (isMarkedForRollback(rollingChangeOf(model.snapshot, unit)?.failures ?? [], copy)) continue;
     // The copy counts as down already, so `MaxUnavailable=0` does not forbid its restart.
     const most = Math.max(1, unitsThatMayBeDown(limit, copies.length));
     const rank = taken.has(copy) ? [...taken].indexOf(copy) : taken.size;
@@ -72,9 +75,9 @@ function decideGroup(plan: PlanState, names: readonly string[]): void {
   }
 }
 
-/** Returns the invocation id of a run whose files were replaced, unless its restart is ordered. */
+/** Returns the id of an invocation whose files were replaced, unless its restart was requested. */
 function runWithOldFiles(model: Model, { unit, machine, restartOf }: Assignment): string | null {
-  const state = answeringState(model, unit, machine);
+  const state = upToDateState(model, unit, machine);
   const isReplaced = state?.problemDetails?.code === 'files-replaced';
   return isReplaced && state.invocationId !== restartOf ? state.invocationId : null;
 }
@@ -82,41 +85,41 @@ function runWithOldFiles(model: Model, { unit, machine, restartOf }: Assignment)
 function isRestartOver(plan: PlanState, copy: Assignment): boolean {
   const { model } = plan;
   const { unit, machine, restartOf } = copy;
-  if (specOn(model, unit, machine)?.requirements.files === undefined)
+  if (assignedSpecOn(model, unit, machine)?.requirements.files === undefined)
     return restartMsOf(model, copy) === null || isUpAgain(plan, copy);
-  // The old run goes on while its restart fails, as for another tree that cannot be fetched.
-  const state = answeringState(model, unit, machine);
+  // The old invocation runs on while its restart is blocked, as by a tree that cannot be fetched.
+  const state = upToDateState(model, unit, machine);
   const isHeldUp = state?.problem != null && state.invocationId === restartOf;
   return !isHeldUp && isUpAgain(plan, copy);
 }
 
 /**
- * A restarted copy is up after one pass, and the others need two. If a common cause is over, they
- * get the time to show that before the next one is restarted.
+ * Whether a restarted copy has been up for two check intervals. It needs only one passing probe and
+ * the others need two, so this lets them recover from a shared outage without a restart.
  */
 function isUpAgain({ model, upTimer, options, deadlines }: PlanState, copy: Assignment): boolean {
   const { unit, machine } = copy;
   if (!isRunning(model, unit, machine)) return false;
-  const { intervalMs = 0, timeoutMs = 0 } = specOn(model, unit, machine)?.requirements.check ?? {};
+  const { intervalMs = 0, timeoutMs = 0 } =
+    assignedSpecOn(model, unit, machine)?.requirements.check ?? {};
   const due = upTimer.since(`${copyKey(unit, machine)} up again`) + 2 * intervalMs + timeoutMs;
   if (options.now < due) deadlines.push(due);
   return options.now >= due;
 }
 
 /**
- * Returns the invocation id of a run that has been unhealthy for long enough; null: there is none.
- * A copy that was restarted in vain also waits for as long as it had been ailing before this run,
- * which doubles the interval.
+ * Returns the id of an invocation that has been unhealthy long enough for a restart, or null. The
+ * time that earlier invocations were unhealthy is added, which gives an exponential backoff.
  */
 function dueRun(
   { model, upTimer, options, deadlines }: PlanState,
   { unit, machine, restartOf }: Assignment,
   restartMs: number,
 ): string | null {
-  const isUnhealthy = checkStatusOn(model, unit, machine) === 'failing';
+  const isUnhealthy = healthStatusOn(model, unit, machine) === 'failing';
   if (!isUnhealthy && restartOf === undefined) return null;
   const first = upTimer.since(`${copyKey(unit, machine)} unhealthy`);
-  const run = answeringState(model, unit, machine)?.invocationId ?? null;
+  const run = upToDateState(model, unit, machine)?.invocationId ?? null;
   if (!isUnhealthy || run === null || run === restartOf) return null;
   const since = upTimer.since(`${copyKey(unit, machine)} unhealthy in ${run}`);
   const due = since + Math.max(restartMs, Math.min(maxIntervalMs, restartMs + since - first));
@@ -126,27 +129,17 @@ function dueRun(
 }
 
 function restartMsOf(model: Model, { unit, machine }: Assignment): number | null {
-  return specOn(model, unit, machine)?.requirements.check?.restartMs ?? null;
+  return assignedSpecOn(model, unit, machine)?.requirements.check?.restartMs ?? null;
 }
 
-/** Where musterd was stopped, the last report may be out of date. */
+/** Whether the copy can be restarted now. Where musterd is stopped, its state may be stale. */
 function canAct({ hosts, snapshot, unreadableUnits }: Model, copy: Assignment): boolean {
   const isRebooting = snapshot.maintenance.get(copy.machine)?.task?.state === 'rebooting';
-  const hasAgent = (hosts.get(copy.machine)?.rank ?? -1) >= 0;
-  return hasAgent && !isRebooting && !unreadableUnits.has(copy.unit);
+  return isSchedulable(hosts.get(copy.machine)) && !isRebooting && !unreadableUnits.has(copy.unit);
 }
 
 function hasTurn({ turns, credentialTurns }: PlanState, { unit, machine }: Assignment): boolean {
   return turns.has(copyKey(unit, machine)) || credentialTurns.has(copyKey(unit, machine));
-}
-
-/** Whether this plan rolls the copy back, which restarts it in any case. */
-function goesBack({ snapshot }: Model, { unit, machine, hash }: Assignment): boolean {
-  return (changeOf(snapshot, unit)?.failures ?? []).some(
-    (failure) =>
-      failure.hash === hash &&
-      failure.rolledBack.some((each) => each.unit === unit && each.machine === machine),
-  );
 }
 
 /** Whether the copy is down for a moment, as in a rolling change or a move. */

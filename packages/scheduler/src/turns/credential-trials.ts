@@ -1,14 +1,15 @@
-import { activityOf, storedFacts } from '@muster/core';
+import { processActivityOf } from '@muster/core';
 import type { Assignment, Credential } from '@muster/core';
-import { answeringState, hasFailedOn, isRunning } from '../hosts/unit-status.ts';
+import { hasFailedOn, isRunning, upToDateState } from '../hosts/unit-status.ts';
 import { credentialsOf, newerCredentials } from '../model/credential-index.ts';
 import type { Model } from '../model/model.ts';
-import { failedMoveOf } from './turn-context.ts';
+import { failedMoveBlocker } from './turn-context.ts';
+import { requirementsOf } from '../changes/faults.ts';
 
-/** The end of the trial of a new value. */
-export interface Verdict {
+/** The decision whether a credential's new value is kept or rolled back. */
+export interface CredentialVerdict {
   readonly credential: Credential;
-  /** Why the former value comes back. Absent: the new one stays. */
+  /** Why the previous value is restored. Absent if the new one is kept. */
   readonly rollback?: string;
 }
 
@@ -16,11 +17,11 @@ export interface Verdict {
 const trialMs = 3_600_000;
 
 /**
- * Decides about the credentials that are on trial. The first copy that passes its check with the new
- * value ends the trial, and one that fails before that brings the former value back.
+ * Decides whether new credential values are kept. The first copy that passes its health check with
+ * a value confirms it. If a copy fails before that, the previous value is restored.
  * @param now - in ms since the epoch
  */
-export function decideTrials(model: Model, now: number): Verdict[] {
+export function decideCredentialTrials(model: Model, now: number): CredentialVerdict[] {
   return [...model.snapshot.credentials.values()].flatMap((credential) => {
     if (credential.isOnTrial !== true) return [];
     const checked = checkedCopies(model, credential.name);
@@ -30,15 +31,16 @@ export function decideTrials(model: Model, now: number): Verdict[] {
       .filter(hasTried)
       .some(
         ({ unit, machine }) =>
-          answeringState(model, unit, machine) && isRunning(model, unit, machine),
+          upToDateState(model, unit, machine) && isRunning(model, unit, machine),
       );
     const isOver = Math.abs(now - (credential.origin.at ?? 0)) > trialMs;
     if (hasPassed || isOver || checked.length === 0) return { credential };
-    // A successor that has failed is gone after the plan, and only the record of its move is left.
+    // A failed successor is withdrawn, so only the record of its move shows the failure.
     const failed = checked
       .filter((copy) => !requirementsOf(model, copy).replacement.refusesRollback)
       .find(
-        (copy) => (hasTried(copy) && hasFailed(model, copy)) || failedMoveOf(model, [copy.unit]),
+        (copy) =>
+          (hasTried(copy) && hasFailed(model, copy)) || failedMoveBlocker(model, [copy.unit]),
       );
     return failed ? { credential, rollback: `${failed.unit} has failed with the new value` } : [];
   });
@@ -53,14 +55,11 @@ function checkedCopies(model: Model, credential: string): Assignment[] {
     .filter((copy) => requirementsOf(model, copy).check !== null);
 }
 
-function requirementsOf({ snapshot }: Model, { unit, hash }: Assignment) {
-  return storedFacts(snapshot, unit, hash).requirements;
-}
-
-/** One crash is enough, as it is for `musterctl credential set`. */
+/** Counts even a single crash as a failure, as `musterctl credential set` does. */
 function hasFailed(model: Model, { unit, machine }: Assignment): boolean {
-  const state = answeringState(model, unit, machine);
+  const state = upToDateState(model, unit, machine);
   return (
-    state !== null && (activityOf(state) === 'restarting' || hasFailedOn(model, unit, machine))
+    state !== null &&
+    (processActivityOf(state) === 'restarting' || hasFailedOn(model, unit, machine))
   );
 }

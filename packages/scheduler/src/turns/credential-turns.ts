@@ -1,44 +1,49 @@
-import { movesUnderWay } from '@muster/core';
 import type { Assignment } from '@muster/core';
-import { answeringState, isAtRest, hasFailedOn, isRunning } from '../hosts/unit-status.ts';
+import {
+  hasFailedOn,
+  isFinishedOrSkipped,
+  isRunning,
+  upToDateState,
+} from '../hosts/unit-status.ts';
 import { credentialsOf, newerCredentials } from '../model/credential-index.ts';
 import type { Model } from '../model/model.ts';
-import { renewalOf } from '../model/rolling-units.ts';
-import { DownBudget, limitOf } from '../moves/down-budget.ts';
-import { proxyCopyRefusal, routedCopyRefusal } from '../moves/entry-machines.ts';
-import { orderFor } from '../moves/move-group.ts';
-import { successorObstacle } from './only-instance.ts';
-import { mayBeDown, readinessOf } from './readiness.ts';
-import type { Readiness } from './readiness.ts';
-import type { Sample } from './steady-users.ts';
-import { awayObstacle, failedMoveOf, holdersOf } from './turn-context.ts';
-import type { Obstacle, TurnContext } from './turn-context.ts';
-import { copyKey, copyOf } from '../hosts/copy-key.ts';
+import { pendingSpecForMove } from '../model/rolling-units.ts';
+import { DisruptionBudget, formatMaxUnavailable } from '../moves/disruption-budget.ts';
+import { proxyStopBlocker, routedCopyStopBlocker } from '../moves/entry-machines.ts';
+import { moveOrderFor } from '../moves/move-group.ts';
+import { successorFirstBlocker } from './only-instance.ts';
+import { allowsDowntime, restartReadinessOf } from './readiness.ts';
+import type { RestartReadiness } from './readiness.ts';
+import type { CredentialUserSample } from './credential-user-cache.ts';
+import { failedMoveBlocker, holdersOf, machineAwayBlocker } from './turn-context.ts';
+import type { TurnBlocker, TurnContext } from './turn-context.ts';
+import { copyKey, parseCopyKey } from '../hosts/copy-key.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
+import { movingUnits } from '../model/stored-moves.ts';
 
-export interface CredentialTurns {
-  /** Copies that get the latest values now. */
+interface CredentialTurns {
+  /** The copies that get the latest credential values now. */
   readonly turns: ReadonlySet<CopyKey>;
-  /** Units that are not to be down, and get the values by a move. */
+  /** Units that may not be down, and so get the new values by moving to another machine. */
   readonly toMove: readonly string[];
-  /** Units that count as down, because they have not proven a change yet. */
+  /** Units that count as down, because they have not been up for long enough since a change. */
   readonly settling: ReadonlySet<string>;
-  /** unit → why one of its copies waits */
-  readonly obstacles: ReadonlyMap<string, Obstacle>;
+  /** For each waiting unit, why one of its copies has to wait. */
+  readonly blockers: ReadonlyMap<string, TurnBlocker>;
 }
 
 /**
- * Decides which copies are restarted now for new values of their credentials. All copies that name
- * a credential form one queue, whatever their units, so that a wrong value takes down only one. The
- * progress is read from assignments and states, so that any leader goes on.
+ * Decides which copies are restarted now for new credential values. All copies that use a
+ * credential form one queue, even of different units, so that a wrong value takes down only one.
+ * The progress is read from assignments and states, so that any leader can continue.
  * @param context - its `turns` are those that rolling changes have got in the same plan
  * @param settling - units that count as down because of rolling changes
- * @param sample - saves time, but the obstacles are then incomplete
+ * @param sample - saves time, but the returned blockers are then incomplete
  */
 export function decideCredentialTurns(
   context: TurnContext,
   settling: ReadonlySet<string>,
-  sample?: Sample,
+  sample?: CredentialUserSample,
 ): CredentialTurns {
   if (sample !== undefined) {
     const decision = new Decision(context, settling, sample);
@@ -48,46 +53,42 @@ export function decideCredentialTurns(
   return new Decision(context, settling).decide();
 }
 
-/** The reasons for which the copies that name one credential wait. */
+/** The blockers that apply to all copies which use one credential. */
 interface Queue {
-  /** A copy with the new value has failed, or is not proven yet. All others wait for this. */
-  trial: Obstacle | null;
-  /** A unit moves, is restarted or has lost its machine. Only copies that are up wait for this. */
-  unrest: Obstacle | null;
+  /** Set if a copy with the new value has failed or is not available yet. It blocks all others. */
+  trial: TurnBlocker | null;
+  /** Set if a unit is moving, restarting or unplaced. It blocks only copies that are up. */
+  unrest: TurnBlocker | null;
 }
 
 class Decision {
-  /** These units wait for reasons of their own, so that those behind them may go first. */
+  /** Units that are up and not blocked by the queue. Units behind them may get a turn as well. */
   readonly passedOver: string[] = [];
-  readonly #units: Pick<Sample, 'outdated' | 'usersOf'> & Partial<Sample>;
+  readonly #units: Pick<CredentialUserSample, 'outdated' | 'usersOf'> &
+    Partial<CredentialUserSample>;
   readonly #context: TurnContext;
   readonly #model: Model;
   readonly #queues = new Map<string, Queue>();
   readonly #turns = new Set<CopyKey>();
   readonly #toMove: string[] = [];
   readonly #settling: Set<string>;
-  readonly #obstacles = new Map<string, Obstacle>();
+  readonly #blockers = new Map<string, TurnBlocker>();
   /** Units that move, or have their turn in a rolling change. */
   readonly #busy: ReadonlySet<string>;
-  readonly #budget: DownBudget;
+  readonly #budget: DisruptionBudget;
 
-  constructor(context: TurnContext, settling: ReadonlySet<string>, sample?: Sample) {
+  constructor(context: TurnContext, settling: ReadonlySet<string>, sample?: CredentialUserSample) {
     const { model, turns } = context;
-    const { rebalance, moves } = model.snapshot;
-    const moving = [...(rebalance?.moves ?? []), ...movesUnderWay(moves)];
     this.#context = context;
     this.#model = model;
     this.#units = sample ?? model.credentials;
     this.#settling = new Set(settling);
     this.#busy = new Set([
-      ...moving.flatMap(({ units }) => units),
-      ...[...turns].map((turn) => copyOf(turn).unit),
+      ...movingUnits(model.snapshot),
+      ...[...turns].map((turn) => parseCopyKey(turn).unit),
     ]);
-    this.#budget = new DownBudget(
-      model,
-      new Set([...this.#busy, ...settling]),
-      sample?.instancesOf,
-    );
+    const stopping = new Set([...this.#busy, ...settling]);
+    this.#budget = new DisruptionBudget(model, stopping, sample?.instancesOf);
   }
 
   decide(): CredentialTurns {
@@ -97,15 +98,15 @@ class Decision {
       .sort()
       .flatMap((name) => holdersOf(model, name))
       .filter((copy) => newerCredentials(model, copy).length > 0)
-      .map((copy) => ({ copy, readiness: readinessOf(model, copy) }));
-    const copies = (...kinds: readonly Readiness[]): Assignment[] =>
+      .map((copy) => ({ copy, readiness: restartReadinessOf(model, copy) }));
+    const copies = (...kinds: readonly RestartReadiness[]): Assignment[] =>
       waiting.filter(({ readiness }) => kinds.includes(readiness)).map(({ copy }) => copy);
-    // Of a global unit's obstacles, the last one is shown.
+    // A global unit can have several blockers. The last one that is set is shown.
     for (const { unit, machine } of copies('away'))
-      this.#obstacles.set(unit, awayObstacle(model, machine));
+      this.#blockers.set(unit, machineAwayBlocker(model, machine));
     for (const { unit } of copies('working'))
-      this.#obstacles.set(unit, { type: 'busy', reason: `${unit} runs now` });
-    for (const { unit } of copies('changing')) this.#obstacles.set(unit, busyObstacle(unit));
+      this.#blockers.set(unit, { type: 'busy', reason: `${unit} runs now` });
+    for (const { unit } of copies('changing')) this.#blockers.set(unit, busyBlocker(unit));
     const awaited = new Set(
       copies('changing', 'troubled', 'up').flatMap((copy) => newerCredentials(model, copy)),
     );
@@ -113,104 +114,103 @@ class Decision {
     for (const copy of copies('troubled'))
       this.#decideCopy(copy, this.#queued(copy, 'trial') ?? this.#successorFirst(copy));
     for (const copy of this.#movesLast(copies('up'))) {
-      this.#decideCopy(copy, this.#obstacleOf(copy));
+      this.#decideCopy(copy, this.#blockerOf(copy));
       if (this.#blocked(copy) === null) this.passedOver.push(copy.unit);
     }
     return {
       turns: this.#turns,
       toMove: this.#toMove,
       settling: this.#settling,
-      obstacles: this.#obstacles,
+      blockers: this.#blockers,
     };
   }
 
   /**
-   * A copy that is down never waits, so that the right value mends it.
+   * Gives a copy that is down its turn at once, because the new value may be the fix.
    * @param awaited - credentials for which running copies still have to be restarted
    */
   #decideIdle(copy: Assignment, awaited: ReadonlySet<string>): void {
     const model = this.#model;
     const { unit, machine, desiredState } = copy;
-    if (desiredState === 'launched' && !isAtRest(model, unit, machine)) {
+    if (desiredState === 'launched' && !isFinishedOrSkipped(model, unit, machine)) {
       return this.#decideCopy(copy, null);
     }
-    // Nothing starts this copy, so an old failure would be blamed on the new value. It comes last.
+    // Nothing restarts this copy, so it goes last, or its failure would be blamed on the value.
     const isLast =
       hasFailedOn(model, unit, machine) &&
       newerCredentials(model, copy).some((name) => awaited.has(name));
     if (!isLast) this.#turns.add(copyKey(unit, machine));
     else
-      this.#obstacles.set(
+      this.#blockers.set(
         unit,
         this.#queued(copy, 'trial') ?? { type: 'busy', reason: 'it comes last' },
       );
   }
 
-  /** A move may find no machine, and must not hold up the copies that need none. */
+  /** Sorts copies that need a move last, so that a move without a target blocks no others. */
   #movesLast(copies: readonly Assignment[]): Assignment[] {
-    const rank = ({ unit }: Assignment): number => (mayBeDown(this.#model.specs.get(unit)) ? 0 : 1);
+    const rank = ({ unit }: Assignment): number =>
+      allowsDowntime(this.#model.specs.get(unit)) ? 0 : 1;
     return copies.toSorted((a, b) => rank(a) - rank(b));
   }
 
-  #decideCopy(copy: Assignment, obstacle: Obstacle | null): void {
+  #decideCopy(copy: Assignment, blocker: TurnBlocker | null): void {
     const { unit, machine } = copy;
-    if (obstacle === null) {
+    if (blocker === null) {
       this.#turns.add(copyKey(unit, machine));
       this.#budget.spend({ name: unit });
     } else {
-      this.#obstacles.set(unit, obstacle);
-      if (obstacle.type !== 'move' || obstacle.unit !== unit) return;
+      this.#blockers.set(unit, blocker);
+      if (blocker.type !== 'move' || blocker.unit !== unit) return;
       this.#toMove.push(unit);
     }
-    for (const queue of this.#queuesOf(copy)) queue.trial ??= obstacle ?? trialObstacle(unit);
+    for (const queue of this.#queuesOf(copy)) queue.trial ??= blocker ?? trialBlocker(unit);
   }
 
-  #obstacleOf(copy: Assignment): Obstacle | null {
+  #blockerOf(copy: Assignment): TurnBlocker | null {
     const { unit } = copy;
     const spec = this.#model.specs.get(unit);
     const queued = this.#blocked(copy);
     if (queued !== null || spec === undefined) return queued;
     const forRoutes =
-      routedCopyRefusal(this.#model, unit, copy.machine) ??
-      proxyCopyRefusal(this.#model, spec, copy.machine);
+      routedCopyStopBlocker(this.#model, unit, copy.machine) ??
+      proxyStopBlocker(this.#model, spec, copy.machine);
     if (forRoutes !== null) return { type: 'busy', reason: forRoutes };
     const { isGlobal, machineId } = spec.requirements;
-    if (!mayBeDown(spec)) {
-      if (isGlobal || machineId !== null || orderFor([spec]) === 'stop-first') {
-        return {
-          type: 'held',
-          reason: `MaxUnavailable=0 does not let it be down; musterctl restart ${unit} gives it the new value`,
-        };
+    if (!allowsDowntime(spec)) {
+      if (isGlobal || machineId !== null || moveOrderFor([spec]) === 'stop-first') {
+        const reason = `MaxUnavailable=0 does not let it be down; musterctl restart ${unit} gives it the new value`;
+        return { type: 'held', reason };
       }
       const reason = `${unit} has to move because of MaxUnavailable=0`;
       return this.#unlessRenewed(unit) ?? { type: 'move', unit, reason };
     }
     const move = this.#successorFirst(copy);
     if (move !== null) return move;
-    // The copies of a global unit are its group, and the queue has all of them.
+    // A global unit needs no budget, because the queue already restarts its copies one by one.
     const refusal = isGlobal ? null : this.#budget.refusal(spec);
     if (refusal === null) return null;
-    const limit = limitOf(spec.requirements);
+    const limit = formatMaxUnavailable(spec.requirements);
     return { type: 'down', units: this.#budget.downWith(unit), reason: refusal.reason, limit };
   }
 
-  #successorFirst({ unit, machine }: Assignment): Obstacle | null {
+  #successorFirst({ unit, machine }: Assignment): TurnBlocker | null {
     const [spec, host] = [this.#model.specs.get(unit), this.#model.hosts.get(machine)];
-    const move = spec && host && successorObstacle(this.#model, spec, host);
+    const move = spec && host && successorFirstBlocker(this.#model, spec, host);
     return move == null ? null : (this.#unlessRenewed(unit) ?? move);
   }
 
-  /** A move would give the unit its new file as well, out of turn. */
-  #unlessRenewed(unit: string): Obstacle | null {
-    return renewalOf(this.#model, unit) === undefined ? null : busyObstacle(unit);
+  /** Blocks a move that would also give the unit its new file before its turn. */
+  #unlessRenewed(unit: string): TurnBlocker | null {
+    return pendingSpecForMove(this.#model, unit) === undefined ? null : busyBlocker(unit);
   }
 
-  #blocked(copy: Assignment): Obstacle | null {
+  #blocked(copy: Assignment): TurnBlocker | null {
     return this.#queued(copy, 'trial') ?? this.#queued(copy, 'unrest');
   }
 
-  /** A restart loads all new values, so the copy waits in the queue of each. */
-  #queued(copy: Assignment, kind: keyof Queue): Obstacle | null {
+  /** Returns the first blocker among the copy's queues, since a restart loads all new values. */
+  #queued(copy: Assignment, kind: keyof Queue): TurnBlocker | null {
     return this.#queuesOf(copy).find((queue) => queue[kind] !== null)?.[kind] ?? null;
   }
 
@@ -234,63 +234,63 @@ class Decision {
     );
     const unsteady =
       users.find((name) => this.#busy.has(name) || isBetweenMachines(model, name)) ??
-      copies.find((copy) => readinessOf(model, copy) === 'changing')?.unit;
+      copies.find((copy) => restartReadinessOf(model, copy) === 'changing')?.unit;
     const waiting = users.filter((name) => model.credentials.outdated.has(name));
     return {
       trial:
-        failedMoveOf(model, waiting) ??
+        failedMoveBlocker(model, waiting) ??
         failureOf(model, credential, restarted) ??
-        this.#unproven(credential, restarted),
+        this.#unavailable(credential, restarted),
       unrest:
         unsteady === undefined
           ? unplacedFailureOf(model, credential, users)
-          : busyObstacle(unsteady),
+          : busyBlocker(unsteady),
     };
   }
 
-  #unproven(credential: string, restarted: readonly Assignment[]): Obstacle | null {
+  #unavailable(credential: string, restarted: readonly Assignment[]): TurnBlocker | null {
     const model = this.#model;
     const steady = this.#units.onTrial?.(credential).flatMap((name) => holdersOf(model, name));
-    let obstacle: Obstacle | null = null;
-    let away: Obstacle | null = null;
-    let isAnyProven = false;
+    let blocker: TurnBlocker | null = null;
+    let away: TurnBlocker | null = null;
+    let isAnyAvailable = false;
     for (const copy of restarted.concat(steady ?? [])) {
       const { unit, machine, desiredState } = copy;
-      const readiness = readinessOf(model, copy);
-      const rests = desiredState === 'loaded' || isAtRest(model, unit, machine);
+      const readiness = restartReadinessOf(model, copy);
+      const rests = desiredState === 'loaded' || isFinishedOrSkipped(model, unit, machine);
       if (readiness === 'working' || (readiness === 'idle' && rests)) continue;
-      if (readiness === 'away') away ??= awayObstacle(model, machine);
-      else if (isRunning(model, unit, machine) && this.#context.isProven(unit, machine))
-        isAnyProven = true;
+      if (readiness === 'away') away ??= machineAwayBlocker(model, machine);
+      else if (isRunning(model, unit, machine) && this.#context.isAvailable(unit, machine))
+        isAnyAvailable = true;
       else {
         this.#settling.add(unit);
-        obstacle ??= trialObstacle(unit);
+        blocker ??= trialBlocker(unit);
       }
     }
-    // If the only copies with the new value are out of sight, it may have taken them down.
+    // If all copies with the new value are unreachable, the value may be the cause, so wait.
     return (
-      obstacle ?? (isAnyProven || away === null ? null : { type: 'busy', reason: away.reason })
+      blocker ?? (isAnyAvailable || away === null ? null : { type: 'busy', reason: away.reason })
     );
   }
 }
 
-/** Whether the agent does not start the copy until a credential is set. It has tried no value. */
+/** Whether the copy cannot start because a credential is not set, so that it has tried no value. */
 function lacksCredential(model: Model, copy: Assignment): boolean {
-  const details = answeringState(model, copy.unit, copy.machine)?.problemDetails;
+  const details = upToDateState(model, copy.unit, copy.machine)?.problemDetails;
   if (details?.code !== 'credential-not-set') return false;
   const name = details.credential;
   return credentialsOf(model, copy).includes(name) && !model.snapshot.credentials.has(name);
 }
 
 /**
- * A copy that had failed with the previous value too counts, because both values may be wrong. The
- * failure of a unit that a user has stopped since does not count, nor that of a timer's job.
+ * Finds a copy that has failed with the new value, even if it failed with the previous one too.
+ * Units that a user has stopped since, and jobs of timers, do not count.
  */
 function failureOf(
   model: Model,
   credential: string,
   restarted: readonly Assignment[],
-): Obstacle | null {
+): TurnBlocker | null {
   const { units, credentials } = model.snapshot;
   const setAt = credentials.get(credential)?.restartRevision ?? 0;
   const failed = restarted.find(({ unit, machine, desiredState }) => {
@@ -311,14 +311,14 @@ function isBetweenMachines(model: Model, name: string): boolean {
 }
 
 /**
- * Looks for a failed unit without a machine that may have had the value. A placement is written with
- * each assignment, so one that is older than the value shows that the unit had no turn with it.
+ * Finds a failed, unplaced unit that may have run with the new value. Each assignment rewrites the
+ * placement, so a placement older than the value shows that the unit never had it.
  */
 function unplacedFailureOf(
   model: Model,
   credential: string,
   users: readonly string[],
-): Obstacle | null {
+): TurnBlocker | null {
   const { placements, credentials } = model.snapshot;
   const setAt = credentials.get(credential)?.restartRevision ?? 0;
   const unit = users.find((name) => {
@@ -336,10 +336,10 @@ function lacksMachine(model: Model, name: string): boolean {
   return isLaunched && holdersOf(model, name).length === 0;
 }
 
-function busyObstacle(unit: string): Obstacle {
+function busyBlocker(unit: string): TurnBlocker {
   return { type: 'busy', reason: `${unit} is being changed or moved` };
 }
 
-function trialObstacle(unit: string): Obstacle {
+function trialBlocker(unit: string): TurnBlocker {
   return { type: 'busy', reason: `${unit} has to be up first` };
 }

@@ -1,46 +1,52 @@
-import { changeOf, waitsForTurn } from '@muster/core';
+import { rollingChangeOf, waitsForTurn } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { restartsCopy } from './content-change.ts';
-import { DownBudget, isUpOn, limitOf } from '../moves/down-budget.ts';
-import { proxyCopyRefusal, routedCopyRefusal } from '../moves/entry-machines.ts';
-import { unwellTurn } from './unwell-turns.ts';
-import { awayObstacle, holdersOf, isStartingOn, storedFailureOf } from './turn-context.ts';
-import type { Obstacle, TurnContext } from './turn-context.ts';
+import { turnRestartsCopy } from './content-change.ts';
+import { DisruptionBudget, formatMaxUnavailable, isUpOn } from '../moves/disruption-budget.ts';
+import { proxyStopBlocker, routedCopyStopBlocker } from '../moves/entry-machines.ts';
+import { decideUnhealthyTurn } from './unhealthy-turns.ts';
+import {
+  changeFailureBlocker,
+  holdersOf,
+  isStartingOn,
+  machineAwayBlocker,
+} from './turn-context.ts';
+import type { TurnBlocker, TurnContext } from './turn-context.ts';
 import { hasFailedOn } from '../hosts/unit-status.ts';
 import { copyKey } from '../hosts/copy-key.ts';
+import { isSchedulable } from '../hosts/host.ts';
 
 /**
- * Gives copies of a global unit their turn. They count as its group for `MaxUnavailable=`.
- * @returns why the other copies wait; null: none does
+ * Gives copies of a global unit their turn in a rolling change, within `MaxUnavailable=`.
+ * @returns why the other copies wait, or null if none does
  */
-export function decideCopies(context: TurnContext, next: UnitSpec): Obstacle | null {
+export function decideGlobalUnitTurns(context: TurnContext, next: UnitSpec): TurnBlocker | null {
   const { model, turns } = context;
   const { name } = next;
   const unit = model.snapshot.units.get(name);
   if (unit === undefined) return null;
-  const stored = storedFailureOf(model, name);
+  const stored = changeFailureBlocker(model, name);
   if (stored !== null) return stored;
   const all = holdersOf(model, name);
   if (all.length === 0) turns.add(copyKey(name, null));
-  const copies = all.filter(({ machine }) => (model.hosts.get(machine)?.rank ?? -1) >= 0);
+  const copies = all.filter(({ machine }) => isSchedulable(model.hosts.get(machine)));
   const updated = copies.filter((copy) => !waitsForTurn(unit, copy));
   const waiting = copies.filter((copy) => waitsForTurn(unit, copy));
   if (waiting.length === 0) {
     const away = all.find((copy) => waitsForTurn(unit, copy));
-    return away === undefined ? null : awayObstacle(model, away.machine);
+    return away === undefined ? null : machineAwayBlocker(model, away.machine);
   }
-  // A mistake in `MachineMetadata=` would stop all copies at once.
+  // Hold the change if no machine matches: a typo in `MachineMetadata=` would stop all copies.
   if ([...model.hosts.values()].every((host) => machineMismatch(next, host) !== null)) {
     return { type: 'held', reason: 'no machine matches its new content' };
   }
-  const withoutRestart = waiting.filter((copy) => !restartsCopy(model, next, copy));
+  const withoutRestart = waiting.filter((copy) => !turnRestartsCopy(model, next, copy));
   for (const { machine } of withoutRestart) turns.add(copyKey(name, machine));
-  // The others are decided by the next plan, in which these count as having the new content.
+  // The next plan decides the remaining copies, when these count as updated.
   if (withoutRestart.length > 0) return machineByMachine;
-  // The new file may be the reason why a machine is gone.
-  const unseen = changeOf(model.snapshot, name)?.trials.find((id) => {
+  // Wait for an updated machine that has vanished, because the new file may be the cause.
+  const unseen = rollingChangeOf(model.snapshot, name)?.trials.find((id) => {
     return all.some(
       (copy) => copy.machine === id && !copies.includes(copy) && !waitsForTurn(unit, copy),
     );
@@ -51,20 +57,18 @@ export function decideCopies(context: TurnContext, next: UnitSpec): Obstacle | n
   return { type: 'held', reason: `${name} has failed on ${failed.machine}` };
 }
 
-const machineByMachine: Obstacle = { type: 'busy', reason: 'it is changed machine by machine' };
+const machineByMachine: TurnBlocker = { type: 'busy', reason: 'it is changed machine by machine' };
 
 function restartCopies(
-  { model, turns, isProven, canaries }: TurnContext,
+  { model, turns, isAvailable, canaries }: TurnContext,
   next: UnitSpec,
   { updated, waiting }: Readonly<Record<'updated' | 'waiting', readonly Assignment[]>>,
-): Obstacle {
+): TurnBlocker {
   const { name } = next;
-  const settling = updated.filter(({ machine }) => !isProven(name, machine));
-  const budget = new DownBudget(
-    model,
-    new Set(settling.map(({ machine }) => copyKey(name, machine))),
-  );
-  // A copy that hangs in its start must not hold up the change that corrects it.
+  const settling = updated.filter(({ machine }) => !isAvailable(name, machine));
+  const stopping = new Set(settling.map(({ machine }) => copyKey(name, machine)));
+  const budget = new DisruptionBudget(model, stopping);
+  // A copy that hangs while starting must not block the change that fixes it.
   const starting = waiting.find(({ machine }) => isStartingOn(model, name, machine));
   if (starting !== undefined && settling.length === 0) turns.add(copyKey(name, starting.machine));
   const size = updated.length + waiting.length;
@@ -75,20 +79,22 @@ function restartCopies(
   let forRoutes: string | null = null;
   for (const { machine } of others) {
     const refusal =
-      routedCopyRefusal(model, name, machine) ?? proxyCopyRefusal(model, next, machine, isStopping);
+      routedCopyStopBlocker(model, name, machine) ??
+      proxyStopBlocker(model, next, machine, isStopping);
     forRoutes ??= refusal;
     if (refusal !== null) continue;
     const hasCanary = canaries?.has(name) === true && updated.length + given > 0;
     if (hasCanary && isUpOn(model, name, machine)) continue;
     const isNext =
-      unwellTurn(model, next, machine, { size, busy: settling.length + given }) === 'goes';
+      decideUnhealthyTurn(model, next, machine, { size, busy: settling.length + given }) === 'goes';
     if (!isNext && !budget.spendCopy(next, machine)) continue;
     turns.add(copyKey(name, machine));
     given += 1;
   }
   if (forRoutes !== null) return { type: 'busy', reason: forRoutes };
   const areUp = waiting.every(({ machine }) => isUpOn(model, name, machine));
+  const limit = formatMaxUnavailable(next.requirements);
   if (!areUp || budget.hasCopyDown(name))
-    return { type: 'busy', reason: `${machineByMachine.reason} (${limitOf(next.requirements)})` };
+    return { type: 'busy', reason: `${machineByMachine.reason} (${limit})` };
   return { type: 'held', reason: 'MaxUnavailable=0 does not let it be down, and it is global' };
 }

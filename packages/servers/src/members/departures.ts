@@ -1,15 +1,11 @@
-import { forgetMachine, revokeCertificates, writeDrain } from '@muster/api';
-import type { Clock, Log } from '@muster/core';
-import type { Departure, EtcdAdmin, Registry, Roster } from '@muster/registry';
+import { forgetMachine, revokeCertificates, requestDrain } from '@muster/api';
+import type { DepartureStep, Roster } from '@muster/registry';
 import { etcdUserOf } from '@muster/trust';
+import type { MemberContext } from './member-context.ts';
 
-interface DepartureParts {
-  readonly admin: EtcdAdmin;
-  readonly registry: Registry;
+interface DepartureParts extends MemberContext {
   /** The servers run etcd, and muster manages its users. */
   readonly isManaged: boolean;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly signal: AbortSignal;
 }
 
@@ -28,12 +24,12 @@ export async function processLeaveRequests(parts: DepartureParts, roster: Roster
   for (const result of results) if (result.status === 'rejected') throw result.reason;
 }
 
-async function serve(parts: DepartureParts, machine: string, step: Departure): Promise<void> {
+async function serve(parts: DepartureParts, machine: string, step: DepartureStep): Promise<void> {
   const { admin, registry, isManaged, clock, log, signal } = parts;
   const holder = await registry.access.holder(machine);
   const origin = { by: `root@${holder?.hostname ?? machine}`, at: clock.now() };
   const writer = { units: registry.units, clock, origin, signal };
-  if (step === 'drain') await writeDrain(writer, machine, {});
+  if (step === 'drain') await requestDrain(writer, machine, {});
   else {
     const { machines } = (await registry.units.cluster()).snapshot();
     // A machine that is still present loses its access all the same, and then its lease.

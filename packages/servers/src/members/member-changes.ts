@@ -1,22 +1,16 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock, Log } from '@muster/core';
-import { turnHolder } from '@muster/core/recovery';
-import type { Membership } from '@muster/host';
-import type { EtcdAdmin, Registry, Roster, Server } from '@muster/registry';
+import { serverInMaintenance } from '@muster/core/recovery';
+import type { Roster, Server } from '@muster/registry';
+import type { MemberContext } from './member-context.ts';
 import {
   blockedWriteTimeoutMs,
   readStalledPeerStreams,
   untilNoWriteIsBlocked,
 } from './stalled-streams.ts';
-import { findEtcdMember, planMemberChange, resetStaleReadiness } from './plan-members.ts';
+import { findEtcdMember, planMemberChange, resetStaleServerReadiness } from './plan-members.ts';
 import type { ObservedMember } from './plan-members.ts';
 
-export interface MemberReconcilerOptions {
-  readonly membership: Membership;
-  readonly admin: EtcdAdmin;
-  readonly registry: Registry;
-  readonly clock: Clock;
-  readonly log: Log;
+export interface MemberReconcilerOptions extends Omit<MemberContext, 'state'> {
   readonly isLeading: () => boolean;
 }
 
@@ -48,7 +42,7 @@ export class EtcdMemberReconciler {
     // Start over if the list of servers has changed while the members were read.
     if (roster.modRevision !== before.modRevision) return false;
     if (!this.#hasAskedWhoIsReady) {
-      const servers = resetStaleReadiness(roster.servers, seen);
+      const servers = resetStaleServerReadiness(roster.servers, seen);
       if (servers !== roster.servers && !(await store.writeServers(roster, servers))) return false;
       this.#hasAskedWhoIsReady = true;
       if (servers !== roster.servers) return false;
@@ -107,7 +101,7 @@ export class EtcdMemberReconciler {
     const { machines, maintenance } = (await this.#options.registry.units.cluster()).snapshot();
     return servers.filter(
       ({ machine }) =>
-        machine === turnHolder(turn) ||
+        machine === serverInMaintenance(turn) ||
         machines.get(machine)?.isShuttingDown === true ||
         maintenance.get(machine)?.task?.state === 'rebooting',
     );

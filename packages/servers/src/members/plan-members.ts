@@ -1,4 +1,4 @@
-import { urlOf } from '@muster/host';
+import { serviceUrl } from '@muster/host';
 import type { RaftMember, Roster, Server } from '@muster/registry';
 
 export const maxVoters = 5;
@@ -22,7 +22,7 @@ export function findEtcdMember<Member extends RaftMember>(
   { address }: Pick<Server, 'address'>,
   members: readonly Member[],
 ): Member | undefined {
-  return members.find(({ peerUrl }) => peerUrl === urlOf(address, 'peers'));
+  return members.find(({ peerUrl }) => peerUrl === serviceUrl(address, 'peers'));
 }
 
 type DesiredMembers = Pick<Roster, 'servers' | 'departures'>;
@@ -38,11 +38,9 @@ export function planMemberChange(
   const servers = currentServers(roster, members);
   if (JSON.stringify(servers) !== JSON.stringify(roster.servers))
     return { type: 'publish', servers };
-  const change = (type: 'promote' | 'remove', { id, peerUrl }: RaftMember): MemberStep => ({
-    type,
-    id,
-    peerUrl,
-  });
+  const change = (type: 'promote' | 'remove', member: RaftMember): MemberStep => {
+    return { type, id: member.id, peerUrl: member.peerUrl };
+  };
   const voters = members.filter(({ isLearner }) => !isLearner);
   const learner = members.find(({ isLearner }) => isLearner);
   const unwanted = members.filter((member) => isUnwanted(member, roster));
@@ -60,7 +58,7 @@ export function planMemberChange(
   if (needsVoter && learner !== undefined && isReliable(learner)) step = change('promote', learner);
   else if (leaver !== undefined && staying > 0) step = change('remove', leaver);
   else if (learner === undefined && waiting !== undefined) {
-    step = { type: 'add', peerUrl: urlOf(waiting.address, 'peers') };
+    step = { type: 'add', peerUrl: serviceUrl(waiting.address, 'peers') };
   } else if (learner !== undefined && needsVoter) step = { type: 'wait' };
   return step.type === 'rest' || voters.every(isReliable) ? step : { type: 'wait' };
 }
@@ -71,7 +69,7 @@ export function planMemberChange(
  * distrust it. A learner for such a server would never start, and would block the others.
  * @returns the same array if nothing changes
  */
-export function resetStaleReadiness(
+export function resetStaleServerReadiness(
   servers: readonly Server[],
   members: readonly RaftMember[],
 ): readonly Server[] {

@@ -4,12 +4,17 @@ import type { PeerCertificate } from 'node:tls';
 import type { TlsMaterial } from '@muster/api';
 import { ApiError, createApiClient, isTooOld } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { forEachLimited, generationOf, linkSignals, parseRecord } from '@muster/core';
-import type { Fields, MachineRole } from '@muster/core';
-import { noticeOutcomes } from '@muster/core/recovery';
-import type { NoticeOutcome, SignedNotice, StoreReport } from '@muster/core/recovery';
-import { readHealth } from '@muster/registry';
-import { anyMachineName, serverUrl } from '@muster/trust';
+import { forEachLimited, generationFromSerial, linkSignals, parseRecord } from '@muster/core';
+import type { JsonFields, MachineRole } from '@muster/core';
+import { restoreNoticeOutcomes } from '@muster/core/recovery';
+import type {
+  RestoreNoticeOutcome,
+  SignedRestoreNotice,
+  LocalEtcdReport,
+} from '@muster/core/recovery';
+import { parseServerHealth } from '@muster/registry';
+import { sharedMachineTlsName, serverUrl } from '@muster/trust';
+import { readMachineAddresses } from './known-machines.ts';
 import type { VerifiedNotice } from './notice-files.ts';
 import { verifyRestoreNotice } from './signed-notice.ts';
 
@@ -20,7 +25,7 @@ interface Callee {
   readonly generation: number;
 }
 
-export interface MachineStoreReport extends Omit<StoreReport, 'notice'>, Callee {
+export interface MachineStoreReport extends Omit<LocalEtcdReport, 'notice'>, Callee {
   /** The machine's restore notice. Null if it has none, or if the signature is invalid. */
   readonly notice: VerifiedNotice | null;
 }
@@ -81,13 +86,13 @@ export async function fetchStoreReport(
 /** Sends a restore notice. Returns null if the machine does not respond or rejects the request. */
 export async function sendRestoreNotice(
   address: string,
-  notice: SignedNotice,
+  notice: SignedRestoreNotice,
   options: MachineCallOptions,
-): Promise<NoticeOutcome | null> {
+): Promise<RestoreNoticeOutcome | null> {
   const { signal, unlink } = callSignal(options);
   try {
     const text = await clientFor(address, options).sendNotice(notice, signal);
-    const parsed = parseRecord(text, (f) => f.oneOf('outcome', noticeOutcomes));
+    const parsed = parseRecord(text, (f) => f.oneOf('outcome', restoreNoticeOutcomes));
     return parsed.type === 'parsed' ? parsed.record : null;
   } catch {
     return null;
@@ -109,26 +114,24 @@ function clientFor(
   const check = (_: string, cert: PeerCertificate): Error | undefined => {
     const { CN, OU } = cert.subject;
     const role = OU === 'server' ? 'server' : 'worker';
-    const error = checkServerIdentity(anyMachineName, cert);
-    const generation = generationOf(cert.serialNumber);
+    const error = checkServerIdentity(sharedMachineTlsName, cert);
+    const generation = generationFromSerial(cert.serialNumber);
     if (error === undefined) onCallee?.({ machine: String(CN), role, generation });
     return error;
   };
   return createApiClient({
     endpoint: serverUrl(address, port),
     user: 'musterd',
-    tls: { ...tls, servername: anyMachineName, checkServerIdentity: check },
+    tls: { ...tls, servername: sharedMachineTlsName, checkServerIdentity: check },
   });
 }
 
-function readReport(f: Fields, callee: Callee, ca: string): MachineStoreReport {
-  const part = <T>(name: string, read: (fields: Fields) => T): T | null =>
+function readReport(f: JsonFields, callee: Callee, ca: string): MachineStoreReport {
+  const part = <T>(name: string, read: (fields: JsonFields) => T): T | null =>
     f.isNull(name) ? null : read(f.object(name));
   const signed = part('notice', (n) => ({ text: n.text('text'), signature: n.text('signature') }));
   const notice = signed && verifyRestoreNotice(signed, ca);
-  const machines = f
-    .objects('machines')
-    .map((m) => ({ id: m.text('id'), address: m.text('address') }));
+  const machines = readMachineAddresses(f);
   const isServer = callee.role === 'server';
   return {
     ...callee,
@@ -142,7 +145,7 @@ function readReport(f: Fields, callee: Callee, ca: string): MachineStoreReport {
     isStoreWorking: f.flag('isStoreWorking'),
     servers: f.listOfTexts('servers').filter((address) => isIP(address) !== 0),
     machines: machines.filter(({ address }) => isIP(address) !== 0),
-    health: isServer ? part('health', readHealth) : null,
+    health: isServer ? part('health', parseServerHealth) : null,
     data: isServer
       ? part('data', (d) => ({
           revision: d.count('revision'),

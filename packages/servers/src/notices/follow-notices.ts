@@ -1,21 +1,23 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Mutex } from '@muster/core';
-import type { Log, StoreIdentityRecord } from '@muster/core';
-import { isSameStore, judgeNotice } from '@muster/core/recovery';
-import type { Follower, NoticeOutcome, StoreState } from '@muster/core/recovery';
+import type { EtcdIdentityRecord } from '@muster/core';
+import { isSameRestore, evaluateRestoreNotice } from '@muster/core/recovery';
+import type {
+  NoticeReceiverState,
+  RestoreNoticeOutcome,
+  EtcdAvailability,
+} from '@muster/core/recovery';
 import { readMembership, writeMembership } from '@muster/host';
-import type { Membership, StoreIdentityFile } from '@muster/host';
-import { actedOnOf } from '@muster/registry';
+import type { StoreIdentityFile } from '@muster/host';
+import { lastActedOnRevision } from '@muster/registry';
+import type { MemberContext } from '../members/member-context.ts';
 import { storeIdentityAfterRestore } from './accept-restored-store.ts';
 import { restoreNoticeFile, stepDownMarkerFile, steppedDownMessage } from './notice-files.ts';
 import type { VerifiedNotice } from './notice-files.ts';
 
-interface FollowOptions {
-  readonly state: string;
-  readonly membership: Membership;
+interface FollowOptions extends MemberContext {
   readonly knownStore: Pick<StoreIdentityFile, 'handOver'>;
-  readonly known: () => Promise<StoreIdentityRecord | null>;
-  readonly log: Log;
+  readonly known: () => Promise<EtcdIdentityRecord | null>;
   /** Makes this musterd use other servers of the same store. */
   readonly useServers: (servers: readonly string[]) => Promise<void>;
   /** Ends this musterd, so that the next one uses the restored store. */
@@ -34,7 +36,7 @@ export class RestoreNoticeHandler {
   #own: VerifiedNotice | null = null;
   #steppedDownFor: VerifiedNotice | null = null;
   /** The store identity that was saved for the next musterd. Null unless a restart is pending. */
-  #handedOver: StoreIdentityRecord | null = null;
+  #handedOver: EtcdIdentityRecord | null = null;
 
   constructor(options: FollowOptions) {
     this.#options = options;
@@ -46,7 +48,9 @@ export class RestoreNoticeHandler {
   }
 
   /** Returns the facts that are needed to evaluate a notice, except for the store's liveness. */
-  async facts(): Promise<Omit<Follower, 'store'> & { readonly notice: VerifiedNotice | null }> {
+  async facts(): Promise<
+    Omit<NoticeReceiverState, 'store'> & { readonly notice: VerifiedNotice | null }
+  > {
     const { state, membership } = this.#options;
     if (!this.#isLoaded) {
       const own = await restoreNoticeFile(state).load();
@@ -60,12 +64,12 @@ export class RestoreNoticeHandler {
     const restore = known?.restore ?? null;
     const own = this.#own;
     const isCurrent =
-      own?.cluster === known?.clusterId && isSameStore(own?.restore ?? null, restore);
+      own?.cluster === known?.clusterId && isSameRestore(own?.restore ?? null, restore);
     return {
       role: membership.role,
       cluster: known?.clusterId ?? null,
       restore,
-      revision: known === null ? 0 : actedOnOf(known),
+      revision: known === null ? 0 : lastActedOnRevision(known),
       notice: this.#steppedDownFor ?? (isCurrent ? own : null),
       // If the saved notice is about another store, an operator has made this machine leave that.
       left: isCurrent ? null : (own?.restore ?? null),
@@ -73,14 +77,18 @@ export class RestoreNoticeHandler {
   }
 
   /** Queues a notice. `store` is called only when it is processed, so its result is current. */
-  take(notice: VerifiedNotice, store: () => StoreState): Promise<NoticeOutcome> {
+  take(notice: VerifiedNotice, store: () => EtcdAvailability): Promise<RestoreNoticeOutcome> {
     return this.#mutex.run(() => this.#take(notice, store));
   }
 
-  async #take(notice: VerifiedNotice, storeState: () => StoreState): Promise<NoticeOutcome> {
+  async #take(
+    notice: VerifiedNotice,
+    storeState: () => EtcdAvailability,
+  ): Promise<RestoreNoticeOutcome> {
     const facts = await this.facts();
     const store = storeState();
-    const outcome = this.#handedOver === null ? judgeNotice(notice, { ...facts, store }) : 'unsure';
+    const outcome =
+      this.#handedOver === null ? evaluateRestoreNotice(notice, { ...facts, store }) : 'unsure';
     if (outcome === 'follow') await this.#follow(notice);
     else if (outcome === 'step-down') await this.#stepDown(notice);
     else if (outcome === 'update') await this.#update(notice, facts.notice, store);
@@ -121,7 +129,7 @@ export class RestoreNoticeHandler {
   async #update(
     notice: VerifiedNotice,
     before: VerifiedNotice | null,
-    store: StoreState,
+    store: EtcdAvailability,
   ): Promise<void> {
     const isNews = before === null || !isEquivalentNotice(notice, before);
     if (this.#steppedDownFor !== null) return isNews ? this.#stepDown(notice) : undefined;

@@ -2,8 +2,8 @@ import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { isMachineRole, parseRecord } from '@muster/core';
-import type { Holder, Machine } from '@muster/core';
-import { hostOf, StateFile } from '@muster/host';
+import type { Identity, JsonFields, Machine } from '@muster/core';
+import { certificateHostOfUrl, StateFile } from '@muster/host';
 
 export interface MachineAddress {
   readonly id: string;
@@ -15,13 +15,13 @@ export interface MachineAddress {
  * @param present - the presence records, which are the only source of a worker's address
  */
 export function lastKnownAddresses(
-  holders: Iterable<Holder>,
+  holders: Iterable<Identity>,
   present: Iterable<Pick<Machine, 'id' | 'apiUrl'>> = [],
   before: readonly MachineAddress[] = [],
 ): MachineAddress[] {
   const latest = new Map(before.map(({ id, address }) => [id, address]));
   for (const { id, apiUrl } of present) {
-    if (apiUrl !== null && URL.canParse(apiUrl)) latest.set(id, hostOf(apiUrl));
+    if (apiUrl !== null && URL.canParse(apiUrl)) latest.set(id, certificateHostOfUrl(apiUrl));
   }
   return [...holders]
     .filter(({ role, revoked }) => isMachineRole(role) && revoked === undefined)
@@ -33,6 +33,10 @@ export function lastKnownAddresses(
     .filter(({ address }) => isIP(address) !== 0);
 }
 
+export function readMachineAddresses(f: JsonFields): MachineAddress[] {
+  return f.objects('machines').map((m) => ({ id: m.text('id'), address: m.text('address') }));
+}
+
 /** The file `machines.json`, which lists the machines that a server polls when etcd is down. */
 export class MachineAddressFile {
   readonly #file: StateFile<{ readonly machines: readonly MachineAddress[] }>;
@@ -40,12 +44,8 @@ export class MachineAddressFile {
 
   constructor(state: string) {
     this.#file = new StateFile(join(state, 'machines.json'), (value) => {
-      const parsed = parseRecord(JSON.stringify(value), (f) => ({
-        machines: f
-          .objects('machines')
-          .map((m) => ({ id: m.text('id'), address: m.text('address') })),
-      }));
-      return parsed.type === 'parsed' ? parsed.record : null;
+      const parsed = parseRecord(JSON.stringify(value), readMachineAddresses);
+      return parsed.type === 'parsed' ? { machines: parsed.record } : null;
     });
   }
 

@@ -1,20 +1,20 @@
-import type { LocalStore } from '@muster/api';
+import type { LocalEtcdStatusApi } from '@muster/api';
 import { InvalidInputError, ReconcileLoop, warnOnce, withTimeout } from '@muster/core';
-import type { Clock, HolderView, Log } from '@muster/core';
+import type { IdentityView } from '@muster/core';
 import type {
-  MemberData,
-  NoticeOutcome,
-  SignedNotice,
-  StoreReport,
-  StoreState,
+  EtcdLogPosition,
+  RestoreNoticeOutcome,
+  SignedRestoreNotice,
+  LocalEtcdReport,
+  EtcdAvailability,
 } from '@muster/core/recovery';
-import { readApiTls, systemctl, tlsPaths, urlOf } from '@muster/host';
-import type { Membership, StoreIdentityFile } from '@muster/host';
-import { hostOf } from '@muster/registry';
-import type { EtcdAdmin, Registry } from '@muster/registry';
+import { readApiTls, systemctl, tlsPaths, serviceUrl } from '@muster/host';
+import type { StoreIdentityFile } from '@muster/host';
+import { hostOfEndpoint } from '@muster/registry';
 import type { LocalServerHealth } from '../health/local-server-health.ts';
-import type { Admission } from './admission.ts';
+import type { MachineAdmission } from './admission.ts';
 import { etcdService } from '../members/local-etcd.ts';
+import type { MemberContext } from '../members/member-context.ts';
 import { LastStoreContactFile, pollForRestoreNotice } from './poll-for-restore.ts';
 import { RestoreNoticeHandler } from './follow-notices.ts';
 import { lastKnownAddresses, MachineAddressFile } from './known-machines.ts';
@@ -23,18 +23,12 @@ import { RestoreNoticeSender } from './notice-sender.ts';
 import { NoticeRoundRunner } from './server-rounds.ts';
 import { StoreLivenessTracker } from './store-watch.ts';
 
-export interface RestoreNoticeOptions {
-  readonly state: string;
+export interface RestoreNoticeOptions extends MemberContext {
   readonly runtime: string;
   readonly bootId: string;
-  readonly membership: Membership;
   readonly knownStore: StoreIdentityFile;
-  readonly registry: Registry;
-  readonly admin: EtcdAdmin;
-  readonly admission: Admission;
+  readonly admission: MachineAdmission;
   readonly health: LocalServerHealth;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly restart: () => void;
 }
 
@@ -56,7 +50,7 @@ const statusTimeoutMs = 1000;
  * servers. Every machine receives and follows them, and a server also polls for them and sends
  * them. With an external etcd there are no notices, and this class only reports the store's state.
  */
-export class RestoreNoticeService implements LocalStore {
+export class RestoreNoticeService implements LocalEtcdStatusApi {
   readonly #options: RestoreNoticeOptions;
   readonly #isServer: boolean;
   readonly #watch: StoreLivenessTracker;
@@ -65,7 +59,7 @@ export class RestoreNoticeService implements LocalStore {
   readonly #sender: RestoreNoticeSender;
   readonly #lastContact: LastStoreContactFile;
   #hooks: MemberHooks | null = null;
-  #holders: HolderView | null = null;
+  #holders: IdentityView | null = null;
   #loops: readonly ReconcileLoop[] = [];
   #rounds: ReconcileLoop | null = null;
   #asking: Promise<void> | null = null;
@@ -139,7 +133,7 @@ export class RestoreNoticeService implements LocalStore {
     this.#rounds?.kick();
   }
 
-  async report(): Promise<StoreReport> {
+  async report(): Promise<LocalEtcdReport> {
     const { admin, health } = this.#options;
     const data = await this.#memberData();
     const { cluster, restore, notice, revision } = await this.#follower.facts();
@@ -150,14 +144,14 @@ export class RestoreNoticeService implements LocalStore {
       notice: notice?.signed ?? null,
       revision,
       isStoreWorking: this.#storeState() === 'works',
-      servers: admin.store.endpoints.map(hostOf),
+      servers: admin.store.endpoints.map(hostOfEndpoint),
       machines: this.#isServer ? await this.#machines.load() : lastKnownAddresses(holders),
       health: health.current(),
       data,
     };
   }
 
-  async take(signed: SignedNotice): Promise<NoticeOutcome> {
+  async take(signed: SignedRestoreNotice): Promise<RestoreNoticeOutcome> {
     const { state, membership } = this.#options;
     const notice = await verifyNoticeWithLocalCa(state, signed);
     if (notice === null) {
@@ -170,13 +164,17 @@ export class RestoreNoticeService implements LocalStore {
   }
 
   /** While etcd is down, a newer certificate passes: a restore may have undone the revocation. */
-  isRevoked({ name, generation, expiresAt }: Parameters<LocalStore['isRevoked']>[0]): boolean {
+  isRevoked({
+    name,
+    generation,
+    expiresAt,
+  }: Parameters<LocalEtcdStatusApi['isRevoked']>[0]): boolean {
     const isLater = expiresAt > (this.#holders?.holders().get(name)?.expiresAt ?? Infinity);
     const isStale = this.#storeState() !== 'works';
     return this.#holders?.isRevoked(name, generation) === true && !(isLater && isStale);
   }
 
-  #storeState(): StoreState {
+  #storeState(): EtcdAvailability {
     const { registry } = this.#options;
     if (!registry.isTrusted() || this.refusal !== null) return 'lost';
     const state = this.#watch.state();
@@ -283,11 +281,11 @@ export class RestoreNoticeService implements LocalStore {
     this.#hasStoppedEtcd = true;
   }
 
-  async #memberData(): Promise<MemberData | null> {
+  async #memberData(): Promise<EtcdLogPosition | null> {
     const { admin, membership, clock } = this.#options;
     if (!this.#isServer || membership.address === null) return null;
-    const request = admin.maintenance.status(urlOf(membership.address, 'etcd')).catch(() => null);
-    const status = await withTimeout(request, statusTimeoutMs, clock);
+    const request = admin.maintenance.status(serviceUrl(membership.address, 'etcd'));
+    const status = await withTimeout(request, statusTimeoutMs, clock).catch(() => null);
     if (status === null) return null;
     return { revision: status.revision, raftTerm: status.raftTerm, raftIndex: status.raftIndex };
   }

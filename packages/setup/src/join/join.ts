@@ -5,8 +5,8 @@ import { ApiError, joinCluster, UnreachableError, urlOfAddress } from '@muster/c
 import { InvalidInputError, isMachineRole, messageOf, recordVersion } from '@muster/core';
 import type { JoinRequest } from '@muster/core';
 import {
-  addressTowards,
-  hostOf,
+  sourceAddressFor,
+  certificateHostOfUrl,
   isEtcdLocation,
   isOwnAddress,
   ports,
@@ -15,14 +15,14 @@ import {
 } from '@muster/host';
 import type { Membership } from '@muster/host';
 import {
-  expiryProblem,
+  checkCertificateExpiry,
   findEtcdMember,
   LocalEtcd,
   maxVoters,
-  ownKey,
+  ensureMachineKey,
   saveCertificates,
 } from '@muster/servers';
-import { fingerprintOf, parseToken } from '@muster/trust';
+import { caFingerprintOf, splitJoinToken } from '@muster/trust';
 import {
   checkCanRunEtcd,
   checkPortIsFree,
@@ -32,7 +32,7 @@ import {
 import { connectToEtcd } from '../setup/connection.ts';
 import {
   clusterIdOfLocalUnits,
-  forgetOtherClusters,
+  removeOtherClusterState,
   initStateFile,
   removeStateFiles,
 } from '../setup/local-state.ts';
@@ -58,7 +58,7 @@ interface Outcome {
 export async function join(setup: Setup, request: JoinRequest): Promise<void> {
   const { facts, say } = setup;
   const { token, waitMs } = request;
-  if (token !== null) await assertNoOtherCluster(setup, parseToken(token).fingerprint);
+  if (token !== null) await assertNoOtherCluster(setup, splitJoinToken(token).fingerprint);
   const { membership, when } = await retrying(setup, waitMs, () =>
     token === null ? byCertificate(setup, request) : byToken(setup, { ...request, token }),
   );
@@ -82,13 +82,11 @@ async function byCertificate(setup: Setup, request: JoinRequest): Promise<Outcom
       'this machine has not joined a cluster, so it needs a token: "musterctl token create" makes one on a server',
     );
   }
-  const expiry = await expiryProblem(config.state, clock.now());
+  const expiry = await checkCertificateExpiry(config.state, clock.now());
   if (expiry !== null) throw new NeedsTokenError('the certificate of this machine has expired');
   if (membership.etcd !== null) throw new NeedsTokenError('this cluster was made with --etcd');
   const changed = await rejoin(setup, membership, request);
-  return changed === null
-    ? { membership, when: 'already' }
-    : { membership: changed, when: 'again' };
+  return { membership: changed ?? membership, when: changed === null ? 'already' : 'again' };
 }
 
 /** Joins with the token, unless the existing certificates of this machine are sufficient. */
@@ -112,7 +110,7 @@ async function byToken(setup: Setup, request: TokenRequest): Promise<Outcome> {
 async function assertNoOtherCluster(setup: Setup, fingerprint: string): Promise<void> {
   const { state } = setup.config;
   if (setup.membership === null && (await new LocalEtcd(state).token()) === null) return;
-  if (fingerprintOf(await readFile(tlsPaths(state, 'api').ca, 'utf8')) === fingerprint) return;
+  if (caFingerprintOf(await readFile(tlsPaths(state, 'api').ca, 'utf8')) === fingerprint) return;
   const leave = setup.membership === null ? 'leave --force' : 'leave';
   throw new SetupError(`this machine belongs to another cluster; run "musterctl ${leave}" first`);
 }
@@ -120,7 +118,8 @@ async function assertNoOtherCluster(setup: Setup, fingerprint: string): Promise<
 /** Returns the membership if the cluster still accepts it. The token is not needed then. */
 async function validMembership(setup: Setup): Promise<Membership | null> {
   const { membership, config, clock } = setup;
-  if (membership === null || (await expiryProblem(config.state, clock.now())) !== null) return null;
+  if (membership === null || (await checkCertificateExpiry(config.state, clock.now())) !== null)
+    return null;
   const { registry } = await connectToEtcd(setup, membership);
   const holder = await registry.access.holder(membership.machine).catch(() => null);
   return holder !== null && holder.revoked === undefined ? membership : null;
@@ -157,7 +156,7 @@ async function enrol(setup: Setup, request: TokenRequest): Promise<Membership> {
   const problem = former === null ? await checkPortIsFree(address, 'api') : null;
   if (problem !== null) throw new SetupError(problem);
   step('creating the key');
-  const key = await ownKey(state);
+  const key = await ensureMachineKey(state);
   // The server evaluates these facts, because only it knows the token's role and cluster.
   const own = {
     boundTo: await clusterIdOfLocalUnits(setup),
@@ -194,7 +193,7 @@ async function enrol(setup: Setup, request: TokenRequest): Promise<Membership> {
     connection.roster.read().then(() => true),
   );
   await stopMusterd(setup);
-  await forgetOtherClusters(setup, String(details['clusterId']));
+  await removeOtherClusterState(setup, String(details['clusterId']));
   await removeStateFiles(setup, initStateFile);
   if (former?.etcd === null) await switchToStore(setup, membership, connection);
   else await writeMembership(state, membership);
@@ -203,8 +202,9 @@ async function enrol(setup: Setup, request: TokenRequest): Promise<Membership> {
 
 async function addressTowardsAny(servers: readonly string[]): Promise<string> {
   for (const url of servers.map(urlOfAddress)) {
-    for (const { address } of await lookup(hostOf(url), { all: true }).catch(() => [])) {
-      const own = await addressTowards(address);
+    const found = await lookup(certificateHostOfUrl(url), { all: true }).catch(() => []);
+    for (const { address } of found) {
+      const own = await sourceAddressFor(address);
       if (own !== null) return own;
     }
   }

@@ -1,11 +1,10 @@
-import { StoreUntrustedError } from '@muster/core';
-import { isSameStore } from '@muster/core/recovery';
+import { isSameRestore } from '@muster/core/recovery';
 import type { Membership } from '@muster/host';
 import { StoreIdentityFile, writeMembership } from '@muster/host';
-import { actedOnOf } from '@muster/registry';
+import { lastActedOnRevision } from '@muster/registry';
 import { acceptRestoredStore, LocalEtcd, stepDownMarkerFile } from '@muster/servers';
 import { etcdMemberOfMachine } from '../address/record-address.ts';
-import { connectToEtcd } from '../setup/connection.ts';
+import { connectToEtcd, falseIfUntrusted } from '../setup/connection.ts';
 import type { EtcdConnection } from '../setup/connection.ts';
 import type { Setup } from '../setup/setup.ts';
 import type { RejoinFacts } from './evaluate-rejoin.ts';
@@ -17,13 +16,7 @@ import type { RejoinFacts } from './evaluate-rejoin.ts';
 export async function isStoreTrusted(setup: Setup, cluster: Membership): Promise<boolean> {
   const known = await new StoreIdentityFile(setup.config.state).load();
   const { registry } = await connectToEtcd(setup, cluster, { known });
-  try {
-    await registry.access.holder(cluster.machine);
-    return true;
-  } catch (error) {
-    if (error instanceof StoreUntrustedError) return false;
-    throw error;
-  }
+  return registry.access.holder(cluster.machine).then(() => true, falseIfUntrusted);
 }
 
 /** Returns the state of the store that this machine has used so far. */
@@ -38,7 +31,7 @@ export async function inspectOwnStore(
   );
   return {
     restore: known?.restore ?? null,
-    revision: known === null ? 0 : actedOnOf(known),
+    revision: known === null ? 0 : lastActedOnRevision(known),
     isStoreWorking: (await Promise.all(answers)).includes(true),
   };
 }
@@ -46,7 +39,7 @@ export async function inspectOwnStore(
 /** Returns the highest revision that this machine has acted on, or 0 if it knows of no restore. */
 export async function lastRevisionIfRestored(state: string): Promise<number> {
   const known = await new StoreIdentityFile(state).load();
-  return known?.restore === undefined ? 0 : actedOnOf(known);
+  return known?.restore === undefined ? 0 : lastActedOnRevision(known);
 }
 
 /**
@@ -75,7 +68,7 @@ export async function switchToStore(
   step('accepting the data');
   const { clusterId, restore } = (await registry.units.cluster()).snapshot();
   const file = new StoreIdentityFile(state);
-  if (restore !== null && !isSameStore(restore, (await file.load())?.restore ?? null)) {
+  if (restore !== null && !isSameRestore(restore, (await file.load())?.restore ?? null)) {
     return acceptRestoredStore(state, { clusterId, restore });
   }
   const { revision } = await roster.read();

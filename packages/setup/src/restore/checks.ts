@@ -2,11 +2,11 @@ import { lstat, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { UnpackedBackup } from '@muster/backup';
 import { decodeLeniently, InvalidInputError } from '@muster/core';
-import { errorCode, memberAddress, readFileIfPresent, tlsPaths } from '@muster/host';
+import { errorCode, currentListenAddress, readFileIfPresent, tlsPaths } from '@muster/host';
 import type { Membership } from '@muster/host';
-import type { SavedCluster } from '@muster/registry';
+import type { BackupClusterInfo } from '@muster/registry';
 import { LocalEtcd } from '@muster/servers';
-import { fingerprintOf } from '@muster/trust';
+import { caFingerprintOf } from '@muster/trust';
 import {
   checkCanRunEtcd,
   checkPortIsFree,
@@ -37,7 +37,7 @@ export async function checkRestoreTarget(
   const { id, hostname } = facts;
   if (request === null) return { id, hostname, address: '127.0.0.1' };
   if (membership !== null && membership.etcd !== null) throw new SetupError(ownEtcdProblem);
-  const former = membership && (await memberAddress(membership));
+  const former = membership && (await currentListenAddress(membership));
   const address =
     (await configuredAddress(setup, request.address)) ?? former ?? (await defaultAddress());
   const problem =
@@ -65,11 +65,12 @@ export function requireServerWithData({ config, membership }: Setup): Membership
 }
 
 /** @throws {SetupError} if this machine, its data or its units are another cluster's */
-export async function assertSameCluster(setup: Setup, saved: SavedCluster): Promise<void> {
+export async function assertSameCluster(setup: Setup, saved: BackupClusterInfo): Promise<void> {
   const { config, membership } = setup;
   const isSetUp = membership !== null || (await new LocalEtcd(config.state).token()) !== null;
   const ca = isSetUp ? await readFileIfPresent(tlsPaths(config.state, 'api').ca) : null;
-  const isOtherCa = ca !== null && fingerprintOf(ca) !== fingerprintOf(saved.authorities.api.cert);
+  const isOtherCa =
+    ca !== null && caFingerprintOf(ca) !== caFingerprintOf(saved.authorities.api.cert);
   if (!isOtherCa && ((await clusterIdOfLocalUnits(setup)) ?? saved.clusterId) === saved.clusterId)
     return;
   const leave = membership === null ? 'leave --force' : 'leave';
@@ -84,7 +85,7 @@ export async function assertSameCluster(setup: Setup, saved: SavedCluster): Prom
  * @throws {SetupError} if the clock is before that
  */
 export function assertClockAfterBackup(
-  { holders, machines }: SavedCluster,
+  { holders, machines }: BackupClusterInfo,
   { manifest }: Pick<UnpackedBackup, 'manifest'>,
   now: number,
 ): number {

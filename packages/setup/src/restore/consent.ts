@@ -1,13 +1,13 @@
 import type { UnpackedBackup } from '@muster/backup';
-import type { KnownMachine } from '@muster/core/recovery';
-import { storedTrees } from '@muster/provision';
+import type { MachineInBackup } from '@muster/core/recovery';
+import { listStoredTrees } from '@muster/provision';
 import { LocalEtcd } from '@muster/servers';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
 import { backupHeadline, formatHostnames, formatList, missingTreesWarning } from './describe.ts';
 import { evaluateRestore, highestSeenRevision } from './evaluate-restore.ts';
 import type { ClusterSurvey, RestoreAttempt, RestoreVerdict } from './evaluate-restore.ts';
-import type { RestoreTarget, StagedSnapshot } from './stage-snapshot.ts';
+import type { RestoreTarget, RestoredEtcdData } from './stage-snapshot.ts';
 
 /** If the operator takes longer than this to confirm, the machines are surveyed again. */
 const freshMs = 5000;
@@ -24,7 +24,7 @@ export const forcedRestoreWarning =
 export function evaluateRestoreOrThrow(
   survey: ClusterSurvey,
   attempt: RestoreAttempt,
-  known: readonly KnownMachine[],
+  known: readonly MachineInBackup[],
 ): RestoreEvaluation {
   const verdict = evaluateRestore(survey, attempt);
   if (!('address' in verdict)) return { survey, verdict };
@@ -54,18 +54,14 @@ export async function confirmRestore(
 export async function printRestoreSummary(
   { config, facts, clock, say }: Setup,
   found: RestoreEvaluation & {
-    staged: StagedSnapshot;
+    staged: RestoredEtcdData;
     backup: UnpackedBackup;
-    known: readonly KnownMachine[];
+    known: readonly MachineInBackup[];
   },
 ): Promise<void> {
-  const {
-    staged: { saved },
-    backup,
-    known,
-    survey: { reports },
-    verdict,
-  } = found;
+  const { staged, backup, known, survey, verdict } = found;
+  const { saved } = staged;
+  const { reports } = survey;
   const answering = known.filter(
     ({ role, address }) => role === 'server' && reports.has(address ?? ''),
   );
@@ -74,11 +70,10 @@ export async function printRestoreSummary(
     answering.length > 0
       ? `It has no majority. "musterctl recover" on ${formatHostnames(answering)} may keep newer data.`
       : `None of its ${wasServer ? 'other ' : ''}servers answers.`;
-  say(
-    `${backupHeadline(saved, backup, clock.now())} ${verdict.type === 'forced' ? forcedRestoreWarning : servers}`,
-  );
+  const situation = verdict.type === 'forced' ? forcedRestoreWarning : servers;
+  say(`${backupHeadline(saved, backup, clock.now())} ${situation}`);
   if (verdict.type === 'free')
-    for (const line of unusedDataWarning(config.state, found.survey)) say(line);
+    for (const line of unusedDataWarning(config.state, survey)) say(line);
   const ids = new Set(saved.holders.map(({ name }) => name));
   const reported = [...reports.values()].flatMap(({ machines }) => machines);
   const newer = new Set(
@@ -89,7 +84,8 @@ export async function printRestoreSummary(
       `The backup does not know ${formatList([...newer])}. Join these machines again, with a new token.`,
     );
   }
-  const trees = [...backup.trees.map(({ digest }) => digest), ...(await storedTrees(config.state))];
+  const stored = await listStoredTrees(config.state);
+  const trees = [...backup.trees.map(({ digest }) => digest), ...stored];
   for (const line of missingTreesWarning(saved, trees)) say(line);
 }
 

@@ -2,8 +2,8 @@ import { get } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { randomUUID } from 'node:crypto';
-import { runProgram, systemctl } from '@muster/host';
-import { commitWholeLog } from '@muster/registry';
+import { runProgramOrThrow, systemctl } from '@muster/host';
+import { commitWholeRaftLog } from '@muster/registry';
 import { etcdService } from '@muster/servers';
 import { isolatedEtcdFlags, startEtcdProgram } from './private-etcd.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
@@ -20,9 +20,9 @@ export async function withOwnDatabaseCopy(
   use: (database: string) => Promise<void>,
 ): Promise<void> {
   const data = join(config.state, 'etcd/data');
-  const bytes = Number.parseInt(await runProgram('du', '--summarize', '--block-size=1', data), 10);
+  const usage = await runProgramOrThrow('du', '--summarize', '--block-size=1', data);
   // Reserve room for the copy and for the restored data, which is no larger than the copy.
-  await assertDiskSpace(place, 2 * bytes);
+  await assertDiskSpace(place, 2 * Number.parseInt(usage, 10));
   const restartEtcd = await ensureEtcdRestart(config.runtime);
   try {
     step('stopping etcd');
@@ -30,7 +30,7 @@ export async function withOwnDatabaseCopy(
     step("copying etcd's data");
     const copy = join(place.directory, 'copy');
     const cp = ['cp', '--archive', '--dereference', data, copy];
-    await runProgram('setpriv', '--pdeathsig', 'KILL', ...cp);
+    await runProgramOrThrow('setpriv', '--pdeathsig', 'KILL', ...cp);
     step("applying etcd's log");
     await use(await replayRaftLog(place, copy));
   } finally {
@@ -44,15 +44,12 @@ export async function withOwnDatabaseCopy(
  * @returns a function that starts etcd now
  */
 async function ensureEtcdRestart(runtime: string): Promise<() => Promise<void>> {
-  const isRunning = await systemctl('is-active', etcdService).then(
-    () => true,
-    () => false,
-  );
+  const isRunning = (await systemctl('is-active', etcdService).catch(() => null)) !== null;
   if (!isRunning) return () => Promise.resolve();
   const unit = `muster-recover-${randomUUID()}.service`;
   const start = ['start', '--no-block', etcdService];
   const wait = ['flock', join(runtime, 'setup/musterd.lock'), 'systemctl', ...start];
-  await runProgram('systemd-run', '--quiet', '--collect', `--unit=${unit}`, ...wait);
+  await runProgramOrThrow('systemd-run', '--quiet', '--collect', `--unit=${unit}`, ...wait);
   return async () => {
     await systemctl(...start);
     await systemctl('stop', unit);
@@ -69,7 +66,7 @@ const metricsSocket = 'metrics.sock:0';
  */
 export async function replayRaftLog(place: RestoreWorkspace, data: string): Promise<string> {
   await runUntilApplied(place, data, 0);
-  await runUntilApplied(place, data, await commitWholeLog(data));
+  await runUntilApplied(place, data, await commitWholeRaftLog(data));
   return join(data, 'member/snap/db');
 }
 
@@ -91,8 +88,9 @@ async function runUntilApplied(
     'listen-metrics-urls': `unix://${metricsSocket}`,
     'backend-batch-limit': 1,
   });
+  const isApplied = async (): Promise<boolean> => (await appliedIndex(place)) >= index;
   try {
-    await child.until(async () => (await appliedIndex(place)) >= index);
+    await child.until(isApplied);
   } finally {
     await child.end('SIGKILL');
   }

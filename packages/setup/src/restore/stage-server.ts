@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 import type { UnpackedBackup } from '@muster/backup';
-import type { KnownMachine } from '@muster/core/recovery';
+import type { MachineInBackup } from '@muster/core/recovery';
 import { StoreIdentityFile, writeMembership } from '@muster/host';
-import { storeDirectory, storedTrees } from '@muster/provision';
-import { actedOnOf } from '@muster/registry';
+import { treeStoreDirectory, listStoredTrees } from '@muster/provision';
+import { lastActedOnRevision } from '@muster/registry';
 import { acceptRestoredStore, LocalEtcd } from '@muster/servers';
 import type { Setup } from '../setup/setup.ts';
 import { assertClockAfterBackup, assertSameCluster } from './checks.ts';
@@ -45,7 +45,7 @@ export async function stageNewServer(
   const files = stagedStateDirectory(place);
   let isConfirmed = backup === null;
   const identity = await new StoreIdentityFile(config.state).load().catch(() => null);
-  for (let above = identity === null ? 0 : actedOnOf(identity); ;) {
+  for (let above = identity === null ? 0 : lastActedOnRevision(identity); ;) {
     step('opening the data');
     const staged = await stageSnapshot(place, { ...source, above, now: clock.now() });
     try {
@@ -100,21 +100,14 @@ async function markReady(
 ): Promise<void> {
   const { id: machine, address } = server;
   const cluster = { prefix, servers: [address], etcd: null };
-  await writeMembership(stagedStateDirectory(place), {
-    role: 'server',
-    machine,
-    address,
-    by: 'init',
-    ...cluster,
-  });
-  const stored = new Set(await storedTrees(state));
+  const own = { role: 'server', machine, address, by: 'init' } as const;
+  await writeMembership(stagedStateDirectory(place), { ...own, ...cluster });
+  const stored = new Set(await listStoredTrees(state));
   const lacking = backup?.trees.filter(({ digest }) => !stored.has(digest)) ?? [];
   // The store of trees may be on another disk than the work directory.
-  const store = storeDirectory(state);
-  await assertDiskSpace(
-    existsSync(store) ? { directory: store } : place,
-    lacking.reduce((sum, { diskBytes }) => sum + diskBytes, 0),
-  );
+  const store = treeStoreDirectory(state);
+  const bytes = lacking.reduce((sum, { diskBytes }) => sum + diskBytes, 0);
+  await assertDiskSpace(existsSync(store) ? { directory: store } : place, bytes);
   const ownQuota = await new LocalEtcd(state).quotaBytes();
   const quotaBytes = quotaForDatabase(backup?.snapshotBytes ?? 0, ownQuota);
   step('marking the data as ready');
@@ -126,18 +119,18 @@ async function markReady(
 }
 
 function addressesWithRole(
-  machines: readonly KnownMachine[],
-  role: KnownMachine['role'],
+  machines: readonly MachineInBackup[],
+  role: MachineInBackup['role'],
 ): string[] {
   return machines.flatMap((each) => (each.role === role ? (each.address ?? []) : []));
 }
 
 /** Fills in addresses that the backup lacks, and clears any that the new server has now. */
 function withReportedAddresses(
-  known: readonly KnownMachine[],
+  known: readonly MachineInBackup[],
   { reports }: ClusterSurvey,
   server: RestoreTarget,
-): KnownMachine[] {
+): MachineInBackup[] {
   const reported = [...reports.values()].flatMap(({ machines }) => machines);
   const byId = new Map(reported.map(({ id, address }) => [id, address]));
   return known.map((machine) => {

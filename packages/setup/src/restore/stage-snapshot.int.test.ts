@@ -4,14 +4,20 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { unpackBackup } from '@muster/backup';
-import type { Authorities, Holder } from '@muster/core';
-import { openEtcdAdmin, RestoredData } from '@muster/registry';
+import type { Authorities, Identity } from '@muster/core';
+import { openEtcdAdmin, RestoredEtcdEditor } from '@muster/registry';
 import type { EtcdAdmin } from '@muster/registry';
-import { createAuthorities, createKey, etcdUserOf, firstHolder, issue } from '@muster/trust';
+import {
+  createAuthorities,
+  createKey,
+  etcdUserOf,
+  firstServerIdentity,
+  issueCertificates,
+} from '@muster/trust';
 import { publicKeyOf } from '@muster/trust';
-import { encodeHolder } from '../../../registry/src/records/access-codec.ts';
+import { encodeIdentity } from '../../../registry/src/records/access-codec.ts';
 import { encodeCluster, encodePresence } from '../../../registry/src/records/codec.ts';
-import { get, keysUnder, oneKey, put } from '../../../registry/src/store/store.ts';
+import { get, prefixRange, singleKeyRange, put } from '../../../registry/src/store/store.ts';
 import { freePort } from '../../../registry/src/testing/etcd.ts';
 import { facts } from '../../../registry/src/testing/fixture.ts';
 import { packagedEtcd } from '../../../registry/src/testing/packaged-etcd.ts';
@@ -19,7 +25,7 @@ import { tlsPaths } from '../../../host/src/config/membership.ts';
 import { isolatedEtcdFlags, startEtcdProgram, startPrivateEtcd } from './private-etcd.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
 import { stagedStateDirectory, stageSnapshot } from './stage-snapshot.ts';
-import type { StagedSnapshot, StageSnapshotOptions } from './stage-snapshot.ts';
+import type { RestoredEtcdData, StageSnapshotOptions } from './stage-snapshot.ts';
 import {
   issueServerCertificates,
   machinesInBackup,
@@ -34,8 +40,8 @@ const now = Date.now();
 const key = createKey();
 const origin = { by: 'test', at: now };
 const server = { id: 'new', hostname: 'new', address: '127.0.0.1' };
-const holderOf = (id: string, role: Holder['role'], address: string | null = null): Holder => ({
-  ...firstHolder({ key, machine: { id, hostname: id, address } }, origin),
+const holderOf = (id: string, role: Identity['role'], address: string | null = null): Identity => ({
+  ...firstServerIdentity({ key, machine: { id, hostname: id, address } }, origin),
   role,
 });
 const holders = {
@@ -69,7 +75,7 @@ async function fill({ store, users, roster }: EtcdAdmin): Promise<void> {
   await write('.ca/token/abc', {});
   await write('/unit/web.service', {});
   for (const holder of Object.values(holders)) {
-    await write(`/certificate/${holder.name}`, encodeHolder(holder, 'nonce'));
+    await write(`/certificate/${holder.name}`, encodeIdentity(holder, 'nonce'));
     if (holder.role === 'worker') await users.addWorker(etcdUserOf(holder), holder.name);
   }
   await users.addServer(etcdUserOf(holders.m1));
@@ -119,14 +125,14 @@ afterEach(async () => {
 });
 afterAll(() => rm(top, { recursive: true }));
 
-async function stage(more: Partial<StageSnapshotOptions> = {}): Promise<StagedSnapshot> {
+async function stage(more: Partial<StageSnapshotOptions> = {}): Promise<RestoredEtcdData> {
   const staged = await stageSnapshot(place, { snapshot, prefix, server, above: 0, now, ...more });
   endings.push(staged.close);
   return staged;
 }
 
 /** Starts etcd on the staged files as its service would, and returns a way to connect as a machine. */
-async function serveStaged(): Promise<(holder: Holder) => Promise<EtcdAdmin>> {
+async function serveStaged(): Promise<(holder: Identity) => Promise<EtcdAdmin>> {
   const tls = tlsPaths(stagedStateDirectory(place), 'etcd');
   const url = `https://127.0.0.1:${await freePort()}`;
   const child = startEtcdProgram(place, ['etcd'], {
@@ -139,8 +145,8 @@ async function serveStaged(): Promise<(holder: Holder) => Promise<EtcdAdmin>> {
     'cert-file': tls.cert,
     'key-file': tls.key,
   });
-  const connect = async (holder: Holder): Promise<EtcdAdmin> => {
-    const { etcd } = await issue(authorities, holder, { publicKey: publicKeyOf(key) });
+  const connect = async (holder: Identity): Promise<EtcdAdmin> => {
+    const { etcd } = await issueCertificates(authorities, holder, { publicKey: publicKeyOf(key) });
     const [ca, cert] = [Buffer.from(authorities.etcd.cert), Buffer.from(etcd?.cert ?? '')];
     const admin = openEtcdAdmin({
       endpoints: [url],
@@ -190,9 +196,9 @@ test('a snapshot becomes a cluster with one server, which the former machines ca
   const { servers, departures } = await roster.read();
   expect(servers).toMatchObject([{ machine: 'new', address: '127.0.0.1', isEndpoint: true }]);
   expect([...departures]).toEqual([['revoked', 'remove']]);
-  const after = await new RestoredData(store, prefix).read();
+  const after = await new RestoredEtcdEditor(store, prefix).read();
   expect(after).toMatchObject({ restore, machines: [], counts: { units: 1 } });
-  const { gets } = await store.txn({ success: [get(keysUnder(prefix))] });
+  const { gets } = await store.txn({ success: [get(prefixRange(prefix))] });
   const stored = new Map(gets[0]?.keys.map((each) => [each.key.slice(prefix.length), each]));
   expect(stored.get('/restore')?.modRevision).toBeGreaterThanOrEqual(firstRevision);
   expect(stored.get('/unit/web.service')?.modRevision).toBeLessThan(firstRevision);
@@ -204,7 +210,7 @@ test('a snapshot becomes a cluster with one server, which the former machines ca
   await (await connect(holders.present)).store.grantLease(5);
   await (await connect(holders.present)).roster.read();
   const worker = (await connect(holders.present)).store;
-  const readUrls = get(oneKey(`${prefix}.credentials/.notify`));
+  const readUrls = get(singleKeyRange(`${prefix}.credentials/.notify`));
   for (const op of [readUrls, ...notifyKeys.map((name) => put(prefix + name, '{}'))])
     await expect(worker.txn({ success: [op] })).rejects.toThrow('permission denied');
   for (const unaware of [holders.old, holders.absent])

@@ -3,8 +3,8 @@ import { dirname, join } from 'node:path';
 import { restoreTrees } from '@muster/backup';
 import type { UnpackedBackup } from '@muster/backup';
 import { openTreeStore } from '@muster/files';
-import { isRecord, restoreMarkPath, StateFile, syncDirectory } from '@muster/host';
-import { storeDirectory } from '@muster/provision';
+import { isJsonObject, restoreMarkPath, StateFile, syncDirectory } from '@muster/host';
+import { treeStoreDirectory } from '@muster/provision';
 import { LocalEtcd, renameToOld } from '@muster/servers';
 import type { EtcdMemberConfig } from '@muster/servers';
 import type { Setup } from '../setup/setup.ts';
@@ -20,7 +20,7 @@ export interface PendingRestore {
 }
 
 /** Stops, enables and starts musterd and etcd during the switch to the staged files. */
-export interface ServiceControl {
+export interface RestoreServiceControl {
   readonly stop: () => Promise<unknown>;
   readonly enable: () => Promise<unknown>;
   readonly start: () => Promise<unknown>;
@@ -28,13 +28,12 @@ export interface ServiceControl {
 
 /** Reads the marker file. Returns null if no switch to staged files is pending. */
 export function readPendingRestore(state: string): Promise<PendingRestore | null> {
-  return new StateFile(restoreMarkPath(state), (value) =>
-    isPendingRestore(value) ? value : null,
-  ).load();
+  const path = restoreMarkPath(state);
+  return new StateFile(path, (value) => (isPendingRestore(value) ? value : null)).load();
 }
 
 function isPendingRestore(value: unknown): value is PendingRestore {
-  return isRecord(value) && isRecord(value['member']);
+  return isJsonObject(value) && isJsonObject(value['member']);
 }
 
 /**
@@ -43,14 +42,19 @@ function isPendingRestore(value: unknown): value is PendingRestore {
  */
 export async function switchToStagedFiles(
   { step, log }: Pick<Setup, 'step' | 'log'>,
-  { state, mark, services }: { state: string; mark: PendingRestore; services: ServiceControl },
+  {
+    state,
+    mark,
+    services,
+  }: { state: string; mark: PendingRestore; services: RestoreServiceControl },
 ): Promise<void> {
   step('stopping the services');
   await services.stop();
   if (mark.unpacked !== null) {
     // musterd has to be stopped first, because opening its tree store clears unfinished transfers.
     step('storing the files of units');
-    const store = openTreeStore({ directory: storeDirectory(state), reserveBytes: () => 0, log });
+    const directory = treeStoreDirectory(state);
+    const store = openTreeStore({ directory, reserveBytes: () => 0, log });
     try {
       await restoreTrees(mark.unpacked, store);
     } finally {

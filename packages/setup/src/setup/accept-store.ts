@@ -1,13 +1,13 @@
 import { join } from 'node:path';
-import { wouldKeep } from '@muster/agent';
-import { StoreUntrustedError } from '@muster/core';
-import type { Assignment, StoreIdentityRecord, UnitCheckpoint } from '@muster/core';
+import { wouldKeepAfterRestore } from '@muster/agent';
+import type { Assignment, EtcdIdentityRecord, UnitCheckpoint } from '@muster/core';
 import type { AcceptStoreRequest } from '@muster/core/recovery';
 import { readEtcdTls, StateFileDamagedError, StoreIdentityFile, systemctl } from '@muster/host';
-import { glanceAtStore, MemoryKnownStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
-import type { Store, StoreGlance } from '@muster/registry';
+import { peekAtStore, MemoryIdentityStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
+import type { Store, UnverifiedStoreRead } from '@muster/registry';
 import { stepDownMarkerFile, steppedDownMessage } from '@muster/servers';
 import { FileCheckpointStore } from '@muster/systemd';
+import { falseIfUntrusted } from './connection.ts';
 import { localApiClient, musterdService } from './services.ts';
 import { SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
@@ -56,20 +56,18 @@ export async function acceptStore(
   step('starting musterd');
   await service('restart');
   const hint = 'see journalctl -u musterd, and run this command again';
-  await waitFor(setup, { what: 'musterd to use the store', hint }, () =>
-    localApiClient(setup)
-      .restore()
-      .then(() => true),
-  );
+  const client = localApiClient(setup);
+  const probe = (): Promise<boolean> => client.restore().then(() => true);
+  await waitFor(setup, { what: 'musterd to use the store', hint }, probe);
   say(
     'musterd trusts the store. Accept it on each machine; "musterctl accept" then lists the kept units.',
   );
 }
 
-async function readStore(setup: Setup): Promise<StoreGlance> {
+async function readStore(setup: Setup): Promise<UnverifiedStoreRead> {
   const store = await openStore(setup);
   try {
-    return await glanceAtStore(store, setup.config.etcd.prefix, setup.facts.id);
+    return await peekAtStore(store, setup.config.etcd.prefix, setup.facts.id);
   } finally {
     await store.close();
   }
@@ -88,10 +86,10 @@ async function openStore({ config: { etcd }, facts }: Setup): Promise<Store> {
  */
 async function checkStore(
   setup: Setup,
-  known: StoreIdentityRecord | null,
-): Promise<StoreIdentityRecord> {
+  known: EtcdIdentityRecord | null,
+): Promise<EtcdIdentityRecord> {
   const { config, facts, clock, log } = setup;
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   knownStore.known = known;
   const options = { prefix: config.etcd.prefix, machineId: facts.id, clock, log, knownStore };
   const registry = openRegistryOn(await openStore(setup), options);
@@ -111,14 +109,17 @@ async function checkStore(
  */
 async function markAsEarlier(
   checkpoints: FileCheckpointStore,
-  accepted: StoreIdentityRecord,
+  accepted: EtcdIdentityRecord,
 ): Promise<void> {
   for (const { acceptedAt, ...checkpoint } of (await checkpoints.load()).values()) {
     if (acceptedAt === accepted.acceptedAt) await checkpoints.save(checkpoint);
   }
 }
 
-function storeSentence(known: StoreIdentityRecord | null, { clusterId }: StoreGlance): string {
+function storeSentence(
+  known: EtcdIdentityRecord | null,
+  { clusterId }: UnverifiedStoreRead,
+): string {
   if (clusterId === null)
     return 'The store is EMPTY: it was wiped, or is another etcd. If there is a backup, restore that first.';
   if (known === null)
@@ -128,7 +129,7 @@ function storeSentence(known: StoreIdentityRecord | null, { clusterId }: StoreGl
   return `The store holds this machine's cluster, but not as the machine knew it: it was restored, or is a copy.`;
 }
 
-function question(known: StoreIdentityRecord | null, { clusterId }: StoreGlance): string {
+function question(known: EtcdIdentityRecord | null, { clusterId }: UnverifiedStoreRead): string {
   if (clusterId === null)
     return 'Begin a new cluster in it, without the units, machines and logins of the old one?';
   return clusterId === known?.clusterId
@@ -136,9 +137,12 @@ function question(known: StoreIdentityRecord | null, { clusterId }: StoreGlance)
     : 'Make this machine a part of that cluster?';
 }
 
-function keptLines(units: readonly UnitCheckpoint[], { assignments }: StoreGlance): string[] {
+function keptLines(
+  units: readonly UnitCheckpoint[],
+  { assignments }: UnverifiedStoreRead,
+): string[] {
   const kept = units
-    .filter((each) => wouldKeep(each, assignments.get(each.unit) ?? null))
+    .filter((each) => wouldKeepAfterRestore(each, assignments.get(each.unit) ?? null))
     .sort((a, b) => (a.unit < b.unit ? -1 : 1));
   const own = new Set(units.map(({ unit }) => unit));
   const starting = [...assignments.values()].filter(
@@ -162,10 +166,5 @@ function whyKept({ hash }: UnitCheckpoint, assignment: Assignment | undefined): 
 
 function noRecordIfDamaged(error: unknown): undefined {
   if (error instanceof StateFileDamagedError) return undefined;
-  throw error;
-}
-
-function falseIfUntrusted(error: unknown): false {
-  if (error instanceof StoreUntrustedError) return false;
   throw error;
 }

@@ -1,7 +1,7 @@
-import { messageOf } from '@muster/core';
-import type { StoreIdentityRecord } from '@muster/core';
+import { messageOf, StoreUntrustedError } from '@muster/core';
+import type { EtcdIdentityRecord } from '@muster/core';
 import type { EtcdLocation } from '@muster/host';
-import { MemoryKnownStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
+import { MemoryIdentityStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
 import type { EtcdAdmin, Registry } from '@muster/registry';
 import { readEtcdOptions } from '@muster/servers';
 import { serverName } from '@muster/trust';
@@ -14,7 +14,7 @@ export interface EtcdConnection extends EtcdAdmin {
 
 interface ConnectOptions {
   /** The identity that the store must have. If absent, any store is trusted. */
-  readonly known?: StoreIdentityRecord | null;
+  readonly known?: EtcdIdentityRecord | null;
   /** Accepts the certificate of any server of the cluster, even one issued for another address. */
   readonly isByName?: boolean;
 }
@@ -34,9 +34,15 @@ export async function connectToEtcd(
   const { tls } = options;
   const byName = isByName && cluster.etcd === null && tls && { tls: { ...tls, serverName } };
   const admin = openEtcdAdmin({ ...options, ...byName, prefix, ownAddress: facts.address });
-  const knownStore = new MemoryKnownStore();
+  const knownStore = new MemoryIdentityStore();
   knownStore.known = known;
   const machineId = facts.id;
   const registry = openRegistryOn(admin.store, { prefix, machineId, clock, log, knownStore });
   return { ...admin, registry };
+}
+
+/** Turns the error of a store that fails the identity check into `false`, and rethrows others. */
+export function falseIfUntrusted(error: unknown): false {
+  if (error instanceof StoreUntrustedError) return false;
+  throw error;
 }

@@ -2,16 +2,16 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Authorities, InitRequest } from '@muster/core';
-import { isRecord, StateFile, urlOf, writeMembership } from '@muster/host';
+import { isJsonObject, StateFile, serviceUrl, writeMembership } from '@muster/host';
 import type { ExternalEtcd, Membership } from '@muster/host';
-import { foreignUnitsError, LocalEtcd, ownKey, saveCertificates } from '@muster/servers';
+import { foreignUnitsError, LocalEtcd, ensureMachineKey, saveCertificates } from '@muster/servers';
 import type { EtcdMemberConfig } from '@muster/servers';
 import {
   createAuthorities,
   createToken,
-  fingerprintOf,
-  foundCluster,
-  issueFirstServer,
+  caFingerprintOf,
+  storeClusterAuthorities,
+  issueFirstServerCerts,
 } from '@muster/trust';
 import {
   checkCanRunEtcd,
@@ -24,7 +24,7 @@ import { connectToEtcd } from './connection.ts';
 import type { EtcdConnection } from './connection.ts';
 import {
   clusterIdOfLocalUnits,
-  forgetOtherClusters,
+  removeOtherClusterState,
   initStateFile,
   removeStateFiles,
 } from './local-state.ts';
@@ -68,20 +68,16 @@ async function found(
     );
   }
   step('creating the keys');
-  const key = await ownKey(state);
+  const key = await ensureMachineKey(state);
   const authorities = await ownAuthorities(setup, address);
   step('creating the certificates');
   const machine = { id: facts.id, hostname: facts.hostname, address };
-  const credentials = await issueFirstServer(authorities, { key, machine, now: clock.now() });
+  const credentials = await issueFirstServerCerts(authorities, { key, machine, now: clock.now() });
   await saveCertificates(state, credentials);
 
   const cluster = { prefix: config.etcd.prefix, servers: [address], etcd };
-  const member = {
-    name: facts.id,
-    address,
-    peers: [],
-    token: fingerprintOf(authorities.etcd.cert),
-  };
+  const token = caFingerprintOf(authorities.etcd.cert);
+  const member = { name: facts.id, address, peers: [], token };
   if (etcd === null) await startEtcd(setup, member);
   const connection = await connectToEtcd(setup, cluster);
   const { registry, roster } = connection;
@@ -99,21 +95,16 @@ async function found(
   }
   step('storing the certificate authorities');
   const founder = { key, machine, origin: originOf(setup) };
-  if ((await foundCluster(registry.access, authorities, founder)) === 'taken') {
+  if ((await storeClusterAuthorities(registry.access, authorities, founder)) === 'taken') {
     await removeStateFiles(setup, initStateFile, 'tls');
     throw new SetupError(
       'this etcd has a cluster already; run "musterctl token create server" on one of its machines, and "musterctl join" here',
     );
   }
   await stopMusterd(setup);
-  await forgetOtherClusters(setup, clusterId);
-  const membership: Membership = {
-    role: 'server',
-    machine: facts.id,
-    address,
-    by: 'init',
-    ...cluster,
-  };
+  await removeOtherClusterState(setup, clusterId);
+  const own = { role: 'server', machine: facts.id, address, by: 'init' } as const;
+  const membership = { ...own, ...cluster };
   await writeMembership(state, membership);
   return membership;
 }
@@ -124,7 +115,8 @@ interface Founding {
 }
 
 function isFounding(value: unknown): value is Founding {
-  return isRecord(value) && typeof value['address'] === 'string' && isRecord(value['authorities']);
+  if (!isJsonObject(value)) return false;
+  return typeof value['address'] === 'string' && isJsonObject(value['authorities']);
 }
 
 async function ownAuthorities(setup: Setup, address: string): Promise<Authorities> {
@@ -165,7 +157,7 @@ async function becomeFirstServer(
 ): Promise<void> {
   step('recording this server');
   const [own] = await members.list();
-  const peerUrl = urlOf(address, 'peers');
+  const peerUrl = serviceUrl(address, 'peers');
   // A member that was created by --dev has a peer URL that nobody can reach.
   if (own !== undefined && own.peerUrl !== peerUrl) await members.setPeerUrl(own.id, peerUrl);
   const server = { machine, hostname, address, isReady: true, isEndpoint: true, lostMember: null };

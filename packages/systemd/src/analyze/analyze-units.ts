@@ -1,63 +1,72 @@
-import { execFile } from 'node:child_process';
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import {
   checkUnitFile,
   checkUnitName,
-  locateOptions,
-  parseIfValid,
+  groupBy,
+  optionsWithLineNumbers,
+  mayBeQuadlet,
+  tryParseUnitFile,
   parseUnitName,
   readSystemdFindings,
   templateOf,
-  mayBeQuadlet,
-  withServiceNames,
+  replaceQuadletNames,
 } from '@muster/core';
 import type { SystemdFinding } from '@muster/core';
-import { hostPaths } from '@muster/core/files';
+import { hostPathsInUnitFile } from '@muster/core/files';
+import { runProgram } from '../programs/run-program.ts';
 
 export interface AnalyzeOptions {
   /** The value of `PATH`, for finding `systemd-analyze`. */
   readonly path: string | undefined;
   /** `systemd-analyze` is killed after this time. There are no findings then. */
   readonly limitMs: number;
-  /** Parent of the temporary directory for the unit files; default: the system's one. */
+  /** The parent of the temporary directory for the unit files. The default is the system's. */
   readonly directory?: string;
-  /** Default: `systemd-analyze`. */
+  /** The program to run instead of `systemd-analyze`. */
   readonly program?: string;
 }
 
 const prefix = 'muster-verify-';
+const analyzeEnvironment = {
+  LC_ALL: 'C.UTF-8',
+  SYSTEMD_COLORS: '0',
+  // Excludes messages about deprecated spellings, which still work.
+  SYSTEMD_LOG_LEVEL: 'warning',
+  SYSTEMD_LOG_TARGET: 'console',
+};
 
 /** Removes the temporary directories of a process that was killed. */
-export async function removeLeftovers(directory: string): Promise<void> {
+export async function removeStaleLintDirectories(directory: string): Promise<void> {
   const names = (await readdir(directory)).filter((name) => name.startsWith(prefix));
   await Promise.all(names.map((name) => rm(join(directory, name), { recursive: true })));
 }
 
-/** The kernel limits the length of a command line. */
+/** The most files for one run, because the kernel limits the length of a command line. */
 const filesPerRun = 1_000;
 
 /**
  * Checks unit files with `systemd-analyze verify`. This does not run the programs in them. systemd
  * sees only these files, not the units of this machine, so the findings depend only on its version.
- * @param files - unit → text; invalid unit names are skipped
- * @returns unit → findings; empty when the program is missing or too slow
- * @throws when the files cannot be written
+ * @param files - the text of each unit; invalid unit names are skipped
+ * @returns the findings of each unit; none if the program is missing or times out
+ * @throws if the files cannot be written
  */
 export async function analyzeUnits(
   files: ReadonlyMap<string, string>,
   options: AnalyzeOptions,
 ): Promise<Map<string, readonly SystemdFinding[]>> {
   const found = new Map<string, readonly SystemdFinding[]>();
-  const groups = [...groupSame(files).values()];
+  const valid = [...files].filter(([unit]) => checkUnitName(unit) === null);
+  // Only the first file of each group is checked, and its findings apply to the others.
+  const groups = [...groupBy(valid, ([unit, text]) => lintCacheKey(unit, text)).values()];
   for (let at = 0; at < groups.length; at += filesPerRun) {
     const part = groups.slice(at, at + filesPerRun);
-    const texts = new Map(part.map(([first = '']) => [first, files.get(first) ?? '']));
-    const findings = await analyzeOnce(texts, options);
+    const findings = await analyzeOnce(new Map(part.map(([first]) => first)), options);
     for (const units of part) {
-      const ofAll = findings.get(units[0] ?? '');
-      if (ofAll !== undefined) for (const unit of units) found.set(unit, ofAll);
+      const ofAll = findings.get(units[0][0]);
+      if (ofAll !== undefined) for (const [unit] of units) found.set(unit, ofAll);
     }
   }
   return found;
@@ -67,22 +76,9 @@ export async function analyzeUnits(
  * Returns a key that is equal for units for which `systemd-analyze` finds the same: instances of a
  * template with the same text, and services with the same text if it does not depend on the name.
  */
-export function lintKey(unit: string, text: string): string {
+export function lintCacheKey(unit: string, text: string): string {
   const isNameless = unit.endsWith('.service') && !text.includes('%') && !text.includes(unit);
   return `${templateOf(unit) ?? (isNameless ? '.service' : unit)}\n${text}`;
-}
-
-/** Groups units for which one check is enough. */
-function groupSame(files: ReadonlyMap<string, string>): Map<string, string[]> {
-  const groups = new Map<string, string[]>();
-  for (const [unit, text] of files) {
-    if (checkUnitName(unit) !== null) continue;
-    const key = lintKey(unit, text);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [unit]);
-    else group.push(unit);
-  }
-  return groups;
 }
 
 async function analyzeOnce(
@@ -96,8 +92,13 @@ async function analyzeOnce(
     await Promise.all(
       [...files].map(([unit, text]) => writeFile(join(own, unit), asService(withFullPaths(text)))),
     );
-    const output = await run(program, ['verify', '--man=no', ...paths], { path, limitMs, own });
-    const found = [...readSystemdFindings(output, files.keys())].map(
+    const { status, stderr } = await runProgram([program, 'verify', '--man=no', ...paths], {
+      env: { ...analyzeEnvironment, PATH: path, SYSTEMD_UNIT_PATH: own },
+      cwd: own,
+      timeoutMs: limitMs,
+    });
+    if (status === null) return new Map();
+    const found = [...readSystemdFindings(stderr, files.keys())].map(
       ([unit, findings]) =>
         [unit, withoutNeedlessRefusal(unit, files.get(unit), findings)] as const,
     );
@@ -108,8 +109,8 @@ async function analyzeOnce(
 }
 
 /**
- * Leaves out a refusal that `checkUnitFile` reports as well, and one that may be due to the check
- * itself: a template gets a made-up instance name, and a container may lack a machine id for `%m`.
+ * Drops systemd's refusal of a unit if `checkUnitFile` reports it too, or if the lint itself may
+ * have caused it: a template gets a made-up instance, and a container may lack a machine id (`%m`).
  */
 function withoutNeedlessRefusal(
   unit: string,
@@ -117,12 +118,12 @@ function withoutNeedlessRefusal(
   findings: readonly SystemdFinding[],
 ): readonly SystemdFinding[] {
   const others = findings.filter(({ isRefusal }) => isRefusal !== true);
-  const file = others.length === findings.length ? null : parseIfValid(text);
+  const file = others.length === findings.length ? null : tryParseUnitFile(text);
   if (file === null) return findings;
   const unknown = parseUnitName(unit).isTemplate ? /%[iIfm]/ : /%m/;
   const lines = new Set(others.map(({ line }) => line));
   // For a continued option, systemd names the last line.
-  const isUncertain = [...locateOptions(text)].some(
+  const isUncertain = [...optionsWithLineNumbers(text)].some(
     ({ line, value }) => unknown.test(value) && lines.has(line + value.split('\n').length - 1),
   );
   return isUncertain || checkUnitFile(file, unit).systemdRefusals.length > 0 ? others : findings;
@@ -130,10 +131,10 @@ function withoutNeedlessRefusal(
 
 /** Replaces relative host paths, as the agent will. All lines keep their numbers. */
 function withFullPaths(text: string): string {
-  if (parseIfValid(text) === null) return text;
+  if (tryParseUnitFile(text) === null) return text;
   const lines = text.split('\n');
-  for (const option of locateOptions(text)) {
-    const [found] = hostPaths({ options: [option] });
+  for (const option of optionsWithLineNumbers(text)) {
+    const [found] = hostPathsInUnitFile({ options: [option] });
     const { section, name, value, line } = option;
     if (found?.isRelative === true && section === 'Service' && !value.includes('\n'))
       lines[line - 1] = `${name}=${value.slice(0, found.start)}/files${value.slice(found.end)}`;
@@ -145,28 +146,5 @@ function withFullPaths(text: string): string {
 function asService(text: string): string {
   if (!mayBeQuadlet(text)) return text;
   const hidden = text.replace(/^[ \t]*\[(Container|Pod|Image|Quadlet)\]/gm, '[X-$1]');
-  return `${withServiceNames(hidden)}\n\n[Service]\nExecStart=/bin/true\n`;
-}
-
-/** @returns the program's error output; '' when it is missing or was killed */
-function run(
-  program: string,
-  args: readonly string[],
-  { path, limitMs, own }: Pick<AnalyzeOptions, 'path' | 'limitMs'> & { readonly own: string },
-): Promise<string> {
-  const env = {
-    PATH: path,
-    LC_ALL: 'C.UTF-8',
-    SYSTEMD_COLORS: '0',
-    // Excludes messages about deprecated spellings, which still work.
-    SYSTEMD_LOG_LEVEL: 'warning',
-    SYSTEMD_LOG_TARGET: 'console',
-    SYSTEMD_UNIT_PATH: own,
-  };
-  const limits = { timeout: limitMs, killSignal: 'SIGKILL', maxBuffer: 64 * 1024 * 1024 } as const;
-  return new Promise((resolve) => {
-    execFile(program, args, { env, cwd: own, ...limits }, (error, _, stderr) => {
-      resolve(error === null || typeof error.code === 'number' ? stderr : '');
-    });
-  });
+  return `${replaceQuadletNames(hidden)}\n\n[Service]\nExecStart=/bin/true\n`;
 }

@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 import type { Log, SystemdFinding, UnitLinter } from '@muster/core';
-import { analyzeUnits, lintKey, removeLeftovers } from './analyze-units.ts';
+import { analyzeUnits, lintCacheKey, removeStaleLintDirectories } from './analyze-units.ts';
 import type { AnalyzeOptions } from './analyze-units.ts';
 
 interface Options extends AnalyzeOptions {
-  /** Only for this linter, which removes files that an earlier process has left there. */
+  /** A directory for this linter alone, which removes what an earlier process has left there. */
   readonly directory: string;
   readonly log: Log;
 }
@@ -18,7 +18,7 @@ const maxCached = 5_000;
  */
 export class QueuedLinter implements UnitLinter {
   readonly #options: Options;
-  /** Key of a file → findings. */
+  /** The cached findings, by `keyOf` of the file. */
   readonly #findings = new Map<string, readonly SystemdFinding[]>();
   /** The files for the next run, by key. */
   #waiting = new Map<string, readonly [unit: string, text: string]>();
@@ -28,7 +28,7 @@ export class QueuedLinter implements UnitLinter {
   constructor(options: Options) {
     this.#options = options;
     // An error is ignored here, because the first run then fails as well and logs it.
-    this.#current = removeLeftovers(options.directory).catch(() => undefined);
+    this.#current = removeStaleLintDirectories(options.directory).catch(() => undefined);
   }
 
   async lint(
@@ -71,5 +71,5 @@ export class QueuedLinter implements UnitLinter {
 }
 
 function keyOf(unit: string, text: string): string {
-  return createHash('sha1').update(lintKey(unit, text)).digest('base64');
+  return createHash('sha1').update(lintCacheKey(unit, text)).digest('base64');
 }

@@ -1,24 +1,30 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseUnitFile, SystemdRefusedError, SystemdUnavailableError } from '@muster/core';
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+import type { Socket } from 'node:net';
+import {
+  parseUnitFile,
+  serializeUnitFile,
+  SystemdRefusedError,
+  SystemdUnavailableError,
+  withTimeout,
+} from '@muster/core';
 import type { Clock, Log, ProcessExit } from '@muster/core';
-import { MessageBusLink } from '../dbus/bus.ts';
 import { asString } from '../dbus/dbus-values.ts';
-import { jobRemovedMatch, ManagerCalls } from '../dbus/manager-calls.ts';
-import { checkPrefix } from '../dbus/unit-names.ts';
-import { exitOf, serviceInterface, unitInterface } from '../dbus/unit-run.ts';
+import { jobRemovedMatchRule, ManagerCalls } from '../dbus/manager-calls.ts';
+import { checkUnitPrefix } from '../dbus/unit-names.ts';
+import { serviceInterface, toProcessExit, unitInterface } from '../dbus/unit-run.ts';
+import { escapeSpecifiers } from '../files/lease-binding.ts';
 import { defaultBusAddress, defaultUnitDirectory } from '../files/locations.ts';
-import type { Environment, ManagerKind } from '../files/locations.ts';
+import type { ManagerContext } from '../files/locations.ts';
 import { addPortFile } from '../files/port-files.ts';
 import { replaceFile } from '../files/replace-file.ts';
-import { checkService } from './check-service.ts';
-import { receiveOutput } from './command-output.ts';
-import { copyName } from './service-copy.ts';
+import { derivedServiceName, deriveService } from './service-copy.ts';
+import type { OriginalService } from './service-copy.ts';
 
-export interface CheckCommandOptions {
-  readonly manager: ManagerKind;
-  readonly env: Environment;
+export interface CheckCommandOptions extends ManagerContext {
   /** musterd's runtime directory. */
   readonly directory: string;
   readonly clock: Clock;
@@ -32,16 +38,19 @@ interface CommandRequest {
   readonly timeoutMs: number;
 }
 
-/** `refused`: systemd could not start the command, for the `reason` that it gives. */
-export type CommandEnd =
+/** How a check's command ended. `refused` means that systemd could not start it. */
+export type CheckCommandResult =
   | { readonly type: 'exited'; readonly exit: ProcessExit }
   | { readonly type: 'timeout' }
   | { readonly type: 'refused'; readonly reason: string };
 
+/** Whether a start job has ended, or the connection to systemd was lost before that. */
+type JobOutcome = 'ended' | 'lost';
+
 interface Copy {
   readonly name: string;
   readonly socket: string;
-  /** The request that its file was written for. null: it has no file yet. */
+  /** The request that the unit file was written for, or null if there is no file yet. */
   written: CommandRequest | null;
 }
 
@@ -52,15 +61,15 @@ const graceMs = 5_000;
  * Runs the commands of checks, each in a generated oneshot. systemd loads its file for each probe
  * and unloads it afterwards, so that no daemon-reload is needed.
  */
-export class CheckCommands {
+export class CheckCommandRunner {
   readonly #options: CheckCommandOptions;
   readonly #unitDirectory: string;
   readonly #socketDirectory: string;
   readonly #copies = new WeakMap<AbortSignal, Copy>();
-  /** oneshot → takes the result of its job; null: the connection was lost */
-  readonly #waiting = new Map<string, (result: string | null) => void>();
-  /** null: no command has run yet. */
-  #link: { readonly bus: MessageBusLink; readonly calls: ManagerCalls } | null = null;
+  /** The callback that waits for the start job of each oneshot service. */
+  readonly #waiting = new Map<string, (outcome: JobOutcome) => void>();
+  /** The D-Bus connection, which is null until the first command runs. */
+  #calls: ManagerCalls | null = null;
 
   constructor(options: CheckCommandOptions) {
     this.#options = options;
@@ -72,54 +81,56 @@ export class CheckCommands {
   removeLeftovers(): void {
     this.#remove(this.#socketDirectory);
     try {
-      const names = readdirSync(this.#unitDirectory).filter((name) => name.startsWith(checkPrefix));
-      for (const name of names) this.#remove(join(this.#unitDirectory, name));
+      for (const name of readdirSync(this.#unitDirectory))
+        if (name.startsWith(checkUnitPrefix)) this.#remove(join(this.#unitDirectory, name));
     } catch (err) {
       this.#options.log.debug({ err }, 'cannot look for old files of checks');
     }
   }
 
   /**
-   * @param signal - kills the command, and removes the oneshot. Calls with one signal share it.
-   * @returns `output` is the beginning of what the command has written
-   * @throws when systemd does not answer, or a file cannot be written
+   * Runs a check's command, and returns how it ended and the beginning of its output.
+   * @param signal - kills the command and removes the oneshot, which calls with this signal share
+   * @throws if systemd does not respond, or a file cannot be written
    */
   async run(
     request: CommandRequest,
     signal: AbortSignal,
-  ): Promise<CommandEnd & { output: Buffer }> {
+  ): Promise<CheckCommandResult & { output: Buffer }> {
     const calls = this.#connect();
     const copy = this.#copyFor(request.unit, signal);
     await this.#write(copy, request, signal);
     mkdirSync(this.#socketDirectory, { recursive: true, mode: 0o700 });
-    const output = await receiveOutput(copy.socket);
+    const output = await listenForCommandOutput(copy.socket);
     const end = this.#start(copy.name, request.timeoutMs, signal);
     await Promise.allSettled([end]);
-    // A reference that could not be removed ends with its connection.
+    // A failure is harmless, because systemd drops the reference when the connection closes.
     await Promise.allSettled([calls.call('UnrefUnit', 's', [copy.name])]);
     const written = await output.close();
     return { ...(await end), output: written };
   }
 
   async close(): Promise<void> {
-    await this.#link?.bus.close();
-    for (const end of this.#waiting.values()) end(null);
+    await this.#calls?.close();
+    for (const end of this.#waiting.values()) end('lost');
   }
 
-  async #start(name: string, timeoutMs: number, signal: AbortSignal): Promise<CommandEnd> {
+  async #start(name: string, timeoutMs: number, signal: AbortSignal): Promise<CheckCommandResult> {
     const calls = this.#connect();
-    const ended = new Promise<string | null>((resolve) => this.#waiting.set(name, resolve));
+    const { clock } = this.#options;
+    const ended = new Promise<JobOutcome>((resolve) => this.#waiting.set(name, resolve));
     try {
       // The reference keeps the oneshot loaded until its exit status has been read.
       await calls.call('RefUnit', 's', [name]);
       signal.throwIfAborted();
       await calls.job('StartUnit', name);
-      const result = await this.#within(ended, timeoutMs, signal);
-      if (result === null) throw new SystemdUnavailableError('the connection to systemd was lost');
-      if (result !== undefined) return await this.#readEnd(name);
+      const outcome = await withTimeout(ended, timeoutMs, clock, signal);
+      if (outcome === 'lost')
+        throw new SystemdUnavailableError('the connection to systemd was lost');
+      if (outcome === 'ended') return await this.#readEnd(name);
       const [everything, sigkill] = ['all', 9];
       await Promise.allSettled([calls.call('KillUnit', 'ssi', [name, everything, sigkill])]);
-      await this.#within(ended, graceMs, new AbortController().signal);
+      await withTimeout(ended, graceMs, clock);
       return { type: 'timeout' };
     } catch (error) {
       if (!(error instanceof SystemdRefusedError)) throw error;
@@ -132,36 +143,21 @@ export class CheckCommands {
     }
   }
 
-  async #readEnd(name: string): Promise<CommandEnd> {
-    const [code, status, result] = await Promise.all(
-      ['ExecMainCode', 'ExecMainStatus', 'Result'].map((property) =>
-        this.#connect().property(name, serviceInterface, property),
-      ),
-    );
-    const exit = exitOf(Number(code), Number(status));
+  async #readEnd(name: string): Promise<CheckCommandResult> {
+    const read = (property: string) => this.#connect().property(name, serviceInterface, property);
+    const properties = ['ExecMainCode', 'ExecMainStatus', 'Result'];
+    const [code, status, result] = await Promise.all(properties.map(read));
+    const exit = toProcessExit(Number(code), Number(status));
     if (exit !== null) return { type: 'exited', exit };
     if (result !== 'success') return { type: 'refused', reason: asString(result) };
     throw new SystemdUnavailableError('systemd has not run the command');
-  }
-
-  /** Returns undefined if the time is over first, or the signal aborts. */
-  async #within<T>(work: Promise<T>, ms: number, signal: AbortSignal): Promise<T | undefined> {
-    const over = new AbortController();
-    const stop = (): void => over.abort('over');
-    signal.addEventListener('abort', stop, { once: true });
-    if (signal.aborted) stop();
-    const timer = this.#options.clock.sleep(ms, over.signal).then(() => undefined);
-    const result = await Promise.race([work, timer]);
-    signal.removeEventListener('abort', stop);
-    stop();
-    return result;
   }
 
   #copyFor(unit: string, signal: AbortSignal): Copy {
     const known = this.#copies.get(signal);
     if (known !== undefined) return known;
     const id = randomBytes(4).toString('hex');
-    const name = copyName(unit, checkPrefix + id);
+    const name = derivedServiceName(unit, checkUnitPrefix + id);
     const copy = { name, socket: join(this.#socketDirectory, id), written: null };
     this.#copies.set(signal, copy);
     signal.addEventListener('abort', () => this.#remove(join(this.#unitDirectory, name)));
@@ -179,7 +175,7 @@ export class CheckCommands {
     const original = { unit, file, user, slice };
     const limitMs = timeoutMs + graceMs;
     const path = join(this.#unitDirectory, copy.name);
-    const service = checkService(original, { command, output: copy.socket, limitMs });
+    const service = checkServiceText(original, { command, output: copy.socket, limitMs });
     replaceFile(path, service, { temporary: `${path}.tmp`, mode: 0o644 });
     copy.written = request;
   }
@@ -193,23 +189,101 @@ export class CheckCommands {
   }
 
   #connect(): ManagerCalls {
-    if (this.#link !== null) return this.#link.calls;
     const { manager, env, clock, log } = this.#options;
-    const loseAll = (): void => {
-      for (const end of this.#waiting.values()) end(null);
-    };
-    const bus = new MessageBusLink({
+
+    this.#calls ??= new ManagerCalls({
       address: defaultBusAddress(manager, env),
-      matches: [jobRemovedMatch],
+      matches: [jobRemovedMatchRule],
       clock,
       log,
-      onSignal: ({ member, body: [, , unit, result] }) => {
-        if (member === 'JobRemoved') this.#waiting.get(asString(unit))?.(asString(result));
+      onSignal: ({ member, body: [, , unit] }) => {
+        if (member === 'JobRemoved') this.#waiting.get(asString(unit))?.('ended');
       },
-      onConnected: () => undefined,
-      onLost: loseAll,
+      onLost: () => this.#waiting.forEach((end) => end('lost')),
     });
-    this.#link = { bus, calls: new ManagerCalls(bus) };
-    return this.#link.calls;
+    return this.#calls;
   }
+}
+
+interface CheckCommand {
+  /** The command line, in the syntax of `ExecStart=`. */
+  readonly command: string;
+  /** The path of the socket that receives the output. */
+  readonly output: string;
+  /** systemd ends the command after this time, even if musterd has died. */
+  readonly limitMs: number;
+}
+
+const anyEnd = [
+  ...Array.from({ length: 255 }, (_, i) => i + 1),
+  ...'HUP INT QUIT ILL ABRT BUS FPE KILL SEGV PIPE ALRM TERM SYS'.split(' ').map((s) => `SIG${s}`),
+].join(' ');
+
+/**
+ * Returns the text of the oneshot that runs the command of a check. For systemd the oneshot
+ * succeeds however the command ends, so that the host does not count as degraded. The prefix `-`
+ * would do that too, but it turns a missing program into the status 0. Pure.
+ */
+function checkServiceText(
+  original: OriginalService,
+  { command, output, limitMs }: CheckCommand,
+): string {
+  // Of several commands, systemd has to stop at the first one that fails.
+  const isList = /\s;\s/.test(command.replace(/"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'/g, ''));
+  const sections = {
+    Unit: {
+      Description: 'Check of %n',
+      DefaultDependencies: 'no',
+      CollectMode: 'inactive-or-failed',
+      StartLimitIntervalSec: '0',
+    },
+    Service: {
+      Type: 'oneshot',
+      ExecStart: command.replace(/^([@:+!]*)-/, '$1'),
+      ...(isList ? {} : { SuccessExitStatus: anyEnd }),
+      TimeoutStartSec: `${limitMs}ms`,
+      KillSignal: 'SIGKILL',
+      StandardOutput: `file:${escapeSpecifiers(output)}`,
+      StandardError: 'inherit',
+      // This level also silences what systemd itself logs about each start.
+      LogLevelMax: 'crit',
+    },
+  };
+  const added = Object.entries(sections).flatMap(([section, options]) =>
+    Object.entries(options).map(([name, value]) => ({ section, name, value })),
+  );
+  return serializeUnitFile(deriveService(original, added));
+}
+
+const keptBytes = 200;
+/** Reading stops after this much output, so that the command blocks and times out. */
+const maxBytes = 1024 * 1024;
+
+interface CommandOutput {
+  /** Closes the socket, and returns the beginning of what the command has written. */
+  close(): Promise<Buffer>;
+}
+
+/** Opens a Unix socket for a command's output. With a file, a noisy command could fill /run. */
+async function listenForCommandOutput(path: string): Promise<CommandOutput> {
+  const sockets = new Set<Socket>();
+  let first = Buffer.alloc(0);
+  const server = createServer((socket) => {
+    sockets.add(socket);
+    socket.on('error', () => socket.destroy());
+    socket.on('data', (chunk: Buffer) => {
+      if (first.length < keptBytes) first = Buffer.concat([first, chunk]).subarray(0, keptBytes);
+      if (socket.bytesRead > maxBytes) socket.pause();
+    });
+  });
+  rmSync(path, { force: true });
+  await once(server.listen(path), 'listening');
+  server.on('error', () => undefined);
+  return {
+    close: async () => {
+      for (const socket of sockets) socket.destroy();
+      await new Promise((resolve) => server.close(resolve));
+      return first;
+    },
+  };
 }

@@ -1,18 +1,18 @@
 import { lastOption, parseUnitName } from '@muster/core';
 import type { UnitFile, UnitOption } from '@muster/core';
-import { unescapedName } from '@muster/core/files';
+import { unescapeUnitNamePart } from '@muster/core/files';
 
-/** A service of which a copy is made, and what systemd has chosen for it. */
-export interface Original {
+/** A service from which a temporary one is derived, with the user and slice it really has. */
+export interface OriginalService {
   readonly unit: string;
   readonly file: UnitFile;
-  /** The property `User`. It may come from a drop-in, or with `DynamicUser=yes` from the unit's name. */
+  /** systemd's property `User`, which may come from a drop-in or from `DynamicUser=yes`. */
   readonly user: string;
-  /** The property `Slice`. */
+  /** systemd's property `Slice`. */
   readonly slice: string;
 }
 
-/** The options that say what the original runs, how it is supervised, and where its output goes. */
+/** The options that a derived service does not inherit: commands, supervision and output. */
 const ownOptions = new RegExp(
   `^(?:${[
     'Exec(?:Condition|Start|Stop|Reload).*|Type|ExitType|RemainAfterExit|SuccessExitStatus',
@@ -23,10 +23,10 @@ const ownOptions = new RegExp(
 );
 
 /**
- * Returns the name of a copy. It has the instance of the original, so that `%i` stays the same.
+ * Returns the name of a derived service. It keeps the instance, so that `%i` stays the same.
  * @param prefix - has to differ from that of every other unit
  */
-export function copyName(unit: string, prefix: string): string {
+export function derivedServiceName(unit: string, prefix: string): string {
   const { instance } = parseUnitName(unit);
   return `${prefix}${instance === null ? '' : `@${instance}`}.service`;
 }
@@ -37,15 +37,11 @@ export function copyName(unit: string, prefix: string): string {
  * @param added - the options of the copy itself, such as `ExecStart=`. Their specifiers also stand
  *   for the original.
  */
-export function deriveCopy(original: Original, added: readonly UnitOption[]): UnitFile {
+export function deriveService(original: OriginalService, added: readonly UnitOption[]): UnitFile {
   const { unit, file, user, slice } = original;
-  const service = (name: string, value: string): UnitOption => ({
-    section: 'Service',
-    name,
-    value,
-  });
+  const service = (name: string, value: string) => ({ section: 'Service', name, value });
   const isDynamic = isYes(lastOption(file, 'Service', 'DynamicUser'));
-  // systemd may have loaded another unit of this name, whose user must not replace the forced one.
+  // A confined unit keeps its forced user: systemd may have loaded another unit of this name.
   const isConfined = lastOption(file, 'X-Muster', 'Confined') !== null;
   const kept = file.options.filter(
     ({ section, name }) => section === 'Service' && !ownOptions.test(name),
@@ -67,7 +63,7 @@ export function deriveCopy(original: Original, added: readonly UnitOption[]): Un
     ...(slice === '' || isConfined ? [] : [service('Slice', slice)]),
     ...added,
   ];
-  return { options: options.map((o) => ({ ...o, value: withNamesOf(unit, o.value) })) };
+  return { options: options.map((o) => ({ ...o, value: expandNameSpecifiers(unit, o.value) })) };
 }
 
 function isYes(value: string | null): boolean {
@@ -82,8 +78,8 @@ function runtimeDirectories(options: readonly UnitOption[]): string[] {
     .map((word) => `%t/${word.replaceAll('"', '').replace(/:.*/, '')}`);
 }
 
-/** Replaces the specifiers that would give the name of the copy. @see systemd.unit(5) */
-export function withNamesOf(unit: string, value: string): string {
+/** Expands name specifiers such as `%n` as systemd would for `unit`. @see systemd.unit(5) */
+export function expandNameSpecifiers(unit: string, value: string): string {
   const { prefix, instance } = parseUnitName(unit);
   const stem = instance === null ? prefix : `${prefix}@%i`;
   const last = prefix.slice(prefix.lastIndexOf('-') + 1);
@@ -91,10 +87,10 @@ export function withNamesOf(unit: string, value: string): string {
     '%n': `${stem}.service`,
     '%N': stem,
     '%p': prefix,
-    '%P': unescapedName(prefix),
+    '%P': unescapeUnitNamePart(prefix),
     '%j': last,
-    '%J': unescapedName(last),
-    '%f': instance === null ? `/${unescapedName(prefix)}` : '%f',
+    '%J': unescapeUnitNamePart(last),
+    '%f': instance === null ? `/${unescapeUnitNamePart(prefix)}` : '%f',
   };
   return value.replace(/%./g, (specifier) => names[specifier] ?? specifier);
 }

@@ -5,12 +5,12 @@ import type { BusCall, ConnectionOptions } from './connection.ts';
 
 export interface BusOptions extends ConnectionOptions {
   /** Match rules, which are added on every new connection. */
-  readonly matches: readonly string[];
+  readonly matches?: readonly string[];
   readonly clock: Clock;
   readonly log: Log;
-  /** Called for every new connection. What was known before may be out of date. */
-  readonly onConnected: () => void;
-  readonly onLost: () => void;
+  /** Called for each new connection, after which any cached state may be stale. */
+  readonly onConnected?: () => void;
+  readonly onLost?: () => void;
   readonly observer?: BusObserver | undefined;
 }
 
@@ -28,10 +28,10 @@ const minPauseMs = 100;
 const maxPauseMs = 5_000;
 
 /**
- * A message bus that reconnects, with growing pauses, when the connection is lost. It never repeats
- * a call: if the connection breaks, the call fails, and may or may not have been carried out.
+ * A D-Bus client that reconnects with backoff when the connection is lost. It never retries a call:
+ * if the connection breaks, the call fails, and may or may not have been carried out.
  */
-export class MessageBusLink {
+export class ReconnectingBus {
   readonly #options: BusOptions;
   readonly #closing = new AbortController();
   #connection: Promise<BusConnection>;
@@ -45,7 +45,7 @@ export class MessageBusLink {
   }
 
   /**
-   * Waits while a connection is being made. Between two attempts the call fails at once.
+   * Calls a method. It waits for a connection attempt, but fails at once between two attempts.
    * @throws {SystemdUnavailableError}
    * @throws {SystemdRefusedError}
    */
@@ -69,7 +69,7 @@ export class MessageBusLink {
   }
 
   async #connect(): Promise<BusConnection> {
-    const { matches } = this.#options;
+    const { matches = [] } = this.#options;
     const connection = openConnection(this.#options);
     const giveUp = (): void => connection.close();
     this.#closing.signal.addEventListener('abort', giveUp);
@@ -111,7 +111,7 @@ export class MessageBusLink {
     this.#current = connection;
     observer?.connected();
     if (this.#closing.signal.aborted) connection.close();
-    else onConnected();
+    else onConnected?.();
     const reason = await connection.down;
     this.#current = null;
     if (this.#closing.signal.aborted) return;
@@ -120,7 +120,7 @@ export class MessageBusLink {
     this.#connection = Promise.reject(reason);
     this.#connection.catch(() => undefined);
     log.debug({ err: reason }, 'the connection to the message bus was lost');
-    onLost();
+    onLost?.();
   }
 }
 

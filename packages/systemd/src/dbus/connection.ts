@@ -5,7 +5,7 @@ import { isNativeError } from 'node:util/types';
 import { SystemdUnavailableError } from '@muster/core';
 import { DBusError, Message, MessageFlag, MessageType, Variant, sessionBus } from 'dbus-next';
 import type { MessageBus } from 'dbus-next';
-import { busError } from './bus-errors.ts';
+import { translateBusError } from './bus-errors.ts';
 import { CallEncoder } from './call-encoder.ts';
 
 export interface BusCall {
@@ -13,12 +13,12 @@ export interface BusCall {
   readonly path: string;
   readonly interface: string;
   readonly member: string;
-  /** D-Bus signature of `body`. Absent: the method has no arguments. */
+  /** The D-Bus signature of `body`. It is omitted for a method without arguments. */
   readonly signature?: string;
   readonly body?: readonly unknown[];
   /**
-   * The call blocks the receiver, as a daemon-reload does. It may take 30 s, and calls that wait
-   * behind it get more time too. It is sent together with the other calls of this turn.
+   * Marks a call that blocks the receiver, as a daemon-reload does. Its timeout is 30 s, and calls
+   * behind it get more time too. It is batched with the other calls of this turn of the event loop.
    */
   readonly isSlow?: boolean;
 }
@@ -34,7 +34,7 @@ export interface ConnectionOptions {
   /** In the format of DBUS_SESSION_BUS_ADDRESS, such as `unix:path=/run/dbus/system_bus_socket`. */
   readonly address: string;
   /** Called while a batch of messages is being parsed. It must not throw. */
-  readonly onSignal: (signal: BusSignal) => void;
+  readonly onSignal?: (signal: BusSignal) => void;
 }
 
 const callLimitMs = 5_000;
@@ -55,7 +55,7 @@ function plain(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, plain(item)]));
 }
 
-/** Returns the body as plain data. If its signature shows that it already is, nothing is done. */
+/** Returns the body as plain data. Only variants and 64-bit numbers need a conversion. */
 function plainBody(message: Message): readonly unknown[] {
   const body: readonly unknown[] = message.body;
   return /[vxt]/.test(message.signature) ? body.map(plain) : body;
@@ -63,27 +63,28 @@ function plainBody(message: Message): readonly unknown[] {
 
 /**
  * One connection to a message bus. After its first failure it is dead, and all pending calls are
- * rejected. Every call has a time limit. A call that exceeds it ends the connection.
+ * rejected. Every call has a timeout, which also ends the connection.
  */
 export class BusConnection {
   readonly #bus: MessageBus;
   readonly #inner: EventEmitter;
   readonly #stream: Socket;
   readonly #pending = new Set<(error: SystemdUnavailableError) => void>();
-  readonly #down: Promise<SystemdUnavailableError>;
+  /** Resolves with the reason when the connection is dead. Never rejects. */
+  readonly down: Promise<SystemdUnavailableError>;
   #announceDown: (error: SystemdUnavailableError) => void = () => undefined;
   #failure: SystemdUnavailableError | null = null;
   #slowCalls = 0;
 
   /** Starts to connect. @throws when the address is not valid */
   constructor(options: ConnectionOptions) {
-    this.#down = new Promise((resolve) => {
+    this.down = new Promise((resolve) => {
       this.#announceDown = resolve;
     });
     this.#bus = sessionBus({ busAddress: options.address });
     this.#bus.on('error', (error: unknown) => this.#fail(`its connection failed: ${text(error)}`));
     this.#bus.on('message', (message) => {
-      if (message.type === MessageType.SIGNAL) options.onSignal(toSignal(message));
+      if (message.type === MessageType.SIGNAL) options.onSignal?.(toSignal(message));
     });
     // dbus-next does not report it when the other side closes the connection normally.
     this.#inner = privatePart(this.#bus, '_connection', EventEmitter);
@@ -94,11 +95,6 @@ export class BusConnection {
     this.#guardHello();
   }
 
-  /** Resolves with the reason when the connection is dead. Never rejects. */
-  get down(): Promise<SystemdUnavailableError> {
-    return this.#down;
-  }
-
   /** Resolves when calls can be made. @throws {SystemdUnavailableError} */
   ready(): Promise<void> {
     return this.#limited('Hello', callLimitMs, (resolve) => {
@@ -107,27 +103,24 @@ export class BusConnection {
   }
 
   /**
-   * @returns the body of the answer, as plain data
-   * @throws {SystemdUnavailableError} when there was no answer; the connection is dead then
-   * @throws {SystemdRefusedError} when the answer is an error
+   * Calls a method, and returns the body of the response as plain data.
+   * @throws {SystemdUnavailableError} if there was no response; the connection is dead then
+   * @throws {SystemdRefusedError} if the response is an error
    */
   call(call: BusCall): Promise<readonly unknown[]> {
     const what = [call.member, ...(call.body ?? []).filter((item) => typeof item === 'string')];
     const described = what.join(' ');
     const isSlow = call.isSlow === true;
     if (isSlow) this.#slowCalls += 1;
-    // Jobs of one turn go out in one write, because systemd orders only those that are queued together.
+    // Send job requests in one write, because systemd orders only jobs that are queued together.
     if (isSlow || this.#pending.size >= unbatchedCalls) this.#batchWrites();
-    const answer = this.#limited<readonly unknown[]>(
-      described,
-      isSlow ? slowLimitMs : callLimitMs,
-      (resolve, reject) => {
-        this.#bus.call(toMessage(call)).then(
-          (reply) => resolve(reply === null ? [] : plainBody(reply)),
-          (error: unknown) => reject(this.#translate(described, error)),
-        );
-      },
-    );
+    const limitMs = isSlow ? slowLimitMs : callLimitMs;
+    const answer = this.#limited<readonly unknown[]>(described, limitMs, (resolve, reject) => {
+      this.#bus.call(toMessage(call)).then(
+        (reply) => resolve(reply === null ? [] : plainBody(reply)),
+        (error: unknown) => reject(this.#translate(described, error)),
+      );
+    });
     if (!isSlow) return answer;
     return answer.finally(() => {
       this.#slowCalls -= 1;
@@ -156,19 +149,17 @@ export class BusConnection {
     this.#fail('musterd closed it');
   }
 
-  /** Rejects and ends the connection if what `begin` starts does not settle within the limit. */
+  /** Runs `begin` with a timeout, which rejects the promise and closes the connection. */
   #limited<T>(
     what: string,
     limitMs: number,
     begin: (resolve: (value: T) => void, reject: (error: unknown) => void) => void,
   ): Promise<T> {
     return new Promise<T>((resolve, reject) => {
-      if (this.#failure !== null) {
-        reject(this.#failure);
-        return;
-      }
+      if (this.#failure !== null) throw this.#failure;
       const onTime = (): void => {
-        // If this process was stopped for a while, the answer may have arrived. It is read first.
+        // If this process was paused, the response may be waiting. Let the event loop read it
+        // first.
         setImmediate(() => {
           if (!this.#pending.has(onDown)) return;
           if (this.#slowCalls > 0 && limitMs < slowLimitMs) timer = setTimeout(onTime, limitMs);
@@ -180,34 +171,30 @@ export class BusConnection {
         clearTimeout(timer);
         this.#pending.delete(onDown);
       };
-      const onDown = (error: SystemdUnavailableError): void => {
+      const onDown = (error: unknown): void => {
         settle();
         reject(error);
       };
       this.#pending.add(onDown);
-      begin(
-        (value) => {
-          settle();
-          resolve(value);
-        },
-        (error) => {
-          settle();
-          reject(error);
-        },
-      );
+      const onAnswer = (value: T): void => {
+        settle();
+        resolve(value);
+      };
+      begin(onAnswer, onDown);
     });
   }
 
   #translate(what: string, error: unknown): unknown {
-    if (error instanceof DBusError) return busError(what, { name: error.type, text: error.text });
+    if (error instanceof DBusError)
+      return translateBusError(what, { name: error.type, text: error.text });
     if (this.#stream.writable) return error;
     this.#fail(`the connection is closed: ${text(error)}`);
     return this.#failure;
   }
 
   /**
-   * If the bus refuses Hello because it has too many connections, dbus-next causes an unhandled
-   * rejection, which ends the process. This handler sees that answer first.
+   * Intercepts a refusal of Hello, as when the bus has too many connections. dbus-next would turn
+   * it into an unhandled rejection, which ends the process.
    */
   #guardHello(): void {
     const handlers = privatePart(this.#bus, '_methodReturnHandlers', Object);
@@ -242,12 +229,8 @@ function toMessage(call: BusCall): Message {
 }
 
 function toSignal(message: Message): BusSignal {
-  return {
-    path: message.path,
-    interface: message.interface,
-    member: message.member,
-    body: plainBody(message),
-  };
+  const { path, member } = message;
+  return { path, interface: message.interface, member, body: plainBody(message) };
 }
 
 function text(error: unknown): string {

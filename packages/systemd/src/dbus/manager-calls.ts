@@ -1,16 +1,18 @@
-import type { MessageBusLink } from './bus.ts';
+import { ReconnectingBus } from './bus.ts';
+import type { BusOptions } from './bus.ts';
 import { Semaphore } from './semaphore.ts';
-import { unitPath } from './unit-names.ts';
+import { unitObjectPath } from './unit-names.ts';
 
 const service = 'org.freedesktop.systemd1';
 const managerPath = '/org/freedesktop/systemd1';
 const managerInterface = `${service}.Manager`;
+const manager = { destination: service, path: managerPath, interface: managerInterface };
 
-export const jobRemovedMatch = `type='signal',sender='${service}',path='${managerPath}',interface='${managerInterface}',member='JobRemoved'`;
+export const jobRemovedMatchRule = `type='signal',sender='${service}',path='${managerPath}',interface='${managerInterface}',member='JobRemoved'`;
 
-/** These signals tell of the end of a job, and of a new systemd on the bus. */
-export const managerMatches = [
-  jobRemovedMatch,
+/** The match rules for the signals that a job has ended, and that systemd has reconnected. */
+export const managerSignalMatchRules = [
+  jobRemovedMatchRule,
   `type='signal',sender='org.freedesktop.DBus',member='NameOwnerChanged',arg0='${service}'`,
 ];
 
@@ -20,63 +22,48 @@ export const managerMatches = [
  */
 const maxParallelCalls = 100;
 
-/** The calls to systemd's manager, with a limit for parallel ones. */
+/** Calls the D-Bus methods of systemd's manager, and limits how many run in parallel. */
 export class ManagerCalls {
-  readonly #bus: MessageBusLink;
+  readonly #bus: ReconnectingBus;
   readonly #calls = new Semaphore({ maxPermits: maxParallelCalls });
 
-  constructor(bus: MessageBusLink) {
-    this.#bus = bus;
+  /** Opens a connection of its own in the background. */
+  constructor(options: BusOptions) {
+    this.#bus = new ReconnectingBus(options);
   }
 
-  /** Makes a call outside the limit, which is only for calls that never come in large numbers. */
+  close(): Promise<void> {
+    return this.#bus.close();
+  }
+
+  /** Bypasses the concurrency limit. Use it only for calls that never come in large numbers. */
   callUnlimited(member: string): Promise<readonly unknown[]> {
-    return this.#send(member, '', []);
+    return this.#bus.call({ ...manager, member });
   }
 
   call(member: string, signature: string, body: readonly unknown[]): Promise<readonly unknown[]> {
-    return this.#calls.run(() => this.#send(member, signature, body));
+    return this.#calls.run(() => this.#bus.call({ ...manager, member, signature, body }));
   }
 
   /**
-   * Queues a job. If systemd is reloading, the answer takes long, so this counts as a slow call.
-   * Giving up early would lead to a second request.
+   * Queues a job. It gets the long timeout, because systemd responds late during a reload, and
+   * giving up early would lead to a second request.
    */
   job(verb: string, name: string): Promise<readonly unknown[]> {
-    return this.#calls.run(() =>
-      this.#bus.call({
-        destination: service,
-        path: managerPath,
-        interface: managerInterface,
-        member: verb,
-        signature: 'ss',
-        body: [name, 'replace'],
-        isSlow: true,
-      }),
-    );
+    const call = { ...manager, member: verb, signature: 'ss', body: [name, 'replace'] };
+    return this.#calls.run(() => this.#bus.call({ ...call, isSlow: true }));
   }
 
   async reload(): Promise<void> {
-    await this.#bus.call({
-      destination: service,
-      path: managerPath,
-      interface: managerInterface,
-      member: 'Reload',
-      isSlow: true,
-    });
+    await this.#bus.call({ ...manager, member: 'Reload', isSlow: true });
   }
 
   property(unit: string, from: string, name: string): Promise<unknown> {
-    return this.#calls.run(() => this.#get(unitPath(unit), from, name));
+    return this.#calls.run(() => this.#get(unitObjectPath(unit), from, name));
   }
 
   managerProperty(name: string): Promise<unknown> {
     return this.#get(managerPath, managerInterface, name);
-  }
-
-  #send(member: string, signature: string, body: readonly unknown[]): Promise<readonly unknown[]> {
-    const target = { destination: service, path: managerPath, interface: managerInterface };
-    return this.#bus.call({ ...target, member, signature, body });
   }
 
   async #get(path: string, from: string, name: string): Promise<unknown> {

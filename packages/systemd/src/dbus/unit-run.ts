@@ -1,6 +1,6 @@
-import type { ProcessExit, UnitRun } from '@muster/core';
+import type { ProcessExit, UnitInvocation } from '@muster/core';
 import { asArray, asString } from './dbus-values.ts';
-import { resultInterface } from './unit-names.ts';
+import { busInterfaceWithResult } from './unit-names.ts';
 
 export const unitInterface = 'org.freedesktop.systemd1.Unit';
 export const serviceInterface = 'org.freedesktop.systemd1.Service';
@@ -8,12 +8,9 @@ export const serviceInterface = 'org.freedesktop.systemd1.Service';
 /** Reads one property of one unit. */
 type ReadProperty = (from: string, property: string) => Promise<unknown>;
 
-/**
- * Reads how the current or last run of a unit went. If it went well, this reads only two
- * properties.
- */
-export async function readRun(name: string, read: ReadProperty): Promise<UnitRun> {
-  const withResult = resultInterface(name);
+/** Reads how the current or last run of a unit went. After a success it needs two properties. */
+export async function readUnitRun(name: string, read: ReadProperty): Promise<UnitInvocation> {
+  const withResult = busInterfaceWithResult(name);
   const [invocation, answer] = await Promise.all([
     read(unitInterface, 'InvocationID'),
     withResult === null ? null : read(withResult, 'Result'),
@@ -29,9 +26,9 @@ export async function readRun(name: string, read: ReadProperty): Promise<UnitRun
     failedCommand('ExecStartPre', read),
     failedCommand('ExecStartPost', read),
   ]);
-  const main = exitOf(end.ExecMainCode, end.ExecMainStatus);
+  const main = toProcessExit(end.ExecMainCode, end.ExecMainStatus);
   const command = before ?? after;
-  // systemd ends the main process when a command of the start has failed, and the other way round.
+  // A failed start command ends the main process, and vice versa, so blame the earlier failure.
   const isCause =
     command !== null &&
     (main === null || main.status === 0 || command.at <= end.ExecMainExitTimestampMonotonic);
@@ -42,7 +39,7 @@ export async function readRun(name: string, read: ReadProperty): Promise<UnitRun
   };
 }
 
-/** Returns the first command of an option that has failed, and when, in µs of the monotonic clock. */
+/** Returns an option's first failed command and its exit time, in µs of the monotonic clock. */
 async function failedCommand(
   option: string,
   read: ReadProperty,
@@ -50,7 +47,7 @@ async function failedCommand(
   for (const command of asArray(await read(serviceInterface, option))) {
     // The fields are those of `ExecStart` in org.freedesktop.systemd1(5).
     const [, , mayFail, , , , at, , code, status] = asArray(command);
-    const exit = exitOf(Number(code), Number(status));
+    const exit = toProcessExit(Number(code), Number(status));
     if (mayFail !== true && exit !== null && exit.status !== 0)
       return { exit: { ...exit, option }, at: Number(at) };
   }
@@ -58,8 +55,8 @@ async function failedCommand(
 }
 
 /** Properties of a service that did not end well. Times are µs of the monotonic clock. */
-export interface ServiceEnd {
-  /** si_code of the main process. 0: there was none. @see waitid(2) */
+export interface ServiceExitProperties {
+  /** The si_code of the main process, or 0 if there was none. @see waitid(2) */
   readonly ExecMainCode: number;
   readonly ExecMainStatus: number;
   readonly ExecMainExitTimestampMonotonic: number;
@@ -70,12 +67,12 @@ export interface ServiceEnd {
   readonly ActiveState: string;
 }
 
-/** The largest 64-bit number arrives as null. For times, systemd means `infinity` by it. */
+/** Converts a D-Bus number. The largest one arrives as null, and means infinity to systemd. */
 function asNumber(value: unknown): number {
   return value === null ? Infinity : Number(value);
 }
 
-async function readServiceEnd(read: ReadProperty): Promise<ServiceEnd> {
+async function readServiceEnd(read: ReadProperty): Promise<ServiceExitProperties> {
   const ofService = async (property: string): Promise<number> =>
     asNumber(await read(serviceInterface, property));
   const ofUnit = async (property: string): Promise<number> =>
@@ -108,25 +105,19 @@ async function readServiceEnd(read: ReadProperty): Promise<ServiceEnd> {
  * the service as often as the limit allows. And the service did not fail when its process ended,
  * but after the delay before the next start.
  */
-export function wasStartLimitHit(end: ServiceEnd): boolean {
+export function wasStartLimitHit(end: ServiceExitProperties): boolean {
   const wait = end.InactiveEnterTimestampMonotonic - end.ExecMainExitTimestampMonotonic;
   return (
     end.ActiveState === 'failed' &&
     end.StartLimitBurst > 0 &&
     end.NRestarts >= end.StartLimitBurst &&
-    // Later versions of systemd can count the delay from a moment before they note the end.
+    // Allow for half the delay: newer systemd may start counting it before it records the exit.
     wait >= end.RestartUSec / 2
   );
 }
 
-const codes: ReadonlyMap<number, ProcessExit['code']> = new Map([
-  [1, 'exited'],
-  [2, 'killed'],
-  [3, 'dumped'],
-]);
-
-/** @param siCode - 0: the process has not ended, or there was none */
-export function exitOf(siCode: number, status: number): ProcessExit | null {
-  const code = codes.get(siCode);
+/** Converts a waitid(2) code and status. Returns null for 0, when no process has ended. */
+export function toProcessExit(siCode: number, status: number): ProcessExit | null {
+  const code = (['exited', 'killed', 'dumped'] as const)[siCode - 1];
   return code === undefined ? null : { code, status };
 }

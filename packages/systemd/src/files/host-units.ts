@@ -2,7 +2,7 @@ import { lstatSync, readdirSync, readlinkSync, statSync } from 'node:fs';
 import { templateOf } from '../dbus/unit-names.ts';
 
 /** Returns the load path without muster's directory, which may appear there under another path. */
-export function foreignDirectories(
+export function hostUnitDirectories(
   loadPath: readonly string[],
   ownDirectory: string,
 ): readonly string[] {
@@ -14,7 +14,7 @@ export function foreignDirectories(
 }
 
 /**
- * Returns a sentence that says why muster cannot use this unit name here. null: it can.
+ * Returns a message if the host has a unit or template of this name, otherwise null.
  * @param directories - the host's directories on the load path
  */
 export function hostUnitConflict(name: string, directories: readonly string[]): string | null {
@@ -25,19 +25,20 @@ export function hostUnitConflict(name: string, directories: readonly string[]): 
   for (const directory of directories) {
     for (const candidate of candidates) {
       const path = `${directory}/${candidate}`;
-      if (lstatSync(path, { throwIfNoEntry: false }) !== undefined) return describe(path, name);
+      if (lstatSync(path, { throwIfNoEntry: false }) !== undefined)
+        return describeHostUnitConflict(path, name);
     }
   }
   return null;
 }
 
-/** From this many questions on, listing the directories is cheaper than looking for each name. */
+/** From this many lookups on, listing the directories is cheaper than checking each name. */
 const minBatch = 5;
 const batches = new WeakMap<readonly string[], { size: number; names: Set<string> | null }>();
 
 /**
- * Returns all names in the directories while many units are handled at once, and else null. The
- * names are forgotten before the process waits for anything.
+ * Returns all names in the directories if many units are looked up in a row, otherwise null. The
+ * cached listing is dropped in the next microtask, so it cannot go stale.
  */
 function namesForBatch(directories: readonly string[]): ReadonlySet<string> | null {
   const batch = batches.get(directories) ?? { size: 0, names: null };
@@ -52,18 +53,16 @@ function namesForBatch(directories: readonly string[]): ReadonlySet<string> | nu
 
 function listNames(directories: readonly string[]): Set<string> | null {
   try {
-    const existing = directories.filter(
-      (path) => statSync(path, { throwIfNoEntry: false }) !== undefined,
-    );
-    return new Set(existing.flatMap((path) => readdirSync(path)));
+    const exists = (path: string) => statSync(path, { throwIfNoEntry: false }) !== undefined;
+    return new Set(directories.filter(exists).flatMap((path) => readdirSync(path)));
   } catch {
-    // A directory that cannot be listed may still answer for single names.
+    // Fall back to single lookups, which can work in a directory that cannot be listed.
     return null;
   }
 }
 
 /** Returns a sentence that says which file of the host has this name. */
-export function describe(path: string, name: string): string {
+export function describeHostUnitConflict(path: string, name: string): string {
   if (isMask(path)) return `${name} is masked on this machine by ${path}`;
   return path.endsWith(`/${name}`)
     ? `this machine has a unit ${name} of its own: ${path}; give yours another name`

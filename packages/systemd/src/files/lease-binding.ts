@@ -1,44 +1,40 @@
 import { createHash } from 'node:crypto';
-import { factsOf } from '@muster/core';
+import { unitFactsOf } from '@muster/core';
 import { unitType } from '../dbus/unit-names.ts';
 
 /** The unit that stops lease-bound units when this machine has lost its lease. See `LeaseGuard`. */
-export const guardName = 'muster-lease.service';
+export const leaseGuardUnitName = 'muster-lease.service';
 
-const additionBegins = '\n# Added by muster: it ends with the lease of this machine.\n';
+export const leaseBindingHeader = '\n# Added by muster: it ends with the lease of this machine.\n';
 
 /** Whether the unit has `OnPartition=stop`: it must not run when its machine has lost the lease. */
 export function isLeaseBound(name: string, text: string): boolean {
   // Most units do not have this option and need not be parsed.
-  return text.includes('OnPartition') && factsOf(name, text).requirements.onPartition === 'stop';
+  return (
+    text.includes('OnPartition') && unitFactsOf(name, text).requirements.onPartition === 'stop'
+  );
 }
 
 /** Adds the lines that bind a unit to the lease, if it has `OnPartition=stop`. */
 export function addLeaseBinding(name: string, text: string, directory: string): string {
   if (!isLeaseBound(name, text)) return text;
-  const lines = ['[Unit]', `BindsTo=${guardName}`, `After=${guardName}`];
+  const lines = ['[Unit]', `BindsTo=${leaseGuardUnitName}`, `After=${leaseGuardUnitName}`];
   if (unitType(name) === 'service') {
-    lines.push('[Service]', `EnvironmentFile=${escapeSpecifiers(epochPath(directory, name))}`);
+    lines.push('[Service]', `EnvironmentFile=${escapeSpecifiers(epochFilePath(directory, name))}`);
   }
-  return `${text}${additionBegins}${lines.join('\n')}\n`;
-}
-
-/** Returns the text without the lines that `addLeaseBinding` adds. */
-export function removeLeaseBinding(composed: string): string {
-  const end = composed.lastIndexOf(additionBegins);
-  return end < 0 ? composed : composed.slice(0, end);
+  return `${text}${leaseBindingHeader}${lines.join('\n')}\n`;
 }
 
 /** Whether a file on disk binds its unit to the lease. */
-export function hasAddition(composed: string): boolean {
-  return composed.includes(additionBegins);
+export function hasLeaseBinding(composed: string): boolean {
+  return composed.includes(leaseBindingHeader);
 }
 
 /**
  * Returns the path of the file that sets MUSTER_EPOCH for a unit. The name is hashed, because
  * systemd treats the path as a pattern.
  */
-export function epochPath(directory: string, name: string): string {
+export function epochFilePath(directory: string, name: string): string {
   return `${directory}/epoch/${createHash('sha1').update(name).digest('hex')}`;
 }
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { InvalidInputError } from '@muster/core';
-import type { MachineNames } from '@muster/core';
+import type { MachineSpecifiers } from '@muster/core';
 
 /** The system manager of the machine, or the user manager of a session. */
 export type ManagerKind = 'system' | 'user';
@@ -9,7 +9,13 @@ export type ManagerKind = 'system' | 'user';
 /** The environment variables of this process. */
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** @throws {InvalidInputError} */
+/** A service manager, and the environment for finding it and for running programs. */
+export interface ManagerContext {
+  readonly manager: ManagerKind;
+  readonly env: Environment;
+}
+
+/** Returns the D-Bus address of a service manager. @throws {InvalidInputError} */
 export function defaultBusAddress(manager: ManagerKind, env: Environment): string {
   if (manager === 'system') {
     return env['DBUS_SYSTEM_BUS_ADDRESS'] ?? 'unix:path=/run/dbus/system_bus_socket';
@@ -31,13 +37,13 @@ export function defaultRuntimeDirectory(manager: ManagerKind, env: Environment):
 }
 
 /** Returns the directory in which systemd notes the last triggers of timers with `Persistent=`. */
-export function stampDirectory(manager: ManagerKind, env: Environment): string {
+export function timerStampDirectory(manager: ManagerKind, env: Environment): string {
   const userData = env['XDG_DATA_HOME'] ?? `${env['HOME'] ?? '/root'}/.local/share`;
   return `${manager === 'system' ? '/var/lib' : userData}/systemd/timers`;
 }
 
 /** Returns the hostname and the machine-id. The machine-id is '' if the machine has none. */
-export function namesOfThisMachine(): MachineNames {
+export function readHostnameAndId(): MachineSpecifiers {
   let machineId = '';
   try {
     machineId = readFileSync('/etc/machine-id', 'utf8').trim();
@@ -47,16 +53,12 @@ export function namesOfThisMachine(): MachineNames {
   return { hostname: hostname(), machineId };
 }
 
-/** Returns the values of the specifiers that paths have, and that do not depend on the unit. */
-export function machineSpecifiers(of: {
-  readonly manager: ManagerKind;
-  readonly env: Environment;
-}): Record<string, string> {
-  const { manager, env } = of;
+/** Returns the values of the path specifiers that do not depend on the unit, such as `%t`. */
+export function machineSpecifiers({ manager, env }: ManagerContext): Record<string, string> {
   const home = env['HOME'] ?? '/root';
   const isUser = manager === 'user';
   const state = env['XDG_STATE_HOME'] ?? `${home}/.local/state`;
-  const { hostname, machineId } = namesOfThisMachine();
+  const { hostname, machineId } = readHostnameAndId();
   return {
     '%h': home,
     '%t': defaultRuntimeDirectory(manager, env),

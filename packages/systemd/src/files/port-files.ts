@@ -1,32 +1,28 @@
-import { hash as digest } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { hash as digest } from 'node:crypto';
 import { dirname } from 'node:path';
-import { factsOf } from '@muster/core';
+import { unitFactsOf } from '@muster/core';
+import type { AutoPortFiles } from '@muster/core/routes';
 import { escapeSpecifiers } from './lease-binding.ts';
-import { replaceFile, writingTo } from './replace-file.ts';
+import { replaceFile, withWriteErrorPath } from './replace-file.ts';
 
 /*
  * The port of a service with `Ports=auto` is in an environment file of its own. systemd reads that
  * at each start, so another port needs neither a new unit file nor a daemon-reload.
  */
 
-const additionBegins = '\n# Added by muster: it gets its port as $PORT.\n';
+export const portFileHeader = '\n# Added by muster: it gets its port as $PORT.\n';
 
-/** Adds the environment file after all others, so that it wins, if the unit has `Ports=auto`. */
+/** Adds the environment file for `Ports=auto`. It comes last, so that it overrides all others. */
 export function addPortFile(name: string, text: string, directory: string): string {
-  if (!factsOf(name, text).hasAutoPort) return text;
+  if (!unitFactsOf(name, text).hasAutoPort) return text;
   const path = escapeSpecifiers(portPath(directory, name));
-  return `${text}${additionBegins}[Service]\nEnvironmentFile=${path}\n`;
+  return `${text}${portFileHeader}[Service]\nEnvironmentFile=${path}\n`;
 }
 
-/** Returns the text without the lines that `addPortFile` adds. */
-export function removePortFile(composed: string): string {
-  const end = composed.lastIndexOf(additionBegins);
-  return end < 0 ? composed : composed.slice(0, end);
-}
-
-/** See `UnitPorts.given`. */
-export function readPorts(directory: string): Map<string, number> {
+/** Returns the port of each unit that has an environment file for `Ports=auto`. */
+function readPorts(directory: string): Map<string, number> {
   const folder = `${directory}/port`;
   const ports = new Map<string, number>();
   for (const file of existsSync(folder) ? readdirSync(folder) : []) {
@@ -37,15 +33,32 @@ export function readPorts(directory: string): Map<string, number> {
   return ports;
 }
 
-/** See `UnitPorts.set`. @throws {CannotWriteError} */
-export function writePort(directory: string, name: string, port: number | null): void {
+/** Writes a unit's port file, or removes it if `port` is null. @throws {CannotWriteError} */
+function writePort(directory: string, name: string, port: number | null): void {
   const path = portPath(directory, name);
-  if (port === null) return writingTo(path, () => rmSync(path, { force: true }));
-  writingTo(path, () => mkdirSync(dirname(path), { recursive: true, mode: 0o755 }));
+  if (port === null) return withWriteErrorPath(path, () => rmSync(path, { force: true }));
+  withWriteErrorPath(path, () => mkdirSync(dirname(path), { recursive: true, mode: 0o755 }));
   replaceFile(path, `# ${name}\nPORT=${port}\n`, { temporary: `${path}.new`, mode: 0o644 });
 }
 
-/** The name is hashed, because systemd treats the path as a pattern. */
+/** Returns the path of a unit's port file. It is hashed, because systemd treats it as a glob. */
 function portPath(directory: string, name: string): string {
   return `${directory}/port/${digest('sha1', name)}`;
+}
+
+/** Manages the files for `Ports=auto` below `directory`, musterd's runtime directory. */
+export function openUnitPorts(directory: string): AutoPortFiles {
+  return {
+    given: async () => readPorts(directory),
+    set: async (name, port) => writePort(directory, name, port),
+    listening,
+  };
+}
+
+/** Reads the listening ports from /proc. A trial `listen` could steal a starting unit's port. */
+async function listening(): Promise<ReadonlySet<number>> {
+  const paths = ['/proc/net/tcp', ...(existsSync('/proc/net/tcp6') ? ['/proc/net/tcp6'] : [])];
+  const tables = await Promise.all(paths.map((path) => readFile(path, 'utf8')));
+  const rows = tables.join('\n').matchAll(/^ *\d+: \w+:(\w+) \S+ 0A /gm);
+  return new Set(Array.from(rows, ([, port = '']) => parseInt(port, 16)));
 }

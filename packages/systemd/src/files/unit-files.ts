@@ -11,26 +11,38 @@ import {
 } from 'node:fs';
 import type { Stats } from 'node:fs';
 import { join } from 'node:path';
-import { UnitFileSyntaxError, parseUnitFile, readInstallSection } from '@muster/core';
-import type { FileWrite, InstallLink, MachineNames } from '@muster/core';
-import { runPrefix } from '../dbus/unit-names.ts';
-import { guardName, hasAddition } from './lease-binding.ts';
-import { describe, hostUnitConflict } from './host-units.ts';
+import {
+  parseUnitFile,
+  readInstallSection,
+  findRefuseManual,
+  tryParseUnitFile,
+  UnitFileSyntaxError,
+} from '@muster/core';
+import type { UnitFileWriteResult, InstallLink, MachineSpecifiers } from '@muster/core';
+import { runUnitPrefix } from '../dbus/unit-names.ts';
+import { matchesUnitFileHash } from './generated-text.ts';
+import { describeHostUnitConflict, hostUnitConflict } from './host-units.ts';
 import { InstallLinks } from './install-links.ts';
-import { namesOfThisMachine } from './locations.ts';
+import {
+  addLeaseBinding,
+  hasLeaseBinding,
+  leaseBindingHeader,
+  leaseGuardUnitName,
+} from './lease-binding.ts';
+import { readHostnameAndId } from './locations.ts';
 import { CannotWriteError, replaceFile } from './replace-file.ts';
-import { composeText, originalText } from './written-text.ts';
-import { matchesHash } from './generated-text.ts';
+import { addPortFile, portFileHeader } from './port-files.ts';
+import { addOnceGuardLines, onceGuardHeader } from './run-marks.ts';
 
 const marker = /^# Written by muster, do not edit: it will be overwritten\. sha1=([0-9a-f]{40})\n/;
 const markerLine = (hash: string): string =>
   `# Written by muster, do not edit: it will be overwritten. sha1=${hash}\n`;
-/** systemd ignores files with such names. */
+/** The prefix of temporary files, which systemd ignores because of the leading dot. */
 const temporaryPrefix = '.muster-tmp-';
 
 interface FileState {
   readonly stamp: string;
-  /** '': muster's file, but its content was changed. null: the file is not muster's. */
+  /** The hash in the header. It is '' if the file was edited, and null if it is not muster's. */
   readonly hash: string | null;
   /** Whether the file binds its unit to the lease. */
   readonly isBound: boolean;
@@ -42,14 +54,14 @@ interface FileState {
  * muster adds. For a Quadlet file, the generated service takes the place of the text, and so
  * does the adapted text of a unit with files.
  */
-export class UnitFiles {
+export class ManagedUnitFiles {
   readonly directory: string;
-  /** What was read of each existing file, by name. */
+  /** The cached state of each existing file, by name. */
   #known = new Map<string, FileState>();
   /** muster's units whose files bind them to the lease. */
   #bound = new Set<string>();
   readonly #links: InstallLinks;
-  readonly #machine: MachineNames;
+  readonly #machine: MachineSpecifiers;
   readonly #guardDirectory: string;
   #lastStampMs = 0;
   #temporaries = 0;
@@ -61,7 +73,7 @@ export class UnitFiles {
   constructor(
     directory: string,
     guardDirectory: string,
-    machine: MachineNames = namesOfThisMachine(),
+    machine: MachineSpecifiers = readHostnameAndId(),
   ) {
     this.directory = directory;
     this.#guardDirectory = guardDirectory;
@@ -96,11 +108,11 @@ export class UnitFiles {
     if (hash === null) return;
     const written = readFileSync(path, 'utf8').slice(markerLine(hash).length);
     if (!written.includes('RefuseManual')) return;
-    const text = originalText(written);
-    const composed = composeText(name, text, this.#guardDirectory);
-    // A unit that becomes lease-bound needs the guard first, so its file is not changed here.
-    const isSameOtherwise = hasAddition(composed) === hasAddition(written);
-    if (!matchesHash(text, hash) || composed === written || !isSameOtherwise) return;
+    const text = stripMusterLines(written);
+    const composed = addMusterLines(name, text, this.#guardDirectory);
+    // Skip a file that would become lease-bound, because that needs the guard to run first.
+    const isSameOtherwise = hasLeaseBinding(composed) === hasLeaseBinding(written);
+    if (!matchesUnitFileHash(text, hash) || composed === written || !isSameOtherwise) return;
     try {
       this.#replace(path, markerLine(hash) + composed);
       this.#links.requireReload();
@@ -129,12 +141,10 @@ export class UnitFiles {
     name: string,
     file: { readonly hash: string; readonly text: string },
     hostDirectories: readonly string[],
-  ): FileWrite {
-    if (!matchesHash(file.text, file.hash)) {
-      return {
-        type: 'refused',
-        reason: `the text of ${name} does not match its hash ${file.hash}`,
-      };
+  ): UnitFileWriteResult {
+    if (!matchesUnitFileHash(file.text, file.hash)) {
+      const reason = `the text of ${name} does not match its hash ${file.hash}`;
+      return { type: 'refused', reason };
     }
     const conflict = hostUnitConflict(name, hostDirectories);
     if (conflict !== null) return { type: 'refused', reason: conflict };
@@ -149,13 +159,10 @@ export class UnitFiles {
     if (hash === file.hash && areLinked) return { type: 'written' };
     if (!areLinked) this.#links.make(name, links);
     if (hash !== file.hash) {
-      const composed = composeText(name, file.text, this.#guardDirectory);
+      const composed = addMusterLines(name, file.text, this.#guardDirectory);
       this.#replace(path, markerLine(file.hash) + composed);
-      this.#remember(name, {
-        stamp: stampOf(lstatSync(path)),
-        hash: file.hash,
-        isBound: hasAddition(composed),
-      });
+      const isBound = hasLeaseBinding(composed);
+      this.#remember(name, { stamp: stampOf(lstatSync(path)), hash: file.hash, isBound });
     }
     if (!areLinked) this.#links.removeExcept(name, links);
     this.#touchDirectory();
@@ -184,8 +191,8 @@ export class UnitFiles {
   }
 
   /**
-   * Returns the hash of each own unit file. '': the file or one of its links was changed. Only
-   * files with a new time stamp are read.
+   * Returns the hash of each of muster's unit files, or '' if the file or one of its links was
+   * changed. Only files with a new time stamp are read.
    */
   list(): ReadonlyMap<string, string> {
     const hashes = new Map<string, string>();
@@ -204,24 +211,21 @@ export class UnitFiles {
     return hashes;
   }
 
-  /** null: there is something that is not muster's. undefined: there is nothing. */
+  /** Returns the file's hash, null if it is not muster's, or undefined if there is no file. */
   #hashAt(name: string): string | null | undefined {
     const found = lstatSync(`${this.directory}/${name}`, { throwIfNoEntry: false });
     return found === undefined ? undefined : this.#hashOf(name, found);
   }
 
-  /** Returns the original text of muster's file. null: there is none, or it was changed. */
+  /** Returns the original text of muster's file, or null if it is missing or was edited. */
   #textOf(name: string): string | null {
     const hash = this.#hashAt(name);
     if (hash === undefined || hash === null || hash === '') return null;
     const content = readFileSync(join(this.directory, name), 'utf8');
-    return originalText(content.slice(markerLine(hash).length));
+    return stripMusterLines(content.slice(markerLine(hash).length));
   }
 
-  /**
-   * Returns the links for the `[Install]` section, or a sentence that says why they are not
-   * possible.
-   */
+  /** Returns the links for the `[Install]` section, or a message if they cannot be made. */
   #linksOf(name: string, text: string): readonly InstallLink[] | string {
     // Most units have no such section and need not be parsed.
     if (!/^\[Install\]$/m.test(text)) return [];
@@ -234,7 +238,7 @@ export class UnitFiles {
     }
   }
 
-  /** Returns a sentence that says why an alias is not available. null: all are. */
+  /** Returns a message if one of the unit's aliases is taken, otherwise null. */
   #takenAlias(
     name: string,
     links: readonly InstallLink[],
@@ -258,10 +262,10 @@ export class UnitFiles {
   #describe(name: string): string {
     const unit = this.#links.unitOf(name);
     if (unit !== null) return `${name} is another name of ${unit} on this machine`;
-    return describe(join(this.directory, name), name);
+    return describeHostUnitConflict(join(this.directory, name), name);
   }
 
-  /** null: the file is not muster's. */
+  /** Returns an existing file's hash, from the cache if possible. Null if it is not muster's. */
   #hashOf(name: string, found: Stats): string | null {
     if (!found.isFile()) return null;
     const stamp = stampOf(found);
@@ -278,17 +282,19 @@ export class UnitFiles {
     else this.#bound.delete(name);
   }
 
-  /** Reads only the first line of a file that is not muster's. */
+  /** Reads and verifies a unit file. Of a foreign file it reads only the first line. */
   #read(name: string): Omit<FileState, 'stamp'> {
     const path = join(this.directory, name);
     const hash = readMarker(path);
-    if (hash === null) return { hash, isBound: name.startsWith(runPrefix) && isBoundCopy(path) };
+    if (hash === null)
+      return { hash, isBound: name.startsWith(runUnitPrefix) && isBoundCopy(path) };
     const composed = readFileSync(path).subarray(markerLine(hash).length).toString();
-    const text = originalText(composed);
+    const text = stripMusterLines(composed);
     // An older musterd may have written the file without all lines that are added today.
     const isIntact =
-      matchesHash(text, hash) && composeText(name, text, this.#guardDirectory) === composed;
-    return { hash: isIntact ? hash : '', isBound: hasAddition(composed) };
+      matchesUnitFileHash(text, hash) &&
+      addMusterLines(name, text, this.#guardDirectory) === composed;
+    return { hash: isIntact ? hash : '', isBound: hasLeaseBinding(composed) };
   }
 
   #replace(path: string, content: string): void {
@@ -309,24 +315,25 @@ export class UnitFiles {
   }
 }
 
-/** Returns a file of muster without the lines that it adds. null: there is none. */
-export function readOwnFile(path: string): { hash: string; text: string } | null {
+/** Returns the hash and original text of a unit file, or null if muster did not write it. */
+export function readManagedUnitFile(path: string): { hash: string; text: string } | null {
   const isFile = lstatSync(path, { throwIfNoEntry: false })?.isFile() === true;
   const hash = isFile ? readMarker(path) : null;
   if (hash === null) return null;
-  return { hash, text: originalText(readFileSync(path, 'utf8').slice(markerLine(hash).length)) };
+  const written = readFileSync(path, 'utf8').slice(markerLine(hash).length);
+  return { hash, text: stripMusterLines(written) };
 }
 
-/** The copy of a run needs the guard even after its original has left the machine. */
+/** Detects a lease-bound service of `musterctl run`, which may outlive its original unit. */
 function isBoundCopy(path: string): boolean {
-  return readFileSync(path, 'utf8').includes(`\nBindsTo=${guardName}\n`);
+  return readFileSync(path, 'utf8').includes(`\nBindsTo=${leaseGuardUnitName}\n`);
 }
 
 function stampOf(found: Stats): string {
   return `${found.ino} ${found.size} ${found.mtimeMs} ${found.ctimeMs}`;
 }
 
-/** Returns the hash in the first line. null: the file is not muster's. */
+/** Returns the hash in the file's first line, or null if muster did not write the file. */
 function readMarker(path: string): string | null {
   const head = Buffer.alloc(markerLine('0'.repeat(40)).length);
   const descriptor = openSync(path, 'r');
@@ -336,4 +343,33 @@ function readMarker(path: string): string | null {
     closeSync(descriptor);
   }
   return marker.exec(head.toString('latin1'))?.[1] ?? null;
+}
+
+const manualJobsHeader = '\n# Added by muster: it has to start and stop this unit itself.\n';
+
+/** Returns what follows the first line of a unit file: the original text and what muster adds. */
+export function addMusterLines(name: string, text: string, guardDirectory: string): string {
+  const gated = addOnceGuardLines(name, allowManualJobs(text), guardDirectory);
+  return addLeaseBinding(name, addPortFile(name, gated, guardDirectory), guardDirectory);
+}
+
+/** Returns the original text, without the lines that `addMusterLines` adds. */
+export function stripMusterLines(composed: string): string {
+  const lastFirst = [leaseBindingHeader, portFileHeader, onceGuardHeader, manualJobsHeader];
+  return lastFirst.reduce((text, header) => {
+    const end = text.lastIndexOf(header);
+    return end < 0 ? text : text.slice(0, end);
+  }, composed);
+}
+
+/**
+ * Adds lines that override `RefuseManualStop=` and `RefuseManualStart=`. With these options systemd
+ * would refuse all jobs of muster, and the unit could never be removed from the machine.
+ */
+function allowManualJobs(text: string): string {
+  // Most units do not have these options and need not be parsed.
+  if (!text.includes('RefuseManual')) return text;
+  const refusals = findRefuseManual(tryParseUnitFile(text) ?? { options: [] });
+  const lines = refusals.map((option) => `${option}=no\n`);
+  return lines.length === 0 ? text : `${text}${manualJobsHeader}[Unit]\n${lines.join('')}`;
 }

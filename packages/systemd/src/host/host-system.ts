@@ -1,14 +1,15 @@
 import { SystemdRefusedError } from '@muster/core';
 import type { Clock, Log } from '@muster/core';
-import { MessageBusLink } from '../dbus/bus.ts';
+import { ReconnectingBus } from '../dbus/bus.ts';
+import type { BusCall } from '../dbus/connection.ts';
 import { asArray, asString } from '../dbus/dbus-values.ts';
-import { checkPrefix, runPrefix } from '../dbus/unit-names.ts';
-import { UnitRows } from '../dbus/unit-rows.ts';
+import { checkUnitPrefix, runUnitPrefix } from '../dbus/unit-names.ts';
+import { UnitListDecoder } from '../dbus/unit-rows.ts';
 import { defaultBusAddress } from '../files/locations.ts';
 import type { Environment } from '../files/locations.ts';
 
 /** A lock of logind, as `systemd-inhibit` takes it. */
-export interface Inhibitor {
+export interface LogindInhibitor {
   readonly who: string;
   readonly why: string;
 }
@@ -17,14 +18,14 @@ export interface Inhibitor {
  * The services of the operating system that take part in a reboot. All methods throw
  * {SystemdUnavailableError} if there is no answer, and {SystemdRefusedError} for a refusal.
  */
-export interface HostSystem {
+export interface OsRebootServices {
   /** In ms since the epoch. */
   bootedAt(): Promise<number>;
-  /** The version that update_engine has installed. null: there is none, or it does not run. */
+  /** The OS version that update_engine has staged. Null if there is none, or it does not run. */
   stagedVersion(): Promise<string | null>;
   failedUnits(): Promise<readonly string[]>;
   /** The locks that block a shutdown. Before systemd 257, logind lets root pass them. */
-  blockers(): Promise<readonly Inhibitor[]>;
+  blockers(): Promise<readonly LogindInhibitor[]>;
   /** Whether a shutdown has begun, or only waits for `delay` locks. */
   isGoingDown(): Promise<boolean>;
   /** Resolves when logind has accepted the request, or systemd where there is no logind. */
@@ -32,43 +33,26 @@ export interface HostSystem {
   close(): Promise<void>;
 }
 
-interface Service {
-  readonly destination: string;
-  readonly path: string;
-  readonly interface: string;
-}
+type Service = Pick<BusCall, 'destination' | 'path' | 'interface'>;
 
 function service(name: string, suffix = '.Manager'): Service {
-  return {
-    destination: name,
-    path: `/${name.replaceAll('.', '/')}`,
-    interface: `${name}${suffix}`,
-  };
+  const path = `/${name.replaceAll('.', '/')}`;
+  return { destination: name, path, interface: `${name}${suffix}` };
 }
 
 const messageBus = service('org.freedesktop.DBus', '');
 const systemd = service('org.freedesktop.systemd1');
 const logind = service('org.freedesktop.login1');
-/** The bus starts logind by the second name, which is an alias. */
+/** The names of logind's unit. D-Bus activation uses the second one, which is an alias. */
 const logindUnits = ['systemd-logind.service', 'dbus-org.freedesktop.login1.service'];
 const updateEngine = service('com.coreos.update1');
 
-/** It has its own connection: a service that hangs ends that, which must not disturb the agent. */
-export class BusHostSystem implements HostSystem {
-  readonly #bus: MessageBusLink;
+/** Implements `OsRebootServices` with its own D-Bus connection, so a hang cannot affect the agent. */
+export class BusOsRebootServices implements OsRebootServices {
+  readonly #bus: ReconnectingBus;
 
   constructor({ env, clock, log }: { env: Environment; clock: Clock; log: Log }) {
-    const ignore = (): void => undefined;
-    const address = defaultBusAddress('system', env);
-    this.#bus = new MessageBusLink({
-      address,
-      matches: [],
-      clock,
-      log,
-      onSignal: ignore,
-      onConnected: ignore,
-      onLost: ignore,
-    });
+    this.#bus = new ReconnectingBus({ address: defaultBusAddress('system', env), clock, log });
   }
 
   async bootedAt(): Promise<number> {
@@ -83,11 +67,13 @@ export class BusHostSystem implements HostSystem {
 
   async failedUnits(): Promise<readonly string[]> {
     const units = await this.#call(systemd, 'ListUnitsFiltered', 'as', [['failed']]);
-    const names = new UnitRows().decode([units]).map(({ unit }) => unit.name);
-    return names.filter((name) => !name.startsWith(checkPrefix) && !name.startsWith(runPrefix));
+    const names = new UnitListDecoder().decode([units]).map(({ unit }) => unit.name);
+    return names.filter(
+      (name) => !name.startsWith(checkUnitPrefix) && !name.startsWith(runUnitPrefix),
+    );
   }
 
-  async blockers(): Promise<readonly Inhibitor[]> {
+  async blockers(): Promise<readonly LogindInhibitor[]> {
     if (!(await this.#hasLogind())) return [];
     return asArray(await this.#call(logind, 'ListInhibitors')).flatMap((lock) => {
       const [what = '', who = '', why = '', mode = ''] = asArray(lock).slice(0, 4).map(asString);
@@ -110,7 +96,7 @@ export class BusHostSystem implements HostSystem {
     return this.#bus.close();
   }
 
-  /** Starts logind if it is installed, because locks outlast its restart. */
+  /** Returns whether logind is available. Starts it if needed, since locks outlast a restart. */
   async #hasLogind(): Promise<boolean> {
     if (await this.#runs(logind)) return true;
     const installed = asArray(await this.#call(messageBus, 'ListActivatableNames'));
@@ -121,7 +107,7 @@ export class BusHostSystem implements HostSystem {
       await this.#call(messageBus, 'StartServiceByName', 'su', [logind.destination, 0]);
       return true;
     } catch (error) {
-      // systemd refuses to start it.
+      // A refusal means that systemd will not start logind.
       if (error instanceof SystemdRefusedError) return false;
       throw error;
     }
@@ -129,7 +115,7 @@ export class BusHostSystem implements HostSystem {
 
   async #isMasked(names: readonly string[]): Promise<boolean> {
     const units = await this.#call(systemd, 'ListUnitsByNames', 'as', [names]);
-    return new UnitRows().decode([units]).some(({ unit }) => unit.loadState === 'masked');
+    return new UnitListDecoder().decode([units]).some(({ unit }) => unit.loadState === 'masked');
   }
 
   async #runs({ destination }: Service): Promise<boolean> {

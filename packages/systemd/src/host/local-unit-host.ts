@@ -1,28 +1,26 @@
 import { constants, existsSync, readFileSync, realpathSync } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { isNativeError } from 'node:util/types';
 import { pathBelow } from '@muster/core/files';
-import type { UnitHost } from '@muster/core/files';
+import type { TreeMountHost } from '@muster/core/files';
 import { markAdapted } from '../files/generated-text.ts';
 import { defaultUnitDirectory, machineSpecifiers } from '../files/locations.ts';
-import type { Environment, ManagerKind } from '../files/locations.ts';
+import type { ManagerContext } from '../files/locations.ts';
 import { replaceFile } from '../files/replace-file.ts';
-import { runCommand } from '../podman/run-command.ts';
+import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
+import { errnoCode, unlessMissing } from '../programs/system-errors.ts';
 
-interface UnitHostOptions {
-  readonly manager: ManagerKind;
-  readonly env: Environment;
+interface UnitHostOptions extends ManagerContext {
   /** musterd's state and runtime directories. */
   readonly ownDirectories: readonly string[];
-  /** As in `UnitHost`. musterd keeps the names in it current, once it exists. */
+  /** The hosts file for units with their own root. Once it exists, musterd keeps it current. */
   readonly hostsFile: string;
-  /** Returns the file that has the names now. null: there is none. */
+  /** Returns the path of the file that currently has the cluster's names, or null. */
   readonly namesFile: () => string | null;
 }
 
-/** Opens this machine for the units that bring files. It reads nothing until it is asked. */
-export function localUnitHost(options: UnitHostOptions): UnitHost {
+/** Creates the `TreeMountHost` through which units with `Files=` inspect this machine. It is lazy. */
+export function createTreeMountHost(options: UnitHostOptions): TreeMountHost {
   const { manager, env, ownDirectories, hostsFile, namesFile } = options;
   return {
     isUserManager: manager === 'user',
@@ -38,9 +36,10 @@ export function localUnitHost(options: UnitHostOptions): UnitHost {
       if (!existsSync('/sys/fs/selinux/enforce')) return;
       // Files that podman has labelled for containers keep their label.
       const programs = [tree, '-type', 'f', '-perm', '/111', '-context', '*:var_lib_t:*'];
-      await runCommand(['find', ...programs, '-exec', 'chcon', '-t', 'bin_t', '{}', '+'], { env });
+      const command = ['find', ...programs, '-exec', 'chcon', '-t', 'bin_t', '{}', '+'];
+      await runProgram(command, { env, timeoutMs: commandTimeoutMs });
     },
-    // musterd's own service may have a sandbox, in which everything is read-only.
+    // Look through PID 1's root, because musterd's own sandbox may make everything read-only.
     look: (path) =>
       look(manager === 'system' && existsSync('/proc/1/root/.') ? '/proc/1/root' : '', path),
     writtenText: (unit) => readIfThere(join(defaultUnitDirectory(manager, env), unit)),
@@ -60,7 +59,7 @@ const obstacles: Readonly<Record<string, string>> = {
   EPERM: 'cannot be changed',
 };
 
-async function look(root: string, path: string): ReturnType<UnitHost['look']> {
+async function look(root: string, path: string): ReturnType<TreeMountHost['look']> {
   for (let at = path; ; at = dirname(at)) {
     try {
       const isFolder = (await stat(root + at)).isDirectory();
@@ -69,24 +68,24 @@ async function look(root: string, path: string): ReturnType<UnitHost['look']> {
       await access(root + at, constants.W_OK);
       return 'creatable';
     } catch (error) {
-      const code = codeOf(error);
+      const code = errnoCode(error);
       if (obstacles[code] !== undefined) return { obstacle: `${at} ${obstacles[code]}` };
       if ((code !== 'ENOENT' && code !== 'ENOTDIR') || at === dirname(at)) throw error;
     }
   }
 }
 
-/** A mount keeps its inode in use, so no later file gets that number. */
+/** Returns `device:inode`, '' if missing, or null on error. A mounted inode is never reused. */
 async function identityOf(path: string): Promise<string | null> {
   try {
     const { dev, ino } = await stat(path, { bigint: true });
     return `${dev}:${ino}`;
   } catch (error) {
-    return ['ENOENT', 'ENOTDIR'].includes(codeOf(error)) ? '' : null;
+    return ['ENOENT', 'ENOTDIR'].includes(errnoCode(error)) ? '' : null;
   }
 }
 
-/** @see proc_pid_mountinfo(5) */
+/** Returns whether the path is on a file system mounted `noexec`. @see proc_pid_mountinfo(5) */
 function isNoexec(path: string): boolean {
   let existing = path;
   while (!existsSync(existing)) existing = dirname(existing);
@@ -100,14 +99,5 @@ function isNoexec(path: string): boolean {
 }
 
 function readIfThere(path: string): string | null {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch (error) {
-    if (codeOf(error) === 'ENOENT') return null;
-    throw error;
-  }
-}
-
-function codeOf(error: unknown): string {
-  return isNativeError(error) ? String(Reflect.get(error, 'code')) : '';
+  return unlessMissing(() => readFileSync(path, 'utf8'));
 }

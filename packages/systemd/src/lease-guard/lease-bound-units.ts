@@ -1,65 +1,65 @@
-import type { FileWrite, LeaseDeadlines, LoadedUnit, Revision } from '@muster/core';
-import { runPrefix } from '../dbus/unit-names.ts';
-import { guardName, isLeaseBound } from '../files/lease-binding.ts';
+import type { UnitFileWriteResult, LoadedUnit, Revision, Systemd } from '@muster/core';
+import { runUnitPrefix } from '../dbus/unit-names.ts';
+import { isLeaseBound, leaseGuardUnitName } from '../files/lease-binding.ts';
 import { CannotWriteError } from '../files/replace-file.ts';
-import { UnitFiles } from '../files/unit-files.ts';
+import { ManagedUnitFiles } from '../files/unit-files.ts';
 import { LeaseGuard } from './lease-guard.ts';
 import type { LeaseGuardOptions } from './lease-guard.ts';
+
+export type FileToWrite = Parameters<Systemd['writeFile']>[1];
+
+interface WriteContext {
+  readonly hostDirectories: readonly string[];
+  readonly startGuard: () => Promise<void>;
+}
 
 /**
  * muster's own unit files, and the lease guard, which is installed while units are bound to the
  * lease. These "lease-bound" units have `OnPartition=stop`.
  */
 export class LeaseBoundUnits {
-  readonly files: UnitFiles;
-  readonly #guard: LeaseGuard;
+  readonly files: ManagedUnitFiles;
+  readonly guard: LeaseGuard;
   /** Units that systemd may have loaded as lease-bound, even if their files have changed since. */
   readonly #loaded = new Set<string>();
   /**
-   * The lease-bound units that were active together with the guard in the last list. null: the
-   * guard was not active.
+   * The lease-bound units that were active in the last list, or null if the guard was not active.
    */
   #upBefore: readonly string[] | null = null;
   #wasGuardNeeded = false;
 
   constructor(options: LeaseGuardOptions) {
-    this.files = new UnitFiles(options.unitDirectory, options.directory);
+    this.files = new ManagedUnitFiles(options.unitDirectory, options.directory);
     this.files.prepare();
-    this.#guard = new LeaseGuard(options);
+    this.guard = new LeaseGuard(options);
     // Units of an earlier musterd process are still running and need the guard from the start.
     this.list();
   }
 
   /**
-   * @param startGuard - resolves when the guard is active, or has refused to start without a lease.
-   * systemd stops a running unit as soon as it is bound to a unit that is not active.
+   * Writes a unit file. Before it binds an existing unit to the lease, it starts the guard: systemd
+   * stops a running unit as soon as it is bound to a unit that is not active.
    */
   async write(
     name: string,
-    file: { readonly hash: string; readonly text: string; readonly epoch?: Revision },
-    {
-      hostDirectories,
-      startGuard,
-    }: {
-      readonly hostDirectories: readonly string[];
-      readonly startGuard: () => Promise<void>;
-    },
-  ): Promise<FileWrite> {
+    file: FileToWrite,
+    context: WriteContext,
+  ): Promise<UnitFileWriteResult> {
     if (isLeaseBound(name, file.text)) {
       this.#loaded.add(name);
-      this.#guard.install();
-      if (this.files.isUnbound(name)) await startGuard();
-      this.#guard.install();
-      this.#guard.setEpoch(name, file.epoch ?? 0);
-    } else this.#guard.forgetFenced(name); // Its MUSTER_EPOCH stays until systemd reads the file.
-    const written = this.files.write(name, file, hostDirectories);
+      this.guard.install();
+      if (this.files.isUnbound(name)) await context.startGuard();
+      this.guard.install();
+      this.guard.setEpoch(name, file.epoch ?? 0);
+    } else this.guard.forgetFenced(name); // Its MUSTER_EPOCH stays until systemd reads the file.
+    const written = this.files.write(name, file, context.hostDirectories);
     this.#updateGuard();
     return written;
   }
 
   remove(name: string): void {
     this.files.remove(name);
-    this.#guard.forget(name);
+    this.guard.forget(name);
     this.#loaded.delete(name);
     this.#updateGuard();
   }
@@ -80,16 +80,8 @@ export class LeaseBoundUnits {
     return files;
   }
 
-  setDeadlines(deadlines: LeaseDeadlines): void {
-    this.#guard.setDeadlines(deadlines);
-  }
-
-  limitDeadlines(deadlines: LeaseDeadlines): void {
-    this.#guard.limitDeadlines(deadlines);
-  }
-
   setEpoch(name: string, epoch: Revision): void {
-    if (this.files.bound.has(name)) this.#guard.setEpoch(name, epoch);
+    if (this.files.bound.has(name)) this.guard.setEpoch(name, epoch);
   }
 
   /** Compares a new list of systemd's loaded units with the last one. Call this with every list. */
@@ -103,7 +95,7 @@ export class LeaseBoundUnits {
       return;
     }
     const up = units.filter(({ activeState }) => activeState === 'active').map(({ name }) => name);
-    const isGuardUp = up.includes(guardName);
+    const isGuardUp = up.includes(leaseGuardUnitName);
     // A guard that was killed could not mark the units that systemd stopped with it.
     if (!isGuardUp && this.#upBefore !== null && !this.#tryToMark(this.#upBefore)) return;
     this.#upBefore = isGuardUp ? up.filter((name) => this.files.bound.has(name)) : null;
@@ -111,29 +103,22 @@ export class LeaseBoundUnits {
 
   /** Returns whether the unit is bound to the lease, and the last guard has decided to end. */
   hasEndingGuard(name: string): boolean {
-    return this.files.bound.has(name) && this.#guard.isEnding();
+    return this.files.bound.has(name) && this.guard.isEnding();
   }
 
   noteFenced(names: readonly string[]): void {
-    this.#guard.noteFenced(names.filter((name) => this.files.bound.has(name)));
-  }
-
-  fenced(): ReadonlyMap<string, number> {
-    return this.#guard.fenced();
+    this.guard.noteFenced(names.filter((name) => this.files.bound.has(name)));
   }
 
   forgetFenced(name: string, note?: number): void {
-    if (this.files.bound.has(name) || name.startsWith(runPrefix))
-      this.#guard.forgetFenced(name, note);
+    if (this.files.bound.has(name) || name.startsWith(runUnitPrefix))
+      this.guard.forgetFenced(name, note);
   }
 
-  /**
-   * @returns false: the marks cannot be written now. The caller still has to return its list of
-   * units.
-   */
+  /** Marks the units as fenced. Returns false instead of throwing, so that listing still works. */
   #tryToMark(units: readonly string[]): boolean {
     try {
-      this.#guard.noteFenced(units);
+      this.guard.noteFenced(units);
       return true;
     } catch {
       return false;
@@ -145,7 +130,7 @@ export class LeaseBoundUnits {
     return [...this.#loaded].filter((name) => !this.files.bound.has(name));
   }
 
-  /** Forgets those units of `#unbound` that systemd has not loaded as lease-bound. */
+  /** Forgets the formerly lease-bound units for which `mayBeBound` is false. */
   #forgetUnless(mayBeBound: (name: string) => boolean): void {
     for (const name of this.#unbound()) if (!mayBeBound(name)) this.#loaded.delete(name);
     this.#updateGuard();
@@ -156,13 +141,13 @@ export class LeaseBoundUnits {
    * lease-bound unit can start, but everything else works.
    */
   #updateGuard(): void {
-    // A run may have got a bound copy since the files were last listed.
+    // List the files again, because `musterctl run` may have added a lease-bound service.
     if (this.#wasGuardNeeded && this.#loaded.size === 0) this.files.list();
     for (const name of this.files.bound) this.#loaded.add(name);
     this.#wasGuardNeeded = this.#loaded.size > 0;
     try {
-      if (this.#loaded.size > 0) this.#guard.install();
-      else this.#guard.uninstall();
+      if (this.#loaded.size > 0) this.guard.install();
+      else this.guard.uninstall();
     } catch (error) {
       if (!(error instanceof CannotWriteError)) throw error;
     }

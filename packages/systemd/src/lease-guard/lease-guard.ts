@@ -8,11 +8,11 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { earlier } from '@muster/core';
+import { earlierDeadlines } from '@muster/core';
 import type { LeaseDeadlines, Revision } from '@muster/core';
-import { epochPath, guardName } from '../files/lease-binding.ts';
-import { replaceFile, rewriteFile, spareSuffix } from '../files/replace-file.ts';
-import { guardScript, guardUnit } from './guard-script.ts';
+import { epochFilePath, leaseGuardUnitName } from '../files/lease-binding.ts';
+import { replaceFile, replaceFileUsingSpare, spareFileSuffix } from '../files/replace-file.ts';
+import { leaseGuardScript, leaseGuardUnitText } from './guard-script.ts';
 
 export interface LeaseGuardOptions {
   /** A directory of musterd that a reboot empties. */
@@ -31,7 +31,7 @@ export class LeaseGuard {
   readonly #options: LeaseGuardOptions;
   #deadlines: LeaseDeadlines | null = null;
   #isInstalled = false;
-  /** Whether the installed guard is that of this version. */
+  /** Whether the installed guard is the one of this musterd version. */
   #isCurrent = false;
 
   constructor(options: LeaseGuardOptions) {
@@ -47,21 +47,22 @@ export class LeaseGuard {
   /** Like `setDeadlines`, but never moves a deadline to a later time. */
   limitDeadlines(deadlines: LeaseDeadlines): void {
     const current = this.#deadlines ?? this.#readDeadlines();
-    if (current !== null) this.setDeadlines(earlier(current, deadlines));
+    if (current !== null) this.setDeadlines(earlierDeadlines(current, deadlines));
   }
 
   /** Installs the guard and the directories that lease-bound units need. */
   install(): void {
     if (this.#isCurrent) return;
     const { directory, unitDirectory, systemctl } = this.#options;
+    const unitPath = join(unitDirectory, leaseGuardUnitName);
     mkdirSync(join(directory, 'fenced'), { recursive: true, mode: 0o755 });
     mkdirSync(join(directory, 'epoch'), { recursive: true, mode: 0o755 });
-    // If /run is too full to replace the guard of another version, that one still needs deadlines.
-    this.#isInstalled ||= existsSync(join(unitDirectory, guardName));
-    const isReplaced = replaceIfOther(join(directory, 'lease-guard'), guardScript);
+    // If /run is too full to replace an older version's guard, that guard still needs deadlines.
+    this.#isInstalled ||= existsSync(unitPath);
+    const isReplaced = replaceIfOther(join(directory, 'lease-guard'), leaseGuardScript);
     // The script of another version does not remove this file when it starts.
     if (isReplaced) rmSync(join(directory, 'ending'), { force: true });
-    replaceIfOther(join(unitDirectory, guardName), guardUnit(directory, systemctl));
+    replaceIfOther(unitPath, leaseGuardUnitText(directory, systemctl));
     this.#isInstalled = true;
     this.#isCurrent = true;
     this.#writeDeadlines();
@@ -76,17 +77,15 @@ export class LeaseGuard {
     const { directory, unitDirectory } = this.#options;
     this.#isInstalled = false;
     this.#isCurrent = false;
-    const lease = join(directory, 'lease');
-    for (const path of [join(unitDirectory, guardName), lease, `${lease}${spareSuffix}`]) {
-      rmSync(path, { force: true });
-    }
-    rmSync(join(directory, 'ending'), { force: true });
-    rmSync(join(directory, 'fenced'), { force: true, recursive: true });
-    rmSync(join(directory, 'epoch'), { force: true, recursive: true });
+    rmSync(join(unitDirectory, leaseGuardUnitName), { force: true });
+    for (const file of ['lease', `lease${spareFileSuffix}`, 'ending'])
+      rmSync(join(directory, file), { force: true });
+    for (const folder of ['fenced', 'epoch'])
+      rmSync(join(directory, folder), { force: true, recursive: true });
   }
 
   setEpoch(unit: string, epoch: Revision): void {
-    replaceIfOther(epochPath(this.#options.directory, unit), `MUSTER_EPOCH=${epoch}\n`);
+    replaceIfOther(epochFilePath(this.#options.directory, unit), `MUSTER_EPOCH=${epoch}\n`);
   }
 
   /** Returns whether the guard has decided to end, and no new one has started since. */
@@ -103,17 +102,16 @@ export class LeaseGuard {
    * stops a unit.
    */
   fenced(): ReadonlyMap<string, number> {
-    if (!this.#isInstalled) return new Map();
-    const units = readdirSync(join(this.#options.directory, 'fenced'));
-    return new Map(
-      units.flatMap((unit) => {
-        const time = this.#markTime(unit);
-        return time === null ? [] : [[unit, time]];
-      }),
-    );
+    const marks = new Map<string, number>();
+    if (!this.#isInstalled) return marks;
+    for (const unit of readdirSync(join(this.#options.directory, 'fenced'))) {
+      const time = this.#markTime(unit);
+      if (time !== null) marks.set(unit, time);
+    }
+    return marks;
   }
 
-  /** @param time - the mark is removed only if it still has this time */
+  /** Removes a unit's fenced mark. With `time`, it does so only if the mark still has that time. */
   forgetFenced(unit: string, time?: number): void {
     if (!this.#isInstalled) return;
     if (time !== undefined && this.#markTime(unit) !== time) return;
@@ -122,22 +120,23 @@ export class LeaseGuard {
 
   forget(unit: string): void {
     this.forgetFenced(unit);
-    rmSync(epochPath(this.#options.directory, unit), { force: true });
+    rmSync(epochFilePath(this.#options.directory, unit), { force: true });
   }
 
   /**
-   * Without this file no lease-bound unit can start, and with an old one the guard stops them. A
-   * full /run must not cause that, so this uses `rewriteFile`.
+   * Writes the guard's `lease` file. Without it no lease-bound unit can start, and with a stale one
+   * the guard stops them. A full /run must not cause that, so this uses `replaceFileUsingSpare`.
    */
   #writeDeadlines(): void {
     if (this.#deadlines === null) return;
     const { stopAt, killAt } = this.#deadlines;
     // The times are rounded down, so that the guard acts slightly early and never late.
     const hundredths = [stopAt, killAt].map((ms) => Math.max(0, Math.floor(ms / 10)));
-    rewriteFile(join(this.#options.directory, 'lease'), `${hundredths.join(' ').padEnd(40)}\n`);
+    const path = join(this.#options.directory, 'lease');
+    replaceFileUsingSpare(path, `${hundredths.join(' ').padEnd(40)}\n`);
   }
 
-  /** Returns the deadlines that an earlier musterd process wrote. null: there are none. */
+  /** Returns the deadlines that an earlier musterd process wrote, or null if there are none. */
   #readDeadlines(): LeaseDeadlines | null {
     const path = join(this.#options.directory, 'lease');
     if (statSync(path, { throwIfNoEntry: false }) === undefined) return null;
@@ -156,15 +155,10 @@ export class LeaseGuard {
   }
 }
 
-/** @returns whether the file was written */
+/** Writes the file unless it already has this content. Returns whether it was written. */
 function replaceIfOther(path: string, content: string): boolean {
-  if (statSync(path, { throwIfNoEntry: false })?.isFile() === true) {
-    if (readFileSync(path, 'utf8') === content) return false;
-  }
-  replace(path, content);
-  return true;
-}
-
-function replace(path: string, content: string): void {
+  const isFile = statSync(path, { throwIfNoEntry: false })?.isFile() === true;
+  if (isFile && readFileSync(path, 'utf8') === content) return false;
   replaceFile(path, content, { temporary: `${path}.${process.pid}.tmp`, mode: 0o644 });
+  return true;
 }

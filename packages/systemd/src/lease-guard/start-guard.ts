@@ -1,11 +1,11 @@
 import type { Clock } from '@muster/core';
-import { guardName } from '../files/lease-binding.ts';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
 import { unitInterface } from '../dbus/unit-run.ts';
+import { leaseGuardUnitName } from '../files/lease-binding.ts';
 
 const timeoutMs = 5_000;
 const checkIntervalMs = 10;
-/** This interval is longer, because each unit that is to start polls the guard by itself. */
+/** The poll interval for an ending guard. It is longer, because each starting unit polls. */
 const endingIntervalMs = 100;
 
 /**
@@ -13,29 +13,30 @@ const endingIntervalMs = 100;
  * after some seconds at the latest.
  */
 export async function startGuard(calls: ManagerCalls, clock: Clock): Promise<void> {
-  await calls.job('StartUnit', guardName);
+  await calls.job('StartUnit', leaseGuardUnitName);
   const end = clock.monotonic() + timeoutMs;
   while (clock.monotonic() < end) {
-    const state = await calls.property(guardName, unitInterface, 'ActiveState');
+    const state = await calls.property(leaseGuardUnitName, unitInterface, 'ActiveState');
     if (state === 'active' || state === 'failed') return;
     await clock.sleep(checkIntervalMs, new AbortController().signal);
   }
 }
 
 /**
- * Waits while a guard that has decided to end is still active, but for some seconds at most. If the
- * lease is back at once, a unit could start under that guard, and systemd would stop it for good.
- * Afterwards, a start waits for a new guard.
+ * Waits a few seconds at most while a guard that has decided to end is still active. If the lease
+ * came back at once, a unit could otherwise start under that guard, and be stopped with it for
+ * good.
  * @param isEnding - returns false as soon as a new guard has started
  */
-export async function outlastGuard(
+export async function waitForOldGuardToEnd(
   calls: Pick<ManagerCalls, 'property'>,
   clock: Clock,
   isEnding: () => boolean,
 ): Promise<void> {
   const end = clock.monotonic() + timeoutMs;
   while (isEnding() && clock.monotonic() < end) {
-    if ((await calls.property(guardName, unitInterface, 'ActiveState')) !== 'active') return;
+    if ((await calls.property(leaseGuardUnitName, unitInterface, 'ActiveState')) !== 'active')
+      return;
     await clock.sleep(endingIntervalMs, new AbortController().signal);
   }
 }

@@ -1,9 +1,16 @@
 import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Log, CheckpointStore, UnitCheckpoint } from '@muster/core';
+import type {
+  CheckpointStore,
+  InvocationNote,
+  JsonFields,
+  Log,
+  ParseResult,
+  UnitCheckpoint,
+} from '@muster/core';
+import { parseRecord, parseCheckState, parseCrashRecord } from '@muster/core';
 import { replaceFile } from '../files/replace-file.ts';
-import { parseCheckpoint } from './parse-checkpoint.ts';
 
 export interface CheckpointStoreOptions {
   /** A directory that a reboot empties. It is made when the first checkpoint is written. */
@@ -15,7 +22,7 @@ export interface CheckpointStoreOptions {
 const suffix = '.json';
 const temporaryPrefix = '.tmp-';
 const maxPlainLength = 200;
-/** Files of equal size can be overwritten, which is much cheaper than replacing them. */
+/** Checkpoints are padded to this size, because overwriting a file is cheaper than replacing it. */
 const paddedBytes = 512;
 
 /** Stores checkpoints in one JSON file for each unit. Only one process may write them at a time. */
@@ -30,10 +37,7 @@ export class FileCheckpointStore implements CheckpointStore {
     this.#options = options;
   }
 
-  /**
-   * Loads the checkpoints of this boot. Those of another boot are removed, and so are temporary
-   * files.
-   */
+  /** Loads the checkpoints of this boot, and removes those of other boots and temporary files. */
   async load(): Promise<ReadonlyMap<string, UnitCheckpoint>> {
     this.#prepare();
     const { directory, bootId, log } = this.#options;
@@ -88,8 +92,8 @@ export class FileCheckpointStore implements CheckpointStore {
 }
 
 /**
- * The kernel makes a write within one page completely or not at all, even if the process is killed.
- * @returns false if the file has to be replaced instead
+ * Overwrites a small file in place, and returns false if that fails. The kernel applies a write
+ * within one page completely or not at all, even if the process is killed.
  */
 function overwrite(path: string, text: string): boolean {
   try {
@@ -100,10 +104,7 @@ function overwrite(path: string, text: string): boolean {
   }
 }
 
-/**
- * Returns a file name of at most 255 bytes. Long names get a hash, after `~`, which is in no unit
- * name.
- */
+/** Returns a file name of at most 255 bytes. A long name gets `~` (in no unit name) and a hash. */
 export function checkpointFileName(unit: string): string {
   const escaped = unit.replace(
     /[^A-Za-z0-9:_.@\\-]/gu,
@@ -112,4 +113,49 @@ export function checkpointFileName(unit: string): string {
   if (escaped.length <= maxPlainLength && !escaped.startsWith('.')) return escaped + suffix;
   const digest = createHash('sha1').update(unit).digest('hex');
   return `${escaped.replace(/^\.+/, '').slice(0, 150)}~${digest}${suffix}`;
+}
+
+export function parseCheckpoint(text: string): ParseResult<UnitCheckpoint> {
+  return parseRecord(text, (f) => ({
+    unit: f.matching('unit', /./, 'a name'),
+    bootId: f.text('bootId'),
+    answers: f.count('answers'),
+    incarnation: f.count('incarnation'),
+    hash: f.text('hash'),
+    ...f.optionalTexts('runsWith', 'restartOf'),
+    desiredState: f.oneOf('desiredState', ['loaded', 'launched']),
+    restarts: f.count('restarts'),
+    ...f.optionalCounts('starts', 'stay', 'run', 'credentialRevision', 'providedRevision'),
+    ...f.optionalCounts('leavesUntil', 'acceptedAt', 'port'),
+    pending: f.isNull('pending') ? null : f.oneOf('pending', ['start', 'stop', 'restart']),
+    ...f.optionalPart('begins', (begins) => ({
+      hash: begins.text('hash'),
+      restarts: begins.count('restarts'),
+      ...begins.optionalTexts('after'),
+      ...begins.optionalCounts('credentialRevision', 'providedRevision'),
+    })),
+    wasStarted: f.flag('wasStarted'),
+    jobResult: f.textOrNull('jobResult'),
+    ...f.optionalPart('note', readNote),
+  }));
+}
+
+function readNote(f: JsonFields): InvocationNote {
+  return {
+    ...f.optionalPart('active', (active) => ({
+      invocationId: active.text('invocationId'),
+      since: active.amount('since'),
+      ...active.optionalPart('mounted', () => active.texts('mounted')),
+      ...active.optionalPart('destinations', () => active.texts('destinations')),
+    })),
+    ...f.optionalTexts('ended'),
+    ...f.optionalPart('crash', parseCrashRecord),
+    ...f.optionalPart('check', (check) => ({
+      invocationId: check.text('invocationId'),
+      key: check.text('key'),
+      state: parseCheckState(check.object('state')),
+      since: check.amount('since'),
+      holdMs: check.amount('holdMs'),
+    })),
+  };
 }

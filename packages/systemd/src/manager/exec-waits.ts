@@ -1,44 +1,46 @@
+import { existsSync, readlinkSync } from 'node:fs';
 import { conditionNotMet } from '@muster/core';
 import type { Clock, JobEnd, LoadedUnit, Log } from '@muster/core';
-import type { SkippedStarts } from './skipped-starts.ts';
+import { errnoCode } from '../programs/system-errors.ts';
+import type { SkippedStartDetector } from './skipped-starts.ts';
 
-export interface ExecWaitsOptions {
+export interface ExecWaiterOptions {
   /** Returns 0 if the service has no main process. */
   readonly mainPid: (unit: string) => Promise<number>;
   readonly isBeforeExec: (pid: number) => boolean;
-  readonly skips: Pick<SkippedStarts, 'holds' | 'wasSkipped' | 'release'>;
+  readonly skips: Pick<SkippedStartDetector, 'holds' | 'wasSkipped' | 'release'>;
   readonly report: (end: JobEnd) => void;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-/** A wait costs a D-Bus call and some polling, which would slow a large launch down. */
+/** Larger batches of jobs skip the wait for exec, whose polling would slow a big launch down. */
 const maxBatchSize = 10;
-/** `Type=idle` or a slow lookup of `User=` can take longer. The end is then reported anyway. */
+/** The longest wait for exec. `Type=idle` or a slow lookup of `User=` can exceed it. */
 const limitMs = 2_000;
 
 /**
  * Makes the start job of a service appear to last until its program has been executed, or until
- * systemd has noticed that it cannot be. With `Type=simple` the real job ends earlier, and a service
- * whose program is missing is active for some milliseconds. The job of a unit with a condition
- * lasts until it is known whether that has skipped it.
+ * systemd has noticed that it cannot be. With `Type=simple` the real job ends earlier, and a
+ * service whose program is missing is active for some milliseconds. The job of a unit with a
+ * condition lasts until it is known whether that has skipped it.
  */
-export class ExecWaits {
-  readonly #options: ExecWaitsOptions;
-  /** Services whose next end is to be held back. */
+export class ExecWaiter {
+  readonly #options: ExecWaiterOptions;
+  /** The services whose next job result is to be delayed. */
   readonly #expected = new Set<string>();
-  /** A unit has several ends if systemd has merged requests into one job. */
+  /** The delayed job results of each unit. There are several if systemd has merged requests. */
   readonly #held = new Map<string, JobEnd[]>();
-  /** For each list of units that is on its way, the ends that were held since it was requested. */
+  /** For each pending request to list the units, the results that were delayed during it. */
   readonly #heldDuringLists = new Set<Map<string, JobEnd[]>>();
 
-  constructor(options: ExecWaitsOptions) {
+  constructor(options: ExecWaiterOptions) {
     this.#options = options;
   }
 
   /**
-   * Call this before a job is requested. It ends the wait for the unit's last job. If that has the
-   * same type, its end is dropped, because it would be taken for the end of the new one.
+   * Call this before a job is requested. It releases the delayed result of the unit's last job, but
+   * drops one of the same type, because that would be mistaken for the result of the new job.
    */
   requesting(unit: string, type: JobEnd['type']): void {
     this.#release(unit, type);
@@ -46,18 +48,18 @@ export class ExecWaits {
     else this.#expected.delete(unit);
   }
 
-  /** @param batchSize - the number of jobs that were requested together */
+  /** Call this when systemd accepts a job. `batchSize` is how many were requested together. */
   accepted(unit: string, batchSize: number): void {
     if (batchSize > maxBatchSize) this.#expected.delete(unit);
   }
 
-  /** Call this if no end will come: the request was refused, or the unit is removed. */
+  /** Call this if no job result will come: the request was refused, or the unit is removed. */
   forget(unit: string): void {
     this.#options.skips.release(unit);
     this.#expected.delete(unit);
   }
 
-  /** Returns whether a start of this service was requested, and its end is to be held back. */
+  /** Returns whether a start of this service was requested, and its result is to be delayed. */
   expects(unit: string): boolean {
     return this.#expected.has(unit);
   }
@@ -84,7 +86,7 @@ export class ExecWaits {
     void this.#wait(unit, ends, awaitsExec);
   }
 
-  /** Returns the result of `fetch`, in which a unit keeps its job if it may be from before the exec. */
+  /** Lists the units with `fetch`, and shows a job for each unit whose result is delayed. */
   async list(fetch: () => Promise<readonly LoadedUnit[]>): Promise<readonly LoadedUnit[]> {
     const held = new Map(this.#held);
     this.#heldDuringLists.add(held);
@@ -125,5 +127,24 @@ export class ExecWaits {
       log.debug({ err, unit }, 'cannot see whether the program has been executed');
     }
     if (isHeld()) this.#release(unit);
+  }
+}
+
+/** Matches what a service runs before exec: systemd-executor, or before version 255 systemd. */
+const systemdProgram = /\/systemd(?:-executor)?(?: \(deleted\))?$/;
+
+/**
+ * Returns whether a child of systemd still runs systemd's code, or has ended and is not reaped yet.
+ * systemd reaps a process after it has changed the state of its unit.
+ * @throws if this process may not look at the other one
+ */
+export function isBeforeExec(pid: number): boolean {
+  try {
+    return systemdProgram.test(readlinkSync(`/proc/${pid}/exe`));
+  } catch (error) {
+    const code = errnoCode(error);
+    // A process that has ended has no program any more.
+    if (code === 'ENOENT' || code === 'ESRCH') return existsSync(`/proc/${pid}`);
+    throw error;
   }
 }

@@ -1,61 +1,58 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Inspector, UnitUse } from '@muster/core';
+import type { UnitInspector, UnitUsage } from '@muster/core';
 import { InvalidInputError, SystemdUnavailableError } from '@muster/core';
+import { findUnitWithProjectPrefix } from '../files/host-clashes.ts';
 import { defaultRuntimeDirectory } from '../files/locations.ts';
 import type { Environment, ManagerKind } from '../files/locations.ts';
-import { unitClash } from '../files/host-clashes.ts';
+import { runProgram } from '../programs/run-program.ts';
 import { readJournal } from './journal.ts';
-import {
-  errorOutputLimit,
-  endOf,
-  firstLine,
-  programRunner,
-  readText,
-  refusePatterns,
-} from './program.ts';
-import type { Program } from './program.ts';
+import { plainOutputEnvironment } from './journalctl.ts';
 
 export interface InspectorOptions {
   readonly manager: ManagerKind;
   /** Environment variables for the programs. */
   readonly env: Environment;
-  /** The directory where systemd keeps a link for each unit that is up. Absent: the usual one. */
+  /** Overrides the directory where systemd keeps a link for each unit that is up. */
   readonly unitsUpDirectory?: string;
 }
 
-const statusLimitMs = 20_000;
+const timeoutMs = 20_000;
 
 /** Opens an inspector that runs systemctl and journalctl on this machine. */
-export function openInspector(options: InspectorOptions): Inspector {
-  const run = programRunner(options.env);
+export function openInspector(options: InspectorOptions): UnitInspector {
   return {
     status: async (unit, project) => {
       refuseClash(project);
       refusePatterns(unit);
-      return collect(run('systemctl', statusArgs(options.manager, unit)));
+      return runSystemctl(systemctlStatusArgs(options.manager, unit), options.env);
     },
     use: async (units) => {
       for (const unit of units) refusePatterns(unit);
       const up = await unitsUp(options);
       const running = units.filter((unit) => up.has(unit));
       if (running.length === 0) return [];
-      return parseUse(await collect(run('systemctl', useArgs(options.manager, running))));
+      return parseUse(await runSystemctl(useArgs(options.manager, running), options.env));
     },
     journal: (unit, query, signal, project) => {
       refuseClash(project);
       for (const name of [unit, ...(query.forMerge?.moreUnits ?? [])]) refusePatterns(name);
-      return readJournal(run, { manager: options.manager, unit, query }, signal);
+      return readJournal(options.env, { manager: options.manager, unit, query }, signal);
     },
   };
 }
 
+/** systemctl and journalctl accept patterns as names, and would return other units. */
+function refusePatterns(unit: string): void {
+  if (/[*?[\]]/.test(unit)) throw new InvalidInputError(`${unit} is a pattern, not a unit name`);
+}
+
 function refuseClash(project: string | undefined): void {
-  const clash = project === undefined ? null : unitClash(project);
+  const clash = project === undefined ? null : findUnitWithProjectPrefix(project);
   if (clash !== null) throw new InvalidInputError(clash);
 }
 
-export function statusArgs(manager: ManagerKind, unit: string): readonly string[] {
+export function systemctlStatusArgs(manager: ManagerKind, unit: string): readonly string[] {
   return [...(manager === 'user' ? ['--user'] : []), 'status', '--no-pager', '-l', '--', unit];
 }
 
@@ -66,9 +63,8 @@ async function unitsUp({ manager, env, unitsUpDirectory }: InspectorOptions): Pr
   const names = await readdir(directory).catch((cause: unknown) => {
     throw new SystemdUnavailableError(`cannot read ${directory}`, { cause });
   });
-  return new Set(
-    names.flatMap((name) => (name.startsWith(prefix) ? [name.slice(prefix.length)] : [])),
-  );
+  const links = names.filter((name) => name.startsWith(prefix));
+  return new Set(links.map((name) => name.slice(prefix.length)));
 }
 
 const usedProperties = ['Id', 'MemoryCurrent', 'CPUUsageNSec', 'TasksCurrent'] as const;
@@ -92,29 +88,24 @@ function parseCounter(text: string): number | null {
   return value >= notAccounted ? null : Number(value);
 }
 
-/**
- * @param text - the output of `systemctl show`: one block for each unit, with blank lines between
- */
-function parseUse(text: string): UnitUse[] {
+/** Parses the output of `systemctl show`: one block for each unit, separated by blank lines. */
+function parseUse(text: string): UnitUsage[] {
   return text.split('\n\n').flatMap((block) => {
-    const values = new Map(
-      block.split('\n').map((line) => {
-        const equals = line.indexOf('=');
-        return [line.slice(0, equals), line.slice(equals + 1)] as const;
-      }),
-    );
+    const values = new Map<string, string>();
+    for (const line of block.split('\n')) {
+      const equals = line.indexOf('=');
+      values.set(line.slice(0, equals), line.slice(equals + 1));
+    }
     const unit = values.get('Id');
     if (unit === undefined || unit === '') return [];
     const numberOf = (property: (typeof usedProperties)[number]): number | null =>
       parseCounter(values.get(property) ?? '');
-    return [
-      {
-        unit,
-        memoryBytes: numberOf('MemoryCurrent'),
-        cpuNs: numberOf('CPUUsageNSec'),
-        tasks: numberOf('TasksCurrent'),
-      },
-    ];
+    return {
+      unit,
+      memoryBytes: numberOf('MemoryCurrent'),
+      cpuNs: numberOf('CPUUsageNSec'),
+      tasks: numberOf('TasksCurrent'),
+    };
   });
 }
 
@@ -122,22 +113,16 @@ function parseUse(text: string): UnitUse[] {
  * Returns the output of systemctl. Its exit status describes the unit and is no error if there is
  * output. Status 4 says that the unit does not exist.
  */
-async function collect(child: Program): Promise<string> {
-  const timer = setTimeout(() => child.kill('SIGKILL'), statusLimitMs);
-  try {
-    const [out, errorOutput, ended] = await Promise.all([
-      readText(child.stdout, Infinity),
-      readText(child.stderr, errorOutputLimit),
-      endOf(child),
-    ]);
-    if (ended.signal === 'SIGKILL') {
-      throw new SystemdUnavailableError(
-        `systemctl gave no answer within ${statusLimitMs / 1000} s`,
-      );
-    }
-    if (out !== '' || ended.code === 4) return out + errorOutput;
-    throw new SystemdUnavailableError(`systemctl failed: ${firstLine(errorOutput, ended)}`);
-  } finally {
-    clearTimeout(timer);
-  }
+async function runSystemctl(args: readonly string[], env: Environment): Promise<string> {
+  const options = { env: plainOutputEnvironment(env), timeoutMs };
+  const command = ['systemctl', ...args];
+  const { status, signal, errorCode, stdout, stderr } = await runProgram(command, options);
+  if (signal === 'SIGKILL')
+    throw new SystemdUnavailableError(`systemctl gave no answer within ${timeoutMs / 1000} s`);
+  if (stdout !== '' || status === 4) return stdout + stderr;
+  const reason =
+    errorCode === null
+      ? `it ended with ${signal ?? `status ${status}`}`
+      : `spawn systemctl ${errorCode}`;
+  throw new SystemdUnavailableError(`systemctl failed: ${stderr.split('\n')[0] || reason}`);
 }

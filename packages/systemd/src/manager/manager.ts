@@ -1,45 +1,43 @@
 import { join } from 'node:path';
 import type {
-  Clock,
-  FileWrite,
+  UnitFileWriteResult,
   JobEnd,
   LeaseDeadlines,
   LoadedUnit,
-  Log,
   Revision,
-  RunMark,
-  RunTimes,
+  JobRunMark,
+  InvocationTimes,
   Systemd,
   UnitDetails,
-  UnitRun,
+  UnitInvocation,
   Unsubscribe,
 } from '@muster/core';
 import { HostUnitError, Listeners, SystemdRefusedError } from '@muster/core';
-import { asArray, asString } from '../dbus/dbus-values.ts';
+import { readRunResultFromJournal } from '../commands/journal-result.ts';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
-import { LeaseBoundUnits } from '../lease-guard/lease-bound-units.ts';
-import { MessageBusLink } from '../dbus/bus.ts';
 import type { BusSignal } from '../dbus/connection.ts';
+import { asArray, asString } from '../dbus/dbus-values.ts';
+import { ManagerCalls, managerSignalMatchRules } from '../dbus/manager-calls.ts';
 import { Semaphore } from '../dbus/semaphore.ts';
-import { checkPrefix } from '../dbus/unit-names.ts';
-import { UnitRows } from '../dbus/unit-rows.ts';
-import { foreignDirectories, hostUnitConflict } from '../files/host-units.ts';
-import { readRunMark, writeRunMark } from '../files/run-marks.ts';
-import { isBeforeExec } from './before-exec.ts';
-import { ExecWaits } from './exec-waits.ts';
-import { JobTable } from './job-table.ts';
-import { localPorts } from './local-ports.ts';
-import { LocalTimers } from './local-timers.ts';
+import { checkUnitPrefix } from '../dbus/unit-names.ts';
+import { UnitListDecoder } from '../dbus/unit-rows.ts';
+import { hostUnitConflict, hostUnitDirectories } from '../files/host-units.ts';
 import {
   defaultBusAddress,
   defaultRuntimeDirectory,
   defaultUnitDirectory,
 } from '../files/locations.ts';
-import { ManagerCalls, managerMatches } from '../dbus/manager-calls.ts';
-import { outlastGuard, startGuard } from '../lease-guard/start-guard.ts';
-import { SkippedStarts } from './skipped-starts.ts';
+import { openUnitPorts } from '../files/port-files.ts';
+import { readRunMark, writeRunMark } from '../files/run-marks.ts';
+import { LeaseBoundUnits } from '../lease-guard/lease-bound-units.ts';
+import type { FileToWrite } from '../lease-guard/lease-bound-units.ts';
+import { startGuard, waitForOldGuardToEnd } from '../lease-guard/start-guard.ts';
+import { ExecWaiter, isBeforeExec } from './exec-waits.ts';
+import { JobTable } from './job-table.ts';
+import { LocalTimers } from './local-timers.ts';
+import { SkippedStartDetector } from './skipped-starts.ts';
 import type { SystemdOptions } from './systemd-options.ts';
-import { UnitList } from './unit-list.ts';
+import { UnitListCache } from './unit-list.ts';
 import { UnitReader } from './unit-reader.ts';
 
 /**
@@ -66,19 +64,16 @@ export function openSystemd(options: SystemdOptions): Systemd & { close(): Promi
 class LocalSystemd implements Systemd {
   readonly ports: Systemd['ports'];
   readonly timers: LocalTimers;
-  readonly #bus: MessageBusLink;
-  readonly #log: Log;
-  readonly #clock: Clock;
   readonly #options: SystemdOptions;
   readonly #units: LeaseBoundUnits;
   readonly #jobs = new JobTable();
-  readonly #rows = new UnitRows();
+  readonly #rows = new UnitListDecoder();
   readonly #calls: ManagerCalls;
   readonly #jobPermits: Semaphore;
-  readonly #list: UnitList;
+  readonly #list: UnitListCache;
   readonly #reader: UnitReader;
-  readonly #execWaits: ExecWaits;
-  readonly #skips: SkippedStarts;
+  readonly #execWaits: ExecWaiter;
+  readonly #skips: SkippedStartDetector;
   readonly #jobListeners: Listeners<JobEnd>;
   readonly #changeListeners: Listeners<void>;
   #hostDirectories: Promise<readonly string[]> | null = null;
@@ -87,15 +82,11 @@ class LocalSystemd implements Systemd {
 
   constructor(options: SystemdOptions) {
     const { manager, clock, log } = options;
-    this.ports = localPorts(options.guardDirectory);
-    this.#log = log;
-    this.#clock = clock;
+    this.ports = openUnitPorts(options.guardDirectory);
     this.#jobListeners = new Listeners(log);
     this.#changeListeners = new Listeners(log);
-    this.#jobPermits = new Semaphore({
-      maxPermits: maxUnfinishedJobs,
-      expiry: { ms: permitExpiryMs, clock },
-    });
+    const expiry = { ms: permitExpiryMs, clock };
+    this.#jobPermits = new Semaphore({ maxPermits: maxUnfinishedJobs, expiry });
     const unitDirectory = options.unitDirectory ?? defaultUnitDirectory(manager, options.env);
     this.#options = { ...options, unitDirectory };
     this.#units = new LeaseBoundUnits({
@@ -104,10 +95,10 @@ class LocalSystemd implements Systemd {
       systemctl: manager === 'user' ? ['systemctl', '--user'] : ['systemctl'],
     });
     const exportDirectory = join(defaultRuntimeDirectory(manager, options.env), 'systemd/units');
-    this.#list = new UnitList(exportDirectory, clock);
-    this.#bus = new MessageBusLink({
+    this.#list = new UnitListCache(exportDirectory, clock);
+    this.#calls = new ManagerCalls({
       address: options.busAddress ?? defaultBusAddress(manager, options.env),
-      matches: managerMatches,
+      matches: managerSignalMatchRules,
       clock,
       log,
       onSignal: (signal) => {
@@ -122,11 +113,10 @@ class LocalSystemd implements Systemd {
       onLost: () => this.#jobPermits.releaseAll(),
       observer: options.observer,
     });
-    this.#calls = new ManagerCalls(this.#bus);
     this.timers = new LocalTimers(this.#calls, options);
     this.#reader = new UnitReader({ ...options, calls: this.#calls, exportDirectory });
-    this.#skips = new SkippedStarts({ calls: this.#calls, unitDirectory, log });
-    this.#execWaits = new ExecWaits({
+    this.#skips = new SkippedStartDetector({ calls: this.#calls, unitDirectory, log });
+    this.#execWaits = new ExecWaiter({
       skips: this.#skips,
       mainPid: (unit) => this.#reader.mainPid(unit),
       isBeforeExec,
@@ -145,9 +135,9 @@ class LocalSystemd implements Systemd {
 
   async findUnits(names: readonly string[]): Promise<readonly LoadedUnit[]> {
     if (names.length === 0) return [];
-    // ListUnitsByNames would load them. In these patterns, even a backslash matches itself.
+    // ListUnitsByNames would load the units. Names work as patterns, even with a backslash.
     const answer = await this.#calls.call('ListUnitsByPatterns', 'asas', [[], names]);
-    return new UnitRows().decode(answer).map(({ unit }) => unit);
+    return new UnitListDecoder().decode(answer).map(({ unit }) => unit);
   }
 
   async #fetchUnits(): Promise<readonly LoadedUnit[]> {
@@ -156,12 +146,12 @@ class LocalSystemd implements Systemd {
     const queued = new Set(rows.map(({ jobPath }) => jobPath));
     const units = rows.map(({ unit }) => unit);
     this.#units.update(units);
-    // systemd sends JobRemoved before it answers without the job. These signals were lost.
+    // JobRemoved precedes any list without the job, so the signals of these jobs were lost.
     this.#jobs.lost(before.filter((path) => !queued.has(path)));
     return units;
   }
 
-  runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitRun>> {
+  runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitInvocation>> {
     return this.#reader.runs(units);
   }
 
@@ -169,12 +159,12 @@ class LocalSystemd implements Systemd {
     return this.#reader.restarts(names);
   }
 
-  runTimes(names: readonly string[]): Promise<ReadonlyMap<string, RunTimes>> {
+  runTimes(names: readonly string[]): Promise<ReadonlyMap<string, InvocationTimes>> {
     return this.#reader.runTimes(names);
   }
 
-  pastRun(name: string, invocationId: string | null): Promise<UnitRun | null> {
-    return this.#reader.pastRun(name, invocationId);
+  pastRun(name: string, invocationId: string | null): Promise<UnitInvocation | null> {
+    return readRunResultFromJournal(this.#options, name, invocationId);
   }
 
   details(names: readonly string[]): Promise<ReadonlyMap<string, UnitDetails>> {
@@ -203,7 +193,7 @@ class LocalSystemd implements Systemd {
     } catch (error) {
       if (!(error instanceof SystemdRefusedError)) throw error;
       // The unit is not loaded, or its last process has just ended.
-      this.#log.debug({ unit: name, err: error }, 'nothing to kill');
+      this.#options.log.debug({ unit: name, err: error }, 'nothing to kill');
     } finally {
       this.#list.invalidate();
     }
@@ -220,15 +210,12 @@ class LocalSystemd implements Systemd {
   }
 
   /**
-   * A reload that is under way may have read the files before their last change, so it is not
-   * shared.
+   * Reloads systemd. If a reload is running, it queues another: that one may have read old files.
    */
   reload(): Promise<void> {
-    if (this.#reloading === null) return this.#reload();
-    this.#nextReload ??= this.#reloading.then(
-      () => this.#reload(),
-      () => this.#reload(),
-    );
+    const reload = (): Promise<void> => this.#reload();
+    if (this.#reloading === null) return reload();
+    this.#nextReload ??= this.#reloading.then(reload, reload);
     return this.#nextReload;
   }
 
@@ -236,14 +223,11 @@ class LocalSystemd implements Systemd {
     return (await this.#calls.managerProperty('SystemState')) === 'stopping';
   }
 
-  async writeFile(
-    name: string,
-    file: { readonly hash: string; readonly text: string; readonly epoch?: Revision },
-  ): Promise<FileWrite> {
+  async writeFile(name: string, file: FileToWrite): Promise<UnitFileWriteResult> {
     this.#hostDirectories ??= this.#readHostDirectories();
     return this.#units.write(name, file, {
       hostDirectories: await this.#hostDirectories,
-      startGuard: () => startGuard(this.#calls, this.#clock),
+      startGuard: () => startGuard(this.#calls, this.#options.clock),
     });
   }
 
@@ -253,20 +237,20 @@ class LocalSystemd implements Systemd {
     writeRunMark(this.#options.guardDirectory, name, null, this.#options);
   }
 
-  async runMark(name: string): Promise<RunMark | null> {
+  async runMark(name: string): Promise<JobRunMark | null> {
     return readRunMark(this.#options.guardDirectory, name);
   }
 
-  async setRunMark(name: string, mark: RunMark | null): Promise<void> {
+  async setRunMark(name: string, mark: JobRunMark | null): Promise<void> {
     writeRunMark(this.#options.guardDirectory, name, mark, this.#options);
   }
 
   async extendLease(deadlines: LeaseDeadlines): Promise<void> {
-    this.#units.setDeadlines(deadlines);
+    this.#units.guard.setDeadlines(deadlines);
   }
 
   async shortenLease(deadlines: LeaseDeadlines): Promise<void> {
-    this.#units.limitDeadlines(deadlines);
+    this.#units.guard.limitDeadlines(deadlines);
   }
 
   async leaseBoundUnits(): Promise<ReadonlySet<string>> {
@@ -282,7 +266,7 @@ class LocalSystemd implements Systemd {
   }
 
   async fenced(): Promise<ReadonlyMap<string, number>> {
-    return this.#units.fenced();
+    return this.#units.guard.fenced();
   }
 
   async clearFenced(name: string, note?: number): Promise<void> {
@@ -307,7 +291,7 @@ class LocalSystemd implements Systemd {
 
   async close(): Promise<void> {
     this.#execWaits.close();
-    await this.#bus.close();
+    await this.#calls.close();
     this.#jobPermits.releaseAll();
     this.#jobPermits.close();
   }
@@ -316,7 +300,7 @@ class LocalSystemd implements Systemd {
     await this.#rejectHostUnit(name);
     this.#execWaits.requesting(name, type);
     const isEnding = (): boolean => type !== 'stop' && this.#units.hasEndingGuard(name);
-    if (isEnding()) await outlastGuard(this.#calls, this.#clock, isEnding);
+    if (isEnding()) await waitForOldGuardToEnd(this.#calls, this.#options.clock, isEnding);
     const permit = await this.#jobPermits.acquire();
     this.#jobs.requesting();
     this.#list.invalidate();
@@ -338,7 +322,7 @@ class LocalSystemd implements Systemd {
     }
   }
 
-  /** The host may have got a unit with this name meanwhile. muster must not start or stop it. */
+  /** Throws if the host now has its own unit of this name, which muster must not start or stop. */
   async #rejectHostUnit(name: string): Promise<void> {
     this.#hostDirectories ??= this.#readHostDirectories();
     const reason = hostUnitConflict(name, await this.#hostDirectories);
@@ -347,15 +331,14 @@ class LocalSystemd implements Systemd {
 
   #reload(): Promise<void> {
     this.#nextReload = null;
-    const reloading = this.#slowReload().finally(() => {
+    this.#reloading = this.#reloadAndRecord().finally(() => {
       this.#reloading = null;
       this.#list.invalidate();
     });
-    this.#reloading = reloading;
-    return reloading;
+    return this.#reloading;
   }
 
-  async #slowReload(): Promise<void> {
+  async #reloadAndRecord(): Promise<void> {
     const reloadEnded = this.#units.reloadBegins();
     await this.#calls.reload();
     reloadEnded();
@@ -364,9 +347,9 @@ class LocalSystemd implements Systemd {
   async #readHostDirectories(): Promise<readonly string[]> {
     try {
       const loadPath = asArray(await this.#calls.managerProperty('UnitPath')).map(asString);
-      const foreign = foreignDirectories(loadPath, this.#units.files.directory);
+      const foreign = hostUnitDirectories(loadPath, this.#units.files.directory);
       if (foreign.length === loadPath.length) {
-        this.#log.error(
+        this.#options.log.error(
           { directory: this.#units.files.directory, loadPath },
           'unit files are written to a directory that is not on the load path of systemd',
         );
@@ -382,11 +365,11 @@ class LocalSystemd implements Systemd {
     if (signal.member === 'NameOwnerChanged') this.#onNewPeer();
     if (signal.member !== 'JobRemoved') return;
     const [, path, unit, result] = signal.body;
-    if (asString(unit).startsWith(checkPrefix)) return;
+    if (asString(unit).startsWith(checkUnitPrefix)) return;
     this.timers.jobEnded(asString(unit));
     const ends = this.#jobs.removed(asString(path), asString(unit), asString(result));
     for (const end of ends) this.#execWaits.ended(end);
-    // The end of an expected job can arrive before its answer is handled, and is reported then.
+    // An expected job can end before its response is handled. It is reported then, not here.
     if (ends.length === 0 && !this.#execWaits.expects(asString(unit))) this.#changeListeners.call();
   }
 

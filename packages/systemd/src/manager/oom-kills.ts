@@ -1,34 +1,32 @@
 import { readFileSync } from 'node:fs';
-import { createInterface } from 'node:readline';
 import { parseRecord, withTimeout } from '@muster/core';
 import type { Clock } from '@muster/core';
-import type { Environment, ManagerKind } from '../files/locations.ts';
-import { endOf, endProgram, programRunner } from './program.ts';
+import type { ManagerContext } from '../files/locations.ts';
+import { runProgram } from '../programs/run-program.ts';
+import { plainOutputEnvironment } from './journalctl.ts';
 
-export interface OomKillOptions {
-  readonly manager: ManagerKind;
-  readonly env: Environment;
+export interface OomKillOptions extends ManagerContext {
   readonly clock: Clock;
-  /** The signal ends journalctl, which would keep the process from exiting. */
+  /** Terminates journalctl, which would otherwise keep the process from exiting. */
   readonly signal: AbortSignal;
-  /** The directory has `proc` and `sys` in it. Absent: it is `/`. */
+  /** The directory that contains `proc` and `sys`. The default is `/`. */
   readonly root?: string;
 }
 
-/** This is the id of systemd's message that the kernel has killed a process of a unit. */
+/** The journal id of systemd's message that the OOM killer has ended a process of a unit. */
 const outOfMemory = 'fe6faa94e7774663a0da52717891d8ef';
-/** The message about a kill is in the journal after this time at the latest. */
+/** The longest time that the message about an OOM kill takes to reach the journal. */
 const loggedAfterMs = 60_000;
-const patienceMs = 1000;
-const journalLimitMs = 60_000;
-/** The pause after a failed search is so many times as long as the search, which spares the disk. */
+const maxWaitMs = 1000;
+const journalTimeoutMs = 60_000;
+/** After a failed search, pause for this multiple of its duration, to spare the disk. */
 const pauseFactor = 10;
 
 /**
- * Counts the OOM kills of each unit in this boot. They come from the journal, because the kernel's
- * count ends with the cgroup. journalctl runs only after the kernel's count for the machine has grown.
+ * Counts each unit's OOM kills in this boot. It reads the journal, because the kernel's count is
+ * lost with the cgroup. journalctl runs only after the kernel's count for the machine has grown.
  */
-export class OomKills {
+export class OomKillCounter {
   readonly #options: OomKillOptions;
   readonly #counts = new Map<string, number>();
   #cursor: string | null = null;
@@ -41,19 +39,18 @@ export class OomKills {
     this.#options = options;
   }
 
-  /** Returns the last counts if journalctl is slow. null: there are none yet, or it has failed. */
+  /** Returns the counts, which are stale if journalctl is slow. Null if they are not known. */
   async read(): Promise<ReadonlyMap<string, number> | null> {
     const { clock, signal, root = '' } = this.#options;
-    const kills = Number(
-      /^oom_kill (\d+)$/m.exec(readFileSync(`${root}/proc/vmstat`, 'utf8'))?.[1],
-    );
+    const vmstat = readFileSync(`${root}/proc/vmstat`, 'utf8');
+    const kills = Number(/^oom_kill (\d+)$/m.exec(vmstat)?.[1]);
     if (kills === 0) this.#isKnown = true;
     if (kills !== this.#kernel.kills) {
       this.#kernel = { kills, seenAt: clock.monotonic(), isCounted: kills === 0 };
     }
     if (!this.#kernel.isCounted && !signal.aborted && clock.monotonic() >= this.#pausedUntil) {
       this.#reading ??= this.#readJournal().finally(() => (this.#reading = null));
-      await withTimeout(this.#reading, patienceMs, clock);
+      await withTimeout(this.#reading, maxWaitMs, clock);
     }
     return this.#isKnown ? this.#counts : null;
   }
@@ -64,33 +61,29 @@ export class OomKills {
     const began = clock.monotonic();
     const isLast = began - kernel.seenAt >= loggedAfterMs;
     const field = manager === 'user' ? 'USER_UNIT' : 'UNIT';
-    const child = programRunner({ ...env, NOTIFY_SOCKET: undefined })('journalctl', [
+    const command = [
+      'journalctl',
       '--boot',
       '--output=json',
       `--output-fields=${field}`,
-      // --after-cursor can skip a new entry if the journal has dropped that of the cursor.
+      // --after-cursor could skip a new entry if the cursor's own entry has been rotated away.
       ...(this.#cursor === null ? [] : [`--cursor=${this.#cursor}`]),
       `MESSAGE_ID=${outOfMemory}`,
       // Any process can log this id, but only journald sets fields that begin with `_`.
       manager === 'user' ? `_UID=${process.getuid?.() ?? 0}` : '_PID=1',
-    ]);
-    const end = (): void => endProgram(child);
-    const timer = setTimeout(end, journalLimitMs);
-    signal.addEventListener('abort', end);
-    const ended = endOf(child);
-    child.stderr.resume();
-    createInterface({ input: child.stdout }).on('line', (line) => {
+    ];
+    const options = { env: plainOutputEnvironment(env), timeoutMs: journalTimeoutMs, signal };
+    const { status, stdout } = await runProgram(command, options);
+    for (const line of stdout.split('\n')) {
       const entry = parseRecord(line, (f) => ({ unit: f.text(field), cursor: f.text('__CURSOR') }));
-      if (entry.type === 'malformed' || entry.record.cursor === this.#cursor) return;
+      if (entry.type === 'malformed' || entry.record.cursor === this.#cursor) continue;
       const { unit, cursor } = entry.record;
       this.#counts.set(unit, (this.#counts.get(unit) ?? 0) + 1);
       this.#cursor = cursor;
-    });
-    this.#isKnown = (await ended).code === 0;
+    }
+    this.#isKnown = status === 0;
     kernel.isCounted = this.#isKnown && isLast;
     const now = clock.monotonic();
     if (!this.#isKnown) this.#pausedUntil = now + (now - began) * pauseFactor;
-    clearTimeout(timer);
-    signal.removeEventListener('abort', end);
   }
 }

@@ -1,13 +1,13 @@
 import { readlinkSync, statSync } from 'node:fs';
-import { isNativeError } from 'node:util/types';
 import { waitsForRestart } from '@muster/core';
 import type { Clock, LoadedUnit } from '@muster/core';
+import { unlessMissing } from '../programs/system-errors.ts';
 
 /** The list is read again after this time, even if there is no sign of a change. */
 const maxAgeMs = 10_000;
-/** A unit that waits for its restart can reach its start limit, which leaves no sign. */
+/** The shorter age limit while a unit awaits a restart: hitting the start limit leaves no sign. */
 const maxAgeBeforeRestartMs = 2_000;
-/** If the directory changed less than this before, it may change again with the same time stamp. */
+/** A time stamp younger than this is not trusted, because another change could get the same one. */
 const settledMs = 50;
 
 interface CachedList {
@@ -17,10 +17,10 @@ interface CachedList {
 }
 
 /**
- * Returns the invocation id that systemd exports for journald while a unit is up. This reads a
- * symbolic link and needs no D-Bus call. null: there is none.
+ * Returns the invocation id that systemd exports for journald while a unit is up, or null. This
+ * reads a symbolic link and needs no D-Bus call.
  */
-export function exportedInvocation(exportDirectory: string, unit: string): string | null {
+export function readExportedInvocationId(exportDirectory: string, unit: string): string | null {
   try {
     return readlinkSync(`${exportDirectory}/invocation:${unit}`);
   } catch {
@@ -37,7 +37,7 @@ export function exportedInvocation(exportDirectory: string, unit: string): strin
  * Reading the time stamp costs PID 1 nothing. A list of 500 units takes 2 ms of this process and 1
  * ms of PID 1 and the bus.
  */
-export class UnitList {
+export class UnitListCache {
   readonly #exportDirectory: string;
   readonly #clock: Clock;
   #cached: CachedList | null = null;
@@ -58,16 +58,11 @@ export class UnitList {
   async get(fetch: () => Promise<readonly LoadedUnit[]>): Promise<readonly LoadedUnit[]> {
     const now = this.#clock.monotonic();
     const exportsChanged = this.#exportsChanged();
-    const cached = this.#cached;
-    if (cached !== null && now < cached.until && exportsChanged === cached.exportsChanged) {
-      return cached.units;
-    }
+    const cached = this.#cached?.exportsChanged === exportsChanged ? this.#cached : null;
+    if (cached !== null && now < cached.until) return cached.units;
     const invalidations = this.#invalidations;
     const fetched = await fetch();
-    const isSameAsCached =
-      cached !== null &&
-      exportsChanged === cached.exportsChanged &&
-      areEqual(cached.units, fetched);
+    const isSameAsCached = cached !== null && areEqual(cached.units, fetched);
     const units = isSameAsCached ? cached.units : fetched;
     const isSettled =
       exportsChanged !== null &&
@@ -80,14 +75,9 @@ export class UnitList {
     return units;
   }
 
-  /** Nanoseconds since the epoch. null: systemd exports nothing. */
+  /** Returns the directory's modification time in ns since the epoch, or null if it is missing. */
   #exportsChanged(): bigint | null {
-    try {
-      return statSync(this.#exportDirectory, { bigint: true }).mtimeNs;
-    } catch (error) {
-      if (isNativeError(error) && Reflect.get(error, 'code') === 'ENOENT') return null;
-      throw error;
-    }
+    return unlessMissing(() => statSync(this.#exportDirectory, { bigint: true }).mtimeNs);
   }
 }
 

@@ -1,15 +1,14 @@
-import type { LoadedUnit, RunTimes, UnitDetails, UnitRun } from '@muster/core';
+import type { LoadedUnit, InvocationTimes, UnitDetails, UnitInvocation } from '@muster/core';
 import { SystemdRefusedError } from '@muster/core';
-import { readLoggedEnd } from '../commands/logged-end.ts';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
 import { asString } from '../dbus/dbus-values.ts';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
-import { resultInterface } from '../dbus/unit-names.ts';
-import { readRun, serviceInterface, unitInterface } from '../dbus/unit-run.ts';
+import { busInterfaceWithResult } from '../dbus/unit-names.ts';
+import { readUnitRun, serviceInterface, unitInterface } from '../dbus/unit-run.ts';
 import type { SystemdOptions } from './systemd-options.ts';
-import { exportedInvocation } from './unit-list.ts';
+import { readExportedInvocationId } from './unit-list.ts';
 
-interface ReaderOptions extends Pick<SystemdOptions, 'manager' | 'env' | 'clock' | 'log'> {
+interface ReaderOptions extends Pick<SystemdOptions, 'clock' | 'log'> {
   readonly calls: ManagerCalls;
   /** Where systemd keeps a link for each active unit. */
   readonly exportDirectory: string;
@@ -18,30 +17,26 @@ interface ReaderOptions extends Pick<SystemdOptions, 'manager' | 'env' | 'clock'
 /** Reads properties of single units. Units that systemd does not know are missing in the result. */
 export class UnitReader {
   readonly #calls: ManagerCalls;
-  readonly #exportDirectory: string;
   readonly #options: ReaderOptions;
 
   constructor(options: ReaderOptions) {
     this.#calls = options.calls;
-    this.#exportDirectory = options.exportDirectory;
+
     this.#options = options;
   }
 
-  runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitRun>> {
-    const isActive = new Set(
-      units.flatMap(({ name, activeState }) => (activeState === 'active' ? [name] : [])),
-    );
-    return this.#forEach(
-      units.map(({ name }) => name),
-      async (name) => {
-        const invocationId = isActive.has(name)
-          ? exportedInvocation(this.#exportDirectory, name)
-          : null;
-        if (invocationId === null) return this.#run(name);
-        const result = resultInterface(name) === null ? null : 'success';
-        return { result, exit: null, invocationId };
-      },
-    );
+  runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitInvocation>> {
+    const active = units.filter(({ activeState }) => activeState === 'active');
+    const isActive = new Set(active.map(({ name }) => name));
+    const names = units.map(({ name }) => name);
+    return this.#forEach(names, async (name) => {
+      const invocationId = isActive.has(name)
+        ? readExportedInvocationId(this.#options.exportDirectory, name)
+        : null;
+      if (invocationId === null) return this.#run(name);
+      const result = busInterfaceWithResult(name) === null ? null : 'success';
+      return { result, exit: null, invocationId };
+    });
   }
 
   restarts(names: readonly string[]): Promise<ReadonlyMap<string, number>> {
@@ -50,7 +45,7 @@ export class UnitReader {
     });
   }
 
-  runTimes(names: readonly string[]): Promise<ReadonlyMap<string, RunTimes>> {
+  runTimes(names: readonly string[]): Promise<ReadonlyMap<string, InvocationTimes>> {
     // systemd counts in µs of CLOCK_MONOTONIC, as `hrtime` does in ns.
     const offsetMs =
       this.#options.clock.monotonic() - Number(process.hrtime.bigint() / 1_000n) / 1_000;
@@ -69,14 +64,10 @@ export class UnitReader {
     });
   }
 
-  pastRun(name: string, invocationId: string | null): Promise<UnitRun | null> {
-    return readLoggedEnd(this.#options, name, invocationId);
-  }
-
   /** Returns 0 if the service has no main process. */
   async mainPid(name: string): Promise<number> {
     // Reading the property would load a service that has ended.
-    if (exportedInvocation(this.#exportDirectory, name) === null) return 0;
+    if (readExportedInvocationId(this.#options.exportDirectory, name) === null) return 0;
     return Number(await this.#calls.property(name, serviceInterface, 'MainPID'));
   }
 
@@ -100,30 +91,29 @@ export class UnitReader {
     });
   }
 
-  #run(name: string): Promise<UnitRun> {
-    return readRun(name, (from, property) => this.#calls.property(name, from, property));
+  #run(name: string): Promise<UnitInvocation> {
+    return readUnitRun(name, (from, property) => this.#calls.property(name, from, property));
   }
 
   /**
-   * Leaves out units that systemd refuses to describe.
-   * @throws {SystemdUnavailableError} when there is no answer
+   * Reads all units in parallel, and leaves out those that systemd refuses to describe.
+   * @throws {SystemdUnavailableError} if there is no response
    */
   async #forEach<T>(
     names: readonly string[],
     read: (name: string) => Promise<T>,
   ): Promise<ReadonlyMap<string, T>> {
     const found = new Map<string, T>();
-    await Promise.all(
-      names.map(async (name) => {
-        try {
-          found.set(name, await read(name));
-        } catch (error) {
-          if (!(error instanceof SystemdRefusedError)) throw error;
-          if (!isNoSuchUnit(error))
-            this.#options.log.debug({ unit: name, err: error }, 'unit not read');
-        }
-      }),
-    );
+    const readOne = async (name: string): Promise<void> => {
+      try {
+        found.set(name, await read(name));
+      } catch (error) {
+        if (!(error instanceof SystemdRefusedError)) throw error;
+        if (!isNoSuchUnit(error))
+          this.#options.log.debug({ unit: name, err: error }, 'unit not read');
+      }
+    };
+    await Promise.all(names.map(readOne));
     return found;
   }
 }

@@ -1,31 +1,32 @@
 import { neededImages, parseUnitFile } from '@muster/core';
 import type { Environment } from '../files/locations.ts';
-import { PodmanError, runCommand } from './run-command.ts';
+import { runProgram } from '../programs/run-program.ts';
+import { PodmanError } from './podman-error.ts';
 
-/** `unchecked`: the container has no health check. `absent`: podman does not list it as running. */
-export type Verdict = 'healthy' | 'unhealthy' | 'starting' | 'unchecked' | 'absent';
+/** A container's health. `unchecked` means it has no check, and `absent` that it is not running. */
+export type ContainerHealthStatus = 'healthy' | 'unhealthy' | 'starting' | 'unchecked' | 'absent';
 
-type Verdicts = ReadonlyMap<string, Verdict>;
+type StatusByUnit = ReadonlyMap<string, ContainerHealthStatus>;
 
 const format = '{{index .Labels "PODMAN_SYSTEMD_UNIT"}} {{.Status}}';
-const limitMs = 10_000;
+const timeoutMs = 10_000;
 
 /**
- * Reads what podman says about the health of containers. podman runs `HealthCmd=` by a timer of its
- * own. Questions that arrive while a `podman ps` runs share its answer.
+ * Reads the health of containers from podman, which runs `HealthCmd=` on a timer of its own. Calls
+ * that arrive while a `podman ps` is running share its result.
  */
 export class ContainerHealth {
   readonly #env: Environment;
   readonly #closed = new AbortController();
-  /** By podman's global arguments, which may name another storage. */
-  readonly #open = new Map<string, Promise<Verdicts>>();
+  /** The running `podman ps` calls, by global arguments, since these may name another storage. */
+  readonly #open = new Map<string, Promise<StatusByUnit>>();
 
   constructor(env: Environment) {
     this.#env = env;
   }
 
-  /** @throws {PodmanError} */
-  async verdictOn(unit: string, text: string): Promise<Verdict> {
+  /** Returns the health of a unit's container. @throws {PodmanError} */
+  async verdictOn(unit: string, text: string): Promise<ContainerHealthStatus> {
     const hasArguments = /^(?:GlobalArgs|ContainersConfModule)=/m.test(text);
     const args = hasArguments ? (neededImages(parseUnitFile(text), unit)[0]?.globalArgs ?? []) : [];
     const key = JSON.stringify(args);
@@ -38,17 +39,18 @@ export class ContainerHealth {
     this.#closed.abort();
   }
 
-  async #list(args: readonly string[]): Promise<Verdicts> {
-    const options = { env: this.#env, limitMs, signal: this.#closed.signal };
+  async #list(args: readonly string[]): Promise<StatusByUnit> {
+    const options = { env: this.#env, timeoutMs, signal: this.#closed.signal };
     const command = ['podman', ...args, 'ps', '--format', format];
-    const { status, stdout, stderr } = await runCommand(command, options);
-    if (status !== 0) throw new PodmanError(`podman ps failed: ${stderr.trim().slice(0, 200)}`);
-    return new Map(stdout.split('\n').map((line) => [line.split(' ')[0] ?? '', verdictIn(line)]));
+    const { status, stdout, errorText } = await runProgram(command, options);
+    if (status !== 0) throw new PodmanError(`podman ps failed: ${errorText.trim().slice(0, 200)}`);
+    const lines = stdout.split('\n');
+    return new Map(lines.map((line) => [line.split(' ')[0] ?? '', parseHealthStatus(line)]));
   }
 }
 
-/** @param line - ends like `Up 22 seconds (unhealthy)` */
-function verdictIn(line: string): Verdict {
+/** Parses the health from a line of `podman ps` that ends like `Up 22 seconds (unhealthy)`. */
+function parseHealthStatus(line: string): ContainerHealthStatus {
   const known = ['healthy', 'unhealthy', 'starting'] as const;
   return known.find((verdict) => line.endsWith(`(${verdict})`)) ?? 'unchecked';
 }

@@ -2,17 +2,16 @@ import { createHash } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { linkSignals } from '@muster/core';
 import type { NeededImage } from '@muster/core';
-import type { Environment, ManagerKind } from '../files/locations.ts';
-import { PodmanError, runCommand } from './run-command.ts';
-import type { CommandResult } from './run-command.ts';
+import type { ManagerContext } from '../files/locations.ts';
+import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
+import { PodmanError } from './podman-error.ts';
 
-interface PullOptions {
-  readonly manager: ManagerKind;
-  readonly env: Environment;
-  /** For the error output of the pulls. */
+interface PullOptions extends ManagerContext {
+  /** The directory for the files that capture each pull's error output. */
   readonly directory: string;
-  /** Ends the waiting, but not the pulls. */
+  /** Aborts the waiting for pulls. The pulls themselves continue. */
   readonly signal: AbortSignal;
 }
 
@@ -26,7 +25,7 @@ interface Pull {
  * Pulls images in transient services, which outlive musterd. The name of a service follows from the
  * image and its options. So all units share one pull, and the next musterd finds it.
  */
-export class ImagePulls {
+export class ImagePuller {
   readonly #options: PullOptions;
   readonly #pulls = new Map<string, Pull>();
 
@@ -35,7 +34,7 @@ export class ImagePulls {
   }
 
   /**
-   * @param signal - stops the pull if nobody else waits for it
+   * Pulls an image, or joins a pull that is running. `signal` stops it unless others wait for it.
    * @throws {PodmanError}
    */
   async pull(image: NeededImage, signal: AbortSignal): Promise<void> {
@@ -67,30 +66,34 @@ export class ImagePulls {
 
   async #run(service: string, image: NeededImage, canceled: AbortSignal): Promise<void> {
     const { manager, env, directory, signal: closed } = this.#options;
-    const untilEnd = { env, limitMs: 0, signal: AbortSignal.any([closed, canceled]) };
     const systemctl = (verb: string): string[] => ['systemctl', `--${manager}`, verb, service];
     const log = join(directory, service);
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     const command = ['systemd-run', `--${manager}`, ...runArguments(service, image, log)];
-    let ran: CommandResult = await runCommand(command, untilEnd);
+    const { signal, unlink } = linkSignals([closed, canceled]);
+    const untilEnd = { env, timeoutMs: Infinity, signal };
+    let ran = await runProgram(command, untilEnd);
     // The service exists already if an earlier musterd began it. A start then waits for its end.
     if (ran.status !== 0) {
-      const { stdout } = await runCommand(systemctl('is-active'), untilEnd);
-      if (stdout.trim() === 'activating') ran = await runCommand(systemctl('start'), untilEnd);
+      const { stdout } = await runProgram(systemctl('is-active'), untilEnd);
+      if (stdout.trim() === 'activating') ran = await runProgram(systemctl('start'), untilEnd);
     }
+    unlink();
     closed.throwIfAborted();
-    if (canceled.aborted) await runCommand(systemctl('stop'), { env, signal: closed });
+    if (canceled.aborted)
+      await runProgram(systemctl('stop'), { env, timeoutMs: commandTimeoutMs, signal: closed });
     // There is no such file if systemd could not start podman.
     const said = await readFile(log, 'utf8').catch(() => '');
     await rm(log, { force: true });
     if (ran.status === 0) return;
-    throw new PodmanError(`cannot pull ${image.source}: ${failureReason(said || ran.stderr)}`);
+    const reason = pullFailureReason(said || ran.errorText);
+    throw new PodmanError(`cannot pull ${image.source}: ${reason}`);
   }
 }
 
 function runArguments(service: string, image: NeededImage, log: string): string[] {
   const { source, globalArgs, pullArgs, environment } = image;
-  // Such a file may be made only when the unit starts.
+  // Make environment files optional, because one may be created only when the unit starts.
   const optional = environment.map((line) => line.replace(/^(EnvironmentFile=)-?/, '$1-'));
   const properties = ['Type=oneshot', `StandardError=truncate:${log}`, ...optional];
   const options = ['--quiet', '--collect', `--unit=${service}`, `--description=Pull of ${source}`];
@@ -99,7 +102,7 @@ function runArguments(service: string, image: NeededImage, log: string): string[
 }
 
 /** Returns podman's error without the steps that only repeat the name of the image. */
-export function failureReason(errorOutput: string): string {
+export function pullFailureReason(errorOutput: string): string {
   return errorOutput
     .slice(Math.max(0, errorOutput.search(/^Error: /m)))
     .replace(/^Error: /, '')

@@ -1,50 +1,50 @@
+import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
-import { generatorPaths, neededImages, parseUnitFile } from '@muster/core';
-import type { Containers, NeededImage, QuadletSource } from '@muster/core';
-import { Semaphore } from '../dbus/semaphore.ts';
+import { Mutex, neededImages, parseUnitFile, quadletGeneratorPaths } from '@muster/core';
+import type { ContainerRuntime, NeededImage, QuadletSource } from '@muster/core';
+import { treeImageRepository } from '@muster/core/files';
 import { machineSpecifiers } from '../files/locations.ts';
-import type { Environment, ManagerKind } from '../files/locations.ts';
+import type { ManagerContext } from '../files/locations.ts';
+import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
 import { generateService } from './generator.ts';
-import { ImagePulls } from './image-pulls.ts';
-import { PodmanError, runCommand } from './run-command.ts';
-import { StoredImages } from './stored-images.ts';
+import { ImagePuller, pullFailureReason } from './image-pulls.ts';
+import { PodmanError } from './podman-error.ts';
+import type { ProgramOptions, ProgramResult } from '../programs/run-program.ts';
 
-interface PodmanOptions {
-  readonly manager: ManagerKind;
-  readonly env: Environment;
+interface PodmanOptions extends ManagerContext {
   /** musterd's runtime directory. */
   readonly directory: string;
-  /** Default: systemd's directories for generators. */
+  /** Where to look for podman's generator. The default is systemd's generator directories. */
   readonly generatorPaths?: readonly string[];
 }
 
 /** The podman of this machine. It need not be installed. */
-export class Podman implements Containers {
+export class Podman implements ContainerRuntime {
   readonly #options: PodmanOptions;
   readonly #closed = new AbortController();
   /** Short commands run one after the other, so that many new units do not crowd out musterd. */
-  readonly #turns = new Semaphore({ maxPermits: 1 });
-  readonly #pulls: ImagePulls;
-  readonly #stored: StoredImages;
-  /** Open questions whether an image is there. All units with that image share the answer. */
+  readonly #turns = new Mutex();
+  readonly #pulls: ImagePuller;
+  readonly #stored: BundledImageLoader;
+  /** The running `podman image exists` calls, whose result all units with that image share. */
   readonly #questions = new Map<string, Promise<boolean>>();
 
   constructor(options: PodmanOptions) {
     const { signal } = this.#closed;
+    // Each running pull listens to this signal.
+    setMaxListeners(Infinity, signal);
     this.#options = options;
-    this.#stored = new StoredImages({ env: options.env, signal });
-    this.#pulls = new ImagePulls({
-      ...options,
-      directory: join(options.directory, 'pulls'),
-      signal,
-    });
+    this.#stored = new BundledImageLoader({ env: options.env, timeoutMs: Infinity, signal });
+    const directory = join(options.directory, 'pulls');
+    this.#pulls = new ImagePuller({ ...options, directory, signal });
   }
 
   generate(source: QuadletSource): Promise<string> {
-    const { manager, env, generatorPaths: paths = generatorPaths(manager) } = this.#options;
+    const { manager, env, generatorPaths: paths = quadletGeneratorPaths(manager) } = this.#options;
     const directory = join(this.#options.directory, 'quadlet');
     const { signal } = this.#closed;
-    return this.#turns.run(() => generateService(source, { paths, directory, env, signal }));
+    const options = { paths, directory, env, signal, timeoutMs: commandTimeoutMs };
+    return this.#turns.run(() => generateService(source, options));
   }
 
   async provideImages(
@@ -82,17 +82,58 @@ export class Podman implements Containers {
     this.#closed.abort();
   }
 
-  /** If podman fails, the answer is no: the pull that follows tells the user why. */
+  /** Returns whether podman has the image. False on an error, which the next pull then reports. */
   #has({ name, globalArgs }: NeededImage): Promise<boolean> {
     const command = ['podman', ...globalArgs, 'image', 'exists', '--', name];
-    const options = { env: this.#options.env, signal: this.#closed.signal };
+    const { signal } = this.#closed;
+    const options = { env: this.#options.env, timeoutMs: commandTimeoutMs, signal };
     const key = JSON.stringify(command);
     const answer =
       this.#questions.get(key) ??
       this.#turns
-        .run(async () => (await runCommand(command, options)).status === 0)
+        .run(async () => (await runProgram(command, options)).status === 0)
         .finally(() => this.#questions.delete(key));
     this.#questions.set(key, answer);
     return answer;
   }
+}
+
+type Stored = NonNullable<QuadletSource['storedImage']>;
+
+/** Loads images from units' trees into podman, and removes those whose tree has been deleted. */
+class BundledImageLoader {
+  readonly #options: ProgramOptions;
+  /** Serializes loads, so that a template's instances reuse the image that the first has loaded. */
+  readonly #turns = new Mutex();
+
+  constructor(options: ProgramOptions) {
+    this.#options = options;
+  }
+
+  /** Loads an image unless podman has it, then removes obsolete ones. @throws {PodmanError} */
+  load({ source, name, isKept }: Stored, globalArgs: readonly string[]): Promise<void> {
+    const image = (...args: string[]): Promise<ProgramResult> =>
+      runProgram(['podman', ...globalArgs, 'image', ...args], this.#options);
+    return this.#turns.run(async () => {
+      if ((await image('exists', '--', name)).status === 0) return;
+      const pulled = await image('pull', '--quiet', '--', source);
+      const id = pulled.stdout.trim().split('\n').at(-1) ?? '';
+      const ran = pulled.status === 0 ? await image('tag', '--', id, name) : pulled;
+      if (ran.status !== 0)
+        throw new PodmanError(`cannot load ${source}: ${pullFailureReason(ran.errorText)}`);
+      // If a removal fails, as for an image that a container uses, the next load tries again.
+      const listed = await image('list', '--format={{.Repository}}:{{.Tag}}');
+      for (const each of listed.stdout.split('\n')) {
+        const digest = treeOf(each);
+        if (digest !== undefined && !(await isKept(digest))) await image('rm', '--', each);
+      }
+    });
+  }
+}
+
+/** Returns the digest of the tree that an image came from, by its tag or by its source path. */
+function treeOf(name: string): string | undefined {
+  const tagged = new RegExp(`^${treeImageRepository}:([0-9a-f]{64})`);
+  return (tagged.exec(name) ??
+    /^localhost\/.*files\/trees\/([0-9a-f]{64})\/tree\b/.exec(name))?.[1];
 }

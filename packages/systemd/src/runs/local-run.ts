@@ -1,20 +1,29 @@
-import { backoffMs, messageOf, RunRefusedError, SystemdRefusedError } from '@muster/core';
-import type { RunHandle, RunRequest, RunResult } from '@muster/core';
-import { readLoggedEnd } from '../commands/logged-end.ts';
-import { holdInput, inputScope } from './hold-input.ts';
-import { runJournal } from './run-journal.ts';
-import { writeNote } from './run-notes.ts';
-import type { Note, StopReason } from './run-notes.ts';
-import { resultOf } from './run-result.ts';
-import { sideName, withSupervision } from './run-services.ts';
+import {
+  backoffMs,
+  ExecRefusedError,
+  formatUnitFailure,
+  messageOf,
+  SystemdRefusedError,
+} from '@muster/core';
+import type { ExecHandle, ExecRequest, ExecResult, UnitInvocation } from '@muster/core';
+import { readRunResultFromJournal } from '../commands/journal-result.ts';
+import { followRunJournal } from './run-journal.ts';
+import { saveRunState } from './run-notes.ts';
+import type { RunStopReason, SavedRunState } from './run-notes.ts';
+import { runHelperUnitName, withRunSupervision } from './run-services.ts';
 import type { RunServices } from './run-services.ts';
-import { removeSockets, RunStreams } from './run-streams.ts';
-import { openTerminal } from './run-terminal.ts';
-import type { Terminal } from './run-terminal.ts';
-import type { RunParts } from './run-units.ts';
+import {
+  stdinKeeperScopeName,
+  keepInputSocketOpen,
+  openTerminal,
+  removeRunSockets,
+  RunStreams,
+} from './run-streams.ts';
+import type { PseudoTerminal } from './run-streams.ts';
+import type { RunDependencies } from './run-units.ts';
 
 interface Start {
-  readonly request: RunRequest;
+  readonly request: ExecRequest;
   readonly services: RunServices | undefined;
 }
 
@@ -22,31 +31,31 @@ const toJournal = ['StandardInput=null', 'StandardOutput=journal', 'StandardErro
 const endOfText = Uint8Array.of(4);
 
 /**
- * This is one run. Only the musterd that has taken the request starts it, with a single call that is
- * never repeated. All later steps follow from the note, and any musterd can repeat them.
+ * One execution of `musterctl run`. Only the musterd that took the request starts it, with a call
+ * that is never retried. All later steps follow from the saved note, so any musterd can do them.
  */
 export class LocalRun {
-  /** This resolves when systemd was asked for the start, or when it never will be. */
+  /** Resolves when systemd has been asked to start the service, or when it never will be. */
   readonly begun: Promise<void>;
-  /** This resolves when only the note is left, or when musterd ends. */
-  readonly result: Promise<RunResult>;
-  readonly #parts: RunParts;
+  /** Resolves when the run has ended and been cleaned up, or when musterd shuts down. */
+  readonly result: Promise<ExecResult>;
+  readonly #parts: RunDependencies;
   readonly #directory: string;
-  #note: Note;
+  #note: SavedRunState;
   #streams: RunStreams | undefined;
-  #terminal: Terminal | undefined;
+  #terminal: PseudoTerminal | undefined;
   #inputHeld: Promise<void> | undefined;
   #pause = new AbortController();
   #looks = 0;
   #isHeld = false;
   #isStopSent = false;
-  /** systemd has accepted the start, and has answered ever since. */
+  /** Whether systemd accepted the start and has responded ever since, so no run was missed. */
   #isWatched = false;
-  /** The journal of the run begins at this time, in ms since the epoch. */
+  /** The time from which the run's journal is shown, in ms since the epoch. */
   #since: number;
 
-  /** @param start - absent for a run of an earlier musterd */
-  constructor(parts: RunParts, directory: string, note: Note, start?: Start) {
+  /** @param start - omitted when taking over a run from an earlier musterd */
+  constructor(parts: RunDependencies, directory: string, note: SavedRunState, start?: Start) {
     this.#parts = parts;
     this.#directory = directory;
     this.#note = note;
@@ -56,11 +65,11 @@ export class LocalRun {
     this.result = this.begun.then(() => this.#follow());
   }
 
-  get note(): Note {
+  get note(): SavedRunState {
     return this.#note;
   }
 
-  stop(reason: StopReason): void {
+  stop(reason: RunStopReason): void {
     this.#streams?.dropInput();
     if ((this.#note.stopped ?? this.#note.result) === undefined) this.#update({ stopped: reason });
     this.wake();
@@ -71,11 +80,11 @@ export class LocalRun {
     this.#pause.abort();
   }
 
-  /** @param isFirst - the caller's request has made the run, so it gets the streams */
-  attach(isFirst: boolean): RunHandle {
+  /** Returns a client's handle. Only the run's creator (`isFirst`) gets its streams. */
+  attach(isFirst: boolean): ExecHandle {
     const { service: unit, kind, stopped, result } = this.#note;
     if (!isFirst && kind === 'attached' && (stopped ?? result) === undefined)
-      throw new RunRefusedError('attached', `${unit} runs already, and has another client`);
+      throw new ExecRefusedError('attached', `${unit} runs already, and has another client`);
     const streams = isFirst ? this.#streams : undefined;
     const gone = new AbortController();
     const since = isFirst ? this.#since : this.#parts.clock.now();
@@ -84,7 +93,7 @@ export class LocalRun {
     return {
       unit,
       isNew: isFirst && this.#note.isJoined !== true,
-      output: streams?.output ?? runJournal(this.#parts, reading),
+      output: streams?.output ?? followRunJournal(this.#parts, reading),
       result: this.result,
       write: async (data) => streams?.write(data),
       endInput: () => void (this.#terminal ? streams?.write(endOfText) : streams?.endInput()),
@@ -107,7 +116,7 @@ export class LocalRun {
       if (this.#note.isJoined !== true) await this.#parts.units.start(this.#note.service);
       this.#isWatched = true;
     } catch (error) {
-      // A start that systemd has not answered may still take place.
+      // A start that got no response from systemd may still happen, so record no result.
       if (isAsked && !(error instanceof SystemdRefusedError)) return;
       const reason = `${this.#note.service} did not start: ${messageOf(error)}`;
       this.#update({ result: { type: 'not-started', reason } });
@@ -121,17 +130,17 @@ export class LocalRun {
     const before = await units.invocation(service);
     if ((await units.phase(service)) !== 'running') return this.#update({ before });
     this.#update({ before: '', isJoined: true });
-    // systemd takes this time after it has started the first process.
+    // Go back 100 ms, because systemd records this time after it has started the first process.
     this.#since = Number(await units.ofUnit(service, 'InactiveExitTimestamp')) / 1000 - 100;
   }
 
-  async #prepareCopy(request: RunRequest, { copy, prepare, remove }: RunServices): Promise<void> {
+  async #prepareCopy(request: ExecRequest, { copy, prepare, remove }: RunServices): Promise<void> {
     const { units } = this.#parts;
     const { service } = this.#note;
-    units.write(service, withSupervision(copy, request, await this.#openStreams(request)));
-    if (remove !== undefined) units.write(sideName(service, 'remove'), remove);
+    units.write(service, withRunSupervision(copy, request, await this.#openStreams(request)));
+    if (remove !== undefined) units.write(runHelperUnitName(service, 'remove'), remove);
     if (prepare !== undefined) {
-      const name = sideName(service, 'prepare');
+      const name = runHelperUnitName(service, 'prepare');
       units.write(name, prepare);
       await units.start(name);
       await units.untilEnded(name);
@@ -141,22 +150,22 @@ export class LocalRun {
     await this.#hold();
   }
 
-  async #openStreams({ nohup, terminal }: RunRequest): Promise<readonly string[]> {
+  async #openStreams({ nohup, terminal }: ExecRequest): Promise<readonly string[]> {
     if (nohup === true) return toJournal;
     this.#streams = new RunStreams(() => this.wake());
     if (terminal === undefined) {
       const { service } = this.#note;
       return this.#streams.listen(this.#directory, async (socket) => {
         if (this.#note.result !== undefined) return;
-        await (this.#inputHeld = holdInput(this.#parts, service, socket));
+        await (this.#inputHeld = keepInputSocketOpen(this.#parts, service, socket));
       });
     }
-    const holder = sideName(this.#note.service, 'terminal');
+    const holder = runHelperUnitName(this.#note.service, 'terminal');
     this.#terminal = await openTerminal(this.#parts, holder, terminal, this.#streams);
     return this.#terminal.lines;
   }
 
-  async #follow(): Promise<RunResult> {
+  async #follow(): Promise<ExecResult> {
     const { units, clock, log } = this.#parts;
     let failures = 0;
     while (this.#note.clearedAt === undefined && !units.closed.aborted) {
@@ -185,7 +194,7 @@ export class LocalRun {
     const current = await units.invocation(service);
     if (this.#note.invocation === undefined && current !== '' && current !== before)
       this.#update({ invocation: current });
-    // The timer of a job may have begun its next run since the last look.
+    // The invocation can differ if the job's timer has started its next run since the last poll.
     const { invocation = current } = this.#note;
     if (phase === 'down' || phase === 'exited' || invocation !== current)
       return this.#update({ result: await this.#readResult(phase === 'down') });
@@ -196,26 +205,26 @@ export class LocalRun {
       this.stop('timeout');
     }
     if (this.#note.stopped === undefined || this.#isStopSent) return;
-    // The end of podman alone would close the input of a container that still runs.
+    // Remove the container first: killing only podman would close the input of a live container.
     await this.#removeContainer();
     await units.stop(service);
     this.#isStopSent = true;
   }
 
-  async #readResult(isDown: boolean): Promise<RunResult> {
+  async #readResult(isDown: boolean): Promise<ExecResult> {
     const { units } = this.#parts;
     const { service, kind, invocation } = this.#note;
     const loaded = await units.end(service);
     let end = loaded.invocationId === invocation ? loaded : null;
-    // The journal has no exit status of a copy that somebody else has stopped.
+    // Only jobs use the journal, which has no exit status for a command that someone else stopped.
     if (end === null && kind === 'job' && invocation !== undefined)
-      end = await readLoggedEnd(this.#parts, service, invocation);
+      end = await readRunResultFromJournal(this.#parts, service, invocation);
     const isExecuted =
       kind === 'job' ||
       (await units.ofService(service, 'Type')) !== 'exec' ||
       (await units.ofUnit(service, 'ActiveEnterTimestampMonotonic')) !== 0;
     const isWatched = this.#isWatched && invocation === undefined;
-    return resultOf(this.#note, end, { isWatched, isExecuted, isDown });
+    return deriveRunResult(this.#note, end, { isWatched, isExecuted, isDown });
   }
 
   async #clear(): Promise<void> {
@@ -225,10 +234,10 @@ export class LocalRun {
       await units.remove(service);
       await this.#removeContainer();
       for (const role of ['prepare', 'remove', 'terminal'] as const)
-        await units.remove(sideName(service, role));
+        await units.remove(runHelperUnitName(service, role));
       await this.#inputHeld;
-      await units.remove(inputScope(service));
-      removeSockets(this.#directory);
+      await units.remove(stdinKeeperScopeName(service));
+      removeRunSockets(this.#directory);
     }
     if (this.#isHeld) await units.release(service);
     this.#update({ clearedAt: Math.ceil(clock.monotonic()) });
@@ -236,7 +245,7 @@ export class LocalRun {
 
   async #removeContainer(): Promise<void> {
     const { units, log } = this.#parts;
-    const name = sideName(this.#note.service, 'remove');
+    const name = runHelperUnitName(this.#note.service, 'remove');
     if (this.#note.kind === 'job' || !units.has(name)) return;
     try {
       await units.start(name);
@@ -254,18 +263,60 @@ export class LocalRun {
       await this.#parts.units.hold(this.#note.service);
       this.#isHeld = true;
     } catch (error) {
-      // systemd refuses this for a unit whose file is gone, and the run then has to come to its end.
+      // systemd refuses this if the unit's file is gone. The run must still be able to finish.
       if (!(error instanceof SystemdRefusedError)) throw error;
     }
   }
 
-  /** A full /run must not keep a run from being stopped or cleared away. */
-  #update(change: Partial<Note>): void {
+  /** Updates the note. A failed write, as on a full /run, must not prevent a stop or a cleanup. */
+  #update(change: Partial<SavedRunState>): void {
     this.#note = { ...this.#note, ...change };
     try {
-      writeNote(this.#directory, this.#note);
+      saveRunState(this.#directory, this.#note);
     } catch (err) {
       this.#parts.log.warn({ err }, 'cannot save the state of a run for the next musterd');
     }
   }
+}
+
+/**
+ * Derives the result of a `musterctl run` from what systemd knows.
+ * @param end - null if systemd knows of no start
+ * @param seen - whether no start can have been missed (`isWatched`), the program was executed
+ * (`isExecuted`), and the service is no longer active (`isDown`)
+ */
+function deriveRunResult(
+  { service, kind, stopped: ordered }: SavedRunState,
+  end: UnitInvocation | null,
+  seen: Readonly<Record<'isWatched' | 'isExecuted' | 'isDown', boolean>>,
+): ExecResult {
+  const notStarted = (why: string): ExecResult => ({
+    type: 'not-started',
+    reason: `${service} did not start (${why}): see journalctl -u ${service} on its machine`,
+  });
+  if (end === null && !seen.isWatched)
+    return { type: 'unknown', reason: `systemd no longer knows how ${service} has ended` };
+  if (end === null || end.result === 'exec-condition')
+    return notStarted(ordered ? 'it was stopped' : 'a condition, dependency or start limit');
+  const { exit } = end;
+  const result = end.result ?? 'success';
+  const status = exit?.status ?? 0;
+  // Any exit status counts as a start, since a command's own 217 looks like systemd's failure.
+  if (exit === null && !seen.isExecuted)
+    return notStarted(formatUnitFailure(service, result, exit));
+  if (exit === null && kind !== 'job')
+    return { type: 'unknown', reason: `systemd has no exit status of ${service}` };
+  const stopped = ordered ?? (result === 'timeout' && kind !== 'job' ? 'timeout' : undefined);
+  const why = stopped === undefined ? {} : { stopped };
+  if (exit !== null && exit.code !== 'exited') return { type: 'exited', exit, ...why };
+  // The service stays active after a real success, so it was stopped. Many exit with 0 on SIGTERM.
+  const seemsSuccessful = result === 'success' || status === 0;
+  if (kind !== 'job' && seen.isDown && stopped === undefined && seemsSuccessful) {
+    const reason = `systemd has stopped ${service}, perhaps before it was done`;
+    return { type: 'unknown', reason };
+  }
+  // A unit can declare another status a success, and a job can fail after its main process.
+  const shown = result === 'success' && stopped === undefined ? 0 : status;
+  const hasFailed = kind === 'job' && result !== 'success' && status === 0;
+  return { type: 'exited', exit: { code: 'exited', status: hasFailed ? 1 : shown }, ...why };
 }

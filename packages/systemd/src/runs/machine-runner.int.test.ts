@@ -1,19 +1,19 @@
 import { hash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { RunHandle, RunRequest, RunResult } from '@muster/core';
 import fc from 'fast-check';
-import { UnitFiles } from '../files/unit-files.ts';
+import type { ExecHandle, ExecRequest, ExecResult } from '@muster/core';
+import { ManagedUnitFiles } from '../files/unit-files.ts';
 import { Podman } from '../podman/podman.ts';
-import { runCommand } from '../podman/run-command.ts';
+import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
 import { eventually, memoryLog } from '../testing/fixture.ts';
 import { uptimeClock } from '../testing/uptime-clock.ts';
 import { noUserManagerReason, startUserManager } from '../testing/user-manager.ts';
 import type { UserManager } from '../testing/user-manager.ts';
 import { MachineRunner, removeRuns } from './machine-runner.ts';
-import { writeNote } from './run-notes.ts';
+import { saveRunState } from './run-notes.ts';
 import { RunStreams } from './run-streams.ts';
-import { RunUnits } from './run-units.ts';
+import { RunUnitManager } from './run-units.ts';
 
 jest.setTimeout(120_000);
 
@@ -31,7 +31,7 @@ function openRunner(): MachineRunner {
     clock: { ...uptimeClock, monotonic: () => uptimeClock.monotonic() + laterMs },
     log: memoryLog(),
     containers: new Podman(options),
-    confinedProblem: async () => null,
+    checkConfinedUnit: async () => null,
     quadletText: () => Promise.reject(new Error('no unit is a container')),
     whileStopping: () => undefined,
   });
@@ -39,19 +39,19 @@ function openRunner(): MachineRunner {
 
 function load(unit: string, ...lines: string[]): void {
   const text = ['[Service]', `WorkingDirectory=${manager.scratch}`, ...lines, ''].join('\n');
-  const files = new UnitFiles(manager.unitDirectory, manager.scratch);
+  const files = new ManagedUnitFiles(manager.unitDirectory, manager.scratch);
   files.prepare();
   files.write(unit, { hash: hash('sha1', text), text }, []);
 }
 
-function request(words: string[], more: Partial<RunRequest> = {}): RunRequest {
+function request(words: string[], more: Partial<ExecRequest> = {}): ExecRequest {
   const id = randomBytes(8).toString('hex');
   return { id, bootId: 'boot', unit: 'web@1.service', work: { type: 'command', words }, ...more };
 }
 
 async function finish(
-  run: RunHandle,
-): Promise<{ stdout: string; stderr: string; result: RunResult }> {
+  run: ExecHandle,
+): Promise<{ stdout: string; stderr: string; result: ExecResult }> {
   const texts = { stdout: '', stderr: '' };
   for await (const { stream, data } of run.output)
     texts[stream] += Buffer.from(data).toString('latin1');
@@ -60,10 +60,10 @@ async function finish(
   return { ...texts, result };
 }
 
-const script = (text: string, more?: Partial<RunRequest>): RunRequest =>
+const script = (text: string, more?: Partial<ExecRequest>): ExecRequest =>
   request(['sh', '-c', text], more);
-const job = (unit: string): RunRequest => request([], { unit, work: { type: 'job' } });
-const exited = (status: number): RunResult => ({
+const job = (unit: string): ExecRequest => request([], { unit, work: { type: 'job' } });
+const exited = (status: number): ExecResult => ({
   type: 'exited',
   exit: { code: 'exited', status },
 });
@@ -79,11 +79,11 @@ type Step = 'hold' | 'start' | 'stop' | 'remove' | 'release';
 
 // oxlint-disable jest/no-restricted-jest-methods -- The real steps run, and the spies only halt them.
 /** The runner does nothing more after this step, and loses its connections, as if it were killed. */
-async function dieAfter(step: Step, first: RunRequest): Promise<void> {
+async function dieAfter(step: Step, first: ExecRequest): Promise<void> {
   const listen = jest.spyOn(RunStreams.prototype, 'listen');
-  const units = await new Promise<RunUnits>((resolve, reject) => {
-    const spy = jest.spyOn(RunUnits.prototype, step);
-    spy.mockImplementation(async function (this: RunUnits, name: string): Promise<void> {
+  const units = await new Promise<RunUnitManager>((resolve, reject) => {
+    const spy = jest.spyOn(RunUnitManager.prototype, step);
+    spy.mockImplementation(async function (this: RunUnitManager, name: string): Promise<void> {
       spy.mockRestore();
       await this[step](name);
       resolve(this);
@@ -114,7 +114,8 @@ function suite(): void {
     await runner.close();
     const list = ['systemctl', '--user', 'list-units', '--no-legend', 'muster-run-*'];
     const left =
-      (await runCommand(list, manager)).stdout + readdirSync(manager.unitDirectory).join(' ');
+      (await runProgram(list, { env: manager.env, timeoutMs: commandTimeoutMs })).stdout +
+      readdirSync(manager.unitDirectory).join(' ');
     if (left.includes('muster-run-')) throw new Error(`something is left: ${left}`);
   });
 
@@ -202,7 +203,7 @@ function suite(): void {
     await finish(run);
     await runner.close();
     const note = { unit: first.unit, service: run.unit, kind: 'nohup', credentials: [] } as const;
-    writeNote(path(`runs/${first.id}`), note);
+    saveRunState(path(`runs/${first.id}`), note);
     runner = openRunner();
     expect(await (await runner.open(first)).result).toMatchObject({ type: 'unknown' });
     expect(readFileSync(path('noted'), 'utf8')).toBe('\n');
@@ -245,7 +246,10 @@ function suite(): void {
       script('trap "exit 0" TERM; touch polite; while :; do sleep 0.05; done'),
     );
     await untilFile('polite');
-    await runCommand(['systemctl', '--user', 'stop', run.unit], manager);
+    await runProgram(['systemctl', '--user', 'stop', run.unit], {
+      env: manager.env,
+      timeoutMs: commandTimeoutMs,
+    });
     expect(await run.result).toMatchObject({ type: 'unknown' });
   });
 

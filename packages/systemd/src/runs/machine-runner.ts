@@ -1,52 +1,51 @@
 import { setMaxListeners } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { Listeners, messageOf, RunRefusedError } from '@muster/core';
-import type { RunHandle, Runner, RunRequest, Unsubscribe } from '@muster/core';
+import { Listeners, messageOf, Mutex, ExecRefusedError } from '@muster/core';
+import type { ExecHandle, ExecRunner, ExecRequest, Unsubscribe } from '@muster/core';
 import type { CheckCommandOptions } from '../commands/check-commands.ts';
-import { Semaphore } from '../dbus/semaphore.ts';
 import { templateOf } from '../dbus/unit-names.ts';
-import type { Inhibitor } from '../host/host-system.ts';
+import type { LogindInhibitor } from '../host/host-system.ts';
 import { LocalRun } from './local-run.ts';
-import { planRun, requestProblem } from './plan-run.ts';
-import type { PlanParts } from './plan-run.ts';
-import { readNote, writeNote } from './run-notes.ts';
-import type { Note } from './run-notes.ts';
-import { stopLimitMs } from './run-services.ts';
-import { RunUnits } from './run-units.ts';
+import { planRun, validateRunRequest } from './plan-run.ts';
+import type { RunPlanDependencies } from './plan-run.ts';
+import { readSavedRunState, saveRunState } from './run-notes.ts';
+import type { SavedRunState } from './run-notes.ts';
+import { runStopTimeoutMs } from './run-services.ts';
+import { RunUnitManager } from './run-units.ts';
 
-interface RunnerOptions extends Omit<PlanParts, 'units'> {
+interface RunnerOptions extends Omit<RunPlanDependencies, 'units'> {
   readonly bootId: string;
-  /** This is called again and again while the end of musterd waits for that of runs. */
+  /** Called repeatedly while musterd's shutdown waits for attached runs to end. */
   readonly whileStopping: () => void;
 }
 
 const maxRuns = 16;
-/** Each copy has the memory and CPU of its original, on top of the project's quota. */
+/** A low limit, because each run gets its unit's memory and CPU on top of the project's quota. */
 const maxRunsOfProject = 2;
 const resultKeptMs = 10 * 60_000;
 
-/** Keeps the runs of this machine. Each has a directory, which is made before anything starts. */
-export class MachineRunner implements Runner {
-  readonly #parts: PlanParts & RunnerOptions;
+/** Manages this machine's `musterctl run` commands. Each gets a directory before it starts. */
+export class MachineRunner implements ExecRunner {
+  readonly #parts: RunPlanDependencies & RunnerOptions;
   readonly #directory: string;
   readonly #runs = new Map<string, LocalRun>();
-  /** Requests are admitted one by one, so that none overlooks another with the same id. */
-  readonly #admissions = new Semaphore({ maxPermits: 1 });
+  /** Admits requests one at a time, so that two with the same id cannot both start a run. */
+  readonly #admissions = new Mutex();
   readonly #ends = new Listeners();
   #goesDown = (): boolean => false;
   #ending: Promise<void> | undefined;
 
   /** Takes over the runs of an earlier musterd. */
   constructor(options: RunnerOptions) {
-    this.#parts = { ...options, units: new RunUnits(options) };
+    this.#parts = { ...options, units: new RunUnitManager(options) };
     this.#directory = join(options.directory, 'runs');
-    // Each kept result waits on this signal.
+    // Each finished run listens to this signal for as long as its result is kept.
     setMaxListeners(Infinity, this.#parts.units.closed);
     for (const id of existsSync(this.#directory) ? readdirSync(this.#directory) : []) {
       const directory = join(this.#directory, id);
       try {
-        const note = readNote(directory);
+        const note = readSavedRunState(directory);
         if (note === null) this.#forget(id);
         else void this.#keep(id, new LocalRun(this.#parts, directory, note));
       } catch (err) {
@@ -55,17 +54,17 @@ export class MachineRunner implements Runner {
     }
   }
 
-  async open(request: RunRequest): Promise<RunHandle> {
-    const problem = requestProblem(request);
-    if (problem !== null) throw new RunRefusedError('invalid-run', problem);
+  async open(request: ExecRequest): Promise<ExecHandle> {
+    const problem = validateRunRequest(request);
+    if (problem !== null) throw new ExecRefusedError('invalid-run', problem);
     if (request.bootId !== this.#parts.bootId)
-      throw new RunRefusedError('other-boot', 'the machine has rebooted since the request');
+      throw new ExecRefusedError('other-boot', 'the machine has rebooted since the request');
     const { run, isFirst } = await this.#admissions.run(async () => {
       const known = this.#runs.get(request.id);
       return { run: known ?? (await this.#admit(request)), isFirst: known === undefined };
     });
     if (run.note.unit !== request.unit)
-      throw new RunRefusedError('invalid-run', `the id belongs to a run of ${run.note.unit}`);
+      throw new ExecRefusedError('invalid-run', `the id belongs to a run of ${run.note.unit}`);
     await run.begun;
     return run.attach(isFirst);
   }
@@ -80,7 +79,7 @@ export class MachineRunner implements Runner {
   }
 
   /** Returns the runs for which a planned reboot has to wait. */
-  blockers(): Inhibitor[] {
+  blockers(): LogindInhibitor[] {
     return this.#going().map(({ note }) => ({
       who: note.service,
       why: `musterctl run ${note.unit}`,
@@ -92,7 +91,7 @@ export class MachineRunner implements Runner {
     this.#goesDown = goesDown;
   }
 
-  /** Returns the credentials that have to stay, even if their units have left. */
+  /** Returns the credentials of unfinished runs, which must stay even if their units have left. */
   credentials(): string[] {
     return this.#going().flatMap(({ note }) => note.credentials);
   }
@@ -106,7 +105,7 @@ export class MachineRunner implements Runner {
     this.#ending ??= this.#stopAttached();
   }
 
-  /** The remaining runs go on, and the next musterd takes them over. */
+  /** Stops the attached runs. The others continue, and the next musterd takes them over. */
   async close(): Promise<void> {
     this.hangUp();
     await this.#ending;
@@ -118,21 +117,21 @@ export class MachineRunner implements Runner {
     const { clock, units, whileStopping } = this.#parts;
     const runs = this.#going().filter(({ note }) => note.kind === 'attached');
     for (const run of runs) run.stop('hangup');
-    const deadline = clock.monotonic() + 2 * stopLimitMs;
+    const deadline = clock.monotonic() + 2 * runStopTimeoutMs;
     while (runs.some(({ note }) => note.clearedAt === undefined) && clock.monotonic() < deadline) {
       whileStopping();
       await clock.sleep(50, units.closed);
     }
   }
 
-  async #admit(request: RunRequest): Promise<LocalRun> {
+  async #admit(request: ExecRequest): Promise<LocalRun> {
     const { id, timeoutMs } = request;
     const directory = join(this.#directory, id);
     if (request.attachOnly === true || existsSync(directory))
-      throw new RunRefusedError('unknown-run', `the machine has no result of the run ${id}`);
+      throw new ExecRefusedError('unknown-run', `the machine has no result of the run ${id}`);
     if (this.#going().length >= maxRuns) {
       const remedy = 'wait, or end some with musterctl run --stop UNIT';
-      throw new RunRefusedError('too-many-runs', `the machine has ${maxRuns} runs: ${remedy}`);
+      throw new ExecRefusedError('too-many-runs', `the machine has ${maxRuns} runs: ${remedy}`);
     }
     const short = id.slice(0, 8);
     const isTaken = [...this.#runs.keys()].some((other) => other.startsWith(short));
@@ -140,27 +139,27 @@ export class MachineRunner implements Runner {
       const plan = await planRun(this.#parts, request, isTaken ? `${id}-2` : short);
       this.#assertRoomFor(plan.note);
       if (this.#ending !== undefined || this.#goesDown())
-        throw new RunRefusedError('going-down', 'the machine or its musterd goes down: try later');
+        throw new ExecRefusedError('going-down', 'the machine or its musterd goes down: try later');
       const now = this.#parts.clock.monotonic();
       const limit = timeoutMs === undefined ? {} : { deadline: Math.ceil(now + timeoutMs) };
       const note = { ...plan.note, ...limit };
       mkdirSync(directory, { recursive: true, mode: 0o700 });
-      writeNote(directory, note);
+      saveRunState(directory, note);
       const run = new LocalRun(this.#parts, directory, note, { request, services: plan.services });
       void this.#keep(id, run);
       return run;
     } catch (error) {
-      if (error instanceof RunRefusedError) throw error;
+      if (error instanceof ExecRefusedError) throw error;
       this.#forget(id);
-      throw new RunRefusedError('cannot-start', `cannot run ${request.unit}: ${messageOf(error)}`);
+      throw new ExecRefusedError('cannot-start', `cannot run ${request.unit}: ${messageOf(error)}`);
     }
   }
 
-  /** A confined project cannot take the places that admins need, not even with its own jobs. */
-  #assertRoomFor({ project }: Note): void {
+  /** Limits a confined project's runs, jobs included, so that it leaves room for admins. */
+  #assertRoomFor({ project }: SavedRunState): void {
     const runs = this.#going().filter(({ note }) => note.project === project);
     if (project === undefined || runs.length < maxRunsOfProject) return;
-    throw new RunRefusedError(
+    throw new ExecRefusedError(
       'too-many-runs',
       `${project} has ${maxRunsOfProject} runs on this machine: wait, or end one with musterctl run --stop ${runs[0]?.note.unit}`,
     );
@@ -193,9 +192,9 @@ export class MachineRunner implements Runner {
 /** Stops and forgets all runs, for a machine that leaves its cluster. musterd must not run. */
 export async function removeRuns(options: CheckCommandOptions): Promise<void> {
   const all = join(options.directory, 'runs');
-  const parts = { ...options, units: new RunUnits(options) };
+  const parts = { ...options, units: new RunUnitManager(options) };
   const ends = (existsSync(all) ? readdirSync(all) : []).map(async (id) => {
-    const note = readNote(join(all, id));
+    const note = readSavedRunState(join(all, id));
     if (note === null) return;
     await new LocalRun(parts, join(all, id), { ...note, stopped: 'request' }).result;
   });

@@ -1,47 +1,53 @@
 import {
-  factsOf,
+  unitFactsOf,
   lastOption,
   parseUnitFile,
   quadletTypeIn,
-  RunRefusedError,
+  ExecRefusedError,
   serializeUnitFile,
 } from '@muster/core';
-import type { Containers, RunRequest } from '@muster/core';
-import { readMark } from '@muster/core/confinement';
+import type { ContainerRuntime, ExecRequest } from '@muster/core';
+import { readConfinedMark } from '@muster/core/confinement';
 import { asArray, asString } from '../dbus/dbus-values.ts';
 import { unitType } from '../dbus/unit-names.ts';
 import { isGenerated } from '../files/generated-text.ts';
 import { isLeaseBound } from '../files/lease-binding.ts';
-import { readOwnFile } from '../files/unit-files.ts';
-import { containerServices, containerSource } from './run-container.ts';
-import type { Note } from './run-notes.ts';
-import { leaseOptions, runName, serviceCopy, sideName } from './run-services.ts';
+import { readManagedUnitFile } from '../files/unit-files.ts';
+import { quadletFileForRun, splitContainerServices } from './run-container.ts';
+import type { SavedRunState } from './run-notes.ts';
+import {
+  deriveRunService,
+  runHelperUnitName,
+  leaseBindingOptions,
+  runServiceName,
+} from './run-services.ts';
 import type { RunServices } from './run-services.ts';
-import type { RunParts, RunUnits } from './run-units.ts';
+import type { RunDependencies, RunUnitManager } from './run-units.ts';
 
-export interface PlanParts extends RunParts {
-  readonly containers: Pick<Containers, 'generate'>;
+export interface RunPlanDependencies extends RunDependencies {
+  readonly containers: Pick<ContainerRuntime, 'generate'>;
   /** Returns the stored text of a container, with the paths that its files have here. */
   readonly quadletText: (unit: string, hash: string) => Promise<string>;
   /** Returns why the written file of a confined unit must not run here, or null. */
-  readonly confinedProblem: (
+  readonly checkConfinedUnit: (
     unit: string,
     file: { hash: string; text: string },
   ) => Promise<string | null>;
 }
 
-/** A job has no `services`. */
+/** What a `musterctl run` will execute. `services` is omitted if it starts an existing job. */
 export interface RunPlan {
-  readonly note: Note;
+  readonly note: SavedRunState;
   readonly services?: RunServices;
 }
 
-/** A line of a unit file has at most 1 MiB, and a quoted byte takes up to four. */
+/** The longest command. A unit file's line has at most 1 MiB, and quoting quadruples a byte. */
 const maxCommandBytes = 200_000;
 const maxNameLength = 250;
 
-/** Returns a sentence if no machine could carry the request out. */
-export function requestProblem({ id, unit, work, terminal, nohup }: RunRequest): string | null {
+/** Returns an error message if the request is invalid on any machine, otherwise null. */
+export function validateRunRequest(request: ExecRequest): string | null {
+  const { id, unit, work, terminal, nohup } = request;
   if (!/^[0-9a-f]{8,32}$/.test(id)) return 'the id of a run has 8 to 32 digits of 0-9a-f';
   if (!/^[\w:.@\\-]+\.[a-z]+$/.test(unit) || /@\.[a-z]+$/.test(unit))
     return `${JSON.stringify(unit)} is not the name of a unit or an instance`;
@@ -60,37 +66,38 @@ export function requestProblem({ id, unit, work, terminal, nohup }: RunRequest):
  * @param tag - makes the name of the copy unique
  */
 export async function planRun(
-  parts: PlanParts,
-  request: RunRequest,
+  parts: RunPlanDependencies,
+  request: ExecRequest,
   tag: string,
 ): Promise<RunPlan> {
   const { units } = parts;
   const isTimer = unitType(request.unit) === 'timer';
   const named = ownFile(units, request.unit);
-  const unit = (isTimer ? factsOf(request.unit, named.text).triggered : null) ?? request.unit;
+  const unit = (isTimer ? unitFactsOf(request.unit, named.text).triggered : null) ?? request.unit;
   if (unitType(unit) !== 'service') refuse(`${unit} has no command: name a service or a timer`);
   const { hash, text: written } = isTimer ? ownFile(units, unit) : named;
-  const project = readMark(written)?.project;
-  if ((readMark(named.text)?.project ?? project) !== project)
+  const project = readConfinedMark(written)?.project;
+  if ((readConfinedMark(named.text)?.project ?? project) !== project)
     refuse(`${unit} is not confined like its timer: apply the project again`);
   if (project !== undefined) {
-    const problem = await parts.confinedProblem(unit, { hash, text: written });
+    const problem = await parts.checkConfinedUnit(unit, { hash, text: written });
     if (problem !== null) refuse(`${unit} cannot run here: ${problem}`);
   }
   const common = { unit: request.unit, ...(project && { project }) };
   if (request.work.type === 'job') {
     await checkJob(units, unit, { text: written, isTimer });
-    // A musterd that finds only this note must not take the job's last result for that of the run.
+    // Record the last invocation, so that a later musterd does not mistake its result for this
+    // run's.
     const before = await units.invocation(unit);
     return { note: { ...common, kind: 'job', service: unit, credentials: [], before } };
   }
   const text = isGenerated(written) ? await parts.quadletText(unit, hash) : written;
-  const service = runName(unit, tag);
-  if (sideName(service, 'terminal').length > maxNameLength)
+  const service = runServiceName(unit, tag);
+  if (runHelperUnitName(service, 'terminal').length > maxNameLength)
     refuse(`the name of ${unit} leaves no room for that of a copy: choose a shorter instance`);
   const services = await derive(parts, request, { unit, hash, text, service });
-  const lease = isLeaseBound(unit, text) ? leaseOptions(unit, parts.directory) : [];
-  const credentials = factsOf(unit, text).credentials.map(({ name }) => name);
+  const lease = isLeaseBound(unit, text) ? leaseBindingOptions(unit, parts.directory) : [];
+  const credentials = unitFactsOf(unit, text).credentials.map(({ name }) => name);
   const kind = request.nohup ? 'nohup' : 'attached';
   return {
     note: { ...common, service, kind, credentials },
@@ -99,34 +106,32 @@ export async function planRun(
 }
 
 async function derive(
-  { units, containers }: PlanParts,
-  request: RunRequest,
+  { units, containers }: RunPlanDependencies,
+  request: ExecRequest,
   { unit, hash, text, service }: Record<'unit' | 'hash' | 'text' | 'service', string>,
 ): Promise<RunServices> {
   const file = parseUnitFile(text);
-  const [user, slice] = await Promise.all([
-    units.ofService(unit, 'User'),
-    units.ofService(unit, 'Slice'),
-  ]);
+  const read = (property: string): Promise<string> => units.ofService(unit, property);
+  const [user, slice] = await Promise.all([read('User'), read('Slice')]);
   const original = { unit, file, user, slice };
   const type = quadletTypeIn(file);
   if (type === null) {
-    const copy = serviceCopy(original, request);
+    const copy = deriveRunService(original, request);
     if (lastOption(copy, 'Service', 'ExecStart') === null) refuse(`${unit} has no ExecStart=`);
     return { copy };
   }
   if (type !== 'container') refuse(`${unit} comes from a .${type} file: name a container`);
-  const source = serializeUnitFile(containerSource(original, request, service));
+  const source = serializeUnitFile(quadletFileForRun(original, request, service));
   const generated = await containers.generate({ unit: service, hash, text: source });
-  return containerServices(parseUnitFile(generated), request, service);
+  return splitContainerServices(parseUnitFile(generated), request, service);
 }
 
 async function checkJob(
-  units: RunUnits,
+  units: RunUnitManager,
   unit: string,
   { text, isTimer }: { readonly text: string; readonly isTimer: boolean },
 ): Promise<void> {
-  const { isOnce, isOneshot } = factsOf(unit, text);
+  const { isOnce, isOneshot } = unitFactsOf(unit, text);
   if (isOnce) refuse(`${unit} has Once=yes: musterctl restart ${unit} runs it again`);
   const triggers = asArray(await units.ofUnit(unit, 'TriggeredBy')).map(asString);
   if (!isOneshot && !isTimer && !triggers.some((name) => unitType(name) === 'timer'))
@@ -135,12 +140,12 @@ async function checkJob(
     refuse(`${unit} has RemainAfterExit=yes and is still active: musterctl stop ${unit} first`);
 }
 
-function ownFile(units: RunUnits, unit: string): { hash: string; text: string } {
-  const file = readOwnFile(units.pathOf(unit));
+function ownFile(units: RunUnitManager, unit: string): { hash: string; text: string } {
+  const file = readManagedUnitFile(units.pathOf(unit));
   if (file !== null) return file;
-  throw new RunRefusedError('not-here', `${unit} is not loaded on this machine: load it first`);
+  throw new ExecRefusedError('not-here', `${unit} is not loaded on this machine: load it first`);
 }
 
 function refuse(message: string): never {
-  throw new RunRefusedError('not-runnable', message);
+  throw new ExecRefusedError('not-runnable', message);
 }

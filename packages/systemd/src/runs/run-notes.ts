@@ -1,44 +1,44 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseRecord, readExit } from '@muster/core';
-import type { Fields, RunResult } from '@muster/core';
+import { parseRecord, parseProcessExit } from '@muster/core';
+import type { JsonFields, ExecResult } from '@muster/core';
 import { replaceFile } from '../files/replace-file.ts';
 
 const stopReasons = ['request', 'timeout', 'hangup'] as const;
-export type StopReason = (typeof stopReasons)[number];
+export type RunStopReason = (typeof stopReasons)[number];
 
-/** The note tells the next musterd about a run. Its times are boot-clock ms. */
-export interface Note {
-  /** The request has named this unit. */
+/** The saved state of a `musterctl run`, for the next musterd. Times are ms on the boot clock. */
+export interface SavedRunState {
+  /** The unit that the request has named. */
   readonly unit: string;
-  /** The command runs in this service. */
+  /** The service in which the command runs. */
   readonly service: string;
   readonly kind: 'attached' | 'nohup' | 'job';
   readonly credentials: readonly string[];
-  /** The unit belongs to this confined project. */
+  /** The confined project that the unit belongs to, if any. */
   readonly project?: string;
   readonly deadline?: number;
-  /** A job had this invocation id before the run. It is empty if the run has joined the job. */
+  /** A job's invocation id before this run, or '' if the run has joined a running job. */
   readonly before?: string;
-  /** The job was running already, so the deadline ends only the waiting. */
+  /** Whether the job was already running. The deadline then ends the wait, but not the job. */
   readonly isJoined?: boolean;
   readonly invocation?: string;
-  readonly stopped?: StopReason;
-  readonly result?: RunResult;
-  /** Nothing but the note has been left of the run since this time. */
+  readonly stopped?: RunStopReason;
+  readonly result?: ExecResult;
+  /** When the run's units and sockets were removed, leaving only this note. */
   readonly clearedAt?: number;
 }
 
-export function writeNote(directory: string, note: Note): void {
+export function saveRunState(directory: string, note: SavedRunState): void {
   const path = join(directory, 'note');
   replaceFile(path, JSON.stringify(note), { temporary: `${path}.new`, mode: 0o600 });
 }
 
-/** Returns null if there is none, so that nothing was started. @throws if it cannot be read */
-export function readNote(directory: string): Note | null {
+/** Reads a run's note. Null means that nothing was started. @throws if it cannot be read */
+export function readSavedRunState(directory: string): SavedRunState | null {
   const path = join(directory, 'note');
   if (!existsSync(path)) return null;
-  const parsed = parseRecord(readFileSync(path, 'utf8'), (f): Note => ({
+  const parsed = parseRecord(readFileSync(path, 'utf8'), (f): SavedRunState => ({
     unit: f.text('unit'),
     service: f.text('service'),
     kind: f.oneOf('kind', ['attached', 'nohup', 'job'] as const),
@@ -53,12 +53,12 @@ export function readNote(directory: string): Note | null {
   return parsed.record;
 }
 
-function readStop(f: Fields): Pick<Note, 'stopped'> {
+function readStop(f: JsonFields): Pick<SavedRunState, 'stopped'> {
   return f.optionalText('stopped') ? { stopped: f.oneOf('stopped', stopReasons) } : {};
 }
 
-function readResult(f: Fields): RunResult {
+function readResult(f: JsonFields): ExecResult {
   const type = f.oneOf('type', ['exited', 'not-started', 'unknown'] as const);
   if (type !== 'exited') return { type, reason: f.text('reason') };
-  return { type, exit: readExit(f.object('exit')), ...readStop(f) };
+  return { type, exit: parseProcessExit(f.object('exit')), ...readStop(f) };
 }

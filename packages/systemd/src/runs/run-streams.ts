@@ -1,14 +1,19 @@
+import type { Server, Socket } from 'node:net';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { createServer } from 'node:net';
-import type { Server, Socket } from 'node:net';
 import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import type { Writable } from 'node:stream';
-import type { RunOutput } from '@muster/core';
+import { spawn } from 'node:child_process';
+import { parseUnitName, SystemdUnavailableError } from '@muster/core';
+import type { ExecOutput, ExecRequest, TerminalSize } from '@muster/core';
 import { escapeSpecifiers } from '../files/lease-binding.ts';
+import { commandTimeoutMs, runProgram, startProgram } from '../programs/run-program.ts';
+import type { RunDependencies } from './run-units.ts';
+import { readErrorOutput } from '../manager/journalctl.ts';
 
-/** A process outside the unit may have been handed its output, and may never close it. */
+/** How long to wait for output after the end, since another process may keep the socket open. */
 const lastOutputMs = 5_000;
 
 const names = [
@@ -18,11 +23,11 @@ const names = [
 ] as const;
 
 /** Removes the sockets of a run, which a musterd that has crashed leaves behind. */
-export function removeSockets(directory: string): void {
+export function removeRunSockets(directory: string): void {
   for (const [name] of names) rmSync(join(directory, name), { force: true });
 }
 
-/** Carries the input and output of a command. It holds only a few pieces of each. */
+/** Carries the input and output of a command, with backpressure: it buffers only a few chunks. */
 export class RunStreams {
   readonly #input = new PassThrough();
   readonly #output = new Readable({ objectMode: true, highWaterMark: 4, read: () => this.#flow() });
@@ -33,21 +38,21 @@ export class RunStreams {
   readonly #onEnd: () => void;
   #takesInput = true;
   #isAbandoned = false;
-  /** This timer runs from the end of the command to that of its output. */
+  /** Closes silent outputs. It runs from the end of the command until all output has been read. */
   #silence: NodeJS.Timeout | undefined;
 
-  /** @param onEnd - called when an output has ended, which the command probably has too */
+  /** @param onEnd - called when an output stream closes, which suggests that the command ended */
   constructor(onEnd: () => void) {
     this.#onEnd = onEnd;
   }
 
-  get output(): AsyncIterable<RunOutput> {
+  get output(): AsyncIterable<ExecOutput> {
     return this.#output;
   }
 
   /**
    * Opens the three sockets, and returns the lines with which a service connects to them.
-   * @param beforeInput - is awaited before any input goes to the socket
+   * @param beforeInput - awaited before any input is written to the socket
    */
   async listen(
     directory: string,
@@ -67,7 +72,7 @@ export class RunStreams {
     return names.map(([name, option]) => `${option}=file:${escapeSpecifiers(directory)}/${name}`);
   }
 
-  /** Of several commands, only the first one gets the input. */
+  /** Pipes the input to `sink`. If a service has several commands, only the first one gets it. */
   feed(sink: Writable, before?: () => Promise<void>): void {
     sink.on('error', () => this.dropInput());
     const isEmpty = this.#input.writableEnded && this.#input.readableLength === 0;
@@ -76,7 +81,7 @@ export class RunStreams {
     else void before().then(() => this.#input.pipe(sink));
   }
 
-  collect(stream: RunOutput['stream'], source: Readable): void {
+  collect(stream: ExecOutput['stream'], source: Readable): void {
     this.#sources.add(source);
     source.on('data', (data: Buffer) => {
       if (!this.#isAbandoned && !this.#output.push({ stream, data })) source.pause();
@@ -105,7 +110,7 @@ export class RunStreams {
     this.#takesInput = false;
   }
 
-  /** Takes no more input, but does not let the command see an end of it. */
+  /** Discards further input without sending an end of file to the command. */
   dropInput(): void {
     this.#takesInput = false;
     for (const resolve of this.#writers) resolve();
@@ -126,7 +131,7 @@ export class RunStreams {
     for (const server of this.#servers) server.close();
     this.#silence = setInterval(() => {
       for (const source of this.#sources) {
-        // After a stall of musterd, the timer comes before the reads that are due.
+        // Defer the check: after a stall of musterd, timers fire before pending reads are handled.
         if (!source.isPaused()) setImmediate(() => source.isPaused() || source.destroy());
       }
     }, lastOutputMs).unref();
@@ -144,4 +149,103 @@ export class RunStreams {
     this.#silence = undefined;
     this.#output.push(null);
   }
+}
+
+export function stdinKeeperScopeName(copy: string): string {
+  return `${parseUnitName(copy).prefix}-input.scope`;
+}
+
+/**
+ * Keeps a command's input socket open in a process outside musterd. If musterd crashes, the command
+ * then waits to be stopped, and does not mistake truncated input for complete. The real end of the
+ * input still arrives, because it is a shutdown(2). Never rejects.
+ */
+export function keepInputSocketOpen(
+  { manager, env, log }: RunDependencies,
+  copy: string,
+  socket: Socket,
+): Promise<void> {
+  const scope = stdinKeeperScopeName(copy);
+  const args = [`--${manager}`, '--scope', '--quiet', '--collect', `--unit=${scope}`];
+  const command = ['systemd-run', ...args, '/bin/sh', '-c', 'exec sleep infinity >&-'];
+  const child = startProgram(command, { env, stdio: ['ignore', 'pipe', 'ignore', socket] });
+  child.unref();
+  child.on('exit', (status) => {
+    if (status) log.warn({ unit: copy, status }, 'systemd-run cannot hold the input of a run open');
+  });
+  // The helper process closes its output as soon as it is in its own scope.
+  return new Promise((resolve) => {
+    child.on('error', () => resolve());
+    child.stdout?.on('close', resolve).resume();
+  });
+}
+
+export interface PseudoTerminal {
+  /** The unit-file lines that attach a service to the terminal. */
+  readonly lines: readonly string[];
+  readonly resize: (size: TerminalSize) => void;
+}
+
+const openLimitMs = 30_000;
+
+/**
+ * Opens a pseudo terminal through systemd-run, because Node cannot. It lasts until the unit
+ * `holder` is stopped. The holder's session ends at once, so that the command can control the
+ * terminal.
+ */
+export async function openTerminal(
+  { manager, env, clock, units }: RunDependencies,
+  holder: string,
+  first: NonNullable<ExecRequest['terminal']>,
+  streams: RunStreams,
+): Promise<PseudoTerminal> {
+  const args = [`--${manager}`, '--pty', '--quiet', '--collect', `--unit=${holder}`];
+  const command = ['--service-type=forking', '/bin/sh', '-c', 'trap "" HUP; sleep infinity &'];
+  // In a dumb terminal, systemd-run adds no colours and no title to the output.
+  const child = spawn('systemd-run', [...args, ...command], {
+    env: { ...env, NOTIFY_SOCKET: undefined, TERM: 'dumb' },
+  });
+  let problem: string | undefined;
+  child.on('error', (error) => (problem = error.message));
+  const complaint = readErrorOutput(child.stderr).catch(() => '');
+  const isOpen = (): boolean => child.exitCode === null && child.signalCode === null;
+  const kill = (): boolean => child.pid !== undefined && child.kill('SIGKILL');
+  child.stdout.on('close', kill);
+  streams.collect('stdout', child.stdout);
+  streams.feed(child.stdin);
+  const deadline = clock.monotonic() + openLimitMs;
+  while ((await units.ofUnit(holder, 'SubState')) !== 'running') {
+    if (!isOpen() || clock.monotonic() > deadline) {
+      kill();
+      const why = problem ?? ((await complaint).trim() || 'systemd-run does not answer');
+      throw new SystemdUnavailableError(`cannot open a terminal (${why}): try --no-tty`);
+    }
+    await clock.sleep(20, units.closed);
+  }
+  const path = await units.ofService(holder, 'TTYPath');
+  let wanted: TerminalSize = first;
+  const apply = async (size: TerminalSize): Promise<void> => {
+    // Skip outdated sizes, and a closed terminal, whose path may already belong to another one.
+    if (size !== wanted || !isOpen()) return;
+    const stty = ['stty', '-F', path, 'rows', `${size.rows}`, 'cols', `${size.columns}`];
+    await runProgram(stty, { env, timeoutMs: commandTimeoutMs });
+  };
+  let applied = apply(first);
+  await applied;
+  const term = /^[\w.+-]{1,64}$/.exec(first.term ?? '')?.[0] ?? 'xterm';
+  return {
+    lines: [
+      `TTYPath=${path}`,
+      'StandardInput=tty-force',
+      'StandardOutput=tty',
+      'StandardError=tty',
+      `Environment=TERM=${term}`,
+      // Send SIGHUP too, because an interactive shell ignores SIGTERM.
+      'SendSIGHUP=yes',
+    ],
+    resize: (size) => {
+      wanted = size;
+      applied = applied.then(() => apply(size));
+    },
+  };
 }

@@ -1,30 +1,30 @@
 import { existsSync, rmSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
-import { backoffMs, serializeUnitFile, SystemdRefusedError } from '@muster/core';
-import type { UnitFile, UnitRun } from '@muster/core';
+import { backoffMs, serializeUnitFile } from '@muster/core';
+import type { UnitFile, UnitInvocation } from '@muster/core';
 import type { CheckCommandOptions } from '../commands/check-commands.ts';
-import { MessageBusLink } from '../dbus/bus.ts';
+import { isNoSuchUnit } from '../dbus/bus-errors.ts';
 import { asString } from '../dbus/dbus-values.ts';
 import { ManagerCalls } from '../dbus/manager-calls.ts';
-import { UnitRows } from '../dbus/unit-rows.ts';
-import { exitOf, readRun, serviceInterface, unitInterface } from '../dbus/unit-run.ts';
+import { UnitListDecoder } from '../dbus/unit-rows.ts';
+import { readUnitRun, serviceInterface, toProcessExit, unitInterface } from '../dbus/unit-run.ts';
 import { defaultBusAddress, defaultUnitDirectory } from '../files/locations.ts';
 import { replaceFile } from '../files/replace-file.ts';
 
-export interface RunParts extends CheckCommandOptions {
-  readonly units: RunUnits;
+export interface RunDependencies extends CheckCommandOptions {
+  readonly units: RunUnitManager;
 }
 
-/** `waiting`: a job is queued. `exited`: the unit stays active after its command has ended. */
+/** A unit's progress. It is `waiting` if a job is queued, and `exited` if it remains active. */
 type Phase = 'waiting' | 'running' | 'exited' | 'down';
 
-/** This is what runs ask of systemd. It connects when the first one does. */
-export class RunUnits {
+/** The systemd operations that `musterctl run` needs. It connects to D-Bus on first use. */
+export class RunUnitManager {
   readonly #options: CheckCommandOptions;
   readonly #closed = new AbortController();
-  /** A unit is listed once for each run that holds it. */
+  /** The units kept loaded with RefUnit, once for each run. They are renewed after a reconnect. */
   readonly #held: string[] = [];
-  #link: { readonly bus: MessageBusLink; readonly calls: ManagerCalls } | null = null;
+  #connection: ManagerCalls | null = null;
 
   constructor(options: CheckCommandOptions) {
     this.#options = options;
@@ -45,7 +45,7 @@ export class RunUnits {
   write(name: string, file: UnitFile): void {
     const path = this.pathOf(name);
     replaceFile(path, serializeUnitFile(file), { temporary: `${path}.tmp`, mode: 0o644 });
-    // systemd looks for new files only after the directory's time has changed, which is coarse.
+    // Touch the directory, because systemd rescans it only when its coarse time stamp changes.
     const now = (performance.timeOrigin + performance.now()) / 1000;
     utimesSync(this.pathOf(''), now, now);
   }
@@ -58,7 +58,7 @@ export class RunUnits {
 
   async release(name: string): Promise<void> {
     this.#held.splice(this.#held.indexOf(name), 1);
-    // A reference that could not be removed ends with its connection.
+    // A failure is harmless, because systemd drops the reference when the connection closes.
     await Promise.allSettled([this.#calls().call('UnrefUnit', 's', [name])]);
   }
 
@@ -84,9 +84,8 @@ export class RunUnits {
   }
 
   async phase(name: string): Promise<Phase> {
-    const [row] = new UnitRows().decode(
-      await this.#calls().call('ListUnitsByNames', 'as', [[name]]),
-    );
+    const answer = await this.#calls().call('ListUnitsByNames', 'as', [[name]]);
+    const [row] = new UnitListDecoder().decode(answer);
     // systemd lists no row for a name that it does not accept.
     if (row === undefined) return 'down';
     const { activeState, subState, job } = row.unit;
@@ -95,22 +94,22 @@ export class RunUnits {
     return subState === 'exited' && job === null ? 'exited' : 'running';
   }
 
-  /** Returns '' if the unit has not been started since systemd loaded it. */
+  /** Returns the unit's invocation id, or '' if it has not been started since systemd loaded it. */
   async invocation(name: string): Promise<string> {
     const id = await this.ofUnit(name, 'InvocationID');
     return Buffer.isBuffer(id) ? id.toString('hex') : '';
   }
 
-  /** Unlike `readRun`, this also has the exit of a success, which may be a signal. */
-  async end(name: string): Promise<UnitRun> {
+  /** Like `readUnitRun`, but also returns the exit status or signal of a successful run. */
+  async end(name: string): Promise<UnitInvocation> {
     const read = (from: string, property: string): Promise<unknown> =>
       this.#calls().property(name, from, property);
     const [run, code, status] = await Promise.all([
-      readRun(name, read),
+      readUnitRun(name, read),
       read(serviceInterface, 'ExecMainCode'),
       read(serviceInterface, 'ExecMainStatus'),
     ]);
-    return { ...run, exit: run.exit ?? exitOf(Number(code), Number(status)) };
+    return { ...run, exit: run.exit ?? toProcessExit(Number(code), Number(status)) };
   }
 
   ofUnit(name: string, property: string): Promise<unknown> {
@@ -123,30 +122,25 @@ export class RunUnits {
 
   async close(): Promise<void> {
     this.#closed.abort();
-    await this.#link?.bus.close();
+    await this.#connection?.close();
   }
 
   #calls(): ManagerCalls {
     this.closed.throwIfAborted();
-    if (this.#link !== null) return this.#link.calls;
+    if (this.#connection !== null) return this.#connection;
     const { manager, env, clock, log } = this.#options;
-    const bus = new MessageBusLink({
+    const calls: ManagerCalls = new ManagerCalls({
       address: defaultBusAddress(manager, env),
-      matches: [],
       clock,
       log,
-      onSignal: () => undefined,
       onConnected: () =>
         void Promise.allSettled(this.#held.map((name) => calls.call('RefUnit', 's', [name]))),
-      onLost: () => undefined,
     });
-    const calls: ManagerCalls = new ManagerCalls(bus);
-    this.#link = { bus, calls };
+    this.#connection = calls;
     return calls;
   }
 }
 
 function unlessUnloaded(error: unknown): void {
-  const isUnloaded = error instanceof SystemdRefusedError && error.dbusName.endsWith('.NoSuchUnit');
-  if (!isUnloaded) throw error;
+  if (!isNoSuchUnit(error)) throw error;
 }

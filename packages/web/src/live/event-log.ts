@@ -1,32 +1,32 @@
 import type { EventBody } from '@muster/protocol';
-import { entryOf, fillTimes } from '../model/events.ts';
-import type { Entry } from '../model/events.ts';
-import { hasStatus, messageOf } from './calls.ts';
+import { fillMissingEventTimes, toEventEntry } from '../model/events.ts';
+import type { EventEntry } from '../model/events.ts';
 import { readEvents } from './read-events.ts';
+import { hasHttpStatus, messageOf } from './requests.ts';
 import { sleep } from './waiting.ts';
 
 /** How many revisions of the history are read at a time. */
 const pageRevisions = 1500;
-export const maxEntries = 50_000;
+export const maxEventLogEntries = 50_000;
 const retryMs = 5000;
-/** Events that arrive this soon after connecting can be from the history. */
+/** Events that arrive this soon after connecting may be old, so they get no arrival time. */
 const catchUpMs = 2000;
 
-/** The events that this tab has read: all from some revision up to now. */
+/** The events that this tab has loaded, without gaps from some revision up to now. */
 export class EventLog {
-  /** Oldest first. Each change makes a new array. */
-  entries: readonly Entry[] = [];
+  /** The events, oldest first. The array is replaced on each change, never mutated. */
+  entries: readonly EventEntry[] = [];
   isFollowing = false;
   isReading = false;
-  /** Why earlier events could not be read. */
+  /** The error from loading earlier events, if any. */
   problem: string | null = null;
-  /** All events after this revision were read. 0: etcd has no earlier ones. */
+  /** All events after this revision are loaded. The value is 0 if etcd has no earlier events. */
   #floor: number;
   #position: string;
   readonly #openedAt: number;
   readonly #onChange: (events: readonly EventBody[]) => void;
 
-  /** @param onChange - gets the events that the stream has brought, if any */
+  /** @param onChange - is called on each change, with the newly streamed events, if any */
   constructor(revision: number, onChange: (events: readonly EventBody[]) => void) {
     this.#openedAt = revision;
     this.#floor = Math.max(0, revision - pageRevisions);
@@ -38,7 +38,7 @@ export class EventLog {
     return this.#floor > 0;
   }
 
-  /** Events before this time, in ms since the epoch, have not been read. */
+  /** The time from which events are loaded, in ms since the epoch, or 0 if all are loaded. */
   get readSince(): number {
     return this.hasEarlier ? (this.entries[0]?.at ?? Date.now()) : 0;
   }
@@ -54,14 +54,14 @@ export class EventLog {
           this.#position = position ?? this.#position;
           const arrival = Date.now() > liveFrom ? Date.now() : null;
           const added = events.map((event) =>
-            entryOf(event, event.revision > this.#openedAt ? arrival : null),
+            toEventEntry(event, event.revision > this.#openedAt ? arrival : null),
           );
           if (added.length > 0) this.#keep(this.entries.concat(added));
           this.#onChange(events);
         }
       } catch (error) {
-        if (hasStatus(error, 410) && this.#position !== '0') {
-          // etcd has compacted its history. Begin anew with what it has, so that no gap is hidden.
+        if (hasHttpStatus(error, 410) && this.#position !== '0') {
+          // etcd has compacted past our position. Reload from its oldest event, to avoid a gap.
           this.entries = [];
           this.#floor = 0;
           this.#position = '0';
@@ -74,9 +74,9 @@ export class EventLog {
     }
   }
 
-  /** Reads one more page of the history, or as many as it takes to get back to a time. */
+  /** Loads one more page of history, or as many as it takes to reach the time `until`. */
   async readEarlier(until = Infinity): Promise<void> {
-    const canGoOn = (): boolean => this.hasEarlier && this.entries.length < maxEntries;
+    const canGoOn = (): boolean => this.hasEarlier && this.entries.length < maxEventLogEntries;
     if (this.isReading || !canGoOn()) return;
     this.isReading = true;
     this.problem = null;
@@ -94,14 +94,15 @@ export class EventLog {
 
   async #readPage(after: number): Promise<void> {
     const floor = this.#floor;
-    const page: Entry[] = [];
+    const page: EventEntry[] = [];
     try {
       for await (const { events } of readEvents(`after=${after}&follow=false`)) {
-        for (const event of events) if (event.revision <= floor) page.push(entryOf(event, null));
+        for (const event of events)
+          if (event.revision <= floor) page.push(toEventEntry(event, null));
         if ((events.at(-1)?.revision ?? 0) > floor) break;
       }
     } catch (error) {
-      if (hasStatus(error, 410) && after > 0) return this.#readPage(0);
+      if (hasHttpStatus(error, 410) && after > 0) return this.#readPage(0);
       throw error;
     }
     if (this.#floor !== floor) return;
@@ -109,9 +110,9 @@ export class EventLog {
     this.#keep(page.concat(this.entries));
   }
 
-  #keep(entries: readonly Entry[]): void {
-    this.#floor = entries.at(-maxEntries - 1)?.revision ?? this.#floor;
-    this.entries = entries.slice(-maxEntries);
-    fillTimes(this.entries);
+  #keep(entries: readonly EventEntry[]): void {
+    this.#floor = entries.at(-maxEventLogEntries - 1)?.revision ?? this.#floor;
+    this.entries = entries.slice(-maxEventLogEntries);
+    fillMissingEventTimes(this.entries);
   }
 }

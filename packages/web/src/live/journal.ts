@@ -1,32 +1,36 @@
+import { Mutex } from '@muster/core/browser';
 import { parseJournalLine } from '../model/journal-line.ts';
 import type { JournalLine } from '../model/journal-line.ts';
 import { maxTextLength } from '../model/text.ts';
-import { readLines, unitPath } from './calls.ts';
+import { streamResponseLines, unitApiPath } from './requests.ts';
 
 export interface JournalSource {
   readonly unit: string;
   readonly machine: string;
 }
 
-/** @param query - further parameters of the route */
+/** Streams a unit's journal from one machine. `query` has additional URL parameters. */
 export async function* readJournal(
   { unit, machine }: JournalSource,
   query: string,
   signal: AbortSignal,
 ): AsyncGenerator<JournalLine[]> {
-  const path = `${unitPath(unit)}/journal?machine=${machine}&output=short-unix&${query}`;
-  for await (const lines of readLines(path, signal, 2 * maxTextLength))
+  const path = `${unitApiPath(unit)}/journal?machine=${machine}&output=short-unix&${query}`;
+  for await (const lines of streamResponseLines(path, signal, 2 * maxTextLength))
     yield lines.map(parseJournalLine);
 }
 
-let queue: Promise<unknown> = Promise.resolve();
+const queue = new Mutex();
 
 /**
- * Returns the last line that the unit itself wrote; null: there is none. These requests run one after
- * the other, so that they leave connections for the lists.
+ * Returns the last journal line that the unit itself wrote, or null. These requests are serialized,
+ * so that the browser has connections left for the lists.
  */
-export function lastOwnLine(source: JournalSource, unwanted: AbortSignal): Promise<string | null> {
-  const mine = queue.then(async () => {
+export function fetchLastLogLine(
+  source: JournalSource,
+  unwanted: AbortSignal,
+): Promise<string | null> {
+  return queue.run(async () => {
     let last: string | null = null;
     if (unwanted.aborted) return last;
     for await (const lines of readJournal(source, 'lines=30', AbortSignal.timeout(10_000))) {
@@ -34,6 +38,4 @@ export function lastOwnLine(source: JournalSource, unwanted: AbortSignal): Promi
     }
     return last;
   });
-  queue = mine.catch(() => {});
-  return mine;
 }

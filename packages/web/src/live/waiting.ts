@@ -1,23 +1,16 @@
+import { realTimer } from '@muster/core/browser';
+
 /** Resolves after the time, or at once when the signal aborts. */
-export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      clearTimeout(timer);
-      signal?.removeEventListener('abort', end);
-      resolve();
-    };
-    const timer = setTimeout(end, ms);
-    signal?.addEventListener('abort', end);
-    if (signal?.aborted) end();
-  });
+export function sleep(ms: number, signal = new AbortController().signal): Promise<void> {
+  return realTimer.sleep(ms, signal);
 }
 
 /**
- * Runs `work` each time the tab becomes visible, and aborts it when the tab is hidden. A browser has
+ * Runs `work` whenever the tab becomes visible, and aborts it when the tab is hidden. A browser has
  * six connections to a host for all its tabs, so hidden ones must not keep streams open.
  * @returns a function that ends this
  */
-export function whileVisible(work: (signal: AbortSignal) => Promise<void>): () => void {
+export function whileTabVisible(work: (signal: AbortSignal) => Promise<void>): () => void {
   let running = new AbortController();
   const restart = (): void => {
     running.abort();

@@ -1,41 +1,41 @@
 import type {
   CausesBody,
   ClusterBody,
-  DrainBody,
+  DrainProgressBody,
   MachineBody,
   ProjectsBody,
   StatesBody,
   UnitBody,
   UnitStateBody,
-  UpdatesBody,
+  OsUpdatesBody,
 } from '@muster/protocol';
-import { judge, worse } from './status.ts';
-import type { Status } from './status.ts';
-import { naturally } from './text.ts';
+import { evaluateCopyStatus, worseStatus } from './status.ts';
+import type { DisplayStatus } from './status.ts';
+import { naturalOrder } from './text.ts';
 
-/** The last known details of a machine, from the list or from the event of its end. */
-export type KnownMachine = Pick<MachineBody, 'hostname' | 'metadata' | 'address' | 'version'>;
+/** The last known details of a machine, from the machine list or its `machine-left` event. */
+export type LastKnownMachine = Pick<MachineBody, 'hostname' | 'metadata' | 'address' | 'version'>;
 
-/** The answers of the API from which the page is made. */
-export interface Answers
+/** The API responses from which the page is built. */
+export interface ClusterResponses
   extends Pick<StatesBody, 'states' | 'pending'>, Pick<ProjectsBody, 'projects'> {
   readonly summary: ClusterBody;
-  /** null: musterd is too old to say what is wrong. */
+  /** Null if musterd is too old to report causes. */
   readonly causes: CausesBody | null;
   readonly machines: readonly MachineBody[];
   readonly units: readonly UnitBody[];
-  readonly updates: Pick<UpdatesBody, 'groups' | 'machines'>;
-  readonly drains: readonly DrainBody[];
+  readonly updates: Pick<OsUpdatesBody, 'groups' | 'machines'>;
+  readonly drains: readonly DrainProgressBody[];
 }
 
 /** A unit on one machine, or a unit that waits for a machine. */
 export interface Copy {
   readonly unit: string;
   readonly machine: string | null;
-  readonly status: Status;
-  /** null: no systemd has reported on it. */
+  readonly status: DisplayStatus;
+  /** Null if no machine has reported a state for this copy. */
   readonly state: UnitStateBody | null;
-  /** Why it has failed or waits. */
+  /** Why the copy has failed or is pending. */
   readonly reason: string | null;
 }
 
@@ -43,33 +43,36 @@ export interface Unit {
   readonly body: UnitBody;
   readonly copies: Copy[];
   /** The worst status of its copies. */
-  status: Status;
+  status: DisplayStatus;
 }
 
 export interface Machine {
   readonly id: string;
   readonly name: string;
-  /** `absent`: it still has units. `gone`: it has none, and the cluster does not miss it. */
+  /** An `absent` machine still has units. A `gone` one has none, and is no longer listed. */
   readonly presence: 'present' | 'rebooting' | 'absent' | 'gone';
-  /** null unless it is present. */
+  /** Null unless the machine is present. */
   readonly body: MachineBody | null;
-  readonly known: KnownMachine | null;
-  readonly update: UpdatesBody['machines'][number] | null;
+  readonly known: LastKnownMachine | null;
+  readonly update: OsUpdatesBody['machines'][number] | null;
   readonly copies: Copy[];
 }
 
 export interface Cluster {
-  readonly answers: Answers;
-  /** By id, in the order of their names. */
+  readonly answers: ClusterResponses;
+  /** The machines by id, sorted by name. */
   readonly machines: ReadonlyMap<string, Machine>;
-  /** By the first 8 digits of their ids, as events write them. */
+  /** The machines by the first 8 digits of their ids, which is how event texts refer to them. */
   readonly shortIds: ReadonlyMap<string, Machine>;
   readonly units: ReadonlyMap<string, Unit>;
   readonly copies: readonly Copy[];
 }
 
-/** Joins the lists. They can be from different revisions, so each can lack what another names. */
-export function buildCluster(answers: Answers, known: ReadonlyMap<string, KnownMachine>): Cluster {
+/** Joins the API lists into one model. Their revisions may differ, so references can dangle. */
+export function buildCluster(
+  answers: ClusterResponses,
+  known: ReadonlyMap<string, LastKnownMachine>,
+): Cluster {
   const machines = buildMachines(answers, known);
   const units = new Map<string, Unit>();
   for (const body of answers.units) units.set(body.name, { body, copies: [], status: 'idle' });
@@ -80,11 +83,11 @@ export function buildCluster(answers: Answers, known: ReadonlyMap<string, KnownM
     const unit = units.get(copy.unit);
     if (unit === undefined) return;
     unit.copies.push(copy);
-    unit.status = worse(unit.status, copy.status);
+    unit.status = worseStatus(unit.status, copy.status);
   };
   for (const state of answers.states) {
     const { unit, machine } = state;
-    add({ unit, machine, state, ...judge(state, units.get(unit)?.body) });
+    add({ unit, machine, state, ...evaluateCopyStatus(state, units.get(unit)?.body) });
   }
   for (const { unit, machine, code, reason } of answers.pending) {
     const isExpected =
@@ -105,8 +108,8 @@ export function buildCluster(answers: Answers, known: ReadonlyMap<string, KnownM
 }
 
 function buildMachines(
-  answers: Answers,
-  earlier: ReadonlyMap<string, KnownMachine>,
+  answers: ClusterResponses,
+  earlier: ReadonlyMap<string, LastKnownMachine>,
 ): Map<string, Machine> {
   const present = new Map(answers.machines.map((body) => [body.id, body]));
   const absent = new Map(answers.summary.absent.map((body) => [body.id, body]));
@@ -123,7 +126,7 @@ function buildMachines(
       return { ...common, presence: 'rebooting' };
     return { ...common, presence: absent.has(id) || update?.task === 'reboot' ? 'absent' : 'gone' };
   });
-  machines.sort((a, b) => naturally(a.name, b.name) || naturally(a.id, b.id));
+  machines.sort((a, b) => naturalOrder(a.name, b.name) || naturalOrder(a.id, b.id));
   return new Map(machines.map((machine) => [machine.id, machine]));
 }
 
@@ -131,8 +134,8 @@ export function machineName({ machines }: Cluster, id: string | null): string {
   return machines.get(id ?? '')?.name ?? id?.slice(0, 8) ?? '';
 }
 
-/** Says in a word what is special about a machine; null: nothing is. */
-export function noteOf({ presence, body }: Machine): string | null {
+/** Returns a one-word label such as `cordoned` or `absent`, or null for a normal machine. */
+export function machineBadge({ presence, body }: Machine): string | null {
   if (body === null) return presence;
   if (body.task && body.task.state !== 'waiting') return body.task.state;
   if (body.awaySince !== null) return 'away';

@@ -1,22 +1,22 @@
 import { conditionOf, needsAttention } from '@muster/core/browser';
 import type { EventBody } from '@muster/protocol';
-import { groupOf, number } from './text.ts';
+import { formatNumber, templateOrUnitName } from './text.ts';
 
 /** The fields of an event that the page keeps. */
-export interface Entry extends Pick<
+export interface EventEntry extends Pick<
   EventBody,
   'id' | 'revision' | 'time' | 'unit' | 'machine' | 'text'
 > {
-  /** `routine`: a step that went well, and follows from another event. */
+  /** The filter category: problems, user requests, scheduler decisions, or routine follow-ups. */
   readonly kind: 'wrong' | 'people' | 'decided' | 'routine';
-  /** The description, without unit and machine. Events that agree in this can share a line. */
+  /** The description without unit and machine. Events with the same one can share a line. */
   readonly what: string;
-  /** Its time. For an event without one: when it arrived, or the time of the events around it. */
+  /** The event's time, or else its arrival time or the time of the next event. */
   at: number | null;
 }
 
 export const minuteMs = 60_000;
-export const minuteOf = (time: number | null): number => Math.floor((time ?? 0) / minuteMs);
+export const epochMinuteOf = (time: number | null): number => Math.floor((time ?? 0) / minuteMs);
 
 const wrongTypes = [
   'unit-unhealthy',
@@ -28,33 +28,24 @@ const wrongTypes = [
 ];
 const routineTypes = ['unit-reassigned', 'unit-withdrawn', 'unit-healthy'];
 
-/** @param arrival - null for an event from the history */
-export function entryOf(event: EventBody, arrival: number | null): Entry {
+/** Converts an API event. `arrival` is when it was received, or null if it is from history. */
+export function toEventEntry(event: EventBody, arrival: number | null): EventEntry {
   const { id, revision, time, unit, machine } = event;
-  return {
-    id,
-    revision,
-    time,
-    unit,
-    machine,
-    text: textOf(event),
-    kind: kindOf(event),
-    what: whatOf(event),
-    at: time ?? arrival,
-  };
+  const described = { text: textOf(event), kind: kindOf(event), what: whatOf(event) };
+  return { id, revision, time, unit, machine, ...described, at: time ?? arrival };
 }
 
-/** The id of a machine is shown as its name, which the text of these events would repeat. */
+/** Rewrites machine events without the host name, because the page shows ids as host names. */
 function textOf({ type, machine, reason, text }: EventBody): string {
   if (type === 'machine-joined') return `machine ${machine} joined`;
   return type === 'machine-left' ? `machine ${machine} is gone: ${reason}` : text;
 }
 
-function kindOf(event: EventBody): Entry['kind'] {
+function kindOf(event: EventBody): EventEntry['kind'] {
   const { type, by } = event;
   if (event.type === 'unit-state') {
     const { to } = event.details;
-    // An event does not say what was asked of the unit, so that an ordinary end is never wrong.
+    // The event lacks the desired state, so a clean exit is never classified as wrong.
     const isWrong = to !== null && needsAttention({ ...to, condition: conditionOf(to, null) });
     return isWrong || to?.result === 'dependency' ? 'wrong' : 'routine';
   }
@@ -68,7 +59,7 @@ function whatOf(event: EventBody): string {
   const why = event.reason === null ? '' : `: ${event.reason}`;
   if (event.type === 'unit-state')
     return `${event.details.to?.activeState ?? 'no longer there'}${why}`;
-  // The question of a check names the machine, and would keep the lines apart.
+  // Use only the check's result. Its target names the machine, and would prevent grouping.
   if (event.type === 'unit-unhealthy')
     return `unhealthy: ${event.details.to?.check?.fault?.answer ?? 'the check fails'}`;
   if (event.type === 'unit-healthy') return 'the check passes';
@@ -77,7 +68,7 @@ function whatOf(event: EventBody): string {
   if (event.type === 'unit-changed') return `${changeOf(event.details)}, by ${event.by}`;
   if (event.type === 'unit-destroyed')
     return event.by === null ? 'destroyed' : `destroyed by ${event.by}`;
-  // The reason for a machine can name other instances, and would keep the lines apart.
+  // Omit the placement reason, which can name other instances and would prevent grouping.
   if (event.type === 'unit-assigned') return 'placed';
   if (event.type === 'unit-reassigned') return event.reason ?? changeOf(event.details);
   if (event.type === 'unit-withdrawn') return `taken off their machines${why}`;
@@ -97,24 +88,27 @@ function changeOf({ changed, to }: UnitChange): string {
   return isRestart ? 'to be restarted' : `to be ${to?.desiredState}`;
 }
 
-/** Gives each event without a time that of the next one, which is mostly its consequence. */
-export function fillTimes(entries: readonly Entry[]): void {
+/** Gives each event without a time the time of the next event, usually its consequence. */
+export function fillMissingEventTimes(entries: readonly EventEntry[]): void {
   let next: number | null = null;
   for (const entry of entries.toReversed()) next = entry.at ??= next;
 }
 
-export interface Line {
+export interface GroupedEventLine {
   /** The newest event of the line. */
-  readonly entry: Entry;
+  readonly entry: EventEntry;
   readonly text: string;
 }
 
-/** Returns lines, newest first. Instances that do the same within a minute share one. */
-export function foldEvents(entries: readonly Entry[], limit: number): Line[] {
-  const folds: { entry: Entry; units: Set<string | null>; copies: Set<string> }[] = [];
+/** Groups events into lines, newest first. Similar events of instances in one minute are merged. */
+export function groupEventsIntoLines(
+  entries: readonly EventEntry[],
+  limit: number,
+): GroupedEventLine[] {
+  const folds: { entry: EventEntry; units: Set<string | null>; copies: Set<string> }[] = [];
   const open = new Map<string, (typeof folds)[number]>();
   for (const entry of entries.toReversed()) {
-    const key = `${groupOf(entry.unit ?? '')} ${entry.what}`;
+    const key = `${templateOrUnitName(entry.unit ?? '')} ${entry.what}`;
     const copy = `${entry.unit} ${entry.machine}`;
     let fold = open.get(key);
     if (fold === undefined || fold.copies.has(copy) || !isNear(fold.entry, entry)) {
@@ -134,14 +128,14 @@ export function foldEvents(entries: readonly Entry[], limit: number): Line[] {
   }));
 }
 
-function isNear(a: Entry, b: Entry): boolean {
+function isNear(a: EventEntry, b: EventEntry): boolean {
   return Math.abs((a.at ?? 0) - (b.at ?? 0)) < minuteMs;
 }
 
-function foldedText({ unit, text, what }: Entry, units: number, copies: number): string {
+function foldedText({ unit, text, what }: EventEntry, units: number, copies: number): string {
   if (copies === 1) return text;
-  if (unit === null) return `${number(copies)} machines ${what}`;
+  if (unit === null) return `${formatNumber(copies)} machines ${what}`;
   return units === 1
-    ? `${unit} on ${number(copies)} machines: ${what}`
-    : `${number(units)} instances of ${groupOf(unit)}: ${what}`;
+    ? `${unit} on ${formatNumber(copies)} machines: ${what}`
+    : `${formatNumber(units)} instances of ${templateOrUnitName(unit)}: ${what}`;
 }

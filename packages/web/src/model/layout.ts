@@ -1,42 +1,42 @@
 import { groupBy } from '@muster/core/browser';
 import type { Cluster, Machine } from './cluster.ts';
-import { naturally } from './text.ts';
+import { naturalOrder } from './text.ts';
 
-export interface Area {
-  /** Such as `region ams`; empty if nothing divides the machines. */
+interface MachineGroup {
+  /** A heading such as `region ams`. It is empty if the machines are not grouped. */
   readonly label: string;
   readonly machines: readonly Machine[];
 }
 
-/** Groups machines by the first key of their metadata that divides them. */
-export function areasOf(machines: readonly Machine[]): Area[] {
+/** Groups machines by `zone`, `region` or `rack`, whichever first has several values. */
+export function groupMachinesByLocation(machines: readonly Machine[]): MachineGroup[] {
   for (const key of ['zone', 'region', 'rack']) {
     const groups = groupBy(machines, ({ known }) => known?.metadata[key] ?? '');
     if (groups.size - Number(groups.has('')) < 2) continue;
     return [...groups]
-      .sort(([a], [b]) => Number(a === '') - Number(b === '') || naturally(a, b))
+      .sort(([a], [b]) => Number(a === '') - Number(b === '') || naturalOrder(a, b))
       .map(([value, members]) => ({ label: `${key} ${value || 'unknown'}`, machines: members }));
   }
   return [{ label: '', machines }];
 }
 
-/** More names than this cannot be taken in at a glance, even on few machines. */
+/** With more units than this, the overview shows squares instead of names. */
 const maxNamedUnits = 600;
 
-/** Counts absent machines and pending units too, so that no failure changes the density. */
-export function densityOf({ machines, units }: Cluster): 'names' | 'squares' | 'cells' {
+/** Chooses the overview's level of detail. Absent machines count too, so that it does not flip. */
+export function chooseDetailLevel({ machines, units }: Cluster): 'names' | 'squares' | 'cells' {
   if (machines.size > 200) return 'cells';
   return machines.size > 12 || units.size > maxNamedUnits ? 'squares' : 'names';
 }
 
-/** These two are in pixels, as in picture.css. */
+/** The gap between areas and the height of their labels, in pixels. They match picture.css. */
 const areaGap = 16;
 const labelHeight = 26;
 const smallestCell = 14;
 
-/** Finds the largest cell, in pixels, with which all areas fit, and how many stand side by side. */
-export function fitCells(
-  areas: readonly Area[],
+/** Finds the largest cell size in pixels at which all areas fit, and the areas per row. */
+export function fitMachineCells(
+  areas: readonly MachineGroup[],
   width: number,
   height: number,
 ): { cell: number; across: number } {

@@ -1,15 +1,15 @@
 import type { Condition } from '@muster/core';
 import {
-  checkNote,
+  healthCheckNote,
   conditionOf,
-  explainedFailure,
-  keptNote,
+  explainFailure,
+  keptCopyNote,
   needsAttention,
 } from '@muster/core/browser';
-import type { UnitBody, UnitStateBody } from '@muster/protocol';
+import type { RoutesBody, UnitBody, UnitStateBody } from '@muster/protocol';
 
-/** The worst comes first. `pending`: no machine can take the unit. */
-export const statuses = [
+/** The display statuses, worst first. `pending` means that no machine can take the unit. */
+export const statusesWorstFirst = [
   'failed',
   'ended',
   'flapping',
@@ -18,23 +18,27 @@ export const statuses = [
   'up',
   'idle',
 ] as const;
-export type Status = (typeof statuses)[number];
+export type DisplayStatus = (typeof statusesWorstFirst)[number];
 
-export const labelOf = (status: Status): string => (status === 'idle' ? 'not running' : status);
+export const statusLabel = (status: DisplayStatus): string =>
+  status === 'idle' ? 'not running' : status;
 
-export const isWrong = (status: Status): boolean =>
-  statuses.indexOf(status) <= statuses.indexOf('pending');
+export const isProblemStatus = (status: DisplayStatus): boolean =>
+  statusesWorstFirst.indexOf(status) <= statusesWorstFirst.indexOf('pending');
 
-export function worse(a: Status, b: Status): Status {
-  return statuses.indexOf(a) < statuses.indexOf(b) ? a : b;
+export function worseStatus(a: DisplayStatus, b: DisplayStatus): DisplayStatus {
+  return statusesWorstFirst.indexOf(a) < statusesWorstFirst.indexOf(b) ? a : b;
 }
 
-/** Puts what is wrong first. All else keeps its order, so that a restart moves no row. */
-export function wrongFirst(a: { readonly status: Status }, b: { readonly status: Status }): number {
-  return Number(isWrong(b.status)) - Number(isWrong(a.status));
+/** Sorts problems first. Other rows keep their order, so that a restart moves no row. */
+export function problemsFirst(
+  a: { readonly status: DisplayStatus },
+  b: { readonly status: DisplayStatus },
+): number {
+  return Number(isProblemStatus(b.status)) - Number(isProblemStatus(a.status));
 }
 
-const statusByCondition: Readonly<Record<Condition, Status>> = {
+const statusByCondition: Readonly<Record<Condition, DisplayStatus>> = {
   failed: 'failed',
   flapping: 'flapping',
   unhealthy: 'failed',
@@ -50,11 +54,11 @@ const statusByCondition: Readonly<Record<Condition, Status>> = {
 };
 
 /** Returns the status of a copy that systemd has reported on, and why it is not up. */
-export function judge(
+export function evaluateCopyStatus(
   state: UnitStateBody,
   unit: UnitBody | undefined,
-): { readonly status: Status; readonly reason: string | null } {
-  // An older musterd sends no condition, and only the unit file tells `ended` from `finished`.
+): { readonly status: DisplayStatus; readonly reason: string | null } {
+  // Derive the condition if an older musterd sends none. A clean exit then counts as `finished`.
   const desiredState = unit?.desiredState === 'launched' ? 'launched' : 'loaded';
   const { condition = conditionOf(state, desiredState, { endsWhenDone: true }) } = state;
   const judged = { ...state, condition };
@@ -63,6 +67,26 @@ export function judge(
   const status = hasFailed ? 'failed' : (statusByCondition[condition] ?? 'changing');
   return {
     status,
-    reason: explainedFailure(judged) ?? checkNote(state) ?? (state.kept ? keptNote : null),
+    reason: explainFailure(judged) ?? healthCheckNote(state) ?? (state.kept ? keptCopyNote : null),
   };
+}
+
+export type Route = RoutesBody['routes'][number];
+
+export const statusByProxyState = {
+  up: 'up',
+  down: 'failed',
+  away: 'pending',
+  absent: 'failed',
+} as const satisfies Record<RoutesBody['proxies'][number]['state'], DisplayStatus>;
+
+/** Returns a route's status. It is `failed` if requests fail and will not recover on their own. */
+export function statusOfRoute(route: Route, proxies: RoutesBody['proxies']): DisplayStatus {
+  const { up, wanted, servedBy, certificate } = route;
+  if (wanted === 0) return 'idle';
+  const hasProxy = proxies.some(({ state }) => state === 'up' || state === 'away');
+  if (!hasProxy || certificate?.state === 'expired') return 'failed';
+  if (certificate?.state === 'missing') return certificate.order?.problem ? 'failed' : 'pending';
+  if (up === 0) return 'pending';
+  return up < wanted || servedBy.length < proxies.length ? 'changing' : 'up';
 }

@@ -1,10 +1,10 @@
-import { groupBy, some } from '@muster/core/browser';
-import type { UpdatesBody } from '@muster/protocol';
-import type { Answers, Cluster } from './cluster.ts';
-import { count, dotted, number } from './text.ts';
+import { groupBy, shortList } from '@muster/core/browser';
+import type { OsUpdatesBody } from '@muster/protocol';
+import type { Cluster, ClusterResponses } from './cluster.ts';
+import { formatNumber, joinWithDots, pluralize } from './text.ts';
 
-/** A machine or a group of units that is being worked on, or is next. */
-export interface Step {
+/** One card in the "Under way" section: a machine or group of units in progress, or next. */
+export interface InProgressItem {
   readonly subject: string;
   readonly state: string;
   readonly why?: string | null;
@@ -16,15 +16,15 @@ export interface Step {
 interface Work {
   readonly title: string;
   readonly counts: string;
-  readonly steps: readonly Step[];
+  readonly steps: readonly InProgressItem[];
 }
 
-type UpdateRow = UpdatesBody['machines'][number];
+type UpdateRow = OsUpdatesBody['machines'][number];
 
 const inHand = ['checking', 'rebooting', 'draining'] as const;
 
 /** Lists the updates, drains, rebalances and rolling changes that have not ended. */
-export function workUnderWay(cluster: Cluster): Work[] {
+export function operationsInProgress(cluster: Cluster): Work[] {
   const { answers } = cluster;
   return [...updates(cluster), ...drains(answers), ...rebalance(answers), ...rollouts(answers)];
 }
@@ -33,7 +33,7 @@ function* updates(cluster: Cluster): Generator<Work> {
   const { groups, machines } = cluster.answers.updates;
   for (const [name, rows] of groupBy(machines, ({ group }) => group)) {
     const group = groups.find((each) => each.name === name);
-    // Without a group, a machine that needs a reboot gets one only on request.
+    // Without update settings for its group, a machine is rebooted only on request.
     const managed = rows.filter(({ task }) => group !== undefined || task === 'reboot');
     const byState = groupBy(managed, ({ state }) => state);
     const busy = inHand.flatMap((state) => byState.get(state) ?? []);
@@ -43,45 +43,38 @@ function* updates(cluster: Cluster): Generator<Work> {
     const version = open.find(({ nextVersion }) => nextVersion !== null)?.nextVersion;
     const counts = (['updated', ...inHand, 'waiting'] as const).map((state) => {
       const there = byState.get(state);
-      return there && `${number(there.length)} ${state === 'updated' ? 'current' : state}`;
+      return there && `${formatNumber(there.length)} ${state === 'updated' ? 'current' : state}`;
     });
+    const next = waiting
+      .slice(0, 1)
+      .map((row) => ({ ...osUpdateCardItem(row), state: 'is next', since: null }));
     yield {
       title: `${group ? 'OS update' : 'Reboot'}${name === 'default' ? '' : ` of ${name}`}${version ? ` to ${version}` : ''}`,
-      counts: dotted(
+      counts: joinWithDots(
         ...counts,
         group?.paused && `paused by ${group.paused.by}`,
         group?.window && group.windowState,
       ),
-      steps: [
-        ...busy.map(updateStep),
-        ...waiting
-          .slice(0, 1)
-          .map((row) => ({ ...updateStep(row), state: 'is next', since: null })),
-      ],
+      steps: [...busy.map(osUpdateCardItem), ...next],
     };
   }
 }
 
-/** Sorts as the leader does: reboots on request first, and then by zone and name. */
+/** Sorts pending reboots as the leader does: requested ones first, then by zone and name. */
 function inTurn(rows: readonly UpdateRow[], zone: string, { machines }: Cluster): UpdateRow[] {
   const keyOf = ({ task, machine, hostname }: UpdateRow): string =>
     [task === 'reboot' ? 0 : 1, machines.get(machine)?.known?.metadata[zone], hostname].join(' ');
   return rows.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
 }
 
-export function updateStep(row: UpdateRow): Step {
+export function osUpdateCardItem(row: UpdateRow): InProgressItem {
   const { machine, state, since, why, problem } = row;
-  const step = {
-    subject: machine,
-    state,
-    since,
-    why: problem ?? why,
-    isWaiting: state === 'waiting',
-  };
+  const isWaiting = state === 'waiting';
+  const step = { subject: machine, state, since, why: problem ?? why, isWaiting };
   return state === 'draining' ? { ...step, progress: row } : step;
 }
 
-export function drainSteps(answers: Answers): Step[] {
+export function drainCardItems(answers: ClusterResponses): InProgressItem[] {
   return answers.machines.flatMap(({ id, task }) => {
     if (task?.type !== 'drain' || task.state !== 'draining') return [];
     const drain = answers.drains.find(({ machine }) => machine === id);
@@ -94,42 +87,42 @@ export function drainSteps(answers: Answers): Step[] {
   });
 }
 
-function* drains(answers: Answers): Generator<Work> {
-  const steps = drainSteps(answers);
-  if (steps.length > 0) yield { title: 'Drain', counts: count(steps.length, 'machine'), steps };
+function* drains(answers: ClusterResponses): Generator<Work> {
+  const steps = drainCardItems(answers);
+  if (steps.length > 0) yield { title: 'Drain', counts: pluralize(steps.length, 'machine'), steps };
 }
 
-function* rebalance({ summary }: Answers): Generator<Work> {
+function* rebalance({ summary }: ClusterResponses): Generator<Work> {
   if (!summary.rebalance || summary.rebalance.end?.type === 'failed') return;
   const { moved, moves, end, origin } = summary.rebalance;
   yield {
     title: 'Rebalance',
-    counts: dotted(
-      `${number(moved)} moved`,
-      `${number(moves.length)} moving`,
+    counts: joinWithDots(
+      `${formatNumber(moved)} moved`,
+      `${formatNumber(moves.length)} moving`,
       `by ${origin.by}`,
       end?.reason,
     ),
     steps: moves.map(({ units, from, to }) => ({
-      subject: some(units),
+      subject: shortList(units),
       state: `from ${from} to ${to}`,
     })),
   };
 }
 
-function* rollouts({ projects, summary: { rolling = [] } }: Answers): Generator<Work> {
+function* rollouts({ projects, summary: { rolling = [] } }: ClusterResponses): Generator<Work> {
   for (const { project, number: revision, state, subject, origin, why } of projects) {
     if (state !== 'rolling') continue;
     yield {
       title: `Rollout of ${project}, revision ${revision}`,
-      counts: dotted(subject, `by ${origin.by}`, why),
+      counts: joinWithDots(subject, `by ${origin.by}`, why),
       steps: [],
     };
   }
   if (rolling.length === 0) return;
   yield {
     title: 'Rolling change',
-    counts: `${number(rolling.reduce((sum, { waiting }) => sum + waiting, 0))} waiting`,
+    counts: `${formatNumber(rolling.reduce((sum, { waiting }) => sum + waiting, 0))} waiting`,
     steps: rolling.map(({ group, waiting, of, why }) => ({
       subject: group,
       state: 'turn',

@@ -1,13 +1,14 @@
 import type { Copy } from '../model/cluster.ts';
-import { isWrong } from '../model/status.ts';
-import { Age, Mark, Sentence, Text } from './text.tsx';
+import { isProblemStatus } from '../model/status.ts';
+import type { DisplayStatus } from '../model/status.ts';
+import { Age, LinkedText, StatusIcon, Text } from './text.tsx';
 
 /** Shows systemd's state of a copy, with its time and reason. */
 export function CopyState({ of: { state, status, reason } }: { of: Copy }) {
   if (state === null)
     return (
-      <span class={isWrong(status) ? 'problem' : 'quiet'}>
-        <Sentence of={reason ?? 'its machine has not reported yet'} />
+      <span class={isProblemStatus(status) ? 'problem' : 'quiet'}>
+        <LinkedText of={reason ?? 'its machine has not reported yet'} />
       </span>
     );
   const { activeState, subState, since } = state;
@@ -16,29 +17,28 @@ export function CopyState({ of: { state, status, reason } }: { of: Copy }) {
       <Text of={activeState === subState ? activeState : `${activeState} (${subState})`} /> for{' '}
       <Age since={since} />
       {reason && (
-        <span class={isWrong(status) ? 'why problem' : 'why'}>
-          <Sentence of={reason} />
+        <span class={isProblemStatus(status) ? 'why problem' : 'why'}>
+          <LinkedText of={reason} />
         </span>
       )}
     </span>
   );
 }
 
-export function CopyRow({
-  copy,
-  name,
-  href,
-}: {
-  copy: Copy;
-  name: string;
-  href: string | undefined;
-}) {
+/** The status icon and the name at the start of a row, as a link. */
+export function RowLink(props: { status: DisplayStatus; name: string; href: string | undefined }) {
+  return (
+    <a class="name" href={props.href}>
+      <StatusIcon of={props.status} />
+      <Text of={props.name} limit={256} />
+    </a>
+  );
+}
+
+export function CopyRow({ copy, ...link }: { copy: Copy; name: string; href: string | undefined }) {
   return (
     <div class="row" data-row>
-      <a class="name" href={href}>
-        <Mark of={copy.status} />
-        <Text of={name} limit={256} />
-      </a>
+      <RowLink status={copy.status} {...link} />
       <CopyState of={copy} />
     </div>
   );

@@ -1,8 +1,7 @@
 import { useLayoutEffect, useState } from 'preact/hooks';
-import { recall, remember } from '../live/storage.ts';
-import type { Status } from '../model/status.ts';
-import { address, param, searchHref, setParam } from './address.ts';
-import { showKeys } from './keys.tsx';
+import { loadFromStorage, saveToStorage } from '../live/storage.ts';
+import { showShortcutsDialog } from './keys.tsx';
+import { getUrlParam, parseUrlHash, searchHref, setUrlParam } from './url-hash.ts';
 
 const tabs = [
   ['', 'Now'],
@@ -11,19 +10,11 @@ const tabs = [
   ['routes', 'Routes'],
 ] as const;
 
-const marks = { live: 'up', asking: 'changing', offline: 'failed' } satisfies Record<
-  string,
-  Status
->;
+const marks = { live: 'up', asking: 'changing', offline: 'failed' } as const;
 
-export function Header({
-  contact,
-  hasRoutes,
-}: {
-  contact: keyof typeof marks;
-  hasRoutes: boolean;
-}) {
-  const { view } = address();
+export function Header(props: { contact: keyof typeof marks; hasRoutes: boolean }) {
+  const { contact, hasRoutes } = props;
+  const { view } = parseUrlHash();
   const shown = tabs.filter(([name]) => hasRoutes || name !== 'routes');
   return (
     <header>
@@ -42,14 +33,16 @@ export function Header({
         aria-label="Find"
         placeholder="Find a unit or machine   /"
         spellcheck={false}
-        value={view === 'units' ? param('q') : ''}
+        value={view === 'units' ? getUrlParam('q') : ''}
         onFocus={(event) => event.currentTarget.select()}
         onInput={({ currentTarget: { value } }) =>
-          address().view === 'units' ? setParam('q', value) : location.assign(searchHref(value))
+          parseUrlHash().view === 'units'
+            ? setUrlParam('q', value)
+            : location.assign(searchHref(value))
         }
       />
       <SchemeButton />
-      <button class="keys" aria-label="Keys" title="Keys" onClick={showKeys}>
+      <button class="keys" aria-label="Keys" title="Keys" onClick={showShortcutsDialog}>
         ?
       </button>
       <small class="contact">
@@ -60,16 +53,16 @@ export function Header({
   );
 }
 
-/** Switches between the system's colours and the other ones. */
+/** Toggles between the system's colour scheme and the opposite one. */
 function SchemeButton() {
-  const [scheme, setScheme] = useState(recall('scheme') ?? '');
+  const [scheme, setScheme] = useState(loadFromStorage('scheme') ?? '');
   useLayoutEffect(() => {
     document.documentElement.style.colorScheme = scheme;
   }, [scheme]);
   const change = (): void => {
     const other = matchMedia('(prefers-color-scheme: dark)').matches ? 'light' : 'dark';
     const next = scheme === other ? '' : other;
-    remember('scheme', next);
+    saveToStorage('scheme', next);
     setScheme(next);
   };
   return (

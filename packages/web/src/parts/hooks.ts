@@ -1,15 +1,15 @@
 import { createContext } from 'preact';
 import { useContext, useEffect, useState } from 'preact/hooks';
-import { messageOf } from '../live/calls.ts';
-import type { Rights } from '../live/calls.ts';
 import type { EventLog } from '../live/event-log.ts';
-import { sleep, whileVisible } from '../live/waiting.ts';
+import { messageOf, requestJson } from '../live/requests.ts';
+import type { UserPermissions } from '../live/requests.ts';
+import { sleep, whileTabVisible } from '../live/waiting.ts';
 import type { Cluster } from '../model/cluster.ts';
 
 interface Page {
   readonly cluster: Cluster;
   readonly log: EventLog;
-  readonly rights: Rights;
+  readonly rights: UserPermissions;
 }
 
 export const PageContext = createContext<Page | null>(null);
@@ -20,8 +20,8 @@ export function usePage(): Page {
   return page;
 }
 
-/** Reads something while the tab is visible: again whenever `key` changes, and every `everyMs`. */
-export function useAnswer<T>(
+/** Polls `read` every `everyMs` while the tab is visible, and restarts when `key` changes. */
+export function usePolling<T>(
   read: (unwanted: AbortSignal) => Promise<T>,
   key: string,
   everyMs: number,
@@ -29,7 +29,7 @@ export function useAnswer<T>(
   const [answer, setAnswer] = useState<{ value?: T; problem?: string }>({});
   useEffect(
     () =>
-      whileVisible(async (signal) => {
+      whileTabVisible(async (signal) => {
         while (!signal.aborted) {
           const next = await read(signal).then(
             (value) => ({ value }),
@@ -44,7 +44,12 @@ export function useAnswer<T>(
   return answer;
 }
 
-export function useRightsOn(unit: string | undefined): Rights {
+/** Like `usePolling`, for a GET request. */
+export function usePolledJson<T>(path: string, key: string, everyMs: number) {
+  return usePolling(() => requestJson<T>(path), key, everyMs);
+}
+
+export function useRightsOnUnit(unit: string | undefined): UserPermissions {
   const { cluster, rights } = usePage();
   const owner = cluster.units.get(unit ?? '')?.body.project;
   const applies = rights.project === undefined || rights.project === owner;

@@ -1,13 +1,13 @@
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { messageOf } from '../live/calls.ts';
 import { readJournal } from '../live/journal.ts';
 import type { JournalSource } from '../live/journal.ts';
-import { sleep, whileVisible } from '../live/waiting.ts';
+import { messageOf } from '../live/requests.ts';
+import { sleep, whileTabVisible } from '../live/waiting.ts';
 import type { JournalLine } from '../model/journal-line.ts';
-import { clock, hasWords, wordsOf } from '../model/text.ts';
-import { Problem, Text } from './text.tsx';
+import { containsAllWords, formatTimeOfDay, splitSearchWords } from '../model/text.ts';
+import { ErrorMessage, Text } from './text.tsx';
 
-/** The filter searches all lines that are kept. */
+/** The number of journal lines in memory. The filter searches all of them. */
 const keptLines = 2000;
 const shownLines = 300;
 const retryMs = 5000;
@@ -16,18 +16,18 @@ const drawMs = 150;
 type NumberedLine = JournalLine & { readonly key: number };
 
 /** Follows a journal. It scrolls with new lines, unless somebody has scrolled up. */
-export function Journal({ source, filter }: { source: JournalSource; filter: string }) {
+export function JournalViewer({ source, filter }: { source: JournalSource; filter: string }) {
   const { lines, problem } = useJournal(source);
   const box = useRef<HTMLDivElement>(null);
   const isAtEnd = useRef(true);
   useLayoutEffect(() => {
     if (isAtEnd.current) box.current?.scrollTo(0, box.current.scrollHeight);
   }, [lines, filter]);
-  const words = wordsOf(filter);
-  const shown = lines?.filter(({ text }) => hasWords(text, words)).slice(-shownLines);
+  const words = splitSearchWords(filter);
+  const shown = lines?.filter(({ text }) => containsAllWords(text, words)).slice(-shownLines);
   return (
     <>
-      <Problem of={problem} />
+      <ErrorMessage of={problem} />
       <div
         class="journal"
         role="log"
@@ -41,7 +41,7 @@ export function Journal({ source, filter }: { source: JournalSource; filter: str
         {shown?.map(({ key, time, text, isOwn }) => (
           <p key={key} class={isOwn ? '' : 'quiet'}>
             <time title={time === null ? '' : new Date(time).toString()}>
-              {time !== null && clock(time)}
+              {time !== null && formatTimeOfDay(time)}
             </time>
             <Text of={text} />
           </p>
@@ -56,7 +56,7 @@ export function Journal({ source, filter }: { source: JournalSource; filter: str
   );
 }
 
-/** Each connection reads the latest lines again, so that none is missing or doubled. */
+/** Follows a journal. A reconnect reloads the latest lines, to avoid gaps and duplicates. */
 function useJournal(source: JournalSource) {
   const [lines, setLines] = useState<readonly NumberedLine[]>();
   const [problem, setProblem] = useState<string | null>(null);
@@ -75,7 +75,7 @@ function useJournal(source: JournalSource) {
   };
   useEffect(
     () =>
-      whileVisible(async (signal) => {
+      whileTabVisible(async (signal) => {
         while (!signal.aborted) {
           const why = await follow(signal).then(() => 'it has ended', messageOf);
           if (!signal.aborted) setProblem(`The journal cannot be followed: ${why}. Trying again.`);

@@ -1,82 +1,80 @@
-import { groupBy } from '@muster/core/browser';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { noteOf } from '../model/cluster.ts';
+import { groupBy } from '@muster/core/browser';
+import { machineBadge } from '../model/cluster.ts';
 import type { Copy, Machine } from '../model/cluster.ts';
-import { isWrong, labelOf } from '../model/status.ts';
-import type { Status } from '../model/status.ts';
+import { isProblemStatus, statusLabel } from '../model/status.ts';
+import type { DisplayStatus } from '../model/status.ts';
 import {
-  count,
-  dotted,
-  groupOf,
-  instanceOf,
+  instanceNameOf,
   isTemplate,
-  naturally,
-  plain,
-  shortName,
+  joinWithDots,
+  naturalOrder,
+  pluralize,
+  sanitizeText,
+  shortUnitName,
+  templateOrUnitName,
 } from '../model/text.ts';
-import { machineHref, unitHref } from './address.ts';
-import { Mark, Text } from './text.tsx';
+import { StatusIcon, Text } from './text.tsx';
+import { machineHref, unitHref } from './url-hash.ts';
 
-/* A machine in each of the three densities of the picture. */
+/* The components that draw one machine in the overview, at each of three levels of detail. */
 
 interface Props {
   readonly machine: Machine;
-  /** Names with one of these words are highlighted. Without words, all are. */
+  /** The search words. Unit names that contain one are highlighted, or all names if it is empty. */
   readonly words: readonly string[];
 }
 
 function isLit({ machine, words }: Props, unit = ''): boolean {
-  return (
-    words.length === 0 ||
-    words.some((word) => `${machine.name} ${unit}`.toLowerCase().includes(word))
-  );
+  if (words.length === 0) return true;
+  return words.some((word) => `${machine.name} ${unit}`.toLowerCase().includes(word));
 }
 
 function classesOf(props: Props): string {
   const { presence, copies } = props.machine;
   const isDim = !isLit(props) && !copies.some(({ unit }) => isLit(props, unit));
-  return `${presence}${noteOf(props.machine) === null ? '' : ' noted'}${isDim ? ' dim' : ''}`;
+  return `${presence}${machineBadge(props.machine) === null ? '' : ' noted'}${isDim ? ' dim' : ''}`;
 }
 
 function Tile({ children, ...props }: Props & { children: ComponentChildren }) {
   const { id, name, copies } = props.machine;
   return (
     <div class={`tile ${classesOf(props)}`} data-row>
-      <a class="head" href={machineHref(id)} title={plain(name, 256)}>
+      <a class="head" href={machineHref(id)} title={sanitizeText(name, 256)}>
         <Text of={name} limit={64} />
-        <small>{noteOf(props.machine) ?? copies.length}</small>
+        <small>{machineBadge(props.machine) ?? copies.length}</small>
       </a>
       {children}
     </div>
   );
 }
 
-export function NamesTile(props: Props) {
-  const copies = props.machine.copies.toSorted((a, b) => naturally(a.unit, b.unit));
+export function MachineUnitNames(props: Props) {
+  const copies = props.machine.copies.toSorted((a, b) => naturalOrder(a.unit, b.unit));
   const link = ({ unit, machine, status }: Copy, text: string) => (
     <a
       key={unit}
       class={`copy ${status}${isLit(props, unit) ? '' : ' dim'}`}
       href={unitHref(unit, machine)}
-      title={`${unit}: ${labelOf(status)}`}
+      title={`${unit}: ${statusLabel(status)}`}
     >
-      <Mark of={status} />
-      {plain(text)}
+      <StatusIcon of={status} />
+      {sanitizeText(text)}
     </a>
   );
   return (
     <Tile {...props}>
-      {[...groupBy(copies, ({ unit }) => groupOf(unit))].map(([group, members]) =>
+      {[...groupBy(copies, ({ unit }) => templateOrUnitName(unit))].map(([group, members]) =>
         isTemplate(group) ? (
           <p key={group} class="instances">
             <span class={members.some(({ unit }) => isLit(props, unit)) ? '' : 'dim'}>
-              {shortName(group)}
+              {shortUnitName(group)}
             </span>
-            {members.map((copy) => link(copy, instanceOf(copy.unit)))}
+            {members.map((copy) => link(copy, instanceNameOf(copy.unit)))}
           </p>
         ) : (
-          <p key={group}>{link(members[0], shortName(group))}</p>
+          <p key={group}>{link(members[0], shortUnitName(group))}</p>
         ),
       )}
     </Tile>
@@ -84,7 +82,7 @@ export function NamesTile(props: Props) {
 }
 
 /** SVG paths within a box of 10 by 10. The marks in base.css have the same shapes. */
-const shapes: Readonly<Record<Status, string>> = {
+const shapes: Readonly<Record<DisplayStatus, string>> = {
   up: 'm1 1h8v8h-8z',
   idle: 'm1 4h8v2h-8z',
   changing: 'm1 1h8v8h-8zm2 2v4h4v-4z',
@@ -94,17 +92,15 @@ const shapes: Readonly<Record<Status, string>> = {
   failed: 'm2 0 3 3 3-3 2 2-3 3 3 3-2 2-3-3-3 3-2-2 3-3-3-3z',
 };
 
-/** All squares of one status are one path, so that thousands of units need few elements. */
-export function SquaresTile({ columns, ...props }: Props & { columns: number }) {
+/** Draws a machine's units as squares, with one SVG path per status to keep the DOM small. */
+export function UnitStatusSquares({ columns, ...props }: Props & { columns: number }) {
   const { copies } = props.machine;
   const [pointed, setPointed] = useState<Copy>();
   const paths = new Map<string, string>();
   for (const [index, { unit, status }] of copies.entries()) {
     const kind = isLit(props, unit) ? status : `${status} dim`;
-    paths.set(
-      kind,
-      `${paths.get(kind) ?? ''}M${(index % columns) * 10} ${Math.floor(index / columns) * 10}${shapes[status]}`,
-    );
+    const corner = `M${(index % columns) * 10} ${Math.floor(index / columns) * 10}`;
+    paths.set(kind, (paths.get(kind) ?? '') + corner + shapes[status]);
   }
   const copyAt = ({ clientX, clientY, currentTarget }: MouseEvent & { currentTarget: Element }) => {
     const { left, top, width } = currentTarget.getBoundingClientRect();
@@ -126,7 +122,9 @@ export function SquaresTile({ columns, ...props }: Props & { columns: number }) 
         }}
       >
         <title>
-          {pointed ? `${pointed.unit}: ${labelOf(pointed.status)}` : count(copies.length, 'unit')}
+          {pointed
+            ? `${pointed.unit}: ${statusLabel(pointed.status)}`
+            : pluralize(copies.length, 'unit')}
         </title>
         {[...paths].map(([kind, path]) => (
           <path key={kind} class={kind} d={path} />
@@ -136,16 +134,16 @@ export function SquaresTile({ columns, ...props }: Props & { columns: number }) 
   );
 }
 
-export function Cell(props: Props) {
+export function MachineCell(props: Props) {
   const { id, name, body, copies } = props.machine;
-  const wrong = copies.filter(({ status }) => isWrong(status)).length;
+  const wrong = copies.filter(({ status }) => isProblemStatus(status)).length;
   const share = body?.promised
     ? Math.round((100 * body.promised.memoryBytes) / (body.capacity.memoryBytes || 1))
     : 0;
-  const label = dotted(
-    plain(name, 64),
-    noteOf(props.machine),
-    count(copies.length, 'unit'),
+  const label = joinWithDots(
+    sanitizeText(name, 64),
+    machineBadge(props.machine),
+    pluralize(copies.length, 'unit'),
     wrong > 0 && `${wrong} wrong`,
     body && `${share} % of memory promised`,
   );

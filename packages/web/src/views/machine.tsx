@@ -1,19 +1,25 @@
-import type { MachineBody, MachineUseBody } from '@muster/protocol';
 import { useMemo } from 'preact/hooks';
-import { ask } from '../live/calls.ts';
-import { noteOf } from '../model/cluster.ts';
+import type { MachineBody, MachineUsageBody } from '@muster/protocol';
+import { machineBadge } from '../model/cluster.ts';
 import type { Machine } from '../model/cluster.ts';
-import { wrongFirst } from '../model/status.ts';
-import { bytes, count, dotted, naturally, number, shortName } from '../model/text.ts';
-import { drainSteps, updateStep } from '../model/under-way.ts';
-import { unitHref } from '../parts/address.ts';
-import { Limited } from '../parts/controls.tsx';
+import { problemsFirst } from '../model/status.ts';
+import {
+  formatBytes,
+  formatNumber,
+  joinWithDots,
+  naturalOrder,
+  pluralize,
+  shortUnitName,
+} from '../model/text.ts';
+import { drainCardItems, osUpdateCardItem } from '../model/under-way.ts';
+import { ShowMoreList } from '../parts/controls.tsx';
 import { CopyRow } from '../parts/copy-row.tsx';
 import { EventList } from '../parts/event-list.tsx';
-import { useAnswer, usePage } from '../parts/hooks.ts';
-import { StepCard } from '../parts/step-card.tsx';
-import { Problem, Text } from '../parts/text.tsx';
-import { UseTable } from '../parts/use-table.tsx';
+import { usePage, usePolledJson } from '../parts/hooks.ts';
+import { InProgressCard } from '../parts/step-card.tsx';
+import { ErrorMessage, Text } from '../parts/text.tsx';
+import { unitHref } from '../parts/url-hash.ts';
+import { ResourceUsageTable } from '../parts/usage-table.tsx';
 
 export function MachineView({ id }: { id: string }) {
   const { cluster, log } = usePage();
@@ -21,17 +27,19 @@ export function MachineView({ id }: { id: string }) {
   const machine = cluster.machines.get(id);
   if (machine === undefined) return <h1>There is no such machine.</h1>;
   const { name, body, known, update } = machine;
-  const copies = machine.copies.toSorted((a, b) => wrongFirst(a, b) || naturally(a.unit, b.unit));
+  const copies = machine.copies.toSorted(
+    (a, b) => problemsFirst(a, b) || naturalOrder(a.unit, b.unit),
+  );
   const leads = cluster.answers.summary.leader?.machine === id;
   return (
     <>
       <h1>
         <Text of={name} limit={256} />
-        {noteOf(machine) && ` is ${noteOf(machine)}`}
+        {machineBadge(machine) && ` is ${machineBadge(machine)}`}
       </h1>
       <p class="lead">
         <Text
-          of={dotted(
+          of={joinWithDots(
             known?.address,
             leads && 'the leader',
             known && `musterd ${known.version}`,
@@ -42,27 +50,27 @@ export function MachineView({ id }: { id: string }) {
         />
       </p>
       <p class="metadata">
-        <Limited items={Object.entries(known?.metadata ?? {})} first={20}>
+        <ShowMoreList items={Object.entries(known?.metadata ?? {})} first={20}>
           {([key, value]) => <Text of={`${key}=${value}`} limit={200} />}
-        </Limited>
+        </ShowMoreList>
       </p>
       <Maintenance machine={machine} />
       <div class="columns">
         <div>
           {body && <Resources body={body} />}
-          {body && <UseTable key={id} of="machine" name={id} />}
-          <h2>{count(copies.length, 'unit')}</h2>
+          {body && <ResourceUsageTable key={id} of="machine" name={id} />}
+          <h2>{pluralize(copies.length, 'unit')}</h2>
           <div class="rows">
-            <Limited items={copies} first={100}>
+            <ShowMoreList items={copies} first={100}>
               {(copy) => (
                 <CopyRow
                   key={copy.unit}
                   copy={copy}
-                  name={shortName(copy.unit)}
+                  name={shortUnitName(copy.unit)}
                   href={unitHref(copy.unit, id)}
                 />
               )}
-            </Limited>
+            </ShowMoreList>
           </div>
         </div>
         <aside>
@@ -75,47 +83,38 @@ export function MachineView({ id }: { id: string }) {
 }
 
 function Maintenance({ machine: { id, body, update } }: { machine: Machine }) {
-  const steps = drainSteps(usePage().cluster.answers).filter(({ subject }) => subject === id);
+  const steps = drainCardItems(usePage().cluster.answers).filter(({ subject }) => subject === id);
   if (update?.state === 'waiting')
-    steps.push({ ...updateStep(update), state: 'waits for a reboot' });
-  else if (update?.task === 'reboot') steps.push(updateStep(update));
+    steps.push({ ...osUpdateCardItem(update), state: 'waits for a reboot' });
+  else if (update?.task === 'reboot') steps.push(osUpdateCardItem(update));
   const { task, cordon, awaySince } = body ?? {};
   if (task?.state === 'drained')
     steps.push({ subject: id, state: `was drained by ${task.origin.by}`, since: task.since });
-  if (cordon)
-    steps.push({
-      subject: id,
-      state: `was cordoned by ${cordon.origin.by}`,
-      why: cordon.reason ?? null,
-    });
-  if (awaySince)
-    steps.push({
-      subject: id,
-      state: 'is away',
-      since: awaySince,
-      why: 'Its musterd was stopped. These are the last states that it reported.',
-    });
+  if (cordon) {
+    const { origin, reason = null } = cordon;
+    steps.push({ subject: id, state: `was cordoned by ${origin.by}`, why: reason });
+  }
+  if (awaySince) {
+    const why = 'Its musterd was stopped. These are the last states that it reported.';
+    steps.push({ subject: id, state: 'is away', since: awaySince, why });
+  }
   return (
     <div class="steps">
       {steps.map((step) => (
-        <StepCard step={step} />
+        <InProgressCard step={step} />
       ))}
     </div>
   );
 }
 
 function Resources({ body: { id, capacity, promised } }: { body: MachineBody }) {
-  const { value, problem } = useAnswer(
-    () => ask<MachineUseBody>(`v1/machines/${id}/use`),
-    id,
-    5000,
-  );
+  const { value, problem } = usePolledJson<MachineUsageBody>(`v1/machines/${id}/use`, id, 5000);
   const gauge = (
     title: string,
     resource: 'cpus' | 'memoryBytes',
     write: (amount: number) => string,
   ) => {
-    // An older musterd does not say what it has promised.
+    // `promised` is optional, because an older musterd does not report reserved resources.
     const amounts = { used: value?.[resource], promised: promised?.[resource] };
     return (
       <section>
@@ -135,10 +134,10 @@ function Resources({ body: { id, capacity, promised } }: { body: MachineBody }) 
   return (
     <>
       <div class="gauges">
-        {gauge('CPUs', 'cpus', number)}
-        {gauge('Memory', 'memoryBytes', bytes)}
+        {gauge('CPUs', 'cpus', formatNumber)}
+        {gauge('Memory', 'memoryBytes', formatBytes)}
       </div>
-      <Problem of={problem} />
+      <ErrorMessage of={problem} />
     </>
   );
 }

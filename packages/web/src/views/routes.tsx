@@ -1,19 +1,29 @@
-import { some } from '@muster/core/browser';
-import type { RoutesBody } from '@muster/protocol';
 import { useRef, useState } from 'preact/hooks';
-import { ask } from '../live/calls.ts';
+import { shortList } from '@muster/core/browser';
+import type { RoutesBody } from '@muster/protocol';
 import { machineName } from '../model/cluster.ts';
-import { proxyMarks, statusOfRoute } from '../model/routes.ts';
-import type { Route } from '../model/routes.ts';
-import { isWrong, wrongFirst } from '../model/status.ts';
-import type { Status } from '../model/status.ts';
-import { count, dotted, hasWords, naturally, shortName, wordsOf } from '../model/text.ts';
-import { param, unitHref } from '../parts/address.ts';
-import { Limited, WordFilter } from '../parts/controls.tsx';
-import { useAnswer, usePage } from '../parts/hooks.ts';
-import { Mark, Problem, Sentence, Text } from '../parts/text.tsx';
+import {
+  isProblemStatus,
+  problemsFirst,
+  statusByProxyState,
+  statusOfRoute,
+} from '../model/status.ts';
+import type { Route, DisplayStatus } from '../model/status.ts';
+import {
+  containsAllWords,
+  joinWithDots,
+  naturalOrder,
+  pluralize,
+  shortUnitName,
+  splitSearchWords,
+} from '../model/text.ts';
+import { SearchField, ShowMoreList } from '../parts/controls.tsx';
+import { RowLink } from '../parts/copy-row.tsx';
+import { usePage, usePolledJson } from '../parts/hooks.ts';
+import { ErrorMessage, LinkedText, StatusIcon, Text } from '../parts/text.tsx';
+import { getUrlParam, unitHref } from '../parts/url-hash.ts';
 
-/** Addresses and the reports of proxies have no events. */
+/** Routes are polled, because changes of addresses and proxy reports have no events. */
 const everyMs = 2000;
 
 export function RoutesView() {
@@ -27,29 +37,25 @@ export function RoutesView() {
 }
 
 function AllRoutes() {
-  // A failed read leaves the last answer in view.
+  // Remember the last response, so that it stays visible when a request fails.
   const last = useRef<RoutesBody>();
-  const { value = last.current, problem } = useAnswer(
-    () => ask<RoutesBody>('v1/routes'),
-    '',
-    everyMs,
-  );
+  const { value = last.current, problem } = usePolledJson<RoutesBody>('v1/routes', '', everyMs);
   last.current = value;
-  if (value === undefined) return <Problem of={problem} />;
+  if (value === undefined) return <ErrorMessage of={problem} />;
   const { routes, proxies, note } = value;
-  const words = wordsOf(param('q'));
+  const words = splitSearchWords(getUrlParam('q'));
   const found = routes
-    .filter(({ name, units }) => hasWords(`${name} ${units.join(' ')}`, words))
+    .filter(({ name, units }) => containsAllWords(`${name} ${units.join(' ')}`, words))
     .map((route) => ({ route, status: statusOfRoute(route, proxies) }))
-    .sort(wrongFirst);
+    .sort(problemsFirst);
   return (
     <>
-      <Problem of={problem ?? note} />
+      <ErrorMessage of={problem ?? note} />
       <div class="tools">
-        <WordFilter name="q" label="Only" hint="a host or unit" />
+        <SearchField name="q" label="Only" hint="a host or unit" />
       </div>
       <div class="rows wide routes">
-        <Limited items={found} first={100}>
+        <ShowMoreList items={found} first={100}>
           {(row) => (
             <RouteRow
               key={row.route.name}
@@ -58,7 +64,7 @@ function AllRoutes() {
               startsOpen={found.length <= 3}
             />
           )}
-        </Limited>
+        </ShowMoreList>
       </div>
       {found.length === 0 && <p class="quiet">No route matches.</p>}
       {proxies.length > 0 && <Proxies of={value} />}
@@ -66,37 +72,42 @@ function AllRoutes() {
   );
 }
 
-function RouteRow(props: { route: Route; status: Status; entries: number; startsOpen: boolean }) {
+function RouteRow(props: {
+  route: Route;
+  status: DisplayStatus;
+  entries: number;
+  startsOpen: boolean;
+}) {
   const { name, units, up, wanted, copies, servedBy, certificate } = props.route;
   const [isOpen, setOpen] = useState(props.startsOpen);
   return (
     <>
       <div class="row" data-row>
         <button class="name" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
-          <Mark of={props.status} />
+          <StatusIcon of={props.status} />
           <Text of={name} />
         </button>
         <span class="quiet">
-          {dotted(
+          {joinWithDots(
             wanted === 0 ? 'not running' : `${up} of ${wanted} up`,
-            `${servedBy.length} of ${count(props.entries, 'proxy', 'proxies')}`,
+            `${servedBy.length} of ${pluralize(props.entries, 'proxy', 'proxies')}`,
           )}
         </span>
-        <Sentence of={some(units, 2)} />
+        <LinkedText of={shortList(units, 2)} />
         <span>
           <Text of={certificate ? `certificate: ${certificate.summary}` : 'plain HTTP'} />
           {certificate?.note && (
             <span class="why problem">
-              <Sentence of={certificate.note} />
+              <LinkedText of={certificate.note} />
             </span>
           )}
         </span>
       </div>
       {isOpen && (
         <div class="members">
-          <Limited items={copies.toSorted((a, b) => naturally(a.unit, b.unit))} first={50}>
+          <ShowMoreList items={copies.toSorted((a, b) => naturalOrder(a.unit, b.unit))} first={50}>
             {(copy) => <RouteCopy key={`${copy.unit} ${copy.machine}`} of={copy} />}
-          </Limited>
+          </ShowMoreList>
         </div>
       )}
     </>
@@ -108,14 +119,12 @@ function RouteCopy({ of }: { of: Route['copies'][number] }) {
   const copies = usePage().cluster.units.get(unit)?.copies;
   const own = copies?.find((copy) => copy.machine === machine)?.status ?? 'changing';
   const mark = isUp ? 'up' : 'changing';
+  const status = isProblemStatus(own) ? own : mark;
   return (
     <div class="row" data-row>
-      <a class="name" href={unitHref(unit, machine)}>
-        <Mark of={isWrong(own) ? own : mark} />
-        <Text of={shortName(unit)} />
-      </a>
+      <RowLink status={status} name={shortUnitName(unit)} href={unitHref(unit, machine)} />
       <span class="quiet">{getsRequests ? 'gets requests' : 'gets no requests'}</span>
-      <Sentence of={machine} />
+      <LinkedText of={machine} />
       <Text of={`${address.includes(':') ? `[${address}]` : address}:${port ?? 'auto'}`} />
     </div>
   );
@@ -130,14 +139,16 @@ function Proxies({ of: { proxies, proxyUnit } }: { of: RoutesBody }) {
         {proxies.map(({ machine, state, problem, refused, notes }) => (
           <div key={machine} class="row" data-row>
             <a class="name" href={unitHref(proxyUnit ?? '', machine)}>
-              <Mark of={problem !== null || refused.length > 0 ? 'failed' : proxyMarks[state]} />
+              <StatusIcon
+                of={problem !== null || refused.length > 0 ? 'failed' : statusByProxyState[state]}
+              />
               <Text of={machineName(cluster, machine)} limit={64} />
             </a>
             <span class="quiet">
               {notes.length === 0 && 'up and current'}
               {notes.map((note) => (
                 <span class="why">
-                  <Sentence of={note} />
+                  <LinkedText of={note} />
                 </span>
               ))}
             </span>

@@ -1,50 +1,56 @@
-import type { Several } from '@muster/core/browser';
-import { groupBy } from '@muster/core/browser';
 import { useMemo, useState } from 'preact/hooks';
-import { machineName, noteOf } from '../model/cluster.ts';
+import { groupBy } from '@muster/core/browser';
+import type { NonEmptyArray } from '@muster/core/browser';
+import { machineBadge, machineName } from '../model/cluster.ts';
 import type { Cluster, Unit } from '../model/cluster.ts';
-import { isWrong, labelOf, statuses, worse, wrongFirst } from '../model/status.ts';
-import type { Status } from '../model/status.ts';
 import {
-  count,
-  dotted,
-  groupOf,
-  hasWords,
-  instanceOf,
+  isProblemStatus,
+  problemsFirst,
+  statusesWorstFirst,
+  statusLabel,
+  worseStatus,
+} from '../model/status.ts';
+import type { DisplayStatus } from '../model/status.ts';
+import {
+  containsAllWords,
+  formatNumber,
+  instanceNameOf,
   isTemplate,
-  naturally,
-  number,
-  shortName,
-  wordsOf,
+  joinWithDots,
+  naturalOrder,
+  pluralize,
+  shortUnitName,
+  splitSearchWords,
+  templateOrUnitName,
 } from '../model/text.ts';
-import { machineHref, param, unitHref } from '../parts/address.ts';
-import { choice, Choices, Limited } from '../parts/controls.tsx';
-import { CopyState } from '../parts/copy-row.tsx';
+import { FilterButtons, selectedFilter, ShowMoreList } from '../parts/controls.tsx';
+import { CopyState, RowLink } from '../parts/copy-row.tsx';
 import { usePage } from '../parts/hooks.ts';
-import { Mark, Sentence, Text } from '../parts/text.tsx';
+import { LinkedText, StatusIcon, Text } from '../parts/text.tsx';
+import { getUrlParam, machineHref, unitHref } from '../parts/url-hash.ts';
 
 interface Group {
   readonly name: string;
-  readonly units: Several<Unit>;
-  readonly status: Status;
+  readonly units: NonEmptyArray<Unit>;
+  readonly status: DisplayStatus;
 }
 
 export function UnitsView() {
   const { cluster } = usePage();
-  const query = param('q');
-  const lists = useMemo(() => search(cluster, wordsOf(query)), [cluster, query]);
-  const chosen = lists.get(choice());
+  const query = getUrlParam('q');
+  const lists = useMemo(() => search(cluster, splitSearchWords(query)), [cluster, query]);
+  const chosen = lists.get(selectedFilter());
   const groups = useMemo(() => groupsOf(chosen ?? []), [chosen]);
-  const isNarrowed = (query !== '' || choice() !== 'all') && groups.length <= 3;
+  const isNarrowed = (query !== '' || selectedFilter() !== 'all') && groups.length <= 3;
   return (
     <>
       <h1>Units</h1>
       <div class="tools">
-        <Choices lists={lists} />
+        <FilterButtons lists={lists} />
       </div>
-      <FoundMachines words={wordsOf(query)} />
-      <div class="rows wide" key={`${query} ${choice()}`}>
-        <Limited items={groups} first={100}>
+      <FoundMachines words={splitSearchWords(query)} />
+      <div class="rows wide" key={`${query} ${selectedFilter()}`}>
+        <ShowMoreList items={groups} first={100}>
           {(group) =>
             group.units.length === 1 ? (
               <UnitRow key={group.name} unit={group.units[0]} />
@@ -52,7 +58,7 @@ export function UnitsView() {
               <GroupRow key={group.name} group={group} startsOpen={isNarrowed} />
             )
           }
-        </Limited>
+        </ShowMoreList>
       </div>
       {groups.length === 0 && (
         <p class="quiet">
@@ -65,18 +71,20 @@ export function UnitsView() {
   );
 }
 
-/** Returns the units that have all words, for each filter. Instances stand for their template. */
+/** Returns the matching units for each status filter. Templates with instances are hidden. */
 function search(cluster: Cluster, words: readonly string[]): Map<string, Unit[]> {
   const units = [...cluster.units.values()];
-  const inUse = new Set(
-    units.flatMap(({ body: { name } }) => (groupOf(name) === name ? [] : groupOf(name))),
-  );
+  const instances = [...cluster.units.keys()].filter((name) => templateOrUnitName(name) !== name);
+  const inUse = new Set(instances.map(templateOrUnitName));
   const textOf = ({ body, copies }: Unit): string =>
     `${body.name} ${body.description ?? ''} ${copies.map(({ machine }) => machineName(cluster, machine)).join(' ')}`;
   const found = units.filter(
-    (unit) => !inUse.has(unit.body.name) && (words.length === 0 || hasWords(textOf(unit), words)),
+    (unit) =>
+      !inUse.has(unit.body.name) && (words.length === 0 || containsAllWords(textOf(unit), words)),
   );
-  const byFilter = groupBy(found, ({ status }) => (isWrong(status) ? 'wrong' : labelOf(status)));
+  const byFilter = groupBy(found, ({ status }) =>
+    isProblemStatus(status) ? 'wrong' : statusLabel(status),
+  );
   const filters = ['wrong', 'changing', 'up', 'not running'];
   return new Map([
     ['all', found],
@@ -85,13 +93,13 @@ function search(cluster: Cluster, words: readonly string[]): Map<string, Unit[]>
 }
 
 function groupsOf(found: readonly Unit[]): Group[] {
-  return [...groupBy(found, ({ body }) => groupOf(body.name))]
+  return [...groupBy(found, ({ body }) => templateOrUnitName(body.name))]
     .map(([name, units]) => ({
       name,
       units,
-      status: units.map(({ status }) => status).reduce(worse),
+      status: units.map(({ status }) => status).reduce(worseStatus),
     }))
-    .sort(wrongFirst);
+    .sort(problemsFirst);
 }
 
 function FoundMachines({ words }: { words: readonly string[] }) {
@@ -99,23 +107,27 @@ function FoundMachines({ words }: { words: readonly string[] }) {
   if (words.length === 0) return null;
   const found = [...machines.values()].filter(
     ({ id, name, known }) =>
-      hasWords(`${name} ${known?.address ?? ''}`, words) ||
+      containsAllWords(`${name} ${known?.address ?? ''}`, words) ||
       (words.join('').length >= 8 && id.startsWith(words.join(''))),
   );
   return (
     <div class="rows">
-      <Limited items={found} first={3}>
+      <ShowMoreList items={found} first={3}>
         {(machine) => (
           <div key={machine.id} class="row" data-row>
             <a class="name" href={machineHref(machine.id)}>
               <Text of={machine.name} limit={64} />
             </a>
             <span class="quiet">
-              {dotted('machine', noteOf(machine), count(machine.copies.length, 'unit'))}
+              {joinWithDots(
+                'machine',
+                machineBadge(machine),
+                pluralize(machine.copies.length, 'unit'),
+              )}
             </span>
           </div>
         )}
-      </Limited>
+      </ShowMoreList>
     </div>
   );
 }
@@ -124,34 +136,28 @@ function UnitRow({ unit: { body, copies, status } }: { unit: Unit }) {
   const [first] = copies;
   return (
     <div class="row" data-row>
-      <a class="name" href={unitHref(body.name)}>
-        <Mark of={status} />
-        <Text of={shortName(body.name)} />
-      </a>
+      <RowLink status={status} name={shortUnitName(body.name)} href={unitHref(body.name)} />
       {copies.length > 1 ? <StatusBar of={copies} /> : first && <CopyState of={first} />}
       {!first && (
         <span class="quiet">
           {isTemplate(body.name) ? 'a template without instances' : 'on no machine'}
         </span>
       )}
-      <Sentence of={copies.length > 1 ? count(copies.length, 'machine') : (first?.machine ?? '')} />
-      <Text of={body.description?.replace(/%i/gi, instanceOf(body.name)) ?? ''} limit={120} />
+      <LinkedText
+        of={copies.length > 1 ? pluralize(copies.length, 'machine') : (first?.machine ?? '')}
+      />
+      <Text of={body.description?.replace(/%i/gi, instanceNameOf(body.name)) ?? ''} limit={120} />
     </div>
   );
 }
 
-function GroupRow({
-  group: { name, units, status },
-  startsOpen,
-}: {
-  group: Group;
-  startsOpen: boolean;
-}) {
+function GroupRow({ group, startsOpen }: { group: Group; startsOpen: boolean }) {
+  const { name, units, status } = group;
   const [isOpen, setOpen] = useState(startsOpen);
   const shown = useMemo(
     () =>
       isOpen
-        ? units.toSorted((a, b) => wrongFirst(a, b) || naturally(a.body.name, b.body.name))
+        ? units.toSorted((a, b) => problemsFirst(a, b) || naturalOrder(a.body.name, b.body.name))
         : [],
     [units, isOpen],
   );
@@ -159,27 +165,27 @@ function GroupRow({
     <>
       <div class="row" data-row>
         <button class="name" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
-          <Mark of={status} />
-          <Text of={shortName(name)} />
+          <StatusIcon of={status} />
+          <Text of={shortUnitName(name)} />
         </button>
         <StatusBar of={units} />
-        <span>{count(units.length, 'instance')}</span>
+        <span>{pluralize(units.length, 'instance')}</span>
         <Text of={units[0].body.description?.replace(/%i/gi, '…') ?? ''} limit={120} />
       </div>
       {isOpen && (
         <div class="members">
-          <Limited items={shown} first={50}>
+          <ShowMoreList items={shown} first={50}>
             {(unit) => <UnitRow key={unit.body.name} unit={unit} />}
-          </Limited>
+          </ShowMoreList>
         </div>
       )}
     </>
   );
 }
 
-function StatusBar({ of }: { of: readonly { readonly status: Status }[] }) {
+function StatusBar({ of }: { of: readonly { readonly status: DisplayStatus }[] }) {
   const groups = groupBy(of, ({ status }) => status);
-  const parts = statuses
+  const parts = statusesWorstFirst
     .map((status) => ({ status, size: groups.get(status)?.length ?? 0 }))
     .filter(({ size }) => size > 0);
   return (
@@ -189,7 +195,9 @@ function StatusBar({ of }: { of: readonly { readonly status: Status }[] }) {
           <i class={status} style={{ flexGrow: size }} />
         ))}
       </span>
-      {dotted(...parts.map(({ status, size }) => `${number(size)} ${labelOf(status)}`))}
+      {joinWithDots(
+        ...parts.map(({ status, size }) => `${formatNumber(size)} ${statusLabel(status)}`),
+      )}
     </span>
   );
 }

@@ -1,26 +1,29 @@
-import type { ApiClient } from '@muster/client';
-import type { HolderBody } from '@muster/protocol';
-import { rolePhrase } from '@muster/trust';
 import type { Command } from 'commander';
-import { OperationError } from '../../args/errors.ts';
-import { explainOldVersion } from '../../connection/assert-current.ts';
-import type { Context } from '../../connection/context.ts';
-import { machinesNamed, machineWords, matchesMachine } from '../../connection/find-machine.ts';
+import type { ApiClient } from '@muster/client';
+import type { IdentityBody } from '@muster/protocol';
+import { describeRole } from '@muster/trust';
+import { CommandFailedError } from '../../args/errors.ts';
+import { throwUpgradeHint } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { machineArgHelp, machinesWithName, matchesMachine } from '../../connection/find-machine.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
-import { localDay } from '../../output/local-time.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
 import { formatTable } from '../../output/table.ts';
+import { formatLocalDate } from '../../output/time-text.ts';
 
-export function addCertificate(program: Command, { terminal, connect }: Context): void {
+export function addCertificateCommand(
+  program: Command,
+  { terminal, connect }: CommandContext,
+): void {
   const certificate = program.command('certificate').description('list or revoke certificates');
   certificate
     .command('list')
     .description('list the people, programs and machines that have certificates')
-    .addOption(dataOption())
-    .action(async ({ output }: DataOptions) => {
-      const { certificates } = await connect().certificates().catch(explainOldVersion);
+    .addOption(textFormatOption())
+    .action(async ({ output }: OutputOptions) => {
+      const { certificates } = await connect().certificates().catch(throwUpgradeHint);
       if (output !== 'text') return printData(terminal, output, certificates);
       const header = ['NAME', 'ROLE', 'HOSTNAME', 'UNTIL', 'STATE'];
       terminal.print(formatTable(header, certificates.map(cellsOf), false).join('\n'));
@@ -28,16 +31,16 @@ export function addCertificate(program: Command, { terminal, connect }: Context)
   certificate
     .command('revoke')
     .description('revoke the access of a person, program or machine')
-    .argument('<name>', `a name, or a machine: ${machineWords}`)
+    .argument('<name>', `a name, or a machine: ${machineArgHelp}`)
     .addOption(yesOption())
-    .addOption(dataOption())
-    .action(async (text: string, options: ConfirmOptions & DataOptions) => {
+    .addOption(textFormatOption())
+    .action(async (text: string, options: ConfirmOptions & OutputOptions) => {
       const client = connect();
       const { name, role, hostname } = await findHolder(client, text);
       if (hostname !== null) {
         await confirm(terminal, options, `Cut off ${hostname}, and place its units elsewhere?`);
       }
-      // The tokens are read first, because the caller may be revoking its own access.
+      // Read the tokens first, because callers who revoke themselves lose access afterwards.
       const tokens = hostname === null ? await tokensMadeBy(client, name) : [];
       const revoked = await client.revokeCertificates(name);
       if (options.output !== 'text') return printData(terminal, options.output, revoked);
@@ -52,7 +55,7 @@ export function addCertificate(program: Command, { terminal, connect }: Context)
     });
 }
 
-/** Returns the ids of the tokens that an admin has made for others. A revocation leaves them. */
+/** Returns the ids of the tokens that an admin created for others. They survive a revocation. */
 async function tokensMadeBy(client: ApiClient, admin: string): Promise<readonly string[]> {
   const { tokens } = await client.tokens();
   return tokens
@@ -60,15 +63,15 @@ async function tokensMadeBy(client: ApiClient, admin: string): Promise<readonly 
     .map(({ id }) => id);
 }
 
-function cellsOf({ name, hostname, expiresAt, state, ...rights }: HolderBody): string[] {
-  return [name, rolePhrase(rights), hostname ?? '-', localDay(expiresAt), state];
+function cellsOf({ name, hostname, expiresAt, state, ...rights }: IdentityBody): string[] {
+  return [name, describeRole(rights), hostname ?? '-', formatLocalDate(expiresAt), state];
 }
 
-async function findHolder(client: ApiClient, text: string): Promise<HolderBody> {
-  const { certificates } = await client.certificates().catch(explainOldVersion);
+async function findHolder(client: ApiClient, text: string): Promise<IdentityBody> {
+  const { certificates } = await client.certificates().catch(throwUpgradeHint);
   const named = certificates.find(({ name }) => name === text);
   if (named !== undefined) return named;
-  const ids = (await machinesNamed(client, text)).map(({ id }) => id);
+  const ids = (await machinesWithName(client, text)).map(({ id }) => id);
   const machines = certificates.filter(
     ({ name: id, hostname }) =>
       hostname !== null &&
@@ -76,7 +79,7 @@ async function findHolder(client: ApiClient, text: string): Promise<HolderBody> 
   );
   const [only, ...others] = machines;
   if (only !== undefined && others.length === 0) return only;
-  throw new OperationError(
+  throw new CommandFailedError(
     only === undefined
       ? `${JSON.stringify(text)} has no certificate: see "musterctl certificate list", and "token list" for tokens`
       : `several machines are "${text}": ${machines.map(({ name }) => name).join(', ')}`,

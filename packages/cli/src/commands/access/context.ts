@@ -1,19 +1,19 @@
-import { expiryOf } from '@muster/trust';
 import type { Command } from 'commander';
-import { OperationError, UsageError } from '../../args/errors.ts';
-import type { Context } from '../../connection/context.ts';
-import { machineSocket } from '../../connection/endpoint-option.ts';
+import { certificateExpiryOf } from '@muster/trust';
+import { CommandFailedError, UsageError } from '../../args/errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { localApiSocket } from '../../connection/endpoint-option.ts';
 import {
-  clusterNames,
+  savedClusterNames,
   readLogin,
   selectCluster,
   selectedCluster,
 } from '../../connection/logins.ts';
-import { localDay } from '../../output/local-time.ts';
-import { printable } from '../../output/plain-text.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
+import { escapeControls } from '../../output/plain-text.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
 import { formatTable } from '../../output/table.ts';
+import { formatLocalDate } from '../../output/time-text.ts';
 
 interface Row {
   readonly cluster: string;
@@ -24,17 +24,17 @@ interface Row {
   readonly servers: readonly string[];
 }
 
-export function addContext(program: Command, context: Context): void {
+export function addClusterContextCommand(program: Command, context: CommandContext): void {
   program
     .command('context')
     .description('list the clusters that you are logged in to, or select one')
     .argument('[cluster]', 'name of a cluster')
-    .addOption(dataOption())
-    .action(async (cluster: string | undefined, { output }: DataOptions) => {
+    .addOption(textFormatOption())
+    .action(async (cluster: string | undefined, { output }: OutputOptions) => {
       const { terminal, environment } = context;
-      const names = clusterNames(environment);
+      const names = savedClusterNames(environment);
       if (cluster !== undefined && !names.includes(cluster)) {
-        throw new OperationError(
+        throw new CommandFailedError(
           `you are not logged in to a cluster ${JSON.stringify(cluster)}: see "musterctl context"`,
         );
       }
@@ -45,13 +45,13 @@ export function addContext(program: Command, context: Context): void {
         return terminal.printError('You are logged in nowhere: see `musterctl help login`.');
       }
       terminal.print(tableOf(rows).join('\n'));
-      const first = environment['MUSTER_ENDPOINT'] ?? machineSocket();
+      const first = environment['MUSTER_ENDPOINT'] ?? localApiSocket();
       if (first !== null) terminal.printError(`${first} is asked first, unless you add --cluster.`);
     });
 }
 
 /** Returns null after a warning if the login is damaged, so that the others are still listed. */
-function readRow(cluster: string, { environment, terminal }: Context): Row | null {
+function readRow(cluster: string, { environment, terminal }: CommandContext): Row | null {
   try {
     const { tls, servers } = readLogin(cluster, environment);
     const { subject } = new (process.getBuiltinModule('node:crypto').X509Certificate)(tls.cert);
@@ -60,7 +60,7 @@ function readRow(cluster: string, { environment, terminal }: Context): Row | nul
       isSelected: cluster === selectedCluster(environment),
       name: /^CN=(.*)$/m.exec(subject)?.[1] ?? '',
       role: /^OU=(.*)$/m.exec(subject)?.[1] ?? '',
-      expiresAt: expiryOf(tls.cert),
+      expiresAt: certificateExpiryOf(tls.cert),
       servers,
     };
   } catch (error) {
@@ -73,7 +73,8 @@ function readRow(cluster: string, { environment, terminal }: Context): Row | nul
 function tableOf(rows: readonly Row[]): string[] {
   const cells = rows.map(({ isSelected, cluster, name, role, expiresAt, servers }) => {
     const hosts = servers.join(',').replaceAll('https://', '');
-    return [isSelected ? '*' : '', cluster, name, role, localDay(expiresAt), hosts].map(printable);
+    const until = formatLocalDate(expiresAt);
+    return [isSelected ? '*' : '', cluster, name, role, until, hosts].map(escapeControls);
   });
   return formatTable(['', 'CLUSTER', 'NAME', 'ROLE', 'UNTIL', 'SERVERS'], cells, false);
 }

@@ -1,27 +1,32 @@
 import path from 'node:path';
-import { greetServer, joinCluster, urlOfAddress, WrongClusterError } from '@muster/client';
-import { InvalidInputError } from '@muster/core';
-import { createKey, parseToken, rolePhrase } from '@muster/trust';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { OperationError, UsageError } from '../../args/errors.ts';
-import { readToken } from '../../args/read-secret.ts';
-import type { Context } from '../../connection/context.ts';
-import { machineSocket } from '../../connection/endpoint-option.ts';
-import { assertNotExpired } from '../../connection/login-target.ts';
 import {
+  findServerAcceptingCertificate,
+  joinCluster,
+  urlOfAddress,
+  WrongClusterError,
+} from '@muster/client';
+import { InvalidInputError } from '@muster/core';
+import { createKey, splitJoinToken, describeRole } from '@muster/trust';
+import { CommandFailedError, UsageError } from '../../args/errors.ts';
+import { readTokenArgument } from '../../args/read-secret.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { localApiSocket } from '../../connection/endpoint-option.ts';
+import {
+  assertLoginNotExpired,
   clusterNamePattern,
-  clusterNames,
-  isTaken,
+  savedClusterNames,
+  hasOtherClusterKeys,
   loginDirectory,
   readLogin,
   selectCluster,
   selectedCluster,
-  writeAddresses,
   writeLogin,
+  writeLoginAddresses,
 } from '../../connection/logins.ts';
-import { localDay } from '../../output/local-time.ts';
-import { printable } from '../../output/plain-text.ts';
+import { escapeControls } from '../../output/plain-text.ts';
+import { formatLocalDate } from '../../output/time-text.ts';
 
 interface LoginOptions {
   readonly cluster?: string;
@@ -30,7 +35,7 @@ interface LoginOptions {
   readonly timeout?: number;
 }
 
-export function addLogin(program: Command, context: Context): void {
+export function addLoginCommand(program: Command, context: CommandContext): void {
   program
     .command('login')
     .description('get a certificate for a cluster, to use it from this computer')
@@ -44,59 +49,65 @@ export function addLogin(program: Command, context: Context): void {
       new Option('--directory <dir>', 'write the files there, for a program').conflicts('name'),
     )
     .action(async (address: string, word: string | undefined, _: unknown, command: Command) => {
-      const token = word === undefined ? null : await readToken(word);
+      const token = word === undefined ? null : await readTokenArgument(word);
       const addresses = address.split(',');
       try {
         if (token === null) await readdress(context, addresses, command.optsWithGlobals());
         else await login(context, { addresses, token }, command.optsWithGlobals());
       } catch (cause) {
         if (cause instanceof InvalidInputError) throw new UsageError(cause.message, { cause });
-        if (cause instanceof WrongClusterError) throw new OperationError(cause.message, { cause });
+        if (cause instanceof WrongClusterError)
+          throw new CommandFailedError(cause.message, { cause });
         throw cause;
       }
     });
 }
 
 async function login(
-  { terminal, environment }: Context,
+  { terminal, environment }: CommandContext,
   { addresses, token }: { readonly addresses: readonly string[]; readonly token: string },
   { directory, name, timeout = 30 }: LoginOptions,
 ): Promise<void> {
-  const { fingerprint } = parseToken(token);
+  const { fingerprint } = splitJoinToken(token);
   const urls = addresses.map(urlOfAddress);
   const place = (cluster: string): string => loginDirectory(cluster, environment);
   const wanted = directory ?? (name === undefined ? null : place(name));
-  if (wanted !== null && isTaken(wanted, fingerprint)) {
-    throw new OperationError(`${wanted} has other certificates: remove them, or take another name`);
+  if (wanted !== null && hasOtherClusterKeys(wanted, fingerprint)) {
+    throw new CommandFailedError(
+      `${wanted} has other certificates: remove them, or take another name`,
+    );
   }
   const key = createKey();
   const credentials = await joinCluster({ addresses, token, key, timeoutMs: timeout * 1000 });
-  // The server chooses this name, and two clusters may have the same.
+  // The server chooses the cluster name, so it may be invalid or clash with an existing login.
   const own = clusterNamePattern.test(credentials.cluster) ? credentials.cluster : 'cluster';
-  const isFree = wanted !== null || !isTaken(place(own), fingerprint);
+  const isFree = wanted !== null || !hasOtherClusterKeys(place(own), fingerprint);
   const cluster = name ?? (isFree ? own : `${own}-${fingerprint.slice(0, 8)}`);
   writeLogin(wanted ?? place(cluster), credentials, { key, urls });
   if (directory === undefined) selectCluster(cluster, environment);
-  const who = printable(`${credentials.name} (${rolePhrase(credentials)})`);
-  const until = localDay(credentials.expiresAt);
+  const who = escapeControls(`${credentials.name} (${describeRole(credentials)})`);
+  const until = formatLocalDate(credentials.expiresAt);
   terminal.print(`Logged in to cluster ${cluster} as ${who}, until ${until}.`);
   if (directory !== undefined) terminal.print(`ca.pem, cert.pem and key.pem are in ${directory}.`);
-  else if (machineSocket() !== null) {
+  else if (localApiSocket() !== null) {
     terminal.printError(
       `This machine's musterd is asked first, unless you add --cluster ${cluster}.`,
     );
   }
 }
 
-/** Gives the addresses to the login that is named, or else to the first one of their cluster. */
+/** Updates the server addresses of the named login, or of the first login that they accept. */
 async function readdress(
-  { terminal, environment }: Context,
+  { terminal, environment }: CommandContext,
   addresses: readonly string[],
   { directory, name, cluster }: LoginOptions,
 ): Promise<void> {
   const named = directory === undefined ? (name ?? cluster) : path.resolve(directory);
   const selected = selectedCluster(environment);
-  const all = new Set([...(selected === null ? [] : [selected]), ...clusterNames(environment)]);
+  const all = new Set([
+    ...(selected === null ? [] : [selected]),
+    ...savedClusterNames(environment),
+  ]);
   const candidates = named === undefined ? [...all] : [named];
   if (candidates.length === 0) {
     throw new UsageError('the first login needs a token: "musterctl token create" makes one');
@@ -105,15 +116,18 @@ async function readdress(
   for (const candidate of candidates) {
     const found = readLogin(candidate, environment);
     const isLast = candidate === candidates.at(-1);
-    if (isLast) assertNotExpired(found);
-    const answer = await greetServer(addresses, { tls: found.tls, owner }).catch(
+    if (isLast) assertLoginNotExpired(found);
+    const answer = await findServerAcceptingCertificate(addresses, { tls: found.tls, owner }).catch(
       (error: unknown) => {
         if (error instanceof WrongClusterError && !isLast) return null;
         throw error;
       },
     );
     if (answer === null) continue;
-    writeAddresses(found.directory, { servers: answer.servers, urls: addresses.map(urlOfAddress) });
+    writeLoginAddresses(found.directory, {
+      servers: answer.servers,
+      urls: addresses.map(urlOfAddress),
+    });
     if (all.has(candidate)) selectCluster(candidate, environment);
     return terminal.print(`The login ${candidate} uses ${answer.url} now.`);
   }

@@ -1,58 +1,53 @@
-import type { ApiClient } from '@muster/client';
-import type { LossesAcceptedBody, UnitBody } from '@muster/protocol';
 import type { Command } from 'commander';
-import { brakeLines, lossLines } from '../../output/absent-lines.ts';
+import type { ApiClient } from '@muster/client';
+import type { MachinesDeclaredLostBody } from '@muster/protocol';
+import { CommandFailedError } from '../../args/errors.ts';
+import { assertFreshResponse } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { findAbsentMachines, machineArgHelp } from '../../connection/find-machine.ts';
+import { brakeStatusLines, lostMachineUnitLines } from '../../output/absent-lines.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
-import { assertCurrent } from '../../connection/assert-current.ts';
-import type { Context } from '../../connection/context.ts';
-import { OperationError } from '../../args/errors.ts';
-import { findAbsent, machineWords } from '../../connection/find-machine.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
 
-type Options = ConfirmOptions & DataOptions;
+type Options = ConfirmOptions & OutputOptions;
 
-export function addBrake(program: Command, context: Context): void {
+export function addBrakeCommand(program: Command, context: CommandContext): void {
   const brake = program
     .command('brake')
     .description('show or release the brake, which stops failover when many machines vanish');
   brake
     .command('show', { isDefault: true })
     .description('show whether the brake is on, and which units it holds back')
-    .addOption(dataOption())
-    .action(async ({ output }: DataOptions) => {
-      const client = context.connect();
-      const body = await client.brake();
+    .addOption(textFormatOption())
+    .action(async ({ output }: OutputOptions) => {
+      const body = await context.connect().brake();
       if (output !== 'text') await printData(context.terminal, output, body);
-      else for (const line of brakeLines(body, body.absent)) context.terminal.print(line);
-      assertCurrent(context, client);
+      else for (const line of brakeStatusLines(body, body.absent)) context.terminal.print(line);
+      assertFreshResponse(context);
     });
   brake
     .command('release')
     .description('declare absent machines lost, so that their units start elsewhere')
-    .argument('[machine...]', `${machineWords} (default: all that are held back)`)
+    .argument('[machine...]', `${machineArgHelp} (default: all that are held back)`)
     .addOption(yesOption())
-    .addOption(dataOption())
+    .addOption(textFormatOption())
     .action((names: string[], options: Options) => release(context, names, options));
 }
 
-async function release(
-  context: Context,
-  names: readonly string[],
-  options: Options,
-): Promise<void> {
+async function release(context: CommandContext, names: string[], options: Options): Promise<void> {
   const { terminal } = context;
   const client = context.connect();
   const { absent } = await client.brake();
   const held = absent.filter(({ isHeldBack }) => isHeldBack).map(({ id }) => id);
-  const machines = names.length === 0 ? held : await findAbsent(client, names);
+  const machines = names.length === 0 ? held : await findAbsentMachines(client, names);
   if (machines.length === 0) {
     if (options.output === 'text') terminal.print('The brake holds nothing back.');
     else await printData(terminal, options.output, []);
     return;
   }
-  await showLosses(client, machines, linePrinter(context, options));
+  await printUnitsOfLostMachines(client, machines, messagePrinter(context, options));
   await confirm(terminal, options, 'Place these units elsewhere?');
   const results = (await client.acceptLosses(machines)).machines;
   const refused = results.filter(({ result }) => result !== 'accepted');
@@ -64,37 +59,34 @@ async function release(
       else terminal.printError(refusalText(each));
     }
   if (refused.length > 0) {
-    throw new OperationError(`${refused.length} of ${results.length} machines are not lost`);
+    throw new CommandFailedError(`${refused.length} of ${results.length} machines are not lost`);
   }
 }
 
-function refusalText({ machine, result }: LossesAcceptedBody['machines'][number]): string {
+function refusalText({ machine, result }: MachinesDeclaredLostBody['machines'][number]): string {
   const why = result === 'present' ? 'it is there' : 'nothing is assigned to it';
   return `Machine ${machine} is not lost: ${why}.`;
 }
 
-/** Returns a function that prints lines for people: on standard error with -o json or yaml. */
-export function linePrinter(
-  { terminal }: Context,
-  { output }: DataOptions,
+/** Returns a printer for messages. They go to standard error if the output is JSON or YAML. */
+export function messagePrinter(
+  { terminal }: CommandContext,
+  { output }: OutputOptions,
 ): (line: string) => void {
   return (line) => (output === 'text' ? terminal.print(line) : terminal.printError(line));
 }
 
 /** Prints the units of the machines before the user is asked to confirm. */
-export async function showLosses(
+export async function printUnitsOfLostMachines(
   client: ApiClient,
   machines: readonly string[],
   printLine: (line: string) => void,
 ): Promise<void> {
   const units = await client.units();
   for (const id of machines) {
-    for (const line of lossLines(id, unitsOn(units, id))) printLine(line);
+    const held = units.filter((unit) =>
+      unit.machines.some(({ machine, role }) => machine === id && role === 'holder'),
+    );
+    for (const line of lostMachineUnitLines(id, held)) printLine(line);
   }
-}
-
-function unitsOn(units: readonly UnitBody[], id: string): UnitBody[] {
-  return units.filter(({ machines }) =>
-    machines.some(({ machine, role }) => machine === id && role === 'holder'),
-  );
 }

@@ -1,39 +1,44 @@
-import { firstFewSentences, groupReasons, some } from '@muster/core';
-import type { DrainBody } from '@muster/protocol';
 import type { Command } from 'commander';
-import { OperationError, UsageError } from '../../args/errors.ts';
-import { explainOldVersion } from '../../connection/assert-current.ts';
-import type { Context } from '../../connection/context.ts';
-import { findMachine, machineWords, readHostnames } from '../../connection/find-machine.ts';
+import type { ApiClient } from '@muster/client';
+import { firstFewSentences, groupByReason, shortList } from '@muster/core';
+import type { DrainProgressBody } from '@muster/protocol';
+import { CommandFailedError, UsageError } from '../../args/errors.ts';
+import { throwUpgradeHint } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { findMachine, hostnameResolver, machineArgHelp } from '../../connection/find-machine.ts';
+import { drainBlockerLines, drainPlanLines } from '../../output/drain-lines.ts';
 import { withMachineLabels } from '../../output/machine-label.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
-import { drainPlanLines, obstacleLines } from '../../output/drain-lines.ts';
-import { printMoveNotice } from '../../units/change-notice.ts';
-import { waitForDrain } from '../../progress/wait-for-drain.ts';
-import type { WaitOptions } from '../../progress/follow.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
+import {
+  adaptivePollPauseMs,
+  waitMessageIntervalMs,
+  pollOperationOrThrow,
+} from '../../progress/poll-operation.ts';
+import type { WaitContext, WaitOptions } from '../../progress/poll-operation.ts';
+import { printGoodFileFallbackNotice } from '../../units/notices.ts';
 
-interface Options extends DataOptions, WaitOptions {
+interface Options extends OutputOptions, WaitOptions {
   readonly dryRun?: boolean;
   readonly force?: boolean;
   readonly strict?: boolean;
 }
 
-export function addDrain(program: Command, context: Context): void {
+export function addDrainCommand(program: Command, context: CommandContext): void {
   program
     .command('drain')
     .description('move the units of a machine to others, and give it no new ones')
-    .argument('<machine>', machineWords)
+    .argument('<machine>', machineArgHelp)
     .option('--dry-run', 'only show what would become of its units')
     .option('--force', 'also stop running jobs, and ignore MaxUnavailable=')
     .option('--strict', 'fail if units that are not global keep running there')
     .option('--no-block', 'do not wait for the result')
-    .addOption(dataOption())
+    .addOption(textFormatOption())
     .action((name: string, options: Options) => drain(context, name, options));
 }
 
 async function drain(
-  { connect, terminal }: Context,
+  { connect, terminal }: CommandContext,
   name: string,
   options: Options,
 ): Promise<void> {
@@ -41,17 +46,17 @@ async function drain(
   if (strict && !block) throw new UsageError('--strict judges the result: leave out --no-block');
   const client = connect();
   const machine = await findMachine(client, name);
-  const nameOf = await readHostnames(client);
+  const nameOf = await hostnameResolver(client);
   if (dryRun) {
-    const plan = await client.drainStatus(machine, { isForced: force }).catch(explainOldVersion);
+    const plan = await client.drainStatus(machine, { isForced: force }).catch(throwUpgradeHint);
     if (output !== 'text') await printData(terminal, output, plan);
     else for (const line of planLines(plan, nameOf, terminal.hasColour)) terminal.print(line);
     if (strict) throwIfLeftRunning(plan, nameOf);
     return;
   }
-  const begun = await client.drain(machine, force ? { force } : {}).catch(explainOldVersion);
+  const begun = await client.drain(machine, force ? { force } : {}).catch(throwUpgradeHint);
   if (!begun.isPresent) terminal.printError(`warning: machine ${machine} is not present now`);
-  printMoveNotice(terminal, begun);
+  printGoodFileFallbackNotice(terminal, begun);
   if (!block) {
     if (output !== 'text') return printData(terminal, output, begun);
     return terminal.print(`${nameOf(machine)} is being drained.`);
@@ -66,27 +71,27 @@ async function drain(
 
 type NameOf = (id: string) => string;
 
-function planLines(plan: DrainBody, nameOf: NameOf, hasColour: boolean): string[] {
+function planLines(plan: DrainProgressBody, nameOf: NameOf, hasColour: boolean): string[] {
   const isHeld = plan.units.some(({ type }) => type === 'held');
   return [
     ...drainPlanLines(plan, nameOf, hasColour),
     ...(isHeld ? ['The drain would fail: only --force stops units that are held.'] : []),
-    ...obstacleLines('drain', plan, nameOf),
+    ...drainBlockerLines('drain', plan, nameOf),
   ];
 }
 
-/** Says how many units have left, and why others have stayed. */
-function resultLines({ machine, moved, of, units }: DrainBody, nameOf: NameOf): string[] {
+/** Formats the result of a drain: how many units have moved, and why others have stayed. */
+function resultLines({ machine, moved, of, units }: DrainProgressBody, nameOf: NameOf): string[] {
   const name = nameOf(machine);
   const staying = units.flatMap(({ unit, type, reason }) =>
     type === 'stays' ? [{ unit, reason: withMachineLabels(reason ?? '', nameOf) }] : [],
   );
-  const stays = groupReasons(staying).flatMap(({ items }) =>
+  const stays = groupByReason(staying).flatMap(({ items }) =>
     firstFewSentences(items, ({ unit, reason }) => `${unit} stays: ${reason}`),
   );
   const running = leftRunning(units);
   const verb = running.length === 1 ? 'runs' : 'run';
-  const but = running.length === 0 ? '' : `, but ${some(running)} still ${verb} there`;
+  const but = running.length === 0 ? '' : `, but ${shortList(running)} still ${verb} there`;
   return [
     `${moved} of ${of} ${of === 1 ? 'unit has' : 'units have'} moved.`,
     ...stays,
@@ -94,30 +99,101 @@ function resultLines({ machine, moved, of, units }: DrainBody, nameOf: NameOf): 
   ];
 }
 
-/** @throws {OperationError} if units could have gone but have not */
-function throwIfHeld({ machine, units }: DrainBody, nameOf: NameOf): void {
+/** @throws {OperationError} if the drain left movable units behind, as held or failed */
+function throwIfHeld({ machine, units }: DrainProgressBody, nameOf: NameOf): void {
   const left = units.filter(({ type }) => type === 'held' || type === 'failed');
   if (left.length === 0) return;
   const why = firstFewSentences(left, ({ unit, reason }) => `${unit}: ${reason ?? ''}`);
   const isHeld = left.some(({ type }) => type === 'held');
   const hint = isHeld ? `\n\`musterctl drain --force ${nameOf(machine)}\` stops them` : '';
   const text = `not every unit could leave ${nameOf(machine)}:\n  ${why.join('\n  ')}${hint}`;
-  throw new OperationError(withMachineLabels(text, nameOf));
+  throw new CommandFailedError(withMachineLabels(text, nameOf));
 }
 
-function leftRunning(units: DrainBody['units']): string[] {
+function leftRunning(units: DrainProgressBody['units']): string[] {
   return units.filter(({ isLeftRunning }) => isLeftRunning === true).map(({ unit }) => unit);
 }
 
 /** @throws {OperationError} unless it is certain that only global units keep running there */
-function throwIfLeftRunning({ machine, units }: DrainBody, nameOf: NameOf): void {
+function throwIfLeftRunning({ machine, units }: DrainProgressBody, nameOf: NameOf): void {
   if (units.some(({ isLeftRunning }) => isLeftRunning === undefined))
-    throw new OperationError(
+    throw new CommandFailedError(
       'the musterd that answers here is too old to say what keeps running: upgrade it',
     );
   const running = leftRunning(units);
   if (running.length === 0) return;
-  throw new OperationError(
-    `the drain leaves ${some(running)} running on ${nameOf(machine)}: stop that, or make room for it elsewhere`,
+  throw new CommandFailedError(
+    `the drain leaves ${shortList(running)} running on ${nameOf(machine)}: stop that, or make room for it elsewhere`,
   );
+}
+
+/** Poll faster for this long, because most drains finish quickly and a pause would be noticed. */
+const shortDrainMs = 10_000;
+const shortPauseMs = 50;
+/** With this many units left, poll slowly, as musterd plans their placement for each poll. */
+const manyUnits = 50;
+const longPauseMs = 1500;
+
+interface Waiting extends WaitContext {
+  readonly machine: string;
+  readonly nameOf: (id: string) => string;
+  /** Whether progress output is suppressed. */
+  readonly isQuiet: boolean;
+}
+
+/**
+ * Waits until a machine is drained, and shows where its units go.
+ * @throws {OperationError} if somebody cancels the drain, or on a timeout
+ * @throws {InterruptedError}
+ */
+function waitForDrain(client: ApiClient, waiting: Waiting): Promise<DrainProgressBody> {
+  const { machine, revision, timeout, nameOf } = waiting;
+  const show = waiting.isQuiet ? null : progressPrinter(waiting);
+  const shortUntil = performance.now() + shortDrainMs;
+  let toGo = 0;
+  return pollOperationOrThrow({
+    pauseMs: (tookMs) => {
+      if (toGo >= manyUnits) return adaptivePollPauseMs(tookMs, longPauseMs);
+      return adaptivePollPauseMs(tookMs, performance.now() < shortUntil ? shortPauseMs : undefined);
+    },
+    throwsOnTimeout: true,
+    ...waiting,
+    ask: () => client.drainStatus(machine, { afterRevision: revision }),
+    isOver: (drain) => {
+      show?.(drain);
+      toGo = drain.units.filter(({ type }) => type === 'goes').length;
+      if (drain.state === 'drained' || drain.task === 'drain') return drain.state === 'drained';
+      const verb = drain.task === null ? 'uncordon' : 'reboot';
+      throw new CommandFailedError(`the drain of ${nameOf(machine)} was ended by \`${verb}\``);
+    },
+    timedOut: (drain) => {
+      const why = drain?.why == null ? '' : ` (${withMachineLabels(drain.why, nameOf)})`;
+      return `it is not done after ${timeout} s, and goes on${why}`;
+    },
+    goesOn: 'the drain goes on',
+  });
+}
+
+/** Returns a function that prints a line for each unit that moves, and what the drain waits for. */
+function progressPrinter({
+  nameOf,
+  terminal,
+  machine,
+}: Waiting): (drain: DrainProgressBody) => void {
+  const shown = new Set<string>();
+  let saidAt = performance.now();
+  return ({ units, moved, of, why }) => {
+    for (const { unit, type, to } of units) {
+      if (type !== 'moves' || to === null) continue;
+      const line = `${unit} goes to ${nameOf(to)}`;
+      if (!shown.has(line)) terminal.print(line);
+      shown.add(line);
+    }
+    const waits = why === null ? '' : `, waiting for ${withMachineLabels(why, nameOf)}`;
+    const text = `${nameOf(machine)}: ${moved} of ${of} units have moved${waits}`;
+    if (terminal.isLive) return terminal.progress(text);
+    if (why === null || performance.now() - saidAt < waitMessageIntervalMs) return;
+    saidAt = performance.now();
+    terminal.printError(text);
+  };
 }

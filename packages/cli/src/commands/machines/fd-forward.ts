@@ -1,15 +1,18 @@
 import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
-import { unreachable } from '@muster/client';
 import type { Command } from 'commander';
-import type { Context } from '../../connection/context.ts';
+import { unreachableError } from '@muster/client';
+import type { CommandContext } from '../../connection/context.ts';
 
-/** The default socket of fleetctl, which the client requests if the user has named no other. */
+/** fleet's default socket path, which a remote fleetctl requests unless told otherwise. */
 const fleetSocket = /^(?:\/var)?\/run\/fleet\.sock$/;
 const musterSocket = '/run/muster/muster.sock';
 
-export function addFdForward(program: Command, { terminal, programName }: Context): void {
+export function addFdForwardCommand(
+  program: Command,
+  { terminal, programName }: CommandContext,
+): void {
   program
     .command('fd-forward')
     .description('connect standard input and output with a unix socket')
@@ -31,9 +34,9 @@ async function forward(
   write: (piece: Uint8Array) => Promise<void>,
 ): Promise<void> {
   const broken = (cause: unknown): Error =>
-    unreachable({ type: 'unix', shown: socketPath, socketPath }, cause);
+    unreachableError({ type: 'unix', shown: socketPath, socketPath }, cause);
   const socket = connect({ path: socketPath, allowHalfOpen: true });
-  // The iterator handles errors of the socket also while `write` is awaited.
+  // The async iterator also catches socket errors that occur while `write` is awaited.
   const received = piecesOf(socket);
   process.stdin.pipe(socket);
   try {

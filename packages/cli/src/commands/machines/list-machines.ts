@@ -1,18 +1,13 @@
+import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { formatBytes } from '@muster/core';
-import type {
-  AbsentMachineBody,
-  MachineBody,
-  MachinesBody,
-  MachineUseBody,
-} from '@muster/protocol';
-import type { Command } from 'commander';
-import { assertCurrent } from '../../connection/assert-current.ts';
-import type { Context } from '../../connection/context.ts';
+import { forEachLimited, formatBytes } from '@muster/core';
+import type { AbsentMachineBody, MachineBody, MachineUsageBody } from '@muster/protocol';
 import { UsageError } from '../../args/errors.ts';
-import { collect } from '../../connection/find-machine.ts';
-import { statesOf, withStates } from '../../lists/list-filters.ts';
+import { collectRepeatedOption } from '../../args/option-values.ts';
+import { assertFreshResponse } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { parseStateFilter, withStateFilterOption } from '../../lists/list-filters.ts';
 import type { FilterOptions } from '../../lists/list-filters.ts';
 import { chooseColumns, printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
@@ -22,20 +17,28 @@ interface Options extends ListOptions, FilterOptions {
   readonly metadata?: readonly string[];
 }
 
-export function addListMachines(program: Command, context: Context): void {
-  withStates(withListOptions(program.command('list-machines'), fields), states.join(' or '))
+export function addListMachinesCommand(program: Command, context: CommandContext): void {
+  withStateFilterOption(
+    withListOptions(program.command('list-machines'), fields),
+    states.join(' or '),
+  )
     .description('list the machines of the cluster')
-    .option('--metadata <key=value>', 'only machines with this metadata; can be repeated', collect)
+    .option(
+      '--metadata <key=value>',
+      'only machines with this metadata; can be repeated',
+      collectRepeatedOption,
+    )
     .action(async (options: Options) => {
       const shown = chooseColumns(columnsFor(options), options, context.programName);
-      const wanted = statesOf(options, states);
+      const wanted = parseStateFilter(options, states);
       const metadata = readPairs(options.metadata ?? []);
       const client = context.connect();
-      const all = await client.allMachines();
+      const { machines, absent } = await client.allMachines();
       const isTable = options.output === 'table' || options.output === 'wide';
       const showsAbsent =
         wanted === null ? isTable && context.programName === 'musterctl' : wanted.has('absent');
-      const chosen = rowsOf(all, showsAbsent).filter(
+      const rows = showsAbsent ? [...machines, ...absent].sort(byId) : machines;
+      const chosen = rows.filter(
         (machine) =>
           (wanted === null || statesOfMachine(machine).some((state) => wanted.has(state))) &&
           hasPairs(machine, metadata),
@@ -46,22 +49,21 @@ export function addListMachines(program: Command, context: Context): void {
         context.programName === 'musterctl'
           ? states.filter((state) => state !== 'present' && state !== 'away')
           : ['absent'];
-      const columns = withState(columnsFor(options, usage), chosen, shownStates);
-      await printList(context, columns, options, chosen);
-      assertCurrent(context, client);
+      const columns = columnsFor(options, usage);
+      // The column `state` is added if a machine has one of these states.
+      const showsState = chosen.some((machine) => shownStates.includes(stateOf(machine)));
+      const normal = showsState ? [...columns.normal, 'state'] : columns.normal;
+      await printList(context, { ...columns, normal }, options, chosen);
+      assertFreshResponse(context);
     });
 }
 
-/** A present or an absent machine. Little is known about an absent one. */
+/** A row of the list. An absent machine has only a few of the fields of a present one. */
 type Row = MachineBody | AbsentMachineBody;
 
-function rowsOf({ machines, absent }: MachinesBody, showsAbsent: boolean): Row[] {
-  return showsAbsent
-    ? [...machines, ...absent].sort((a, b) => (a.id < b.id ? -1 : 1))
-    : [...machines];
-}
+const byId = (a: Row, b: Row): number => (a.id < b.id ? -1 : 1);
 
-type UsageById = ReadonlyMap<string, MachineUseBody>;
+type UsageById = ReadonlyMap<string, MachineUsageBody>;
 
 const maxParallelRequests = 16;
 
@@ -70,30 +72,16 @@ async function requestUsage(
   client: ApiClient,
   machines: readonly MachineBody[],
 ): Promise<UsageById> {
-  const usage = new Map<string, MachineUseBody>();
-  const remaining = machines.values();
-  const requestNext = async (): Promise<void> => {
-    for (const { id } of remaining) {
-      try {
-        usage.set(id, await client.machineUse(id));
-      } catch (error) {
-        // The machine has no listener, has just gone, or runs a version without this request.
-        if (!(error instanceof ApiError)) throw error;
-      }
+  const usage = new Map<string, MachineUsageBody>();
+  await forEachLimited(machines, maxParallelRequests, async ({ id }) => {
+    try {
+      usage.set(id, await client.machineUse(id));
+    } catch (error) {
+      // The machine has no API listener, has just left, or is too old for this endpoint.
+      if (!(error instanceof ApiError)) throw error;
     }
-  };
-  await Promise.all(Array.from({ length: maxParallelRequests }, requestNext));
+  });
   return usage;
-}
-
-/** Adds the column `state` if a machine has one of these states. */
-function withState(
-  columns: Columns<Row>,
-  rows: readonly Row[],
-  shownStates: readonly string[],
-): Columns<Row> {
-  const isNeeded = rows.some((machine) => shownStates.includes(stateOf(machine)));
-  return isNeeded ? { ...columns, normal: [...columns.normal, 'state'] } : columns;
 }
 
 function isPresent(machine: Row): machine is MachineBody {
@@ -101,39 +89,6 @@ function isPresent(machine: Row): machine is MachineBody {
 }
 
 const fields = Object.keys(columnsFor({ output: 'table', legend: true }).cells);
-
-const states = [
-  'present',
-  'cordoned',
-  'draining',
-  'drained',
-  'rebooting',
-  'checking',
-  'away',
-  'absent',
-] as const;
-
-function stateOf(machine: Row): (typeof states)[number] {
-  if (!isPresent(machine)) return 'absent';
-  if (machine.awaySince !== null) return 'away';
-  return taskStates(machine)[0] ?? (machine.cordon === null ? 'present' : 'cordoned');
-}
-
-/** The values of --state that match the machine. A drained machine is present as well. */
-function statesOfMachine(machine: Row): readonly (typeof states)[number][] {
-  if (!isPresent(machine)) return ['absent'];
-  const state = machine.awaySince === null ? 'present' : 'away';
-  return [
-    state,
-    ...(machine.cordon === null ? [] : (['cordoned'] as const)),
-    ...taskStates(machine),
-  ];
-}
-
-/** A machine that waits for its reboot is in service as before. */
-function taskStates({ task }: MachineBody): readonly (typeof states)[number][] {
-  return task === null || task.state === 'waiting' ? [] : [task.state];
-}
 
 const colours = {
   present: 'green',
@@ -146,7 +101,29 @@ const colours = {
   absent: 'red',
 } as const;
 
-/** Returns the accepted values for each key. One of them is enough, as with MachineMetadata=. */
+type State = keyof typeof colours;
+const states = Object.keys(colours);
+
+function stateOf(machine: Row): State {
+  if (!isPresent(machine)) return 'absent';
+  if (machine.awaySince !== null) return 'away';
+  return taskStates(machine)[0] ?? (machine.cordon === null ? 'present' : 'cordoned');
+}
+
+/** Returns all --state values that match a machine, such as both `present` and `drained`. */
+function statesOfMachine(machine: Row): State[] {
+  if (!isPresent(machine)) return ['absent'];
+  const state = machine.awaySince === null ? 'present' : 'away';
+  const cordoned: State[] = machine.cordon === null ? [] : ['cordoned'];
+  return [state, ...cordoned, ...taskStates(machine)];
+}
+
+/** Returns the --state value of a running drain or reboot. A reboot that still waits has none. */
+function taskStates({ task }: MachineBody): State[] {
+  return task === null || task.state === 'waiting' ? [] : [task.state];
+}
+
+/** Groups --metadata values by key. As with MachineMetadata=, any value of a key matches. */
 function readPairs(pairs: readonly string[]): ReadonlyMap<string, ReadonlySet<string>> {
   const values = new Map<string, Set<string>>();
   for (const pair of pairs) {
@@ -213,7 +190,7 @@ function columnsFor({ full }: ListOptions, usage: UsageById = new Map()): Column
   };
 }
 
-/** @param cpus - null or undefined if the number is unknown */
+/** Rounds a number of CPUs to two decimals, or returns `-` if it is unknown. */
 function cpusText(cpus: number | null | undefined): string {
   return cpus == null ? '-' : String(Math.round(cpus * 100) / 100);
 }

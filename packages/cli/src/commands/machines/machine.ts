@@ -1,44 +1,48 @@
-import type { ForgottenBody, MachineBody } from '@muster/protocol';
 import type { Command } from 'commander';
+import type { MachineForgottenBody, MachineBody } from '@muster/protocol';
+import { CommandFailedError } from '../../args/errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { findAbsentMachines, machineArgHelp } from '../../connection/find-machine.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
-import type { Context } from '../../connection/context.ts';
-import { OperationError } from '../../args/errors.ts';
-import { findAbsent, machineWords } from '../../connection/find-machine.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
-import { showLosses, linePrinter } from './brake.ts';
-import { foldNames } from '../../output/fold-names.ts';
+import { foldInstanceNames } from '../../output/fold-names.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
+import { messagePrinter, printUnitsOfLostMachines } from './brake.ts';
 
-type Options = ConfirmOptions & DataOptions;
+type Options = ConfirmOptions & OutputOptions;
 
-export function addMachine(program: Command, context: Context): void {
+export function addMachineCommand(program: Command, context: CommandContext): void {
   const machine = program.command('machine').description('manage the records of machines');
   machine
     .command('forget')
     .description('remove the records, certificates and votes of machines that are absent for good')
-    .argument('<machine...>', machineWords)
+    .argument('<machine...>', machineArgHelp)
     .addOption(yesOption())
-    .addOption(dataOption())
+    .addOption(textFormatOption())
     .action((names: string[], options: Options) => forget(context, names, options));
 }
 
-async function forget(context: Context, names: readonly string[], options: Options): Promise<void> {
+async function forget(
+  context: CommandContext,
+  names: readonly string[],
+  options: Options,
+): Promise<void> {
   const { terminal } = context;
   const client = context.connect();
-  const machines = await findAbsent(client, names);
+  const machines = await findAbsentMachines(client, names);
   const [all, homes] = await Promise.all([client.allMachines(), client.homes()]);
   const present = all.machines.find(({ id }) => machines.includes(id));
-  if (present !== undefined) throw new OperationError(refusalText(present));
+  if (present !== undefined) throw new CommandFailedError(refusalText(present));
   const known = machines.filter((id) => all.absent.some((absent) => absent.id === id));
-  await showLosses(client, known, linePrinter(context, options));
+  await printUnitsOfLostMachines(client, known, messagePrinter(context, options));
   const sticky = homes.filter(({ machine }) => machines.includes(machine)).map(({ unit }) => unit);
   if (sticky.length > 0) {
-    const line = `These units have their data there, and will begin empty elsewhere: ${foldNames(sticky).join(', ')}`;
-    linePrinter(context, options)(line);
+    const line = `These units have their data there, and will begin empty elsewhere: ${foldInstanceNames(sticky).join(', ')}`;
+    messagePrinter(context, options)(line);
   }
   await confirm(terminal, options, 'Forget it, and place its units elsewhere?');
-  const results: ForgottenBody[] = [];
+  const results: MachineForgottenBody[] = [];
   for (const id of machines) {
     const forgotten = await client.forgetMachine(id);
     results.push(forgotten);
@@ -48,7 +52,7 @@ async function forget(context: Context, names: readonly string[], options: Optio
   if (options.output !== 'text') await printData(terminal, options.output, results);
   const pending = results.filter(({ result }) => result === 'pending');
   if (pending.length > 0) {
-    throw new OperationError(
+    throw new CommandFailedError(
       `${pending.map(({ machine }) => machine).join(', ')} is not forgotten yet: the leader does it as soon as there is one, and nothing that must not run twice can be up there any more`,
     );
   }
@@ -59,7 +63,7 @@ function refusalText({ id, awaySince }: MachineBody): string {
   return `machine ${id} ${how}: only a machine that is absent can be forgotten`;
 }
 
-function resultText({ machine, result }: ForgottenBody): string {
+function resultText({ machine, result }: MachineForgottenBody): string {
   return result === 'unknown'
     ? `Nothing is known of machine ${machine}.`
     : `Machine ${machine} is forgotten.`;

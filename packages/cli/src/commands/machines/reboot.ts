@@ -1,19 +1,21 @@
+import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { DrainBody, RebootBegunBody } from '@muster/protocol';
-import type { Command } from 'commander';
-import { explainOldVersion } from '../../connection/assert-current.ts';
-import type { Context } from '../../connection/context.ts';
-import { findMachines, machineWords } from '../../connection/find-machine.ts';
-import { drainPlanLines, obstacleLines } from '../../output/drain-lines.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
+import type { DrainProgressBody, RebootBegunBody, OsUpdatesBody } from '@muster/protocol';
+import { CommandFailedError } from '../../args/errors.ts';
+import { throwUpgradeHint } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { findMachines, machineArgHelp } from '../../connection/find-machine.ts';
+import { drainBlockerLines, drainPlanLines } from '../../output/drain-lines.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
 import type { Terminal } from '../../output/terminal.ts';
-import { hostnamesOf } from '../../updates/update-lines.ts';
-import { waitForReboots } from '../../updates/wait-for-reboots.ts';
-import type { WaitOptions } from '../../progress/follow.ts';
+import { waitMessageIntervalMs, pollOperationOrThrow } from '../../progress/poll-operation.ts';
+import type { WaitContext, WaitOptions } from '../../progress/poll-operation.ts';
+import { hostnameLookup, osUpdateReasonText } from '../../updates/update-lines.ts';
+import type { MachineOsUpdateRow } from '../../updates/update-lines.ts';
 
-interface Options extends DataOptions, WaitOptions {
+interface Options extends OutputOptions, WaitOptions {
   readonly dryRun?: boolean;
   readonly force?: boolean;
 }
@@ -23,18 +25,18 @@ interface Request extends Options {
   readonly nameOf: (id: string) => string;
 }
 
-export function addReboot(program: Command, { connect, terminal }: Context): void {
+export function addRebootCommand(program: Command, { connect, terminal }: CommandContext): void {
   program
     .command('reboot')
     .description('drain, reboot and check machines, one after the other')
-    .argument('<machine...>', machineWords)
+    .argument('<machine...>', machineArgHelp)
     .option('--dry-run', 'only show what would become of their units')
     .option('--force', 'also stop running jobs, and ignore MaxUnavailable=')
     .option('--no-block', 'do not wait for the result')
-    .addOption(dataOption())
+    .addOption(textFormatOption())
     .action(async (names: string[], options: Options) => {
       const client = connect();
-      const nameOf = hostnamesOf(await client.updates().catch(explainOldVersion));
+      const nameOf = hostnameLookup(await client.updates().catch(throwUpgradeHint));
       const machines = [...new Set(await findMachines(client, names))];
       const request = { ...options, machines, nameOf };
       await (options.dryRun === true ? showPlans : reboot)(client, terminal, request);
@@ -56,7 +58,7 @@ async function reboot(client: ApiClient, terminal: Terminal, request: Request): 
 
 async function showPlans(client: ApiClient, terminal: Terminal, request: Request): Promise<void> {
   const { machines, nameOf, output, force: isForced = false } = request;
-  const plans: DrainBody[] = [];
+  const plans: DrainProgressBody[] = [];
   for (const machine of machines) {
     const plan = client.rebootPlan(machine, { isForced, all: machines }).catch((error: unknown) => {
       if (!(error instanceof ApiError) || error.status !== 405) throw error;
@@ -83,10 +85,95 @@ async function showPlans(client: ApiClient, terminal: Terminal, request: Request
     return [
       `${nameOf(plan.machine)}:`,
       ...drainPlanLines({ ...plan, units }, nameOf, terminal.hasColour),
-      ...obstacleLines('reboot', plan, nameOf),
+      ...drainBlockerLines('reboot', plan, nameOf),
     ].join('\n');
   });
   const note =
     'A machine that has rebooted can take the units of the next one, instead of those shown.';
   terminal.print([...texts, ...(plans.length > 1 ? [note] : [])].join('\n\n'));
+}
+
+interface Waiting extends Omit<WaitContext, 'revision'> {
+  readonly begun: readonly RebootBegunBody[];
+  /** Whether progress output is suppressed. */
+  readonly isQuiet: boolean;
+}
+
+/** Tolerate a long outage, because the contacted musterd or the only etcd may be rebooting. */
+const outageTimeoutMs = 15 * 60_000;
+
+/**
+ * Waits until machines have been rebooted and checked, and prints their steps.
+ * @throws {OperationError} if a reboot fails or is canceled, or on a timeout
+ * @throws {InterruptedError}
+ */
+async function waitForReboots(
+  client: ApiClient,
+  waiting: Waiting,
+): Promise<readonly MachineOsUpdateRow[]> {
+  const { begun, timeout } = waiting;
+  const revision = Math.max(...begun.map((each) => each.revision));
+  const progress = new Progress(waiting);
+  await pollOperationOrThrow({
+    ...waiting,
+    revision,
+    outageTimeoutMs,
+    ask: () => client.updates(revision),
+    // Use a fixed pause, because slow responses here come from a rebooting etcd, not from load.
+    pauseMs: () => 500,
+    isOver: (updates) => {
+      progress.show(updates);
+      return progress.done.size === begun.length;
+    },
+    timedOut: () => `it is not done after ${timeout} s, and goes on: see \`musterctl updates\``,
+    goesOn: 'the reboot goes on',
+  });
+  return [...progress.done.values()];
+}
+
+class Progress {
+  readonly done = new Map<string, MachineOsUpdateRow>();
+  readonly #waiting: Waiting;
+  /** The status that was last printed about each machine. */
+  readonly #shown = new Map<
+    string,
+    { readonly state: string; readonly line: string; readonly at: number }
+  >();
+
+  constructor(waiting: Waiting) {
+    this.#waiting = waiting;
+  }
+
+  /** Prints each machine's progress. @throws {OperationError} if a reboot fails or is canceled */
+  show(body: OsUpdatesBody): void {
+    const nameOf = hostnameLookup(body);
+    for (const { machine, bootId } of this.#waiting.begun) {
+      if (this.done.has(machine)) continue;
+      const now = body.machines.find((each) => each.machine === machine);
+      const name = nameOf(machine);
+      if (now === undefined || (now.task !== 'reboot' && now.bootId === bootId)) {
+        throw new CommandFailedError(`the reboot of ${name} was called off`);
+      }
+      if (now.problem !== null) {
+        throw new CommandFailedError(
+          `${name}: ${osUpdateReasonText(now, nameOf)}. Mend it and it goes on; \`musterctl uncordon ${name}\` takes it as it is`,
+        );
+      }
+      if (now.task === 'reboot')
+        this.#print(now, `${name}: ${now.state}, ${osUpdateReasonText(now, nameOf)}`);
+      else {
+        this.done.set(machine, now);
+        this.#print({ machine, state: 'updated' }, `${name} has rebooted.`);
+      }
+    }
+  }
+
+  /** Prints a new state at once, but rate-limits changed details within the same state. */
+  #print({ machine, state }: Pick<MachineOsUpdateRow, 'machine' | 'state'>, line: string): void {
+    const [last, at] = [this.#shown.get(machine), performance.now()];
+    if (last?.state === state && (last.line === line || at - last.at < waitMessageIntervalMs))
+      return;
+    this.#shown.set(machine, { state, line, at });
+    if (!this.#waiting.isQuiet) this.#waiting.terminal.print(line);
+  }
 }

@@ -1,17 +1,15 @@
+import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { MachineBody, UnitDetailBody } from '@muster/protocol';
-import type { Command } from 'commander';
-import type { Context } from '../../connection/context.ts';
-import { OperationError, UsageError } from '../../args/errors.ts';
-import { findMachine, machinesNamed, matchesMachine } from '../../connection/find-machine.ts';
-import { chooseMachine } from '../../connection/find-ssh-target.ts';
-import type { SshTarget } from '../../connection/find-ssh-target.ts';
-import { shortId } from '../../output/machine-label.ts';
+import type { MachineBody, UnitBody, UnitDetailBody } from '@muster/protocol';
+import { CommandFailedError, UsageError } from '../../args/errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { findMachine, machinesWithName, matchesMachine } from '../../connection/find-machine.ts';
 import { runSsh } from '../../connection/run-ssh.ts';
-import { loginArguments, parsePort } from '../../connection/ssh-arguments.ts';
+import { parsePort, sshCommandArguments } from '../../connection/ssh-arguments.ts';
 import type { SshOptions } from '../../connection/ssh-arguments.ts';
 import { unitNameOf } from '../../directory/file-names.ts';
+import { shortId } from '../../output/machine-label.ts';
 
 interface Options {
   readonly machine?: string;
@@ -21,7 +19,7 @@ interface Options {
   readonly sshPort?: number;
 }
 
-export function addSsh(program: Command, context: Context): void {
+export function addSshCommand(program: Command, context: CommandContext): void {
   program
     .command('ssh')
     .description('log in to a machine, or to the one that has a unit, with ssh(1)')
@@ -38,16 +36,10 @@ export function addSsh(program: Command, context: Context): void {
         const client = context.connect();
         const machine = await findTarget(client, sshTarget);
         context.close();
-        const login = {
-          host: addressOf(machine),
-          port: options.sshPort ?? null,
-          flags: [
-            ...(options.forwardAgent === true ? ['-A'] : []),
-            ...(options.tty === true ? ['-t'] : []),
-          ],
-          command: remote,
-        };
-        const args = loginArguments(command.optsWithGlobals<SshOptions>(), login);
+        const { forwardAgent = false, tty = false, sshPort: port = null } = options;
+        const flags = [...(forwardAgent ? ['-A'] : []), ...(tty ? ['-t'] : [])];
+        const login = { host: addressOf(machine), port, flags, command: remote };
+        const args = sshCommandArguments(command.optsWithGlobals<SshOptions>(), login);
         process.exitCode = await runSsh(args);
       },
     );
@@ -76,14 +68,14 @@ async function findTarget(client: ApiClient, sshTarget: SshTarget): Promise<Mach
   ]);
   const { text, as } = sshTarget;
   if (as === 'unit' || unit !== null || machines.some((each) => matchesMachine(each, text))) {
-    return chooseMachine(sshTarget, machines, unit);
+    return chooseSshMachine(sshTarget, machines, unit);
   }
-  const named = await machinesNamed(client, text);
-  if (named.length === 0) return chooseMachine(sshTarget, machines, null);
+  const named = await machinesWithName(client, text);
+  if (named.length === 0) return chooseSshMachine(sshTarget, machines, null);
   const id = await findMachine(client, text);
   const machine = machines.find((each) => each.id === id);
   if (machine !== undefined) return machine;
-  throw new OperationError(
+  throw new CommandFailedError(
     `machine ${id} is absent, so muster has no address of it; use ssh itself`,
   );
 }
@@ -100,8 +92,60 @@ async function unitOf(client: ApiClient, text: string): Promise<UnitDetailBody |
 
 function addressOf({ id, address, hostname }: MachineBody): string {
   if (address !== null) return address;
-  const shown = shortId(id);
-  throw new OperationError(
-    `machine ${shown} (${hostname}) says no address of its own; machine.address in its configuration sets one`,
+  throw new CommandFailedError(
+    `machine ${shortId(id)} (${hostname}) says no address of its own; machine.address in its configuration sets one`,
   );
+}
+
+/** The ssh target from the command line. With `either`, the text may name a machine or a unit. */
+interface SshTarget {
+  readonly text: string;
+  readonly as: 'machine' | 'unit' | 'either';
+}
+
+/**
+ * Returns the machine to log in to.
+ * @param unit - the unit with the name of the target; null if there is none
+ * @throws {OperationError} if no machine or more than one matches
+ */
+function chooseSshMachine(
+  { text, as }: SshTarget,
+  machines: readonly MachineBody[],
+  unit: UnitBody | null,
+): MachineBody {
+  const found = as === 'unit' ? [] : machines.filter((machine) => matchesMachine(machine, text));
+  if (found.length > 0 && unit !== null) {
+    throw new CommandFailedError(
+      `"${text}" is machine ${found.map(describeMachine).join(', ')} and unit ${unit.name}: choose with --machine or --unit`,
+    );
+  }
+  if (unit !== null) return machineOfUnit(unit, machines);
+  const [machine, ...others] = found;
+  if (machine === undefined) throw new CommandFailedError(`no ${nouns[as]} is "${text}"`);
+  if (others.length === 0) return machine;
+  throw new CommandFailedError(
+    `several machines are "${text}": ${found.map(describeMachine).join(', ')}`,
+  );
+}
+
+const nouns = { machine: 'machine', unit: 'unit', either: 'machine and no unit' };
+
+function machineOfUnit(unit: UnitBody, machines: readonly MachineBody[]): MachineBody {
+  const { name, isGlobal } = unit;
+  const ids = unit.machines.filter(({ role }) => role === 'holder').map(({ machine }) => machine);
+  if (ids.length === 0) throw new CommandFailedError(`unit ${name} is not on any machine`);
+  const holders = ids.map((id) => machines.find((machine) => machine.id === id));
+  if (ids.length > 1) {
+    const list = holders.map((holder, i) => (holder ? describeMachine(holder) : ids[i])).join(', ');
+    const kind = isGlobal ? 'global and ' : '';
+    throw new CommandFailedError(
+      `unit ${name} is ${kind}on ${ids.length} machines: ${list}; choose one with --machine`,
+    );
+  }
+  if (holders[0] !== undefined) return holders[0];
+  throw new CommandFailedError(`machine ${ids[0]}, which has unit ${name}, is not present`);
+}
+
+function describeMachine({ id, address, hostname }: MachineBody): string {
+  return `${shortId(id)}${address === null ? '' : `/${address}`} (${hostname})`;
 }

@@ -1,22 +1,22 @@
-import { formatBytes, parseByteAmount, parseMilliCpus, some } from '@muster/core';
-import { formatPortSpan, prefixOf } from '@muster/core/confinement';
-import type { PortSpan } from '@muster/core/confinement';
-import type { LimitsBody, LimitsRequest } from '@muster/protocol';
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
+import { formatBytes, parseByteAmount, parseMilliCpus, shortList } from '@muster/core';
+import { formatPortSpan, projectPrefix } from '@muster/core/confinement';
+import type { PortSpan } from '@muster/core/confinement';
+import type { LimitsBody, LimitsRequest } from '@muster/protocol';
 import { UsageError } from '../../args/errors.ts';
-import { parseCount } from '../../args/number-values.ts';
-import { assertCurrent, explainOldVersion } from '../../connection/assert-current.ts';
-import type { Context } from '../../connection/context.ts';
+import { parseCount } from '../../args/option-values.ts';
+import { assertFreshResponse, throwUpgradeHint } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
-import { printable } from '../../output/plain-text.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
+import { escapeControls } from '../../output/plain-text.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
 
 type Row = LimitsBody['limits'][number];
 
-interface SetOptions extends DataOptions, Omit<LimitsRequest, 'memoryBytes' | 'milliCpus'> {
+interface SetOptions extends OutputOptions, Omit<LimitsRequest, 'memoryBytes' | 'milliCpus'> {
   readonly memory?: number;
   readonly cpus?: number;
 }
@@ -31,7 +31,7 @@ const columns: Columns<Row> = {
     units: ({ used, units }) => `${used.units}/${units}`,
     ports: ({ ports }) => ports.map(formatPortSpan).join() || '-',
     hosts: ({ hosts }) => hosts.join() || '-',
-    machines: ({ machines }) => printable(machines.join()) || '-',
+    machines: ({ machines }) => escapeControls(machines.join()) || '-',
     denied: ({ denyAddresses }) => denyAddresses.join() || '-',
   },
   normal,
@@ -39,17 +39,16 @@ const columns: Columns<Row> = {
   nameOf: ({ project }) => project,
 };
 
-export function addLimits(program: Command, context: Context): void {
+export function addLimitsCommand(program: Command, context: CommandContext): void {
   const { terminal, connect } = context;
   const limits = program.command('limits').description('show or set the limits of projects');
   withListOptions(limits.command('list', { isDefault: true }), columns.wide)
     .description('list the confined projects, and what they use')
     .action(async (options: ListOptions) => {
-      const client = connect();
-      const body = await client.limits().catch(explainOldVersion);
+      const body = await connect().limits().catch(throwUpgradeHint);
       await printList(context, columns, options, body.limits);
       warn(context, machineWarnings(body.limits));
-      assertCurrent(context, client);
+      assertFreshResponse(context);
     });
   limits
     .command('set')
@@ -63,45 +62,39 @@ export function addLimits(program: Command, context: Context): void {
     .option('--machines <condition>', 'as in MachineMetadata=; can be repeated', addCondition)
     .option('--deny-addresses <list>', 'what it cannot reach (at first: cloud metadata)', addWords)
     .option('--force', 'accept --machines that stops running units')
-    .addOption(dataOption())
+    .addOption(textFormatOption())
     .action((project: string, options: SetOptions) => set(context, project, options));
   limits
     .command('remove')
     .description('remove the limits of a project without units and deployers')
     .argument('<project>', 'its name')
-    .addOption(dataOption())
-    .action(async (project: string, { output }: DataOptions) => {
-      const body = await connect().removeLimits(project).catch(explainOldVersion);
+    .addOption(textFormatOption())
+    .action(async (project: string, { output }: OutputOptions) => {
+      const body = await connect().removeLimits(project).catch(throwUpgradeHint);
       if (output === 'text') terminal.print(`Project ${project} has no limits any more.`);
       else await printData(terminal, output, body);
     });
 }
 
-async function set(context: Context, project: string, options: SetOptions): Promise<void> {
+async function set(context: CommandContext, project: string, options: SetOptions): Promise<void> {
   const { terminal, connect } = context;
   const { output, memory, cpus, units, ports, hosts, machines, denyAddresses, force } = options;
-  const all = {
-    memoryBytes: memory,
-    milliCpus: cpus,
-    units,
-    ports,
-    hosts,
-    machines,
-    denyAddresses,
-  };
+  const lists = { ports, hosts, machines, denyAddresses };
+  const all = { memoryBytes: memory, milliCpus: cpus, units, ...lists };
   const given = Object.entries(all).filter(([, value]) => value !== undefined);
   if (given.length === 0)
     throw new UsageError('say what to set, as in --memory 8G --cpus 4 --units 20');
   const body = await connect()
     .setLimits(project, { ...Object.fromEntries(given), ...(force && { force }) })
-    .catch(explainOldVersion);
-  if (output !== 'text') await printData(terminal, output, body);
-  else terminal.print(`Project ${project} is confined. Its names begin with ${prefixOf(project)}.`);
+    .catch(throwUpgradeHint);
+  const text = `Project ${project} is confined. Its names begin with ${projectPrefix(project)}.`;
+  if (output === 'text') terminal.print(text);
+  else await printData(terminal, output, body);
   warn(context, [...body.warnings, ...machineWarnings(body.limits === null ? [] : [body.limits])]);
 }
 
-function warn({ terminal }: Context, warnings: readonly string[]): void {
-  for (const warning of warnings) terminal.printError(printable(`warning: ${warning}`));
+function warn({ terminal }: CommandContext, warnings: readonly string[]): void {
+  for (const warning of warnings) terminal.printError(escapeControls(`warning: ${warning}`));
 }
 
 function machineWarnings(rows: readonly Row[]): string[] {
@@ -117,7 +110,7 @@ function machineWarnings(rows: readonly Row[]): string[] {
   if (names.size === 0) return warnings;
   return [
     ...warnings,
-    `systemd ignores SocketBindDeny= on ${some([...names].sort(), 10)}, so a confined program there can take the ports of others`,
+    `systemd ignores SocketBindDeny= on ${shortList([...names].sort(), 10)}, so a confined program there can take the ports of others`,
   ];
 }
 
@@ -138,7 +131,7 @@ function addWords(text: string, before: readonly string[] = []): string[] {
   return [...before, ...text.split(/[\s,]+/).filter((word) => word !== '')];
 }
 
-/** A condition can have commas and spaces, as `zone in (a, b)` has. */
+/** Collects --machines values unsplit, because a condition such as `zone in (a, b)` has commas. */
 function addCondition(text: string, before: readonly string[] = []): string[] {
   return [...before, text.trim()].filter((condition) => condition !== '');
 }

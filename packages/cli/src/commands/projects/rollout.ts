@@ -1,63 +1,70 @@
-import type { ApiClient } from '@muster/client';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { UsageError } from '../../args/errors.ts';
-import { assertCurrent, explainOldVersion } from '../../connection/assert-current.ts';
-import type { Context } from '../../connection/context.ts';
-import { machineLabels } from '../../output/machine-label.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
+import { nullOnErrorCode } from '@muster/client';
+import { projectNamePattern } from '@muster/core';
+import type { ChangeRetryBody } from '@muster/protocol';
+import { CommandFailedError, UsageError } from '../../args/errors.ts';
+import { parseProjectName } from '../../args/option-values.ts';
+import { assertFreshResponse, throwUpgradeHint } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { unitNameOf } from '../../directory/file-names.ts';
+import { machineLabeler } from '../../output/machine-label.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
 import type { Terminal } from '../../output/terminal.ts';
-import { applyProject } from '../../projects/apply-project.ts';
-import { FailedRuns } from '../../projects/failed-runs.ts';
-import { withoutFiles } from '../../projects/located-plan.ts';
-import { parseProject } from '../../args/project-value.ts';
-import { requestFlags, withApplyOptions } from '../../projects/project-options.ts';
+import { createUnitReporter, waitTimeoutMs } from '../../progress/change-options.ts';
+import type { WaitOptions } from '../../progress/poll-operation.ts';
+import { applyProject, followRollout } from '../../projects/apply-project.ts';
+import { FailureLogCache } from '../../projects/failure-logs.ts';
+import { nullLineMapper } from '../../projects/located-plan.ts';
+import { projectRequestFlags, withApplyOptions } from '../../projects/project-options.ts';
 import type { ApplyOptions } from '../../projects/project-options.ts';
-import { retryRollout } from '../../projects/retry-rollout.ts';
-import type { RetryOptions } from '../../projects/retry-rollout.ts';
-import { historyLines, projectLines, rolloutLines } from '../../projects/rollout-lines.ts';
-import type { RolloutStyle } from '../../projects/rollout-lines.ts';
+import {
+  projectTableLines,
+  revisionHistoryLines,
+  rolloutLines,
+} from '../../projects/rollout-lines.ts';
+import type { RolloutFormatOptions } from '../../projects/rollout-lines.ts';
+import { waitForUnits } from '../../units/wait-for-units.ts';
 
-interface ShowOptions extends DataOptions {
+interface ShowOptions extends OutputOptions {
   readonly full?: boolean;
 }
 
-export function addRollout(program: Command, context: Context): void {
+export function addRolloutCommand(program: Command, context: CommandContext): void {
   const { terminal } = context;
   const rollout = program.command('rollout').description('show, undo or retry what was applied');
   rollout
     .command('show', { isDefault: true })
     .description('show how far the projects are, or the units of one')
-    .argument('[project]', 'name of a project', parseProject)
+    .argument('[project]', 'name of a project', parseProjectName)
     .option('-l, --full', 'show each unit, also of a large rollout')
-    .addOption(dataOption())
+    .addOption(textFormatOption())
     .action(async (project: string | undefined, options: ShowOptions) => {
-      const client = context.connect();
-      if (project === undefined) await showProjects(context, client, options);
-      else await showRollout(terminal, client, project, options);
-      assertCurrent(context, client);
+      if (project === undefined) await showProjects(context, options);
+      else await showRollout(context, project, options);
+      assertFreshResponse(context);
     });
   rollout
     .command('history')
     .description('list the revisions of a project')
-    .argument('<project>', 'name of a project', parseProject)
-    .addOption(dataOption())
-    .action(async (project: string, { output }: DataOptions) => {
-      const client = context.connect();
-      const body = await client.revisions(project).catch(explainOldVersion);
-      if (output === 'text') terminal.print(historyLines(body, styleOf(terminal)).join('\n'));
+    .argument('<project>', 'name of a project', parseProjectName)
+    .addOption(textFormatOption())
+    .action(async (project: string, { output }: OutputOptions) => {
+      const body = await context.connect().revisions(project).catch(throwUpgradeHint);
+      if (output === 'text')
+        terminal.print(revisionHistoryLines(body, styleOf(terminal)).join('\n'));
       else await printData(terminal, output, body.revisions);
-      assertCurrent(context, client);
+      assertFreshResponse(context);
     });
   withApplyOptions(rollout.command('undo'))
     .description('bring back the units of an earlier revision')
-    .argument('<project>', 'name of a project', parseProject)
+    .argument('<project>', 'name of a project', parseProjectName)
     .argument('[revision]', 'default: the last completed one before the present', parseRevision)
     .action((project: string, revision: number | undefined, options: ApplyOptions) => {
-      const request = { undo: revision ?? 0, ...requestFlags(options) };
-      const change = { project, request, locator: withoutFiles };
-      return applyProject(context, context.connect(), change, options);
+      const request = { undo: revision ?? 0, ...projectRequestFlags(options) };
+      const change = { project, request, locator: nullLineMapper };
+      return applyProject(context, change, options);
     });
   rollout
     .command('retry')
@@ -66,49 +73,47 @@ export function addRollout(program: Command, context: Context): void {
     .usage('[options] <name>')
     .addOption(new Option('-l, --full').hideHelp())
     .option('--no-block', 'do not wait for the rollout')
-    .addOption(dataOption())
+    .addOption(textFormatOption())
     .action((name: string | undefined, options: RetryOptions & ShowOptions) =>
       name === undefined ? showRetry(context, options) : retryRollout(context, name, options),
     );
 }
 
-/** `rollout PROJECT` is short for `rollout show PROJECT`, and a project may be named `retry`. */
-async function showRetry(context: Context, options: ShowOptions): Promise<void> {
+/** Treats `rollout retry` without a name as `rollout show retry`, if such a project exists. */
+async function showRetry(context: CommandContext, options: ShowOptions): Promise<void> {
   const client = context.connect();
-  const { projects } = await client.projects().catch(explainOldVersion);
+  const { projects } = await client.projects().catch(throwUpgradeHint);
   if (!projects.some(({ project }) => project === 'retry'))
     throw new UsageError("missing required argument 'name'");
-  await showRollout(context.terminal, client, 'retry', options);
-  assertCurrent(context, client);
+  await showRollout(context, 'retry', options);
+  assertFreshResponse(context);
 }
 
-async function showProjects(
-  { terminal, programName }: Context,
-  client: ApiClient,
-  { output }: ShowOptions,
-): Promise<void> {
-  const { projects } = await client.projects().catch(explainOldVersion);
+async function showProjects(context: CommandContext, { output }: ShowOptions): Promise<void> {
+  const { terminal, programName, connect } = context;
+  const { projects } = await connect().projects().catch(throwUpgradeHint);
   if (output !== 'text') return printData(terminal, output, projects);
-  if (projects.length > 0) terminal.print(projectLines(projects, styleOf(terminal)).join('\n'));
+  if (projects.length > 0)
+    terminal.print(projectTableLines(projects, styleOf(terminal)).join('\n'));
   else terminal.printError(`There are no projects: \`${programName} apply DIRECTORY\` makes one.`);
 }
 
 async function showRollout(
-  terminal: Terminal,
-  client: ApiClient,
+  { terminal, connect }: CommandContext,
   project: string,
   { output, full = false }: ShowOptions,
 ): Promise<void> {
-  const body = await client.rollout(project).catch(explainOldVersion);
-  const runs = new FailedRuns(client);
+  const client = connect();
+  const body = await client.rollout(project).catch(throwUpgradeHint);
+  const runs = new FailureLogCache(client);
   if (output !== 'text') return printData(terminal, output, await runs.added(body));
-  const machineOf = machineLabels(await client.machines(), false);
+  const machineOf = machineLabeler(await client.machines(), false);
   terminal.print(rolloutLines(body, { ...styleOf(terminal), machineOf, isFull: full }).join('\n'));
   const failures = await runs.report(body, machineOf);
   if (failures.length > 0) terminal.print(['', ...failures].join('\n'));
 }
 
-function styleOf({ hasColour }: Terminal): RolloutStyle {
+function styleOf({ hasColour }: Terminal): RolloutFormatOptions {
   return { hasColour, now: Date.now() };
 }
 
@@ -116,4 +121,44 @@ function styleOf({ hasColour }: Terminal): RolloutStyle {
 function parseRevision(text: string): number {
   if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
   throw new InvalidArgumentError('It must be the number of a revision: see `rollout history`.');
+}
+
+type RetryOptions = OutputOptions & WaitOptions;
+
+/** Retries a failed change and waits for it. The name is tried as a project, then as a unit. */
+async function retryRollout(
+  context: CommandContext,
+  target: string,
+  options: RetryOptions,
+): Promise<void> {
+  const { terminal } = context;
+  const client = context.connect();
+  const mayBeProject = projectNamePattern.test(target);
+  const unless = (asked: Promise<ChangeRetryBody>) =>
+    asked.catch(nullOnErrorCode('not-found')).catch(throwUpgradeHint);
+  const ofProject = mayBeProject ? await unless(client.retryProject(target)) : null;
+  const name = ofProject === null ? unitNameOf(target) : target;
+  const retry = ofProject ?? (await unless(client.retryUnit(name)));
+  if (retry === null)
+    throw new CommandFailedError(
+      `there is no ${mayBeProject ? `project ${target} and no ` : ''}unit ${name}`,
+    );
+  const { result, revision, number, units, runAgain } = retry;
+  for (const job of runAgain) terminal.printError(`note: ${job} has Once=yes, and runs again.`);
+  // Also wait if a retry is already running, so that repeating it does not succeed early.
+  const isFollowed = options.block && (result === 'begun' || units.length > 0);
+  if (options.output === 'text') {
+    const what = number === undefined ? `The change of ${name}` : `Revision ${number} of ${name}`;
+    const nothing = `There is nothing to retry: no change of ${name} has failed.`;
+    terminal.print(result === 'begun' ? `${what} is tried again.` : nothing);
+  } else if (!isFollowed) await printData(terminal, options.output, retry);
+  if (!isFollowed) return;
+  if (number === undefined) {
+    const reporter = await createUnitReporter(context, options);
+    const wait = { units, afterRevision: revision, limitMs: waitTimeoutMs(options) };
+    return waitForUnits(context, reporter, { ...wait, until: 'launched', rolling: true });
+  }
+  const machineOf = machineLabeler(await client.machines(), false);
+  const following = { client, project: name, machineOf, request: {}, plan: { changes: [] } };
+  await followRollout({ ...context, ...following, options }, { number, revision });
 }

@@ -1,13 +1,12 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { UsageError } from '../../args/errors.ts';
-import type { Context } from '../../connection/context.ts';
-import { collect } from '../../connection/find-machine.ts';
-import { parseProject } from '../../args/project-value.ts';
+import { collectRepeatedOption, parseProjectName } from '../../args/option-values.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { withPlanOptions } from '../../projects/project-options.ts';
 import type { SyncOptions } from '../../sync/sync-project.ts';
 
-export function addSync(program: Command, context: Context): void {
+export function addGitSyncCommand(program: Command, context: CommandContext): void {
   const sync = program
     .command('sync')
     .description('apply the commit of a branch or tag, if its unit files are new')
@@ -30,22 +29,19 @@ export function addSync(program: Command, context: Context): void {
     .option(
       '--path <directory>',
       'the directory of the unit files (default: the top); repeat it for layers',
-      collect,
+      collectRepeatedOption,
     )
     .option('--signed', 'take only a commit that `git verify-commit` accepts')
-    .option('--project <name>', 'the project (default: from muster.yaml)', parseProject);
+    .option('--project <name>', 'the project (default: from muster.yaml)', parseProjectName);
   withPlanOptions(sync).action(async (url: string, _: unknown, command: Command) => {
     if (url === '') throw new UsageError('the URL is empty: name a repository');
     // Other verbs start faster without the modules that run git.
-    const { syncProject } = await import('../../sync/sync-project.ts');
-    await syncProject(context, context.connect(), {
-      ...command.optsWithGlobals<SyncOptions>(),
-      url,
-    });
+    const { syncProjectFromGit } = await import('../../sync/sync-project.ts');
+    await syncProjectFromGit(context, { ...command.optsWithGlobals<SyncOptions>(), url });
   });
 }
 
-/** The name becomes a part of a refspec, in which `:` and `*` have a meaning. */
+/** Validates a branch or tag name. It goes into a git refspec, where `:` and `*` are special. */
 function refParser(what: string): (name: string) => string {
   return (name) => {
     if (/^[^\s:*?[\\^~]+$/.test(name)) return name;
@@ -53,7 +49,7 @@ function refParser(what: string): (name: string) => string {
   };
 }
 
-/** A server does not look up shortened ids. */
+/** Requires a full commit id, because git servers do not resolve abbreviated ones. */
 function parseCommit(id: string): string {
   if (/^(?:[0-9a-f]{40}|[0-9a-f]{64})$/i.test(id)) return id.toLowerCase();
   throw new InvalidArgumentError('It must be the full id of a commit, as git rev-parse prints it.');

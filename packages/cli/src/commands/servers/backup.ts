@@ -1,8 +1,9 @@
 import type { Command } from 'commander';
-import type { SaveOptions } from '../../backups/save-backup.ts';
-import type { Context } from '../../connection/context.ts';
+import { collectRepeatedOption } from '../../args/option-values.ts';
+import type { BackupOptions } from '../../backups/save-backup.ts';
+import type { CommandContext } from '../../connection/context.ts';
 
-export function addBackup(program: Command, context: Context): void {
+export function addBackupCommand(program: Command, context: CommandContext): void {
   program
     .command('backup')
     .description('save all data of the cluster to one file')
@@ -10,12 +11,12 @@ export function addBackup(program: Command, context: Context): void {
     .option(
       '--recipient <key>',
       'encrypt for this public key of age; can be repeated',
-      (key: string, keys: readonly string[] | undefined) => [...(keys ?? []), key],
+      collectRepeatedOption,
     )
     .option('--without-files', 'leave out the files that travel with units')
     .option('--force', 'replace the file if it exists')
-    .action(async (file: string, options: SaveOptions) => {
-      // The help loads all verbs, and needs none of this.
+    .action(async (file: string, options: BackupOptions) => {
+      // Loaded on demand, because the help loads all verbs and does not need the backup code.
       const { saveBackup } = await import('../../backups/save-backup.ts');
       await saveBackup(context, file, options);
     });

@@ -1,33 +1,40 @@
 import type { Command } from 'commander';
-import { waitLimitMs, withBlockOptions } from '../../progress/block-options.ts';
-import type { BlockOptions } from '../../progress/block-options.ts';
-import { chooseUnits, heldNotice, reportConflicts, sortUnits } from '../../units/change-units.ts';
-import type { Context } from '../../connection/context.ts';
-import { failureAfterReasons, UsageError } from '../../args/errors.ts';
-import { programDefaults } from '../../args/program-defaults.ts';
-import { openReporter } from '../../progress/report-option.ts';
-import { waitForUnits } from '../../units/wait-for-units.ts';
-import { printProjectNotice } from '../../units/project-notice.ts';
+import { alreadyReportedError, UsageError } from '../../args/errors.ts';
+import { parseProjectName } from '../../args/option-values.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { isUnitGlob } from '../../directory/file-names.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
-import { nameList } from '../../output/fold-names.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
+import { shortNameList } from '../../output/fold-names.ts';
+import {
+  createUnitReporter,
+  waitTimeoutMs,
+  withUnitWaitOptions,
+} from '../../progress/change-options.ts';
+import type { UnitWaitOptions } from '../../progress/change-options.ts';
 import { applyProject } from '../../projects/apply-project.ts';
-import { withoutFiles } from '../../projects/located-plan.ts';
-import { parseProject } from '../../args/project-value.ts';
-import { printDataNotice } from '../../units/data-notice.ts';
+import { nullLineMapper } from '../../projects/located-plan.ts';
+import {
+  resolveUnitArguments,
+  restoreHoldNotice,
+  splitWaitedAndTriggered,
+  throwOnConflicts,
+} from '../../units/change-units.ts';
+import { printLeftoverDataNotice, printManualChangeNotice } from '../../units/notices.ts';
+import { waitForUnits } from '../../units/wait-for-units.ts';
 
-interface Options extends BlockOptions, ConfirmOptions {
+interface Options extends UnitWaitOptions, ConfirmOptions {
   readonly project?: string;
 }
 
-export function addDestroy(program: Command, context: Context): void {
-  withBlockOptions(program.command('destroy'))
+export function addDestroyCommand(program: Command, context: CommandContext): void {
+  withUnitWaitOptions(program.command('destroy'))
     .description('stop units and remove them from the cluster')
     .argument('[unit...]', 'names or patterns of units')
     .option(
       '--project <name>',
       'destroy all units of this project and its history; asks first',
-      parseProject,
+      parseProjectName,
     )
     .addOption(yesOption())
     .action((args: string[], options: Options) => {
@@ -40,57 +47,48 @@ export function addDestroy(program: Command, context: Context): void {
     });
 }
 
-function destroyProject(context: Context, project: string, options: Options): Promise<void> {
+function destroyProject(context: CommandContext, project: string, options: Options): Promise<void> {
   const { output } = options;
   if (output === 'name') throw new UsageError('with --project, -o must be text, json or yaml');
-  const limitMs = waitLimitMs(options);
+  const limitMs = waitTimeoutMs(options);
   const limit = limitMs === null ? {} : { timeout: limitMs / 1000 };
-  const change = { project, request: { destroy: true }, locator: withoutFiles };
-  return applyProject(context, context.connect(), change, { ...options, ...limit, output });
+  const change = { project, request: { destroy: true }, locator: nullLineMapper };
+  return applyProject(context, change, { ...options, ...limit, output });
 }
 
 async function destroyUnits(
-  context: Context,
-  args: readonly string[],
+  context: CommandContext,
+  args: string[],
   options: Options,
 ): Promise<void> {
+  const { terminal, programName } = context;
   const client = context.connect();
-  const reporter = await openReporter(context, options);
-  const { units, problems } = await chooseUnits(client, args, { context, reporter });
-  // A script may mean it, so only a person is asked.
-  if (context.terminal.canPrompt && units.length > 1 && args.some((arg) => /[*?[]/.test(arg)))
-    await confirm(context.terminal, options, `Destroy ${nameList(units.map(({ name }) => name))}?`);
-  const {
-    revision,
-    units: results,
-    isHeld,
-  } = units.length === 0
-    ? { revision: 0, units: [] }
-    : await client.destroyUnits(units.map(({ name }) => name));
-  printProjectNotice(context, results);
+  const reporter = await createUnitReporter(context, options);
+  const { units, problems } = await resolveUnitArguments(context, reporter, args);
+  const names = units.map(({ name }) => name);
+  // Ask before a pattern destroys several units, but only on a terminal, so scripts still work.
+  if (terminal.canPrompt && units.length > 1 && args.some(isUnitGlob))
+    await confirm(terminal, options, `Destroy ${shortNameList(names)}?`);
+  const destroyed = names.length === 0 ? null : await client.destroyUnits(names);
+  const { revision = 0, units: results = [], isHeld } = destroyed ?? {};
+  printManualChangeNotice(context, results);
   const ended = new Map(results.map(({ name, result }) => [name, result]));
   const sticky = results.filter(({ isSticky }) => isSticky === true).map(({ name }) => name);
   if (sticky.length > 0) {
     // The units are destroyed by now, so a failed read must not end the command.
-    printDataNotice(context, await client.homes().catch(() => null), sticky);
+    printLeftoverDataNotice(context, await client.homes().catch(() => null), sticky);
   }
-  const { waited, triggered } = sortUnits(
+  const { waited, triggered } = splitWaitedAndTriggered(
     units.map((unit) => ({ ...unit, result: ended.get(unit.name) ?? 'absent' })),
-    programDefaults[context.programName],
+    programName,
     () => options.block && !isHeld,
   );
   for (const unit of triggered) reporter.triggered(unit, 'destroy');
-  if (isHeld) context.terminal.printError(heldNotice);
-  await waitForUnits(
-    client,
-    { terminal: context.terminal, reporter },
-    { units: waited, until: 'absent', afterRevision: revision, limitMs: waitLimitMs(options) },
-  );
-  reportConflicts(results);
+  if (isHeld) terminal.printError(restoreHoldNotice);
+  const wait = { units: waited, afterRevision: revision, limitMs: waitTimeoutMs(options) };
+  await waitForUnits(context, reporter, { ...wait, until: 'absent' });
+  throwOnConflicts(results);
   if (problems > 0) {
-    throw failureAfterReasons(
-      context.programName,
-      `${problems} of the arguments could not be done`,
-    );
+    throw alreadyReportedError(programName, `${problems} of the arguments could not be done`);
   }
 }

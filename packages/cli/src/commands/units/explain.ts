@@ -1,54 +1,46 @@
+import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { ExplanationBody } from '@muster/protocol';
-import type { Command } from 'commander';
-import type { Context } from '../../connection/context.ts';
-import { OperationError } from '../../args/errors.ts';
-import { expandRanges } from '../../args/expand-ranges.ts';
+import { CommandFailedError } from '../../args/errors.ts';
+import { expandBraces } from '../../args/expand-braces.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { isUnitGlob, unitNameOf } from '../../directory/file-names.ts';
 import { explanationLines } from '../../output/explanation-lines.ts';
-import { machineLabels } from '../../output/machine-label.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
+import { machineLabeler } from '../../output/machine-label.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
 import { matchUnits } from '../../units/select-units.ts';
-import { isPattern, unitNameOf } from '../../directory/file-names.ts';
 
-interface Options extends DataOptions {
+interface Options extends OutputOptions {
   readonly full?: boolean;
 }
 
-export function addExplain(program: Command, context: Context): void {
+export function addExplainCommand(program: Command, context: CommandContext): void {
   program
     .command('explain')
     .description('say why units are where they are, or why no machine takes them')
     .argument('<unit...>', 'names or patterns of units')
     .option('-l, --full', 'show a line for each machine, with its whole id')
-    .addOption(dataOption())
+    .addOption(textFormatOption())
     .action(async (args: string[], options: Options) => {
       const client = context.connect();
-      const { found, problems } = await explainAll(client, args);
-      await print(context, client, found, options);
+      const problems: string[] = [];
+      const found: ExplanationBody[] = [];
+      for (const name of await namesOf(client, args, problems)) {
+        try {
+          found.push(await client.explain(name));
+        } catch (error) {
+          if (!(error instanceof ApiError) || error.status !== 404) throw error;
+          problems.push(error.message);
+        }
+      }
+      await print(context, found, options);
       for (const problem of problems) context.terminal.printError(problem);
       if (problems.length > 0) {
-        throw new OperationError(`${problems.length} of the arguments could not be explained`);
+        throw new CommandFailedError(`${problems.length} of the arguments could not be explained`);
       }
     });
-}
-
-async function explainAll(
-  client: ApiClient,
-  args: readonly string[],
-): Promise<{ found: readonly ExplanationBody[]; problems: readonly string[] }> {
-  const problems: string[] = [];
-  const found: ExplanationBody[] = [];
-  for (const name of await namesOf(client, args, problems)) {
-    try {
-      found.push(await client.explain(name));
-    } catch (error) {
-      if (!(error instanceof ApiError) || error.status !== 404) throw error;
-      problems.push(error.message);
-    }
-  }
-  return { found, problems };
 }
 
 /** Returns each name once. @param problems - receives a message for each pattern without a match */
@@ -58,10 +50,10 @@ async function namesOf(
   problems: string[],
 ): Promise<ReadonlySet<string>> {
   const names = new Set<string>();
-  const words = args.flatMap(expandRanges);
-  const units = words.some(isPattern) ? await client.units() : [];
+  const words = args.flatMap(expandBraces);
+  const units = words.some(isUnitGlob) ? await client.units() : [];
   for (const word of words) {
-    if (!isPattern(word)) {
+    if (!isUnitGlob(word)) {
       names.add(unitNameOf(word));
       continue;
     }
@@ -73,14 +65,13 @@ async function namesOf(
 }
 
 async function print(
-  { terminal }: Context,
-  client: ApiClient,
+  { terminal, connect }: CommandContext,
   explanations: readonly ExplanationBody[],
   { output, full = false }: Options,
 ): Promise<void> {
   if (output !== 'text') return printData(terminal, output, explanations);
   if (explanations.length === 0) return;
-  const machineOf = machineLabels(await client.machines(), full);
+  const machineOf = machineLabeler(await connect().machines(), full);
   const { hasColour } = terminal;
   const texts = explanations.map((each) =>
     explanationLines(each, { machineOf, full, hasColour }).join('\n'),

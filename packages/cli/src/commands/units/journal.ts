@@ -1,17 +1,26 @@
-import { ApiError } from '@muster/client';
-import type { ApiClient, JournalOptions } from '@muster/client';
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
-import { parseCount } from '../../args/number-values.ts';
-import type { Context } from '../../connection/context.ts';
-import { InterruptedError, OperationError, UsageError } from '../../args/errors.ts';
-import { findMachine, machineWords } from '../../connection/find-machine.ts';
+import { ApiError, UnreachableError } from '@muster/client';
+import type { ApiClient, JournalOptions } from '@muster/client';
+import { realTimer } from '@muster/core';
+import { journalPositionAfter } from '@muster/protocol';
+import type { JournalLine, JournalPosition, JournalRequest } from '@muster/protocol';
+import { InterruptedError, CommandFailedError, UsageError } from '../../args/errors.ts';
+import { expandBraces } from '../../args/expand-braces.ts';
+import { parseCount } from '../../args/option-values.ts';
+import { isUnavailableError } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
 import { followJournal } from '../../connection/follow-journal.ts';
+import { hostNameRefresher } from '../../connection/host-names.ts';
+import { isUnitGlob, unitNameOf } from '../../directory/file-names.ts';
+import {
+  formatJournalEntry,
+  mergedJournalFormats,
+  missingJournalMessage,
+} from '../../output/journal-lines.ts';
+import { machineLabel, shortId } from '../../output/machine-label.ts';
 import { formatTable } from '../../output/table.ts';
-import { expandRanges } from '../../args/expand-ranges.ts';
-import { mergedFormats } from '../../output/journal-lines.ts';
-import { showMergedJournal } from '../../units/merged-journal.ts';
-import { isPattern, unitNameOf } from '../../directory/file-names.ts';
 import { untilInterrupted } from '../../progress/until-interrupted.ts';
 
 interface Options extends Omit<JournalOptions, 'lines'> {
@@ -25,7 +34,7 @@ type Query = JournalOptions & { readonly lines: number | null };
 /** The default number of lines without --grep. */
 const fewLines = 10;
 
-export function addJournal(program: Command, context: Context): void {
+export function addJournalCommand(program: Command, context: CommandContext): void {
   const isFleet = context.programName === 'fleetctl';
   const command = program
     .command('journal')
@@ -46,10 +55,10 @@ export function addJournal(program: Command, context: Context): void {
     .option('-o, --output <format>', 'output format, as in journalctl(1)', parseFormat, 'short')
     .option(
       '--machine <machine>',
-      `ask this machine, even if another one has the unit: ${machineWords}`,
+      `ask this machine, even if another one has the unit: ${machineArgHelp}`,
     )
     .action((args: string | string[], options: Options) =>
-      showJournal(context, typeof args === 'string' ? [args] : args.flatMap(expandRanges), options),
+      showJournal(context, typeof args === 'string' ? [args] : args.flatMap(expandBraces), options),
     );
   if (isFleet) return;
   command
@@ -58,65 +67,56 @@ export function addJournal(program: Command, context: Context): void {
 }
 
 async function showJournal(
-  context: Context,
-  args: readonly string[],
+  context: CommandContext,
+  args: string[],
   options: Options,
 ): Promise<void> {
   const { machine, lines, project, merge = false, ...texts } = options;
   if (args.length === 0 && project === undefined)
     throw new UsageError('name a unit, a pattern or --project');
-  const units = args.map((argument) => (isPattern(argument) ? argument : unitNameOf(argument)));
+  const units = args.map((argument) => (isUnitGlob(argument) ? argument : unitNameOf(argument)));
   const client = context.connect();
   const query: Query = {
     ...texts,
     ...(machine === undefined ? {} : { machine: await findMachine(client, machine) }),
     lines: lines === 'all' ? null : (lines ?? (texts.grep === undefined ? fewLines : null)),
   };
-  const isMerged = merge || project !== undefined || args.length > 1 || args.some(isPattern);
+  const isMerged = merge || project !== undefined || args.length > 1 || args.some(isUnitGlob);
   if (!isMerged || context.programName === 'fleetctl')
-    return showOne(context, client, units[0] ?? '', query);
-  const obstacle = await showMerged(
-    context,
-    client,
-    { units, ...(project === undefined ? {} : { project }) },
-    query,
-  );
-  if (obstacle !== null) throw obstacle;
+    return showOne(context, units[0] ?? '', query);
+  const selection = { units, ...(project === undefined ? {} : { project }) };
+  const blocker = await showMerged(context, selection, query);
+  if (blocker !== null) throw blocker;
 }
 
-/** @returns why the journals cannot be merged; null: they were shown */
+/** Shows a merged journal and returns null, or returns the reason why merging is impossible. */
 async function showMerged(
-  context: Context,
-  client: ApiClient,
+  context: CommandContext,
   selection: { readonly units: readonly string[]; readonly project?: string },
   { output: format = 'short', ...query }: Query,
 ): Promise<Error | null> {
-  if (!mergedFormats.includes(format)) {
+  if (!mergedJournalFormats.includes(format)) {
     return new UsageError(
-      `a merged journal has no format ${format}; use one of ${mergedFormats.join(', ')}`,
+      `a merged journal has no format ${format}; use one of ${mergedJournalFormats.join(', ')}`,
     );
   }
   const request = { ...selection, ...query };
   try {
     const isInterrupted = await untilInterrupted((signal) =>
-      showMergedJournal(context, client, { request, format, signal }),
+      showMergedJournal(context, { request, format, signal }),
     );
     if (isInterrupted && query.follow !== true) throw new InterruptedError('interrupted');
     return null;
   } catch (error) {
     if (!(error instanceof ApiError) || error.code !== 'no-such-path') throw error;
-    return new OperationError(
+    return new CommandFailedError(
       'this musterd is too old to merge journals; upgrade it, or name one unit',
     );
   }
 }
 
-async function showOne(
-  context: Context,
-  client: ApiClient,
-  unit: string,
-  query: Query,
-): Promise<void> {
+async function showOne(context: CommandContext, unit: string, query: Query): Promise<void> {
+  const client = context.connect();
   const { terminal, programName } = context;
   try {
     const isInterrupted = await untilInterrupted(async (signal) => {
@@ -127,9 +127,8 @@ async function showOne(
   } catch (error) {
     if (error instanceof ApiError && error.code === 'several-machines') {
       const mayMerge = programName === 'musterctl';
-      if (mayMerge && (await showMerged(context, client, { units: [unit] }, query)) === null)
-        return;
-      throw new OperationError(await chooseOne(client, unit), { cause: error });
+      if (mayMerge && (await showMerged(context, { units: [unit] }, query)) === null) return;
+      throw new CommandFailedError(await chooseOne(client, unit), { cause: error });
     }
     throw programName === 'fleetctl' ? inFleetsWords(error, unit) : error;
   }
@@ -137,17 +136,12 @@ async function showOne(
 
 function inFleetsWords(error: unknown, name: string): unknown {
   if (!(error instanceof ApiError)) return error;
-  switch (error.code) {
-    case 'not-found':
-      return new OperationError(`Unit ${name} does not exist.`, { cause: error });
-    case 'not-placed':
-      return new OperationError(`Unit ${name} does not appear to be running.`, { cause: error });
-    default:
-      return error;
-  }
+  if (error.code !== 'not-found' && error.code !== 'not-placed') return error;
+  const problem = error.code === 'not-found' ? 'does not exist' : 'does not appear to be running';
+  return new CommandFailedError(`Unit ${name} ${problem}.`, { cause: error });
 }
 
-/** Lists the machines that the user can choose from. */
+/** Builds the error message that lists a unit's machines, so that the user can pick one. */
 async function chooseOne(client: ApiClient, unit: string): Promise<string> {
   const [detail, machines] = await Promise.all([client.unit(unit), client.machines()]);
   const ids = (detail?.machines ?? []).map(({ machine }) => machine);
@@ -167,4 +161,93 @@ function parseLines(text: string): Options['lines'] {
 function parseFormat(text: string): string {
   if (/^[a-z][a-z-]*$/.test(text)) return text;
   throw new InvalidArgumentError('It must be an output format of journalctl(1).');
+}
+
+const retryMs = 1000;
+
+interface Plan {
+  readonly request: JournalRequest & { readonly lines: number | null };
+  readonly format: string;
+  readonly signal: AbortSignal;
+}
+
+/** Prints the merged journal. @throws {OperationError} at the end, if a machine was unreadable */
+async function showMergedJournal(context: CommandContext, plan: Plan): Promise<void> {
+  const { terminal } = context;
+  const { request, format } = plan;
+  const hostOf = hostFinder(context);
+  // Each machine sends its last N lines. The client trims the merged list to save server memory.
+  let limit = request.lines;
+  let isComplete = true;
+  const texts: string[] = [];
+  for await (const lines of resumedLines(context, plan)) {
+    for (const line of lines) {
+      if (line.type === 'error') throw new ApiError(400, { error: line });
+      if (line.type === 'entry')
+        texts.push(`${formatJournalEntry(line, format, await hostOf(line.machine))}\n`);
+      if (line.type === 'missing') {
+        terminal.printError(missingJournalMessage(line, await hostOf(line.machine), Date.now()));
+        isComplete &&= line.leftAt !== null;
+      }
+      if (limit !== null && (line.type === 'current' || texts.length > 2 * limit)) {
+        texts.splice(0, texts.length - limit);
+      }
+      if (line.type === 'current') limit = null;
+    }
+    if (limit !== null) continue;
+    while (texts.length > 0) await terminal.write(Buffer.from(texts.splice(0, 10_000).join('')));
+  }
+  if (!isComplete && request.follow !== true)
+    throw new CommandFailedError('the journal is incomplete');
+}
+
+/** Streams the merged journal. With --follow, it reconnects and resumes after the last line. */
+async function* resumedLines(
+  { terminal, connect }: CommandContext,
+  { request, signal }: Plan,
+): AsyncGenerator<JournalLine[]> {
+  const positions = new Map<string, JournalPosition>();
+  let beganAt: number | null = null;
+  let isReported = false;
+  while (!signal.aborted) {
+    const next: JournalRequest =
+      beganAt === null
+        ? request
+        : { ...request, resume: { beganAt, positions: [...positions.values()] } };
+    try {
+      for await (const lines of connect().mergedJournal(next, signal)) {
+        isReported = false;
+        for (const line of lines) notePosition(positions, line);
+        beganAt ??= lines.find((line) => line.type === 'current')?.beganAt ?? null;
+        yield lines;
+      }
+      if (beganAt !== null && request.follow !== true) return;
+      throw new UnreachableError('musterd ended the journal early');
+    } catch (error) {
+      if (signal.aborted) return;
+      if (beganAt === null || request.follow !== true || !isUnavailableError(error)) throw error;
+      if (!isReported) terminal.printError(`-- ${error.message}; trying again --`);
+      isReported = true;
+    }
+    await realTimer.sleep(retryMs, signal);
+  }
+}
+
+function notePosition(positions: Map<string, JournalPosition>, line: JournalLine): void {
+  if (line.type === 'position') positions.set(line.position.machine, line.position);
+  if (line.type !== 'entry') return;
+  const position = positions.get(line.machine);
+  if (position !== undefined) positions.set(line.machine, journalPositionAfter(position, line));
+}
+
+/** Returns a host name lookup, also for piped output. It refetches once per unknown machine. */
+function hostFinder({ environment, connect }: CommandContext): (id: string) => Promise<string> {
+  const seen = new Set<string>();
+  return async (id) => {
+    if (environment['MUSTER_HOSTNAMES'] === 'no') return shortId(id);
+    if (!seen.has(id) && machineLabel(id, null, false) === shortId(id))
+      await hostNameRefresher()(connect());
+    seen.add(id);
+    return machineLabel(id, null, false);
+  };
 }

@@ -1,53 +1,51 @@
+import type { Command } from 'commander';
 import { desiredStates, expandSpecifiers, parseUnitName } from '@muster/core';
 import type { UnitBody } from '@muster/protocol';
-import type { Command } from 'commander';
-import { assertCurrent } from '../../connection/assert-current.ts';
-import type { Context } from '../../connection/context.ts';
-import { machineLabels } from '../../output/machine-label.ts';
-import { machinesFor, statesOf, withUnitFilters } from '../../lists/list-filters.ts';
+import { assertFreshResponse } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import {
+  fetchMachinesForList,
+  parseStateFilter,
+  withUnitFilters,
+} from '../../lists/list-filters.ts';
 import type { FilterOptions } from '../../lists/list-filters.ts';
 import { chooseColumns, printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
+import { machineLabeler } from '../../output/machine-label.ts';
 import { filterByUnit } from '../../units/select-units.ts';
 
-export function addListUnitFiles(program: Command, context: Context): void {
-  withUnitFilters(
-    withListOptions(program.command('list-unit-files'), fields),
-    'desired or current state',
-  )
+export function addListUnitFilesCommand(program: Command, context: CommandContext): void {
+  const command = withListOptions(program.command('list-unit-files'), fields);
+  withUnitFilters(command, 'desired or current state')
     .description('list all stored units with their desired state')
     .argument('[unit...]', 'only units with these names or patterns')
     .action(async (args: string[], options: ListOptions & FilterOptions) => {
       const isFleetctl = context.programName === 'fleetctl';
-      const defaultColumns = columnsFor(() => '', { ...options, isFleetctl });
+      const defaultColumns = columnsFor(() => '', options, isFleetctl);
       const shown = chooseColumns(defaultColumns, options, context.programName);
       if (isFleetctl && shown.includes('tmachine')) {
         context.terminal.printError(
           'WARNING: The "tmachine" field is deprecated. Use "target" instead',
         );
       }
-      const states = statesOf(options, desiredStates);
+      const states = parseStateFilter(options, desiredStates);
       const client = context.connect();
       const showsMachines = shown.some((name) => name === 'target' || name === 'tmachine');
       const [units, { machines, chosenIds }] = await Promise.all([
         client.units(),
-        machinesFor(client, showsMachines, options),
+        fetchMachinesForList(client, showsMachines, options),
       ]);
-      const columns = columnsFor(machineLabels(machines, options.full === true), {
-        ...options,
-        isFleetctl,
-      });
+      const machineOf = machineLabeler(machines, options.full === true);
+      const columns = columnsFor(machineOf, options, isFleetctl);
       const chosen = filterByUnit(args, units, ({ name }) => name).filter(
         (unit) => isIn(unit, states) && isOn(unit, chosenIds),
       );
       await printList(context, columns, options, chosen);
-      assertCurrent(context, client);
+      assertFreshResponse(context);
     });
 }
 
-const fields = Object.keys(
-  columnsFor(() => '', { output: 'table', legend: true, isFleetctl: false }).cells,
-);
+const fields = Object.keys(columnsFor(() => '', {}, false).cells);
 
 function isIn(unit: UnitBody, states: ReadonlySet<string> | null): boolean {
   return states === null || states.has(unit.desiredState) || states.has(unit.currentState);
@@ -57,10 +55,11 @@ function isOn({ machines }: UnitBody, chosenIds: ReadonlySet<string> | null): bo
   return chosenIds === null || machines.some(({ machine }) => chosenIds.has(machine));
 }
 
-/** @param isFleetctl - whether only machines with the role `holder` are shown */
+/** @param isFleetctl - if true, only holders are listed among a unit's machines, as in fleetctl */
 function columnsFor(
   machineOf: (id: string) => string,
-  { full, isFleetctl }: ListOptions & { readonly isFleetctl: boolean },
+  { full }: Pick<ListOptions, 'full'>,
+  isFleetctl: boolean,
 ): Columns<UnitBody> {
   const machines = (unit: UnitBody): string => {
     const shown = unit.machines

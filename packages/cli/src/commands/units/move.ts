@@ -1,58 +1,54 @@
+import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { Command } from 'commander';
-import { OperationError } from '../../args/errors.ts';
-import { explainOldVersion } from '../../connection/assert-current.ts';
-import type { Context } from '../../connection/context.ts';
-import { findMachine, machineWords, readHostnames } from '../../connection/find-machine.ts';
-import { withMachineLabels } from '../../output/machine-label.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
-import { followToEnd } from '../../progress/follow.ts';
+import { CommandFailedError } from '../../args/errors.ts';
+import { throwUpgradeHint } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { findMachine, hostnameResolver, machineArgHelp } from '../../connection/find-machine.ts';
 import { unitNameOf } from '../../directory/file-names.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
-import { printable } from '../../output/plain-text.ts';
-import { waitLimitMs } from '../../progress/block-options.ts';
-import { openReporter } from '../../progress/report-option.ts';
-import { printMoveNotice } from '../../units/change-notice.ts';
+import { withMachineLabels } from '../../output/machine-label.ts';
+import { escapeControls } from '../../output/plain-text.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
+import { createUnitReporter, waitTimeoutMs } from '../../progress/change-options.ts';
+import { pollOperationOrThrow } from '../../progress/poll-operation.ts';
+import type { WaitOptions } from '../../progress/poll-operation.ts';
+import { printGoodFileFallbackNotice } from '../../units/notices.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
-import type { WaitOptions } from '../../progress/follow.ts';
 
-type Options = DataOptions & ConfirmOptions & WaitOptions;
+type Options = OutputOptions & ConfirmOptions & WaitOptions;
 
-export function addMove(program: Command, context: Context): void {
+export function addMoveCommand(program: Command, context: CommandContext): void {
   program
     .command('move')
     .description('move a unit to another machine')
     .argument('<unit>', 'name of a unit')
-    .argument('<machine>', machineWords)
+    .argument('<machine>', machineArgHelp)
     .option('--no-block', 'do not wait for the move')
     .addOption(yesOption())
-    .addOption(dataOption())
+    .addOption(textFormatOption())
     .action((unit: string, machine: string, options: Options) =>
       move(context, { ...options, unit, machine }),
     );
 }
 
 async function move(
-  context: Context,
+  context: CommandContext,
   request: Options & { readonly unit: string; readonly machine: string },
 ): Promise<void> {
   const { connect, terminal } = context;
   const client = connect();
   const machine = await findMachine(client, request.machine);
-  const nameOf = await readHostnames(client);
+  const nameOf = await hostnameResolver(client);
   const name = unitNameOf(request.unit);
   const begun = await client.moveUnit(name, machine).catch(async (error: unknown) => {
     if (!(error instanceof ApiError) || error.code !== 'leaves-data')
-      return explainOldVersion(error);
-    terminal.printError(`warning: ${printable(error.message)}`);
-    await confirm(
-      terminal,
-      request,
-      `Move it, to run with what ${printable(nameOf(machine))} has?`,
-    );
+      return throwUpgradeHint(error);
+    terminal.printError(`warning: ${escapeControls(error.message)}`);
+    const question = `Move it, to run with what ${escapeControls(nameOf(machine))} has?`;
+    await confirm(terminal, request, question);
     return client.moveUnit(name, machine, { leaveData: true });
   });
   const { result, revision, units } = begun;
@@ -60,7 +56,7 @@ async function move(
     terminal.printError(
       `warning: ${job} has finished, and will run again there; Once=yes prevents that`,
     );
-  printMoveNotice(terminal, begun);
+  printGoodFileFallbackNotice(terminal, begun);
   const print = async (text: string): Promise<void> => {
     if (request.output === 'text') terminal.print(text);
     else await printData(terminal, request.output, { ...begun, machine });
@@ -70,20 +66,19 @@ async function move(
     await print(`${name} belongs on ${nameOf(machine)} from now on.`);
     const unit = request.block ? await client.unit(name) : null;
     if (unit === null || unit.desiredState === 'inactive') return;
-    // Standard output has the answer as data then.
+    // With -o json or yaml, standard output already has the result, so text is suppressed.
     const lines = request.output === 'text' ? terminal : { ...terminal, print: () => {} };
-    const reporter = await openReporter({ ...context, terminal: lines }, { output: 'text' });
-    const limitMs = waitLimitMs(request);
+    const reporter = await createUnitReporter({ ...context, terminal: lines }, { output: 'text' });
+    const limitMs = waitTimeoutMs(request);
     const plan = { units, until: unit.desiredState, afterRevision: revision, limitMs };
-    await waitForUnits(client, { terminal, reporter }, plan);
-    return;
+    return waitForUnits(context, reporter, plan);
   }
   const others = units.filter((unit) => unit !== name);
   const along = others.length === 0 ? '' : `, with ${others.join(', ')}`;
   if (!request.block) return print(`${name} goes to ${nameOf(machine)}${along}.`);
   let failure: string | undefined;
-  await followToEnd({
-    throwsAtLimit: true,
+  await pollOperationOrThrow({
+    throwsOnTimeout: true,
     revision,
     timeout: request.timeout,
     terminal,
@@ -103,10 +98,10 @@ async function move(
   }
   const why =
     holder === null ? 'it is on no machine' : ((holder.isUp ? failure : null) ?? holder.reason);
-  throw new OperationError(withMachineLabels(`${name} has not moved: ${why}`, nameOf));
+  throw new CommandFailedError(withMachineLabels(`${name} has not moved: ${why}`, nameOf));
 }
 
-/** Returns the machine that has the unit, and why; null: none has it. */
+/** Returns the unit's holder with a failure or placement reason, or null if it has no holder. */
 async function holderOf(
   client: ApiClient,
   name: string,

@@ -1,33 +1,37 @@
 import path from 'node:path';
-import { parseUnitName } from '@muster/core';
 import type { Command } from 'commander';
-import { parseCount } from '../../args/number-values.ts';
-import { waitLimitMs, withBlockOptions } from '../../progress/block-options.ts';
-import { rollingWait } from '../../units/change-notice.ts';
-import { reportConflicts, sortUnits } from '../../units/change-units.ts';
+import { parseUnitName } from '@muster/core';
+import { UsageError } from '../../args/errors.ts';
+import { parseCount } from '../../args/option-values.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { unitNameOf } from '../../directory/file-names.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
-import type { Context } from '../../connection/context.ts';
-import { UsageError } from '../../args/errors.ts';
-import { programDefaults } from '../../args/program-defaults.ts';
-import { printDataNotice } from '../../units/data-notice.ts';
+import {
+  createUnitReporter,
+  waitTimeoutMs,
+  withUnitWaitOptions,
+} from '../../progress/change-options.ts';
+import { splitWaitedAndTriggered, throwOnConflicts } from '../../units/change-units.ts';
+import {
+  printLeftoverDataNotice,
+  printManualChangeNotice,
+  rollingWaitField,
+} from '../../units/notices.ts';
+import { printPlacementDryRun } from '../../units/placement-dry-run.ts';
 import { planScale } from '../../units/plan-scale.ts';
 import type { ScalePlan } from '../../units/plan-scale.ts';
-import { planUnits } from '../../units/plan-units.ts';
-import { openReporter } from '../../progress/report-option.ts';
-import { printProjectNotice } from '../../units/project-notice.ts';
 import { submitUnits } from '../../units/submit-units.ts';
-import type { LaunchOptions } from '../../units/submit-units.ts';
-import { typedName } from '../../units/template-hint.ts';
-import { unitNameOf } from '../../directory/file-names.ts';
+import type { LoadOrStartOptions } from '../../units/submit-units.ts';
+import { shortInstanceArgument } from '../../units/template-hint.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
 
-interface Options extends LaunchOptions, ConfirmOptions {
+interface Options extends LoadOrStartOptions, ConfirmOptions {
   readonly dryRun?: boolean;
 }
 
-export function addScale(program: Command, context: Context): void {
-  withBlockOptions(program.command('scale'))
+export function addScaleCommand(program: Command, context: CommandContext): void {
+  withUnitWaitOptions(program.command('scale'))
     .description('set the number of instances of a template')
     .argument('<template>', 'its name, such as web@, or its file')
     .argument('<count>', 'the number of instances', parseCount)
@@ -39,30 +43,29 @@ export function addScale(program: Command, context: Context): void {
 }
 
 async function scale(
-  context: Context,
+  context: CommandContext,
   template: string,
   count: number,
   options: Options,
 ): Promise<void> {
   const name = unitNameOf(template);
   if (!parseUnitName(name).isTemplate) {
-    const typed = typedName(path.join(path.dirname(template), name), '');
+    const typed = shortInstanceArgument(path.join(path.dirname(template), name), '');
     throw new UsageError(
       `"${template}" is no template; for instances of one, type: ${context.programName} scale ${typed} ${count}`,
     );
   }
   const plan = planScale(name, count, await context.connect().units());
-  // The paths lead to the template's directory, where the instances find the template.
+  // Prefix the template's directory, so that the template file is found for each instance.
   const args = plan.start.map((instance) => path.join(path.dirname(template), instance));
   if (args.length + plan.destroy.length === 0) {
-    context.terminal.printError(`${name} has ${count} instances already`);
-    return;
+    return context.terminal.printError(`${name} has ${count} instances already`);
   }
   if (plan.destroy.length > 0)
-    printDataNotice(context, await context.connect().homes(), plan.destroy);
+    printLeftoverDataNotice(context, await context.connect().homes(), plan.destroy);
   if (options.dryRun === true) {
     const { destroy } = plan;
-    return planUnits(context, { args, destroy, desiredState: 'launched', options });
+    return printPlacementDryRun(context, { args, destroy, desiredState: 'launched', options });
   }
   if (plan.destroy.length > 0) {
     const what = plan.destroy.length === 1 ? 'it' : `these ${plan.destroy.length} units`;
@@ -74,46 +77,36 @@ async function scale(
 
 /** Sends both requests before it waits: a new instance may need the resources of an old one. */
 async function carryOut(
-  context: Context,
+  context: CommandContext,
   plan: ScalePlan,
   args: readonly string[],
   options: Options,
 ): Promise<void> {
   const client = context.connect();
-  const output = { terminal: context.terminal, reporter: await openReporter(context, options) };
-  const limitMs = waitLimitMs(options);
+  const reporter = await createUnitReporter(context, options);
+  const limitMs = waitTimeoutMs(options);
   const started =
     args.length === 0
       ? { revision: 0, results: [] }
-      : await submitUnits(context, {
-          args,
-          replace: false,
-          desiredState: 'launched',
-          output: options.output,
-        });
+      : await submitUnits(context, { args, desiredState: 'launched', output: options.output });
   const destroyed =
     plan.destroy.length === 0
       ? { revision: 0, units: [] }
       : await client.destroyUnits(plan.destroy);
   const named = started.results.filter(({ isStoredOnly }) => !isStoredOnly);
-  printProjectNotice(context, [...named, ...destroyed.units]);
-  const up = sortUnits(named, programDefaults[context.programName], () => options.block);
-  for (const unit of up.triggered) output.reporter.triggered(unit, 'start');
+  printManualChangeNotice(context, [...named, ...destroyed.units]);
+  const up = splitWaitedAndTriggered(named, context.programName, () => options.block);
+  for (const unit of up.triggered) reporter.triggered(unit, 'start');
   const gone = destroyed.units.map((unit) => ({ ...unit, isGlobal: false }));
-  const down = sortUnits(gone, programDefaults[context.programName], () => options.block);
-  for (const unit of down.triggered) output.reporter.triggered(unit, 'destroy');
-  await waitForUnits(client, output, {
-    units: down.waited,
-    until: 'absent',
-    afterRevision: destroyed.revision,
-    limitMs,
-  });
-  await waitForUnits(client, output, {
-    units: up.waited,
+  const down = splitWaitedAndTriggered(gone, context.programName, () => options.block);
+  for (const unit of down.triggered) reporter.triggered(unit, 'destroy');
+  const removal = { units: down.waited, afterRevision: destroyed.revision, limitMs };
+  await waitForUnits(context, reporter, { ...removal, until: 'absent' });
+  const launch = { units: up.waited, afterRevision: started.revision, limitMs };
+  await waitForUnits(context, reporter, {
+    ...launch,
     until: 'launched',
-    ...rollingWait(named),
-    afterRevision: started.revision,
-    limitMs,
+    ...rollingWaitField(named),
   });
-  reportConflicts([...started.results, ...destroyed.units]);
+  throwOnConflicts([...started.results, ...destroyed.units]);
 }

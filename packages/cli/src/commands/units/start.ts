@@ -1,24 +1,19 @@
 import type { Command } from 'commander';
-import { withBlockOptions } from '../../progress/block-options.ts';
-import type { Context } from '../../connection/context.ts';
-import { planUnits } from '../../units/plan-units.ts';
-import { launchUnits } from '../../units/submit-units.ts';
-import type { LaunchOptions } from '../../units/submit-units.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { withUnitWaitOptions } from '../../progress/change-options.ts';
+import { printPlacementDryRun } from '../../units/placement-dry-run.ts';
+import { loadOrStartUnits } from '../../units/submit-units.ts';
+import type { LoadOrStartOptions } from '../../units/submit-units.ts';
 
-interface DryRun {
-  readonly dryRun?: boolean;
-}
-
-export function addStart(program: Command, context: Context): void {
-  withBlockOptions(program.command('start'))
+export function addStartCommand(program: Command, context: CommandContext): void {
+  withUnitWaitOptions(program.command('start'))
     .description('run units in the cluster')
     .argument('<unit...>', 'unit files, directories of them, or names of units')
     .option('--replace', 'replace a different file of the same name in the cluster')
     .option('--rolling', 'with --replace: restart running instances one after the other')
     .option('--dry-run', 'only show where the units would go')
-    .action((args: string[], options: LaunchOptions & DryRun) => {
-      const plan = { args, desiredState: 'launched' } as const;
-      if (options.dryRun === true) return planUnits(context, { ...plan, options });
-      return launchUnits(context, { ...plan, verb: 'start', options });
+    .action((args: string[], options: LoadOrStartOptions & { readonly dryRun?: boolean }) => {
+      const plan = { args, desiredState: 'launched', options } as const;
+      return (options.dryRun === true ? printPlacementDryRun : loadOrStartUnits)(context, plan);
     });
 }

@@ -1,71 +1,59 @@
-import { ApiError } from '@muster/client';
+import type { Command } from 'commander';
+import { ApiError, nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import {
-  checkNote,
-  crashNote,
-  explainedFailure,
-  factsOf,
+  healthCheckNote,
+  describeCrash,
+  explainFailure,
+  unitFactsOf,
   isActive,
   parseUnitName,
 } from '@muster/core';
-import { downloadPhrase } from '@muster/core/files';
-import { keptNote } from '@muster/core/recovery';
-import type { FailuresBody, UnitDetailBody, UnitStateBody } from '@muster/protocol';
-import type { Command } from 'commander';
-import { causeLines } from '../../output/cause-lines.ts';
-import { clusterLines } from '../../output/cluster-lines.ts';
-import { assertCurrent } from '../../connection/assert-current.ts';
-import type { Context } from '../../connection/context.ts';
-import { exitStatus, UnitStatusError } from '../../args/errors.ts';
-import { findMachine, machineWords } from '../../connection/find-machine.ts';
-import { programDefaults } from '../../args/program-defaults.ts';
-import { isUnavailable } from '../../connection/is-unavailable.ts';
-import { knownOrKeptUnits } from '../../units/known-units.ts';
-import type { SelectableUnit } from '../../units/known-units.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
-import { unfinishedLine } from '../../projects/rollout-lines.ts';
-import { rebootLines } from '../../updates/update-lines.ts';
-import { selectUnits } from '../../units/select-units.ts';
+import { describeDownload } from '@muster/core/files';
+import { keptCopyNote } from '@muster/core/recovery';
+import type { RescheduleFailuresBody, UnitDetailBody, UnitStateBody } from '@muster/protocol';
+import { exitStatus, ExitStatusError } from '../../args/errors.ts';
+import { behaviourByCliName } from '../../args/program-name.ts';
+import { assertFreshResponse, isUnavailableError } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
+import { templateSummaryLine } from '../../lists/unit-groups.ts';
+import { isServingAndHealthy } from '../../lists/unit-rows.ts';
+import { clusterProblemLines } from '../../output/cause-lines.ts';
+import { clusterStatusLines } from '../../output/cluster-lines.ts';
+import { machineLabeler, withMachineLabels } from '../../output/machine-label.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
 import type { Terminal } from '../../output/terminal.ts';
-import { templateLine } from '../../lists/unit-groups.ts';
-import { isWell } from '../../lists/unit-rows.ts';
-import { machineLabels, withMachineLabels } from '../../output/machine-label.ts';
+import { unfinishedRolloutLine } from '../../projects/rollout-lines.ts';
+import { fetchUnitsIncludingKept, selectUnits } from '../../units/select-units.ts';
+import { rebootStatusLines } from '../../updates/update-lines.ts';
 
-interface Options extends DataOptions {
+interface Options extends OutputOptions {
   readonly machine?: string;
 }
 
-interface StatusRequest {
-  readonly args: readonly string[];
-  readonly options: Options;
-}
-
-export function addStatus(program: Command, context: Context): void {
+export function addStatusCommand(program: Command, context: CommandContext): void {
   program
     .command('status')
     .description('show the state of units, or of the cluster')
     .argument('[unit...]', 'names or patterns of units')
     .option(
       '--machine <machine>',
-      `ask this machine, even if another one has the unit: ${machineWords}`,
+      `ask this machine, even if another one has the unit: ${machineArgHelp}`,
     )
-    .addOption(dataOption())
-    .action((args: string[], options: Options) => {
-      const client = context.connect();
-      if (args.length === 0) return showCluster(context, client, options);
-      return showUnits(context, client, { args, options });
-    });
+    .addOption(textFormatOption())
+    .action((args: string[], options: Options) =>
+      args.length === 0 ? showCluster(context, options) : showUnits(context, args, options),
+    );
 }
 
-async function showCluster(
-  context: Context,
-  client: ApiClient,
-  { output }: Options,
-): Promise<void> {
+async function showCluster(context: CommandContext, { output }: Options): Promise<void> {
+  const client = context.connect();
   const { terminal } = context;
   const cluster = await client.cluster().catch(async (error: unknown) => {
-    if (error instanceof ApiError && isUnavailable(error)) await showDaemonStatus(terminal, client);
+    if (error instanceof ApiError && isUnavailableError(error))
+      await showDaemonStatus(terminal, client);
     throw error;
   });
   const [projects, causes] = await Promise.all([
@@ -83,28 +71,24 @@ async function showCluster(
   } else {
     const updates = await client.updates().catch(nullIfOlder);
     const lines = [
-      ...clusterLines(cluster, causes?.votes),
-      ...rollouts.map(unfinishedLine),
-      ...(updates === null ? [] : rebootLines(updates)),
-      ...(causes === null ? [] : causeLines(causes)),
+      ...clusterStatusLines(cluster, causes?.votes),
+      ...rollouts.map(unfinishedRolloutLine),
+      ...(updates === null ? [] : rebootStatusLines(updates)),
+      ...(causes === null ? [] : clusterProblemLines(causes)),
     ];
     terminal.print(lines.join('\n'));
   }
   try {
-    assertCurrent(context, client);
+    assertFreshResponse(context);
   } catch (error) {
     await showDaemonStatus(terminal, client);
     throw error;
   }
 }
 
-/** An older musterd may know neither projects, reboots nor causes. */
-function nullIfOlder(error: unknown): null {
-  if (error instanceof ApiError && error.code === 'no-such-path') return null;
-  throw error;
-}
+const nullIfOlder = nullOnErrorCode('no-such-path');
 
-/** Prints how the contacted musterd is, if it cannot tell anything about the cluster. */
+/** Prints the status of the contacted musterd itself, for when it cannot reach the cluster. */
 async function showDaemonStatus(terminal: Terminal, client: ApiClient): Promise<void> {
   const { standing } = await client.version();
   if (standing !== undefined) terminal.printError(standing);
@@ -112,55 +96,49 @@ async function showDaemonStatus(terminal: Terminal, client: ApiClient): Promise<
 
 /** Prints what the cluster knows about each unit. It sends no request to the machines. */
 async function showData(
-  context: Context,
-  client: ApiClient,
-  { args, options: { output } }: StatusRequest,
+  context: CommandContext,
+  args: string[],
+  output: 'json' | 'yaml',
 ): Promise<void> {
+  const client = context.connect();
   const { terminal } = context;
-  if (output === 'text') return;
-  const { units, missing } = selectUnits(args, await knownOrKeptUnits(client, args));
-  // Of a kept unit without a record, the selection has all that is known.
+  const { units, missing } = selectUnits(args, await fetchUnitsIncludingKept(client, args));
+  // A unit kept since a restore may have no record in etcd. Print its selected entry instead.
   const details = await Promise.all(
     units.map(async (unit) => (await client.unit(unit.name)) ?? (unit.keptOn ? unit : null)),
   );
-  await printData(
-    terminal,
-    output,
-    details.filter((unit) => unit !== null),
-  );
+  const existing = details.filter((unit) => unit !== null);
+  await printData(terminal, output, existing);
   for (const name of missing) terminal.printError(`Unit ${name} does not exist.`);
-  if (missing.length > 0) throw new UnitStatusError(unknownStatus(context));
+  if (missing.length > 0) throw new ExitStatusError(unknownStatus(context));
 }
 
-/** @throws {UnitStatusError} if a unit is not active or, with -o json or yaml, does not exist */
-async function showUnits(
-  context: Context,
-  client: ApiClient,
-  request: StatusRequest,
-): Promise<void> {
-  const show = request.options.output === 'text' ? showStatus : showData;
+/** @throws {ExitStatusError} if a unit is not active or, with -o json or yaml, does not exist */
+async function showUnits(context: CommandContext, args: string[], options: Options): Promise<void> {
   try {
-    await show(context, client, request);
+    if (options.output === 'text') await showStatus(context, args, options);
+    else await showData(context, args, options.output);
   } catch (error) {
-    if (!isUnavailable(error)) throw error;
-    throw new UnitStatusError(unknownStatus(context), error.message, { cause: error });
+    if (!isUnavailableError(error)) throw error;
+    throw new ExitStatusError(unknownStatus(context), error.message, { cause: error });
   }
 }
 
 async function showStatus(
-  context: Context,
-  client: ApiClient,
-  { args, options: { machine } }: StatusRequest,
+  context: CommandContext,
+  args: string[],
+  { machine }: Options,
 ): Promise<void> {
+  const client = context.connect();
   const { terminal, programName } = context;
   const onlyMachine = machine === undefined ? null : await findMachine(client, machine);
-  const selection = selectUnits(args, await knownOrKeptUnits(client, args));
+  const selection = selectUnits(args, await fetchUnitsIncludingKept(client, args));
   for (const name of selection.missing) terminal.printError(`Unit ${name} does not exist.`);
   const statuses: number[] = selection.missing.map(() => unknownStatus(context));
   let isFirst = true;
   for (const unit of selection.units) {
     if (parseUnitName(unit.name).isTemplate && programName === 'musterctl') {
-      statuses.push(await showGroup(context, client, unit.name));
+      statuses.push(await showGroup(context, unit.name));
       continue;
     }
     const { keptOn = [] } = unit;
@@ -171,7 +149,7 @@ async function showStatus(
       statuses.push(programName === 'fleetctl' ? exitStatus.failed : notActive);
     }
     for (const machineId of machineIds) {
-      const text = await statusOrNull(context, client, { unit, machine: machineId });
+      const text = await fetchStatus(context, unit.name, machineId);
       if (text === null) {
         statuses.push(unknownStatus(context));
         continue;
@@ -179,78 +157,73 @@ async function showStatus(
       if (!isFirst) terminal.print('');
       isFirst = false;
       const detail = programName === 'fleetctl' ? null : await client.unit(unit.name);
-      const kept = keptOn.includes(machineId) && programName !== 'fleetctl' ? [keptNote] : [];
-      await terminal.write(
-        Buffer.from(withNotes(text, [...kept, ...clusterNotes(detail, machineId)])),
-      );
-      const status = unitStatusOf(text) || checkStatusOf(detail, machineId);
+      const kept = keptOn.includes(machineId) && programName !== 'fleetctl' ? [keptCopyNote] : [];
+      const notes = [...kept, ...clusterNotes(detail, machineId)];
+      await terminal.write(Buffer.from(withNotes(text, notes)));
+      const status = exitStatusFromSystemctl(text) || checkStatusOf(detail, machineId);
       statuses.push(status);
-      if (status !== 0 && programDefaults[programName].stopsAtFirstStatus)
-        throw new UnitStatusError(status);
+      if (status !== 0 && behaviourByCliName[programName].stopsAtFirstStatus)
+        throw new ExitStatusError(status);
     }
   }
   const worst = Math.max(0, ...statuses);
-  if (worst !== 0) throw new UnitStatusError(worst);
+  if (worst !== 0) throw new ExitStatusError(worst);
 }
 
 /** Prints the state of a template's instances. @returns 0 if all wanted ones are active, or 3 */
-async function showGroup(
-  { terminal }: Context,
-  client: ApiClient,
-  template: string,
-): Promise<number> {
+async function showGroup({ terminal, connect }: CommandContext, template: string): Promise<number> {
+  const client = connect();
   const [units, states] = await Promise.all([client.units(), client.statesAfter(0)]);
-  const { text, areAllActive } = templateLine(template, units, states);
+  const { text, areAllActive } = templateSummaryLine(template, units, states);
   terminal.print(text);
   return areAllActive ? 0 : notActive;
 }
 
-/** Returns what only the cluster knows about a unit, not the systemd of its machine. */
+/** Returns notes on a copy that systemd cannot give, such as reservations and failed attempts. */
 function clusterNotes(unit: UnitDetailBody | null, machine: string): string[] {
   if (unit === null) return [];
   const state = unit.states.find((each) => each.machine === machine);
-  const download = downloadPhrase(state);
+  const download = describeDownload(state);
   const flapping = state?.flapping ?? null;
   const heldBack = unit.assignments.find((each) => each.machine === machine)?.heldBack;
   return [
     ...reservationNotes(unit.file, unit.name),
     ...(state?.port === undefined ? [] : [`its port is ${state.port} (Ports=auto)`]),
-    ...(state === undefined ? [] : runNotes(state)),
-    ...(state === undefined ? [] : endNotes(state)),
+    ...(state === undefined ? [] : [...runNotes(state), ...endNotes(state)]),
     ...(download === null ? [] : [download]),
     ...(state?.problem == null ? [] : [state.problem]),
     ...(flapping === null ? [] : [`flapping, restarted ${flapping} times in 10 min`]),
     ...(unit.failures === null ? [] : [failureNote(unit.failures)]),
-    ...(heldBack === undefined ? [] : [withMachineLabels(heldBack, machineLabels([], false))]),
+    ...(heldBack === undefined ? [] : [withMachineLabels(heldBack, machineLabeler([], false))]),
   ];
 }
 
-/** For systemctl(1), a unit is well as soon as it is active. */
+/** Returns notes on health checks and crashes, which `systemctl status` does not show. */
 function runNotes(state: UnitStateBody): string[] {
-  const crash = state.crash && isActive(state) ? crashNote(state.unit, state.crash) : null;
-  return [checkNote(state), crash].filter((note) => note !== null);
+  const crash = state.crash && isActive(state) ? describeCrash(state.unit, state.crash) : null;
+  return [healthCheckNote(state), crash].filter((note) => note !== null);
 }
 
-/** Returns the exit status for a copy that systemd calls active. */
+/** Returns exit status 3 if the copy's health check is not passing, and otherwise 0. */
 function checkStatusOf(unit: UnitDetailBody | null, machine: string): number {
   const state = unit?.states.find((each) => each.machine === machine);
-  return state?.check === undefined || isWell(state) ? 0 : notActive;
+  return state?.check === undefined || isServingAndHealthy(state) ? 0 : notActive;
 }
 
-/** systemctl(1) knows neither that a unit should stay up, nor why systemd refuses its type. */
+/** Explains an unexpected exit or an unsupported unit type, which systemctl does not report. */
 function endNotes({ condition, ...state }: UnitStateBody): string[] {
   if (condition === 'ended' || condition === 'unknown')
-    return [explainedFailure({ ...state, condition }) ?? condition];
+    return [explainFailure({ ...state, condition }) ?? condition];
   return state.result === 'unsupported' && state.failure !== null ? [state.failure] : [];
 }
 
-/** Names the options by which the unit reserves resources. systemctl(1) shows only what it uses. */
+/** Lists the options by which a unit reserves resources, because systemctl shows only usage. */
 function reservationNotes(text: string | null, name: string): string[] {
-  const options = factsOf(name, text).needs.map(({ option }) => option);
+  const options = unitFactsOf(name, text).needs.map(({ option }) => option);
   return options.length === 0 ? [] : [`its machine keeps for it: ${options.join(', ')}`];
 }
 
-function failureNote({ attempts, limit, isExhausted, machines }: FailuresBody): string {
+function failureNote({ attempts, limit, isExhausted, machines }: RescheduleFailuresBody): string {
   const of = limit === null ? '' : ` of ${limit}`;
   const where = machines.map((machine) => machine.slice(0, 8)).join(', ');
   const end = isExhausted ? '; it is not tried again by itself' : '';
@@ -259,7 +232,7 @@ function failureNote({ attempts, limit, isExhausted, machines }: FailuresBody): 
 
 /** Adds the notes after the line `Active:` of systemctl(1). */
 function withNotes(text: string, notes: readonly string[]): string {
-  // systemd knows nothing of a container whose image is not there yet.
+  // There is no `Active:` line for a container whose image is still being pulled.
   if (!/^ *Active: /m.test(text)) return text + notes.map((note) => `Muster: ${note}\n`).join('');
   return text.replace(/^( *)Active: .*$/m, (line, indent: string) =>
     [line, ...notes.map((note) => `${indent}Muster: ${note}`)].join('\n'),
@@ -271,24 +244,24 @@ const notActive = 3;
 const noSuchUnit = 4;
 
 /**
- * Returns the exit status for a unit that does not exist or whose state is unknown. fleetctl fails
- * in this case before it calls systemctl.
+ * Returns the exit status for a unit that does not exist or whose state is unknown. fleetctl exits
+ * with 1 here, because the original fails before it calls systemctl.
  */
-function unknownStatus({ programName }: Context): number {
+function unknownStatus({ programName }: CommandContext): number {
   return programName === 'fleetctl' ? exitStatus.failed : noSuchUnit;
 }
 
 /**
- * Returns null and prints an error if the machine does not answer, so that the others still get a
- * request.
+ * Fetches `systemctl status` from a machine. If the machine is unreachable, this prints the error
+ * and returns null, so that the other machines are still queried.
  */
-async function statusOrNull(
-  { terminal }: Context,
-  client: ApiClient,
-  { unit: { name }, machine }: { readonly unit: SelectableUnit; readonly machine: string },
+async function fetchStatus(
+  { terminal, connect }: CommandContext,
+  name: string,
+  machine: string,
 ): Promise<string | null> {
   try {
-    return await client.status(name, machine);
+    return await connect().status(name, machine);
   } catch (error) {
     if (!(error instanceof ApiError) || error.status !== 502) throw error;
     terminal.printError(`Unit ${name}: ${error.message}`);
@@ -300,7 +273,7 @@ async function statusOrNull(
  * Derives the exit status from the output of systemctl(1) status: 0 for an active unit, 3 for one
  * that is not active, 4 for one that systemd does not know.
  */
-export function unitStatusOf(text: string): number {
+export function exitStatusFromSystemctl(text: string): number {
   const active = /^ *Active: (\S+)/m.exec(text)?.[1];
   if (active === undefined || /^ *Loaded: not-found/m.test(text)) return noSuchUnit;
   return isActive({ activeState: active, subState: '' }) ? 0 : notActive;

@@ -1,24 +1,24 @@
-import { nullFor } from '@muster/client';
-import type { UnitRequest } from '@muster/protocol';
 import type { Command } from 'commander';
-import { withBlockOptions } from '../../progress/block-options.ts';
-import type { BlockOptions } from '../../progress/block-options.ts';
+import { nullOnErrorCode } from '@muster/client';
+import type { UnitWriteRequest } from '@muster/protocol';
+import type { ProgramName } from '../../args/program-name.ts';
+import type { CommandContext } from '../../connection/context.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
-import { stopConsequence } from '../../units/change-notice.ts';
-import { changeUnits } from '../../units/change-units.ts';
-import type { Choice } from '../../units/change-units.ts';
-import type { SelectableUnit } from '../../units/known-units.ts';
-import type { Context } from '../../connection/context.ts';
-import type { ProgramName } from '../../args/program-name.ts';
+import { withUnitWaitOptions } from '../../progress/change-options.ts';
+import type { UnitWaitOptions } from '../../progress/change-options.ts';
+import { stopUnloadOrRestart } from '../../units/change-units.ts';
+import type { UnitRequestOrSkip } from '../../units/change-units.ts';
+import { stopResumesChangeWarning } from '../../units/notices.ts';
+import type { SelectableUnit } from '../../units/select-units.ts';
 
-export function addStop(program: Command, context: Context): void {
-  withBlockOptions(program.command('stop'))
+export function addStopCommand(program: Command, context: CommandContext): void {
+  withUnitWaitOptions(program.command('stop'))
     .description('stop units; they stay loaded on their machines')
     .argument('<unit...>', 'names or patterns of units')
     .addOption(yesOption())
-    .action(async (args: string[], options: BlockOptions & ConfirmOptions) => {
-      await changeUnits(context, {
+    .action(async (args: string[], options: UnitWaitOptions & ConfirmOptions) => {
+      await stopUnloadOrRestart(context, {
         verb: 'stop',
         args,
         options,
@@ -29,30 +29,30 @@ export function addStop(program: Command, context: Context): void {
     });
 }
 
-/** Asks a person before a stop lets a failed change go on. Scripts are not asked. */
+/** On a terminal, asks before stopping a failed instance, as that resumes a rolling change. */
 async function askFirst(
-  { terminal, connect, programName }: Context,
-  requests: readonly UnitRequest[],
+  { terminal, connect, programName }: CommandContext,
+  requests: readonly UnitWriteRequest[],
   options: ConfirmOptions,
 ): Promise<void> {
   if (!terminal.canPrompt || options.yes === true || programName === 'fleetctl') return;
   const names = new Set(requests.map(({ name }) => name));
   if (![...names].some((name) => name.includes('@'))) return;
-  const failed = await connect().failedChanges().catch(nullFor('no-such-path'));
+  const failed = await connect().failedChanges().catch(nullOnErrorCode('no-such-path'));
   const freed = (failed?.changes ?? []).filter(
     ({ unit, next }) => names.has(unit) && next !== null,
   );
   if (freed.length === 0) return;
-  for (const change of freed) terminal.printError(stopConsequence(change));
+  for (const change of freed) terminal.printError(stopResumesChangeWarning(change));
   await confirm(terminal, options, 'Stop it?');
 }
 
-/** fleetctl treats a unit that is on no machine as inactive. */
+/** Builds the stop request for a unit. fleetctl treats a unit without a machine as inactive. */
 function choose(
   { desiredState, machines, keptOn }: SelectableUnit,
   programName: ProgramName,
-): Choice {
-  // A loaded unit may run because a timer, a socket or another unit has started it.
+): UnitRequestOrSkip {
+  // Request a stop even for a loaded unit, which a timer, socket or other unit may have started.
   const change = { desiredState: 'loaded', stop: true } as const;
   if (keptOn !== undefined) return { type: 'request', change };
   const isUnplaced = machines.length === 0;

@@ -1,76 +1,83 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ApiClient } from '@muster/client';
-import { quadletUnitName, sampleKeptMs, useBetween } from '@muster/core';
-import type { CopyUse } from '@muster/core';
-import type { UseBody, UseQuery } from '@muster/protocol';
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { OperationError } from '../../args/errors.ts';
-import { expandRanges } from '../../args/expand-ranges.ts';
-import { explainOldVersion } from '../../connection/assert-current.ts';
-import type { Context } from '../../connection/context.ts';
-import { withMachines } from '../../connection/find-machine.ts';
-import { isUnavailable } from '../../connection/is-unavailable.ts';
-import { isPattern, unitNameOf } from '../../directory/file-names.ts';
-import { machinesFor } from '../../lists/list-filters.ts';
+import type { ApiClient } from '@muster/client';
+import {
+  escapeControls,
+  formatBytes,
+  groupBy,
+  quadletUnitName,
+  usageBetweenSamples,
+  usageSampleCacheMs,
+} from '@muster/core';
+import type { CopyUsage } from '@muster/core';
+import type { UsageBody, UsageQuery } from '@muster/protocol';
+import { CommandFailedError } from '../../args/errors.ts';
+import { expandBraces } from '../../args/expand-braces.ts';
+import { isUnavailableError, throwUpgradeHint } from '../../connection/api-errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { withMachineOption } from '../../connection/find-machine.ts';
+import { isUnitGlob, unitNameOf } from '../../directory/file-names.ts';
+import { fetchMachinesForList } from '../../lists/list-filters.ts';
 import type { FilterOptions } from '../../lists/list-filters.ts';
 import { printList, tableLines, withListOptions } from '../../lists/list.ts';
-import type { ListOptions } from '../../lists/list.ts';
-import { missingLines, sortUse, useColumns, useOrders } from '../../lists/use-list.ts';
-import type { UseOrder } from '../../lists/use-list.ts';
+import type { Columns, ListOptions } from '../../lists/list.ts';
 import type { LiveScreen } from '../../output/live-screen.ts';
-import { counted } from '../../output/plain-text.ts';
+import { machineLabel } from '../../output/machine-label.ts';
+import { pluralize } from '../../output/plain-text.ts';
 import { untilInterrupted } from '../../progress/until-interrupted.ts';
 import { filterByUnit, selectUnits } from '../../units/select-units.ts';
 
 interface Options extends ListOptions, FilterOptions {
   readonly project?: string;
-  readonly sort: UseOrder;
+  readonly sort: UsageSortKey;
   readonly once?: boolean;
 }
 
 const refreshMs = 2000;
-/** Rates need two samples, and a machine repeats its first one for a while. */
-const firstPauseMs = sampleKeptMs + 100;
-/** `GET /v1/use` takes so many names. With more, all units are asked for. */
+/** The pause before the second sample. It outlasts the machines' cache of the first sample. */
+const firstPauseMs = usageSampleCacheMs + 100;
+/** The most unit names that `GET /v1/use` accepts. With more, all units are requested. */
 const maxNames = 20;
 
-export function addTop(program: Command, context: Context): void {
-  const command = withListOptions(program.command('top'), useColumns(false).normal);
-  withMachines(command, 'only units on this machine (repeatable)')
+export function addTopCommand(program: Command, context: CommandContext): void {
+  const command = withListOptions(program.command('top'), usageColumns(false).normal);
+  withMachineOption(command, 'only units on this machine (repeatable)')
     .description('show the CPU, memory and I/O that units use')
     .argument('[unit...]', 'only units with these names or patterns')
     .option('--project <name>', 'only units of this project')
-    .addOption(new Option('--sort <column>', 'sort by this').choices(useOrders).default('cpu'))
+    .addOption(new Option('--sort <column>', 'sort by this').choices(usageSortKeys).default('cpu'))
     .option('--once', 'print one table, also on a terminal')
     .action((args: string[], options: Options) => top(context, args, options));
 }
 
-async function top(context: Context, args: readonly string[], options: Options): Promise<void> {
+async function top(
+  context: CommandContext,
+  args: readonly string[],
+  options: Options,
+): Promise<void> {
   const client = context.connect();
-  // A template stands for its instances.
+  // A template name is turned into a pattern that matches its instances.
   const names = args
-    .flatMap(expandRanges)
-    .map((word) => (isPattern(word) ? word : unitNameOf(word).replace(/@(\.\w+)$/, '@*$1')));
+    .flatMap(expandBraces)
+    .map((word) => (isUnitGlob(word) ? word : unitNameOf(word).replace(/@(\.\w+)$/, '@*$1')));
   const query = await queryOf(client, names, options);
-  const read = (signal?: AbortSignal) => client.use(query, signal).catch(explainOldVersion);
-  const columns = useColumns(options.full === true);
-  const copiesOf = (before: UseBody, after: UseBody): CopyUse[] => {
-    const copies = useBetween(before.machines, after.machines);
-    return sortUse(
-      filterByUnit(names, copies, ({ unit }) => unit),
-      options.sort,
-    );
+  const read = (signal?: AbortSignal) => client.use(query, signal).catch(throwUpgradeHint);
+  const columns = usageColumns(options.full === true);
+  const copiesOf = (before: UsageBody, after: UsageBody): CopyUsage[] => {
+    const copies = usageBetweenSamples(before.machines, after.machines);
+    const chosen = filterByUnit(names, copies, ({ unit }) => unit);
+    return sortUsageRows(chosen, options.sort);
   };
   const first = await read();
   await assertKnown(client, names, first);
   const isLive = options.once !== true && ['table', 'wide'].includes(options.output);
   const screen = isLive ? context.terminal.openScreen() : null;
   if (screen !== null) {
-    const linesOf = (before: UseBody, after: UseBody): string[] => {
+    const linesOf = (before: UsageBody, after: UsageBody): string[] => {
       const { header, rows } = tableLines(context, columns, options, copiesOf(before, after));
       // Warnings come first, because the screen cuts off the end of a long table.
-      return [...missingLines(after, 3), ...header, ...rows];
+      return [...missingUsageWarnings(after, 3), ...header, ...rows];
     };
     await untilInterrupted((signal) => refresh(screen, { first, read, linesOf }, signal)).finally(
       () => screen.close(),
@@ -80,18 +87,17 @@ async function top(context: Context, args: readonly string[], options: Options):
   if (first.machines.length > 0) await sleep(firstPauseMs);
   const second = first.machines.length > 0 ? await read() : first;
   await printList(context, columns, options, copiesOf(first, second));
-  for (const line of missingLines(second)) context.terminal.printError(line);
+  for (const line of missingUsageWarnings(second)) context.terminal.printError(line);
   if (second.missing.length > 0) {
-    throw new OperationError(
-      `the units of ${counted(second.missing.length, 'machine')} are missing`,
-    );
+    const machines = pluralize(second.missing.length, 'machine');
+    throw new CommandFailedError(`the units of ${machines} are missing`);
   }
 }
 
-async function queryOf(client: ApiClient, names: string[], options: Options): Promise<UseQuery> {
-  const { chosenIds } = await machinesFor(client, false, options);
+async function queryOf(client: ApiClient, names: string[], options: Options): Promise<UsageQuery> {
+  const { chosenIds } = await fetchMachinesForList(client, false, options);
   const units = names.flatMap((name) =>
-    isPattern(name) ? [name, quadletUnitName(name) ?? `${name}.service`] : [name],
+    isUnitGlob(name) ? [name, quadletUnitName(name) ?? `${name}.service`] : [name],
   );
   return {
     ...(units.length === 0 || units.length > maxNames ? {} : { unit: units.join() }),
@@ -100,22 +106,22 @@ async function queryOf(client: ApiClient, names: string[], options: Options): Pr
   };
 }
 
-/** Looks up only the names that the round lacks, so that running units are shown without etcd. */
-async function assertKnown(client: ApiClient, names: string[], round: UseBody): Promise<void> {
+/** Rejects unknown names. Only names missing from the sample are looked up, as that needs etcd. */
+async function assertKnown(client: ApiClient, names: string[], round: UsageBody): Promise<void> {
   const seen = round.machines.flatMap(({ units }) => units.map(({ unit }) => ({ name: unit })));
   const unseen = selectUnits(names, seen).missing;
   if (unseen.length === 0) return;
   const [unknown] = selectUnits(unseen, await client.units()).missing;
-  if (unknown !== undefined) throw new OperationError(`no unit matches "${unknown}"`);
+  if (unknown !== undefined) throw new CommandFailedError(`no unit matches "${unknown}"`);
 }
 
 interface Rounds {
-  readonly first: UseBody;
-  readonly read: (signal: AbortSignal) => Promise<UseBody>;
-  readonly linesOf: (before: UseBody, after: UseBody) => readonly string[];
+  readonly first: UsageBody;
+  readonly read: (signal: AbortSignal) => Promise<UsageBody>;
+  readonly linesOf: (before: UsageBody, after: UsageBody) => readonly string[];
 }
 
-/** Pauses at least as long as a round took, so that a large cluster is not asked all the time. */
+/** Redraws until aborted. Each pause is at least as long as the request, to limit the load. */
 async function refresh(
   screen: LiveScreen,
   { first, read, linesOf }: Rounds,
@@ -133,9 +139,71 @@ async function refresh(
       last = next;
       screen.draw(lines);
     } catch (error) {
-      if (signal.aborted || !isUnavailable(error)) throw error;
+      if (signal.aborted || !isUnavailableError(error)) throw error;
       screen.draw([`These figures are old: ${error.message}; trying again`, ...lines]);
     }
     await sleep(Math.max(refreshMs, performance.now() - began), undefined, { signal });
   }
+}
+
+const figures = {
+  cpu: 'cpus',
+  memory: 'memoryBytes',
+  limit: 'memoryMaxBytes',
+  tasks: 'tasks',
+  read: 'readBytesPerSecond',
+  write: 'writtenBytesPerSecond',
+  oom: 'oomKills',
+} as const;
+
+type UsageSortKey = 'unit' | 'machine' | keyof typeof figures;
+const usageSortKeys = ['unit', 'machine', ...Object.keys(figures)];
+
+/** Sorts the rows of `top`. Numeric columns are descending, with unmeasured values last. */
+function sortUsageRows(copies: readonly CopyUsage[], order: UsageSortKey): CopyUsage[] {
+  const { compare } = new Intl.Collator('en', { numeric: true });
+  const label = ({ machine }: CopyUsage): string => machineLabel(machine, null, false);
+  const first = (a: CopyUsage, b: CopyUsage): number => {
+    if (order === 'unit') return 0;
+    if (order === 'machine') return compare(label(a), label(b));
+    return (b[figures[order]] ?? -1) - (a[figures[order]] ?? -1);
+  };
+  return copies.toSorted(
+    (a, b) => first(a, b) || compare(a.unit, b.unit) || compare(label(a), label(b)),
+  );
+}
+
+const size = (bytes: number | null): string =>
+  bytes === null ? '-' : formatBytes(Math.round(bytes));
+
+function usageColumns(isFull: boolean): Columns<CopyUsage> {
+  const cells: Columns<CopyUsage>['cells'] = {
+    unit: ({ unit }) => escapeControls(unit),
+    machine: ({ machine }) => machineLabel(machine, null, isFull),
+    cpu: ({ cpus }) => (cpus === null ? '-' : `${Math.round(cpus * 100)}%`),
+    memory: ({ memoryBytes }) => size(memoryBytes),
+    limit: ({ memoryMaxBytes }) => size(memoryMaxBytes),
+    tasks: ({ tasks }) => String(tasks ?? '-'),
+    'read/s': ({ readBytesPerSecond }) => size(readBytesPerSecond),
+    'write/s': ({ writtenBytesPerSecond }) => size(writtenBytesPerSecond),
+    oom: ({ oomKills }) => {
+      const text = String(oomKills ?? '-');
+      return (oomKills ?? 0) > 0 ? { text, colour: 'red' } : text;
+    },
+  };
+  const names = Object.keys(cells);
+  return { cells, normal: names, wide: names, nameOf: ({ unit }) => escapeControls(unit) };
+}
+
+/** Warns of machines that reported no usage, with at most `most` lines per error code. */
+function missingUsageWarnings({ missing }: UsageBody, most = Infinity): string[] {
+  return [...groupBy(missing, ({ code }) => code).values()].flatMap((same) => [
+    ...same
+      .slice(0, most)
+      .map(
+        ({ machine, why }) =>
+          `warning: ${machineLabel(machine, null, false)} ${escapeControls(why)}`,
+      ),
+    ...(same.length > most ? [`warning: the same for ${same.length - most} more`] : []),
+  ]);
 }

@@ -1,15 +1,15 @@
 import type { Command } from 'commander';
-import { withBlockOptions } from '../../progress/block-options.ts';
-import type { BlockOptions } from '../../progress/block-options.ts';
-import { changeUnits } from '../../units/change-units.ts';
-import type { Context } from '../../connection/context.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { withUnitWaitOptions } from '../../progress/change-options.ts';
+import type { UnitWaitOptions } from '../../progress/change-options.ts';
+import { stopUnloadOrRestart } from '../../units/change-units.ts';
 
-export function addUnload(program: Command, context: Context): void {
-  withBlockOptions(program.command('unload'))
+export function addUnloadCommand(program: Command, context: CommandContext): void {
+  withUnitWaitOptions(program.command('unload'))
     .description('stop units and take them off their machines')
     .argument('<unit...>', 'names or patterns of units')
-    .action(async (args: string[], options: BlockOptions) => {
-      await changeUnits(context, {
+    .action(async (args: string[], options: UnitWaitOptions) => {
+      await stopUnloadOrRestart(context, {
         verb: 'unload',
         args,
         options,

@@ -1,67 +1,75 @@
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import type { Command } from 'commander';
 import {
   groupBy,
-  parseIfValid,
+  tryParseUnitFile,
   serializeUnitFile,
   templateOf,
   TextEncodingError,
 } from '@muster/core';
-import type { KnownUnit, SystemdFinding } from '@muster/core';
+import type { CompanionUnit } from '@muster/core';
 import { analyzeUnits } from '@muster/systemd/analyze';
-import type { Command } from 'commander';
-import type { Context } from '../../connection/context.ts';
-import { OperationError, UsageError } from '../../args/errors.ts';
-import { hasType, unitNameOf } from '../../directory/file-names.ts';
-import { placeOfLine } from '../../directory/merge-options.ts';
-import { problemLine } from '../../directory/problems.ts';
+import { CommandFailedError, UsageError } from '../../args/errors.ts';
+import { parseProjectName } from '../../args/option-values.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { hasUnitType, unitNameOf } from '../../directory/file-names.ts';
+import { locationOfMergedLine } from '../../directory/merge-options.ts';
+import { formatProblem } from '../../directory/problems.ts';
 import type { DirectoryProblem } from '../../directory/problems.ts';
 import type { DirectoryUnit } from '../../directory/read-directory.ts';
-import { FileBinder } from '../../files/file-binder.ts';
-import { dataOption, printData } from '../../output/print-data.ts';
-import type { DataOptions } from '../../output/print-data.ts';
-import { parseProject } from '../../args/project-value.ts';
-import { findSources, unreadDropIns } from '../../units/unit-sources.ts';
-import type { UnitSource } from '../../units/unit-sources.ts';
-import { verifyUnit } from '../../units/verify-unit.ts';
-import type { Finding } from '../../units/verify-unit.ts';
-import { askGenerator } from '../../units/ask-generator.ts';
-import { partedContainers } from '../../units/parted-containers.ts';
+import { XFilesDigestWriter } from '../../files/files-resolver.ts';
+import { pluralize } from '../../output/plain-text.ts';
+import { textFormatOption, printData } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
+import { checkQuadlets } from '../../units/check-quadlets.ts';
+import { podmanNetworkWarnings } from '../../units/network-warnings.ts';
 import { readUnitFile } from '../../units/read-unit-file.ts';
+import { findUnitSources, ignoredDropInWarnings } from '../../units/unit-sources.ts';
+import type { UnitArgumentSource } from '../../units/unit-sources.ts';
+import { verifyUnit } from '../../units/verify-unit.ts';
+import type { LintFinding } from '../../units/verify-unit.ts';
 
 /** The object that `-o json` prints for each finding. */
-interface FileFinding extends Finding {
+interface FileFinding extends LintFinding {
   readonly file: string;
-  /** '' if the file belongs to no unit, like muster.yaml. */
+  /** Empty if the file belongs to no unit, as with muster.yaml. */
   readonly unit: string;
 }
 
-interface VerifyOptions extends DataOptions {
+interface VerifyOptions extends OutputOptions {
   readonly confined?: boolean;
   readonly project?: string;
 }
 
-type Check = (name: string, text: string) => Finding[];
+type Check = (name: string, text: string) => LintFinding[];
 
-export function addVerify(program: Command, { terminal, environment }: Context): void {
+export function addVerifyCommand(
+  program: Command,
+  { terminal, environment }: CommandContext,
+): void {
   program
     .command('verify')
     .alias('lint')
     .description('check unit files as the cluster would, without a cluster')
     .argument('<file...>', 'unit files, directories of them, or instances of a template file')
     .option('--confined', 'also check the rules for a project with limits')
-    .option('--project <name>', 'that project (default: from muster.yaml)', parseProject)
-    .addOption(dataOption())
+    .option('--project <name>', 'that project (default: from muster.yaml)', parseProjectName)
+    .addOption(textFormatOption())
     .action(async (args: string[], { output, ...options }: VerifyOptions) => {
-      const found = findSources(args);
+      const found = findUnitSources(args);
       const sources = found.sources.map(withFile);
       const project = options.project ?? found.project;
       if (options.project !== undefined && !options.confined)
         throw new UsageError('--project has an effect with --confined only');
-      // If muster.yaml cannot be read, its problem says more than that the project is missing.
+      // If muster.yaml is broken, report that instead of the missing project name.
       const isConfined = options.confined && (project !== null || found.problems.length === 0);
       const check = isConfined ? await confinementCheck(project, sources) : () => [];
-      const binder = new FileBinder({ terminal, connect: null, isProject: project !== null });
+      const binder = new XFilesDigestWriter({
+        terminal,
+        connect: null,
+        isProject: project !== null,
+      });
       const ofTexts = await verifySources(sources, binder, check, environment['PATH']);
       const findings = [
         ...[...found.problems, ...binder.problems].map((each) => findingOf(each, project)),
@@ -71,20 +79,20 @@ export function addVerify(program: Command, { terminal, environment }: Context):
         })),
         ...ofTexts,
       ];
-      for (const warning of unreadDropIns(found.sources)) terminal.printError(warning);
+      for (const warning of ignoredDropInWarnings(found.sources)) terminal.printError(warning);
       if (!hasSystemdAnalyze(environment['PATH'])) {
         terminal.printError(
           "warning: systemd-analyze is missing, so systemd's own options are not checked",
         );
       }
-      const total = files(countFiles(sources, found.problems));
+      const total = pluralize(countFiles(sources, found.problems), 'unit file');
       if (output === 'text') for (const finding of findings) terminal.print(lineText(finding));
       else await printData(terminal, output, findings);
       const invalidFiles = new Set(
         findings.filter(({ severity }) => severity === 'error').map(({ file }) => file),
       );
       if (invalidFiles.size > 0) {
-        throw new OperationError(`problems in ${invalidFiles.size} of ${total}`);
+        throw new CommandFailedError(`problems in ${invalidFiles.size} of ${total}`);
       }
       if (options.confined && project === null) throw missingProject();
       const verdict = options.confined ? 'can be confined' : 'can be submitted';
@@ -102,7 +110,7 @@ function missingProject(): UsageError {
   return new UsageError('--confined needs a project: name it in muster.yaml, or with --project');
 }
 
-/** Only the cluster knows a project's ports and hosts, so all pass that it could have. */
+/** Creates the check for --confined. Offline, it allows all hosts and unprivileged ports. */
 async function confinementCheck(
   project: string | null,
   sources: readonly VerifiedSource[],
@@ -119,8 +127,8 @@ async function confinementCheck(
   const isWhole = sources.every(({ merged }) => merged !== undefined);
   const units = isWhole ? new Set(sources.map(({ name }) => name)) : null;
   return (name, text) => {
-    // `verifyUnit` reports a syntax error.
-    const refusals = parseIfValid(text) ? confineUnit(name, text, limits, units).refusals : [];
+    // A file with a syntax error is skipped here, because `verifyUnit` reports it.
+    const refusals = tryParseUnitFile(text) ? confineUnit(name, text, limits, units).refusals : [];
     return refusals.map(({ line, code, message }) => ({ line, severity: 'error', code, message }));
   };
 }
@@ -130,12 +138,12 @@ function findingOf(
   project: string | null,
 ): FileFinding {
   const owner = path.replace(/\.d(?:\/[^/]+\.conf)?$/, '');
-  // A directory without a project may be meant for `start`, which follows all links.
+  // Outside a project, an escaping link is only a warning, because `start` follows all links.
   const severity = kind === 'outside' && project === null ? 'warning' : 'error';
-  return { file: path, unit: hasType(owner) ? unitNameOf(owner) : '', line, severity, message };
+  return { file: path, unit: hasUnitType(owner) ? unitNameOf(owner) : '', line, severity, message };
 }
 
-/** A file in a directory counts once, however many units it is a part of. */
+/** Counts the checked files. A file that several units share counts once. */
 function countFiles(
   sources: readonly VerifiedSource[],
   problems: readonly DirectoryProblem[],
@@ -151,25 +159,25 @@ function hasSystemdAnalyze(path = '/usr/bin:/bin'): boolean {
 }
 
 /** @throws {UsageError} if the argument is only the name of a unit */
-function withFile({ name, path, template, merged }: UnitSource): VerifiedSource {
+function withFile({ name, path, template, merged }: UnitArgumentSource): VerifiedSource {
   const file = path ?? template?.path ?? null;
   if (file !== null) return { name, file, merged };
   throw new UsageError(`there is no file ${name}`);
 }
 
 /** The time limit for systemd-analyze. Thousands of files take less, even on a busy machine. */
-const analyzeLimitMs = 20_000;
+const analyzeTimeoutMs = 20_000;
 
 /** @param path - the environment variable PATH */
 async function verifySources(
   sources: readonly VerifiedSource[],
-  binder: FileBinder,
+  binder: XFilesDigestWriter,
   check: Check,
   path: string | undefined,
 ): Promise<FileFinding[]> {
   // The instances of a template share one text.
-  const contents = new Map<unknown, string | Finding>();
-  const read: (VerifiedSource & { readonly content: string | Finding })[] = [];
+  const contents = new Map<unknown, string | LintFinding>();
+  const read: (VerifiedSource & { readonly content: string | LintFinding })[] = [];
   for (const source of sources) {
     const merged = source.merged && (await binder.unit(source.merged));
     const key = merged?.options ?? source.file;
@@ -182,16 +190,22 @@ async function verifySources(
   const texts = new Map(
     read.flatMap(({ name, content }) => (typeof content === 'string' ? [[name, content]] : [])),
   );
-  const systemdFindings = await askSystemd(texts, path);
-  const refusals = askGenerator(texts);
-  const parted = partedContainers(texts);
-  const findUnit = (name: string): KnownUnit | null => readKnownUnit(texts.get(name));
+  // If systemd-analyze is missing or temporary files cannot be written, only muster's checks apply.
+  const analysis = analyzeUnits(texts, { path, limitMs: analyzeTimeoutMs });
+  const systemdFindings = await analysis.catch(() => null);
+  const refusals = checkQuadlets(texts);
+  const parted = podmanNetworkWarnings(texts);
+  // For cross-unit checks, the other verified files are treated as if they were submitted.
+  const findUnit = (name: string): CompanionUnit | null => {
+    const file = tryParseUnitFile(texts.get(name));
+    return file && { file, isWanted: true };
+  };
   const onlyNew = withoutRepeats();
   return read.flatMap(({ name, file, content, merged }) => {
     const findings =
       typeof content === 'string'
         ? verifyUnit(name, content, {
-            systemdFindings: systemdFindings.get(name),
+            systemdFindings: systemdFindings?.get(name),
             findUnit,
             podmanRefusal: refusals.get(name),
             networkWarnings: parted.get(name),
@@ -200,7 +214,7 @@ async function verifySources(
     if (merged === undefined) return findings.map((finding) => ({ file, unit: name, ...finding }));
     return onlyNew(
       findings.map((finding) => {
-        const { path: placed, line } = placeOfLine(merged, finding.line);
+        const { path: placed, line } = locationOfMergedLine(merged, finding.line);
         return { file: placed, unit: name, ...finding, line };
       }),
     );
@@ -208,9 +222,9 @@ async function verifySources(
 }
 
 /**
- * Returns a function that leaves out what was reported for an earlier unit with the same line. The
- * instances of a template get the same findings in other words, so a line of theirs is reported
- * again only for an instance that has more findings there.
+ * Returns a filter that drops findings already reported for the same line. Instances of a template
+ * get the same findings with different wording, so a line is reported again only for an instance
+ * that has more findings there.
  */
 function withoutRepeats(): (findings: readonly FileFinding[]) => FileFinding[] {
   const reported = new Set<string>();
@@ -227,32 +241,11 @@ function withoutRepeats(): (findings: readonly FileFinding[]) => FileFinding[] {
     });
 }
 
-/** Units that are checked together count as wanted, as if all of them were submitted. */
-function readKnownUnit(text: string | undefined): KnownUnit | null {
-  const file = parseIfValid(text);
-  return file && { file, isWanted: true };
-}
-
-/**
- * Returns nothing if systemd is missing or temporary files cannot be written. muster's own checks
- * still apply.
- */
-async function askSystemd(
-  texts: ReadonlyMap<string, string>,
-  path: string | undefined,
-): Promise<ReadonlyMap<string, readonly SystemdFinding[]>> {
-  try {
-    return await analyzeUnits(texts, { path, limitMs: analyzeLimitMs });
-  } catch {
-    return new Map();
-  }
-}
-
 /** Returns the text of a file, or the reason why it cannot be read. */
 async function readContent(
   { name, file }: VerifiedSource,
-  binder: FileBinder,
-): Promise<string | Finding> {
+  binder: XFilesDigestWriter,
+): Promise<string | LintFinding> {
   try {
     return await binder.text(name, file, readUnitFile(file));
   } catch (error) {
@@ -266,9 +259,5 @@ async function readContent(
 
 function lineText({ file, line, severity, message }: FileFinding): string {
   const prefix = severity === 'warning' ? 'warning: ' : '';
-  return problemLine({ path: file, line, message: `${prefix}${message}` });
-}
-
-function files(count: number): string {
-  return count === 1 ? '1 unit file' : `${count} unit files`;
+  return formatProblem({ path: file, line, message: `${prefix}${message}` });
 }

@@ -1,0 +1,122 @@
+import type { ApiClient } from '@muster/client';
+import type { RolloutBody } from '@muster/protocol';
+import { shortNameList } from '../output/fold-names.ts';
+import { labelAndEscape } from '../output/machine-label.ts';
+import { escapeControls } from '../output/plain-text.ts';
+import { fetchInvocationLog, indentLogLines } from '../progress/invocation-log.ts';
+
+type Row = RolloutBody['units'][number];
+
+/** The most journals to fetch. Further failures probably have the same cause. */
+const maxRuns = 3;
+
+/** Fetches and keeps the last journal lines of the runs that have failed in a rollout. */
+export class FailureLogCache {
+  readonly #client: Pick<ApiClient, 'journal'>;
+  /** The cached journal lines, by invocation id. */
+  readonly #lines = new Map<string, readonly string[]>();
+
+  constructor(client: Pick<ApiClient, 'journal'>) {
+    this.#client = client;
+  }
+
+  /** Fetches uncached journals. An empty result is cached too, as its machine may be slow. */
+  async fetch({ units }: RolloutBody): Promise<void> {
+    const runs = units.flatMap(({ unit, failure }) => {
+      const { machine = '', invocationId = null, code } = failure ?? {};
+      return invocationId === null || code === 'vanished' ? [] : [{ unit, machine, invocationId }];
+    });
+    const missing = runs.slice(0, maxRuns).filter((run) => !this.#lines.has(run.invocationId));
+    await Promise.all(
+      missing.map(async (run) => {
+        this.#lines.set(run.invocationId, await fetchInvocationLog(this.#client, run));
+      }),
+    );
+  }
+
+  linesOf(failure: Row['failure']): readonly string[] {
+    return this.#lines.get(failure?.invocationId ?? '') ?? [];
+  }
+
+  /** Returns the rollout for `-o json`, with the journal `lines` added to each failure. */
+  async added(rollout: RolloutBody): Promise<RolloutBody> {
+    await this.fetch(rollout);
+    const units = rollout.units.map(({ failure, ...unit }) =>
+      failure === undefined
+        ? unit
+        : { ...unit, failure: { ...failure, lines: this.linesOf(failure) } },
+    );
+    return { ...rollout, units };
+  }
+
+  /** Formats the failures that have journal lines or a rollback result to show. */
+  async report(rollout: RolloutBody, machineOf: (id: string) => string): Promise<string[]> {
+    await this.fetch(rollout);
+    return rollout.units.flatMap((row) => {
+      const { unit, reason, failure } = row;
+      const rollback = rollbackLine(row);
+      const more = indentLogLines(this.linesOf(failure));
+      if (rollback) more.push(labelAndEscape(rollback, machineOf));
+      if (failure === undefined || more.length === 0) return [];
+      const where = escapeControls(machineOf(failure.machine));
+      return [
+        `Unit ${unit} failed on ${where}: ${labelAndEscape(reason ?? '-', machineOf)}`,
+        ...more,
+      ];
+    });
+  }
+}
+
+/** Describes how a unit's rollback ended. Null if there is none, or it is still running. */
+export function rollbackLine({ unit, failure }: Row): string | null {
+  const { state, reason } = failure?.rollback ?? {};
+  if (state === 'done') return `Unit ${unit} is back on its last good file`;
+  return state === 'failed'
+    ? `Unit ${unit} fails with its last good file as well: ${reason}`
+    : null;
+}
+
+/**
+ * Says where a rollout is stuck, what runs meanwhile, and how to continue.
+ * @param needsPrune - whether new units would block those that an undo brings back
+ */
+export function stuckRolloutMessage(
+  rollout: RolloutBody,
+  programName: string,
+  needsPrune: boolean,
+): string {
+  const { project, number, units, completed, stuckAt } = rollout;
+  const { unit, failure } = units.find((each) => each.unit === stuckAt?.unit) ?? {};
+  const why = failure?.code === 'unhealthy' ? `${unit} failed its check` : rollout.why;
+  const say = (rows: readonly Row[], one: string, several: string): string[] => {
+    if (rows.length === 0) return [];
+    return [`${shortNameList(rows.map((row) => row.unit))} ${rows.length === 1 ? one : several}`];
+  };
+  const failedTwice = units.filter((row) => row.failure?.rollback?.state === 'failed');
+  const rolledBack = units.filter((row) => row.hasLastGoodFile === true);
+  const others = units.filter((row) => row.hasLastGoodFile !== true);
+  const waiting = others.filter(({ state }) => state === 'waiting');
+  const updated = others.filter(({ state, to }) => state === 'done' && to === 'launched');
+  const parts = [
+    `${project} is stuck at revision ${number}${why === null ? '' : `: ${why}`}`,
+    ...say(
+      failedTwice,
+      'fails with its last good file as well',
+      'fail with their last good file as well',
+    ),
+    ...say(rolledBack, 'runs its last good file', 'run their last good file'),
+    ...say(waiting, 'stays as it was', 'stay as they were'),
+    ...say(completed.length > 0 ? updated : [], 'has the new revision', 'have the new revision'),
+  ];
+  const remedy =
+    completed.length === 0
+      ? 'Correct it, and apply again'
+      : `Correct it, or: ${programName} rollout undo${needsPrune ? ' --prune' : ''} ${project}`;
+  // Suggest `rollout retry`, except for a failed instance on the new file: a restart clears that.
+  const needsRetry =
+    failure?.code !== undefined && (failure.rollback !== undefined || failure.code !== 'failed');
+  const retry = needsRetry
+    ? `. If the file is not to blame: ${programName} rollout retry ${project}`
+    : '';
+  return `${parts.join('; ')}. ${remedy}${retry}`;
+}

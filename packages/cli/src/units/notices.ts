@@ -1,0 +1,117 @@
+import { templateOf } from '@muster/core';
+import type { FailedChangeBody, HomesBody, UnitWriteResultBody } from '@muster/protocol';
+import type { CommandContext } from '../connection/context.ts';
+import { foldInstanceNames, groupInOrder, shortNameList } from '../output/fold-names.ts';
+import { escapeControls } from '../output/plain-text.ts';
+
+interface ChangedUnit {
+  readonly name: string;
+  readonly result: string;
+  readonly project?: string;
+}
+
+/** Prints a line for each project whose units a command has changed by hand. */
+export function printManualChangeNotice(
+  { terminal }: Pick<CommandContext, 'terminal'>,
+  units: readonly ChangedUnit[],
+): void {
+  const changed = units.filter(
+    ({ project, result }) =>
+      project !== undefined && !['unchanged', 'conflict', 'absent'].includes(result),
+  );
+  for (const group of groupInOrder(changed, ({ project = '' }) => project)) {
+    const names = shortNameList(group.map(({ name }) => name));
+    const [belong, them] = group.length === 1 ? ['belongs', 'it'] : ['belong', 'them'];
+    terminal.printError(
+      `note: ${names} ${belong} to project ${group[0].project}. This change stays until the directory changes ${them}, or \`apply --reset\`.`,
+    );
+  }
+}
+
+/** Prints how a failed rolling change affects the units that were just written. */
+export function printFailedChangeNotice(
+  { terminal }: Pick<CommandContext, 'terminal'>,
+  results: readonly UnitWriteResultBody[],
+): void {
+  const held = results.filter(
+    ({ failedChange, result }) => failedChange !== undefined && result !== 'conflict',
+  );
+  for (const { name, desiredState, failedChange: change } of held) {
+    if (change?.unit !== name || change.next === null || desiredState !== 'loaded') continue;
+    terminal.printError(`note: ${stopResumesChangeWarning(change)}`);
+  }
+  const launched = held.filter(
+    ({ desiredState, isRolling }) => desiredState === 'launched' && isRolling !== true,
+  );
+  const keyOf = (each: UnitWriteResultBody): string =>
+    `${each.failedChange?.name} ${each.getsGoodFile}`;
+  for (const group of groupInOrder(launched, keyOf)) {
+    const [{ failedChange, getsGoodFile }] = group;
+    const names = shortNameList(group.map(({ name }) => name));
+    const s = group.length === 1 ? 's' : '';
+    const effect =
+      getsGoodFile === true
+        ? `so ${names} get${s} the last good file`
+        : `and ${names} run${s} with the failed file`;
+    terminal.printError(`note: the change of ${failedChange?.name} has failed, ${effect}.`);
+  }
+}
+
+/** Notes which units fall back to their last good file because of a move or drain. */
+export function printGoodFileFallbackNotice(
+  terminal: CommandContext['terminal'],
+  { getGoodFile = [] }: { readonly getGoodFile?: readonly string[] },
+): void {
+  for (const unit of getGoodFile) {
+    terminal.printError(
+      `note: the change of ${templateOf(unit) ?? unit} has failed, so ${unit} gets the last good file on another machine.`,
+    );
+  }
+}
+
+/** Explains that stopping the failed instance resumes its rolling change, and how to go back. */
+export function stopResumesChangeWarning({ name, unit, next, project }: FailedChangeBody): string {
+  const back =
+    project === undefined
+      ? 'To go back, run `musterctl start --replace --rolling` with the old file.'
+      : `To go back: musterctl rollout undo ${project}`;
+  return `${unit} has failed with the change of ${name}. Stopping it lets the change go on, and ${next} is next. ${back}`;
+}
+
+/** Returns the `rolling` field for a wait request, or nothing if musterd may not support it. */
+export function rollingWaitField(results: readonly UnitWriteResultBody[]): {
+  readonly rolling?: boolean;
+} {
+  if (results.some(({ isRolling }) => isRolling === true)) return { rolling: true };
+  return results.some(({ failedChange }) => failedChange !== undefined) ? { rolling: false } : {};
+}
+
+/** Prints the warnings that musterd returned for each unit. */
+export function printUnitWarnings(
+  { terminal }: CommandContext,
+  units: readonly Pick<UnitWriteResultBody, 'name' | 'warnings'>[],
+): void {
+  for (const { name, warnings } of units)
+    for (const warning of warnings) terminal.printError(`warning: ${name}: ${warning}`);
+}
+
+/**
+ * Names the machines on which these units leave data when they are destroyed.
+ * @param homes - the machines of sticky units, or null if they could not be read
+ */
+export function printLeftoverDataNotice(
+  { terminal }: Pick<CommandContext, 'terminal'>,
+  homes: HomesBody['homes'] | null,
+  units: readonly string[],
+): void {
+  const names = new Set(units);
+  const left =
+    homes?.filter(({ unit }) => names.has(unit)) ??
+    units.map((unit) => ({ unit, machine: 'the machine', hostname: null }));
+  for (const group of groupInOrder(left, ({ machine }) => machine)) {
+    const [{ machine, hostname }] = group;
+    const list = foldInstanceNames(group.map(({ unit }) => unit)).join(', ');
+    const note = `note: any data of ${list} stay on ${hostname ?? machine}, and a unit of the same name returns to them`;
+    terminal.printError(escapeControls(note));
+  }
+}

@@ -1,0 +1,324 @@
+import {
+  findBlockingFailure,
+  changeFailureOfFile,
+  groupBy,
+  movesUnderWay,
+  unitFactsIn,
+  waitsForTurn,
+} from '@muster/core';
+import type {
+  Assignment,
+  RollingChange,
+  RollingChangeFields,
+  ChangeFailure,
+  RollingRequestGroup,
+  Unit,
+} from '@muster/core';
+import { keptCopiesOf } from '@muster/core/recovery';
+import {
+  hasReachedDesiredState,
+  isFinishedOrSkipped,
+  isRunning,
+  upToDateState,
+} from '../hosts/unit-status.ts';
+import type { Model } from '../model/model.ts';
+import { isMoveForLatestChange } from '../moves/move-progress.ts';
+import { isAddressUnpublished } from '../model/copy-address.ts';
+import type { PlanState } from '../placement/plan-state.ts';
+import { crashDuringChange, crashFaultOf, requirementsOf, rollingChangeFaultOf } from './faults.ts';
+import type { ChangeFault } from './faults.ts';
+import { wasFailedCopyStopped, recoveredFailedCopy } from './failure-recovery.ts';
+import { changeMembersOf, hasRunningAgent, isAssignmentCurrent } from './members.ts';
+import type { ChangeMember, ChangeMembers } from './members.ts';
+import { markForRollback, mayRollBack } from './rollbacks.ts';
+
+/** The status of the rolling change of one template or unit, before this plan gives turns. */
+export interface RollingChangeStatus {
+  readonly record: RollingChangeFields;
+  /** Whether all copies on machines with an agent are updated, and at least one is available. */
+  readonly isComplete: boolean;
+  /** Whether the change still needs a new copy that has been up for `CanarySec=`. */
+  readonly awaitsCanary: boolean;
+  /** The copies that this plan newly marks for a rollback. */
+  readonly rollbacks: readonly ChangeMember[];
+}
+
+type GoodFiles = RollingChange['good'];
+
+/** The most forgiven crashes to store. The oldest are of invocations that no state mentions. */
+const maxForgiven = 64;
+
+/** Evaluates one rolling change. `stored` is null if the change is only beginning. */
+export function evaluateRollingChange(
+  plan: PlanState,
+  name: string,
+  stored: RollingChange | null,
+): RollingChangeStatus {
+  const { model } = plan;
+  const all = changeMembersOf(model, name);
+  const requests = requestsOf(model, all.units, stored);
+  const isLive = ({ rolling }: Unit): boolean => requests.some(({ id }) => id === rolling?.id);
+  const members = {
+    units: all.units.filter(isLive),
+    waiting: all.waiting,
+    updated: all.updated.filter(({ unit }) => isLive(unit)),
+  };
+  const good = withoutOutdated(model, stored?.good ?? goodFiles(model, all));
+  const remaining = withoutClearedFailures(plan, all, stored);
+  const trials = (stored?.trials ?? []).filter((id) => isOnTrial(plan, members, id));
+  const before = { good, requests, trials, ...remaining };
+  // The snapshot still has a failure that is cleared here, so leave new faults to the next plan.
+  const isClearing = remaining.failures.length < (stored?.failures.length ?? 0);
+  const { failures, rollbacks } = isClearing
+    ? { failures: remaining.failures, rollbacks: [] }
+    : withFaults(plan, members, { record: before, since: stored?.createRevision ?? Infinity });
+  const { isAvailable, awaitsCanary } = availabilityOf(plan, members, before);
+  const isComplete = failures.length === 0 && !isClearing && isAvailable && !awaitsCanary;
+  const evaluated = { ...before, failures };
+  const record =
+    failures.length === 0 || isClearing ? evaluated : withoutCompleted(plan, members, evaluated);
+  return { record, isComplete, awaitsCanary, rollbacks };
+}
+
+/**
+ * Removes completed requests from a record that a failure keeps alive, possibly for months. Their
+ * files become the last good ones, as does a working file that was forced on an instance.
+ */
+function withoutCompleted(
+  plan: PlanState,
+  members: ChangeMembers,
+  record: RollingChangeFields,
+): RollingChangeFields {
+  const { model } = plan;
+  const isHeld = (unit: Unit): boolean => findBlockingFailure(record.failures, unit) !== null;
+  const requests = record.requests.filter(({ id }) => {
+    const isOwn = ({ rolling }: Unit): boolean => rolling?.id === id;
+    const units = members.units.filter(isOwn);
+    if (units.some(isHeld)) return true;
+    const waiting = members.waiting.filter(({ unit }) => isOwn(unit));
+    const updated = members.updated.filter(({ unit }) => isOwn(unit));
+    const { isAvailable, awaitsCanary } = availabilityOf(plan, { units, waiting, updated }, record);
+    return !isAvailable || awaitsCanary;
+  });
+  const newer = [...record.good].flatMap(([name, good]) => {
+    const unit = model.snapshot.units.get(name);
+    if (unit === undefined || unit.hash === good || model.pending.has(name)) return [];
+    const isOpen = requests.some(({ id }) => id === unit.rolling?.id);
+    if (isOpen || changeFailureOfFile(record, unit.hash) !== null) return [];
+    const copies = [...(model.snapshot.assignments.get(name)?.values() ?? [])];
+    const works = copies.some((copy) => copy.hash === unit.hash && hasBeenUp(model, copy));
+    return works ? [[name, unit.hash] as const] : [];
+  });
+  const good = newer.length === 0 ? record.good : new Map([...record.good, ...newer]);
+  return { ...record, requests, good };
+}
+
+/** Lists the active requests. A unit's `rolling.id` cannot tell, because it is never cleared. */
+function requestsOf(
+  model: Model,
+  units: readonly Unit[],
+  stored: RollingChange | null,
+): RollingRequestGroup[] {
+  const ids = new Set(units.map(({ rolling }) => rolling?.id));
+  const known = (stored?.requests ?? []).filter(({ id }) => ids.has(id));
+  const added = new Map<string, boolean>();
+  for (const { name, hash, rolling } of units) {
+    if (rolling === undefined || !model.pending.has(name)) continue;
+    if (known.some(({ id }) => id === rolling.id)) continue;
+    // Restarting with a file that is not known to be good yet counts as a change of the file.
+    const isSame =
+      model.specs.get(name)?.hash === hash && (stored?.good.get(name) ?? hash) === hash;
+    added.set(rolling.id, added.get(rolling.id) !== false && isSame);
+  }
+  const requests = [...added].map(([id, isRestart]): RollingRequestGroup => {
+    return isRestart ? { id, isRestart } : { id };
+  });
+  return [...known, ...requests];
+}
+
+/**
+ * Finds the file to roll each waiting instance back to: its old one, if some instance has been up
+ * with it. A file of which no copy has a state is assumed to be good, as for `Assignment.wasUp`.
+ */
+function goodFiles(model: Model, { units, waiting, updated }: ChangeMembers): Map<string, string> {
+  const copies = [...waiting, ...updated].map(({ copy }) => copy);
+  const working = new Set(
+    [...groupBy(copies, ({ hash }) => hash)].flatMap(([hash, same]) => {
+      const known = same.filter(
+        ({ unit, machine }) => upToDateState(model, unit, machine) !== null,
+      );
+      return known.length === 0 || known.some((copy) => hasBeenUp(model, copy)) ? [hash] : [];
+    }),
+  );
+  return new Map(
+    units.flatMap(({ name }) => {
+      const old = model.pending.has(name) ? model.specs.get(name)?.hash : undefined;
+      return old !== undefined && working.has(old) ? [[name, old] as const] : [];
+    }),
+  );
+}
+
+/** Drops rollback targets of kept units, whose file from the backup may be long outdated. */
+function withoutOutdated({ snapshot, kept }: Model, good: GoodFiles): GoodFiles {
+  if (kept.size === 0) return good;
+  const rest = [...good].filter(([name, hash]) =>
+    keptCopiesOf(snapshot, name).every((copy) => copy.hash === hash),
+  );
+  return rest.length === good.size ? good : new Map(rest);
+}
+
+function hasBeenUp(model: Model, { unit, machine }: Assignment): boolean {
+  if (upToDateState(model, unit, machine)?.check?.hasPassed === true) return true;
+  return isRunning(model, unit, machine) || isFinishedOrSkipped(model, unit, machine);
+}
+
+function withoutClearedFailures(
+  plan: PlanState,
+  { units }: ChangeMembers,
+  stored: RollingChange | null,
+): Pick<RollingChange, 'failures' | 'forgiven'> {
+  const { model } = plan;
+  const all = stored?.failures ?? [];
+  const forgiven = [...(stored?.forgiven ?? [])];
+  const failures = all.filter((failure) => {
+    const held = units.filter((unit) => findBlockingFailure(all, unit) === failure);
+    if (held.length === 0) return false;
+    if (failure.code === 'companion') return hasCause(model, failure);
+    if (wasFailedCopyStopped(model, failure)) return false;
+    const copy = recoveredFailedCopy(plan, failure);
+    const crash = copy && crashDuringChange(model, copy);
+    if (crash !== null) forgiven.push(crash.invocationId ?? '');
+    return copy === null;
+  });
+  return { failures, forgiven: forgiven.slice(-maxForgiven) };
+}
+
+function hasCause({ snapshot }: Model, { id }: ChangeFailure): boolean {
+  return [...snapshot.changes.values()].some(({ failures }) =>
+    failures.some((failure) => failure.id === id && failure.code !== 'companion'),
+  );
+}
+
+/**
+ * Whether a loss of this machine would still be blamed on the change. A machine that is cut off
+ * stays present until its lease expires, so that time is added.
+ */
+function isOnTrial(plan: PlanState, members: ChangeMembers, id: string): boolean {
+  const { model, upTimer, options } = plan;
+  const copy = members.updated.find((each) => each.copy.machine === id)?.copy;
+  if (copy === undefined) return false;
+  if (!hasReachedDesiredState(model, copy.unit, id)) return true;
+  const ms = requirementsOf(model, copy).availability.minReadyMs + options.certainAfterMs;
+  return !upTimer.hasLasted(model.snapshot, copy, ms);
+}
+
+/**
+ * Adds new failures and rollbacks.
+ * @param since - the create revision of the record; older assignments are of a completed change
+ */
+function withFaults(
+  plan: PlanState,
+  members: ChangeMembers,
+  { record, since }: { readonly record: RollingChangeFields; readonly since: number },
+): Pick<RollingChangeStatus, 'rollbacks'> & Pick<RollingChange, 'failures'> {
+  const { model } = plan;
+  let { failures } = record;
+  const rollbacks: ChangeMember[] = [];
+  const note = ({ name, hash, rolling }: Unit, machine: string, fault: ChangeFault): void => {
+    const request = record.requests.find(({ id }) => id === rolling?.id);
+    if (request === undefined || findBlockingFailure(failures, { hash, rolling: request }) !== null)
+      return;
+    // Never record a failure for the last good file, so that a rollback to it stays possible.
+    if (request.isRestart !== true && record.good.get(name) === hash) return;
+    failures = [...failures, { ...request, hash, unit: name, machine, ...fault, rolledBack: [] }];
+  };
+  for (const member of members.updated.filter(isAssignmentCurrent)) {
+    const { unit, copy } = member;
+    const fault = vanishingOf(plan, record, copy.machine) ?? faultOfMember(model, member);
+    if (fault === null) continue;
+    note(unit, copy.machine, fault);
+    if (copy.modRevision < since || !mayRollBack(model, member, { ...members, failures })) continue;
+    failures = markForRollback(failures, member);
+    rollbacks.push(member);
+  }
+  for (const move of model.snapshot.moves?.moves ?? []) {
+    if (move.isOver !== true || !isMoveForLatestChange(model, move)) continue;
+    const unit = members.waiting.find((each) => move.units.includes(each.unit.name))?.unit;
+    const reason = move.failure ?? move.reason;
+    if (unit !== undefined) note(unit, move.to, { code: 'failed', reason, invocationId: null });
+  }
+  return { failures, rollbacks };
+}
+
+function vanishingOf(
+  { model, options }: PlanState,
+  { trials }: RollingChangeFields,
+  machine: string,
+): ChangeFault | null {
+  if (!options.absentSince.has(machine) || !trials.includes(machine)) return null;
+  if (model.snapshot.maintenance.get(machine)?.task?.state === 'rebooting') return null;
+  const reason = 'its machine has vanished before the new copy had proven itself';
+  return { code: 'vanished', reason, invocationId: null };
+}
+
+/** Returns the copy's fault. Without a health check, a rolling move tries other machines first. */
+function faultOfMember(model: Model, { unit, copy }: ChangeMember): ChangeFault | null {
+  const isTriedElsewhere = movesUnderWay(model.snapshot.moves).some(({ asker, units }) => {
+    return asker.type === 'rolling' && units.includes(unit.name);
+  });
+  if (!isTriedElsewhere || requirementsOf(model, copy).check !== null)
+    return rollingChangeFaultOf(model, copy);
+  const crash = crashFaultOf(model, copy);
+  return crash?.code === 'crashed' ? crash : null;
+}
+
+function availabilityOf(
+  { model, upTimer }: PlanState,
+  { units, waiting, updated }: ChangeMembers,
+  { good, trials, failures }: RollingChangeFields,
+): { readonly isAvailable: boolean; readonly awaitsCanary: boolean } {
+  const { snapshot } = model;
+  const hasLasted = (member: ChangeMember, ms: number): boolean => {
+    const { unit, machine } = member.copy;
+    if (!isAssignmentCurrent(member) || !hasReachedDesiredState(model, unit, machine)) return false;
+    return (
+      !isAddressUnpublished(model, unit, machine) && upTimer.hasLasted(snapshot, member.copy, ms)
+    );
+  };
+  const [available, unavailable] = [[] as ChangeMember[], [] as ChangeMember[]];
+  for (const member of updated) {
+    const { minReadyMs } = requirementsOf(model, member.copy).availability;
+    (hasLasted(member, minReadyMs) ? available : unavailable).push(member);
+  }
+  const launched = units.filter(({ desiredState }) => desiredState === 'launched');
+  const needsCanary = launched.some((unit) => {
+    const { name, hash } = unit;
+    if (findBlockingFailure(failures, unit) !== null) return false;
+    const { availability, replacement } = unitFactsIn(snapshot, name, hash).requirements;
+    return replacement.canaryMs > availability.minReadyMs && good.get(name) !== hash;
+  });
+  const hasCanary = (): boolean =>
+    available.some((each) =>
+      hasLasted(each, requirementsOf(model, each.copy).replacement.canaryMs),
+    );
+  const isBusy =
+    waiting.some(({ copy }) => hasRunningAgent(model, copy.machine)) ||
+    unavailable.some(
+      ({ copy }) => hasRunningAgent(model, copy.machine) || trials.includes(copy.machine),
+    ) ||
+    launched.some((unit) => isBetweenMachines(model, unit));
+  return {
+    isAvailable: launched.length === 0 || (!isBusy && available.length > 0),
+    awaitsCanary: needsCanary && !hasCanary(),
+  };
+}
+
+/** Whether an old copy of the unit still has to stop. */
+function isBetweenMachines({ snapshot, hosts }: Model, unit: Unit): boolean {
+  const copies = [...(snapshot.assignments.get(unit.name)?.values() ?? [])];
+  if (copies.length === 0) return (snapshot.states.get(unit.name)?.size ?? 0) > 0;
+  return copies.some((copy) => {
+    const isOld = copy.role === 'released' ? waitsForTurn(unit, copy) : copy.isLeaving === true;
+    return isOld && hasRunningAgent({ hosts }, copy.machine);
+  });
+}

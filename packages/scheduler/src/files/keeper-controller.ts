@@ -1,0 +1,96 @@
+import type { ClusterSnapshot, Leadership, Log, Revision } from '@muster/core';
+import { updateAbsences } from '../liveness/absence.ts';
+import { absenceMarginMs } from '../liveness/failure-detector.ts';
+import type { FailureDetectorOptions } from '../liveness/failure-detector.ts';
+import type { FailedMachineTimes } from '../placement/plan.ts';
+import { chooseKeepers } from './choose-keepers.ts';
+
+export interface KeeperOptions {
+  /**
+   * Returns the ids of the servers of muster's own etcd, or null until they have been read. Absent
+   * if etcd is external.
+   */
+  readonly servers?: (() => readonly string[] | null) | undefined;
+}
+
+interface Parts
+  extends KeeperOptions, Pick<FailureDetectorOptions, 'contact' | 'clock' | 'machineTtlMs'> {
+  readonly leadership: Pick<Leadership, 'writeKeepers'>;
+  readonly log: Log;
+}
+
+export interface KeeperListPlan {
+  /** The new list of keepers. Null if the record is unchanged. */
+  readonly write: { readonly machines: readonly string[]; readonly expect: Revision } | null;
+  /** When to decide again even if no record changes, in boot-clock ms. Null if there is no need. */
+  readonly wakeAt: number | null;
+}
+
+/** A keeper is replaced after this long an absence. A reboot is shorter, and causes no transfer. */
+const maxAbsenceMs = 10 * 60_000;
+const retryMs = 1_000;
+
+/** Keeps the record `keepers` up to date, for one term of a leader. */
+export class KeeperController {
+  readonly #parts: Parts;
+  #absentSince: FailedMachineTimes = new Map();
+  /** The last write. Its retry is delayed, because the snapshot may just not show it yet. */
+  #tried: { readonly expect: Revision; readonly until: number } | null = null;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  decide(snapshot: ClusterSnapshot): KeeperListPlan {
+    const now = this.#parts.clock.monotonic();
+    const servers = this.#parts.servers?.();
+    if (servers === null) return { write: null, wakeAt: now + retryMs };
+    const { overdue, wakeAt } = this.#timeAbsences(snapshot, now);
+    const machines = chooseKeepers({ snapshot, servers: servers ?? null, overdue });
+    const { machines: stored = [], modRevision: expect = 0 } = snapshot.keepers ?? {};
+    if (machines.join() === stored.join()) return { write: null, wakeAt };
+    const tried = this.#tried;
+    if (tried?.expect === expect && now < tried.until) return { write: null, wakeAt: tried.until };
+    return { write: { machines, expect }, wakeAt: now + retryMs };
+  }
+
+  /** Never rejects, so that units are placed even if this write fails. */
+  async write({ write }: KeeperListPlan): Promise<void> {
+    if (write === null) return;
+    const { leadership, clock, log } = this.#parts;
+    const { machines, expect } = write;
+    const level = this.#tried?.expect === expect ? 'debug' : 'warn';
+    try {
+      if ((await leadership.writeKeepers(machines, expect)) === 'committed')
+        log.info({ machines }, 'these machines keep the files of all units');
+    } catch (err) {
+      log[level]({ err }, 'cannot store which machines keep files, will try again');
+    }
+    this.#tried = { expect, until: clock.monotonic() + retryMs };
+  }
+
+  #timeAbsences(
+    { keepers, machines }: ClusterSnapshot,
+    now: number,
+  ): { readonly overdue: ReadonlySet<string>; readonly wakeAt: number | null } {
+    const { contact, machineTtlMs } = this.#parts;
+    const absent = new Set(keepers?.machines.filter((id) => !machines.has(id)));
+    const matureMs = machineTtlMs + absenceMarginMs;
+    this.#absentSince = updateAbsences(this.#absentSince, {
+      absent,
+      shutDown: new Set(),
+      now,
+      contactSince: contact.unbrokenSince(),
+      matureMs,
+    });
+    const overdue = new Set<string>();
+    let wakeAt: number | null = null;
+    for (const id of absent) {
+      const since = this.#absentSince.get(id);
+      const at = since === undefined ? now + matureMs : since + maxAbsenceMs;
+      if (now >= at) overdue.add(id);
+      else wakeAt = Math.min(at, wakeAt ?? at);
+    }
+    return { overdue, wakeAt };
+  }
+}

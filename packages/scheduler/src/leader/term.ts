@@ -1,0 +1,292 @@
+import { maxMoves, ReconcileLoop } from '@muster/core';
+import type { AddressChange, MachineLoss, PlacementChange, Revision } from '@muster/core';
+import { isRestorePending } from '@muster/core/recovery';
+import { KeeperController } from '../files/keeper-controller.ts';
+import type { KeeperListPlan } from '../files/keeper-controller.ts';
+import { RouteHostController } from '../routes/route-host-controller.ts';
+import type { RouteHostWrites } from '../routes/route-host-controller.ts';
+import { TimerController } from '../timers/timer-controller.ts';
+import type { TimerRecordWrites } from '../timers/timer-controller.ts';
+import { earliestDeadline, WakeTimer } from './wake-timer.ts';
+import { forgottenMachines, nextBrakeRecord, obsoleteLossRecords } from '../liveness/brake.ts';
+import { GarbageCollector } from './garbage-collection.ts';
+import { absenceMarginMs, FailureDetector } from '../liveness/failure-detector.ts';
+import type { LivenessReport } from '../liveness/failure-detector.ts';
+import type { Plan, PlanOptions } from '../placement/plan.ts';
+import type { Model } from '../model/model.ts';
+import type { UnitSpecCache } from '../model/read-unit-spec.ts';
+import { catchUpTimeoutMs, ReadYourWrites } from './read-your-writes.ts';
+import { PlanSelfCheck } from '../planner/self-check.ts';
+import { PassPacer } from './pass-pacer.ts';
+import type { PlanProblemLog } from './plan-problem-log.ts';
+import { Planner } from '../planner/planner.ts';
+import { RebootCoordinator } from './reboot-coordinator.ts';
+import { RestoreController } from './restore-controller.ts';
+import type { KeptCopyReleasePlan } from '../restores/plan-releases.ts';
+import type { TermContext } from './scheduler-options.ts';
+import { RolloutController } from './rollout-controller.ts';
+import { orderChangesForCommit } from './write-order.ts';
+import { countMaintenanceAndMoves } from './plan-counts.ts';
+import { logPlacementChanges } from './log-changes.ts';
+import { planNextMoves } from '../moves/mover.ts';
+import type { MoveRecordWrites } from '../moves/mover.ts';
+import { Rebalancer } from '../moves/rebalancer.ts';
+import type { RebalanceStep } from '../moves/rebalancer.ts';
+import {
+  endCredentialTrials,
+  guardByRollingChanges,
+  writeAddresses,
+  writeBrakeAndLosses,
+  writeMoves,
+  writeRebalanceRecord,
+  writeRollingChanges,
+} from './write-records.ts';
+
+const resyncMs = 30_000;
+const savedRestMs = 100;
+/** Writing this few changes costs so little CPU time that no pause has to follow. */
+const fewChanges = 2;
+/** The most machines that are checked to explain why a unit cannot be placed. */
+const maxReasons = 10;
+/**
+ * The last leader may have lost its lease during one long plan, so a new one catches up in plans of
+ * this size. Its later plans are unlimited, because agents need fewer passes for those.
+ */
+const maxFirstChanges = 1_000;
+
+/** The state that the scheduler keeps from one term to the next. */
+interface SchedulerState {
+  readonly specCache: UnitSpecCache;
+  readonly report: PlanProblemLog;
+  readonly compactMs: () => number | null;
+}
+
+/** Everything that one pass has decided from one snapshot. */
+interface Decisions {
+  readonly plan: Plan;
+  readonly addresses: readonly AddressChange[];
+  readonly keepers: KeeperListPlan;
+  readonly routes: RouteHostWrites;
+  readonly timers: TimerRecordWrites;
+  readonly releases: KeptCopyReleasePlan;
+  readonly brake: ReturnType<typeof nextBrakeRecord>;
+  readonly endedLosses: readonly MachineLoss[];
+  readonly rebalance: RebalanceStep;
+  readonly moves: MoveRecordWrites;
+  /** The revisions of the snapshot and of its records, which the writes compare. */
+  readonly revisions: Readonly<Record<'snapshot' | 'brake' | 'rebalance' | 'moves', Revision>>;
+}
+
+/**
+ * One term of a leader. It holds all state that another leader's writes would make stale. In each
+ * pass, `Planner` decides from one snapshot and `Leadership` writes. A second pass over the same
+ * snapshot writes nothing, and without a snapshot there is no plan.
+ */
+export class Term {
+  readonly #context: TermContext;
+  readonly #shared: SchedulerState;
+  readonly #loop: ReconcileLoop;
+  readonly #wakeTimer: WakeTimer;
+  readonly #planner: Planner;
+  readonly #readYourWrites: ReadYourWrites;
+  readonly #selfCheck: PlanSelfCheck;
+  readonly #failureDetector: FailureDetector;
+  readonly #rollouts: RolloutController;
+  readonly #reboots: RebootCoordinator;
+  readonly #restores: RestoreController;
+  readonly #routes: RouteHostController;
+  readonly #timers: TimerController;
+  readonly #keepers: KeeperController;
+  readonly #rebalancer = new Rebalancer();
+  readonly #pace = new PassPacer();
+  /** What the previous plan hands on to the next one. */
+  #previous: Pick<PlanOptions, 'relocations' | 'observedConditions' | 'arrivals'> = {};
+  /** For each unit, the number of consecutive passes in which etcd has refused its change. */
+  #conflicts: ReadonlyMap<string, number> = new Map();
+  #maxChanges = maxFirstChanges;
+  #lastError = '';
+
+  constructor(context: TermContext, shared: SchedulerState) {
+    const { view, clock, observer, signal } = context;
+    this.#context = context;
+    this.#shared = shared;
+    this.#planner = new Planner(view, shared.specCache);
+    this.#readYourWrites = new ReadYourWrites(view, clock);
+    this.#selfCheck = new PlanSelfCheck(context);
+    this.#failureDetector = new FailureDetector(context);
+    this.#rollouts = new RolloutController(context);
+    this.#reboots = new RebootCoordinator(context);
+    this.#restores = new RestoreController(context);
+    this.#routes = new RouteHostController(context);
+    this.#timers = new TimerController(context);
+    this.#keepers = new KeeperController(context);
+    this.#wakeTimer = new WakeTimer(clock, () => this.#loop.kick(), signal);
+    this.#loop = new ReconcileLoop({
+      clock,
+      pass: () => this.#pass(),
+      resyncMs,
+      restMs: (passMs) => this.#pace.restMs(passMs),
+      savedRestMs,
+      maxBackoffMs: 2_000,
+      onFailure: (err, failures) => this.#logFailure(err, failures),
+      ...(observer === undefined ? {} : { onPass: observer.passed }),
+    });
+  }
+
+  /** Runs all background duties of a leader until the term ends. */
+  async run(): Promise<void> {
+    const { view, leadership, signal, whileLeading } = this.#context;
+    const { compactMs } = this.#shared;
+    const unsubscribe = view.onChange(() => this.#loop.kick());
+    await Promise.all([
+      whileLeading?.({ view, leadership }, signal) ?? Promise.resolve(),
+      this.#loop.run(signal),
+      new GarbageCollector({ ...this.#context, compactMs }).run(signal),
+    ]);
+    unsubscribe();
+  }
+
+  /** Warns only once about a repeated error, because a full etcd stays full for a long time. */
+  #logFailure(err: unknown, failures: number): void {
+    const level = failures === 1 || String(err) !== this.#lastError ? 'warn' : 'debug';
+    this.#lastError = String(err);
+    this.#context.log[level]({ err, failures }, 'placing units failed, will try again');
+  }
+
+  async #pass(): Promise<void> {
+    const context = this.#context;
+    const { view, clock, signal } = context;
+    const read = (): Model => this.#planner.read();
+    this.#pace.begin();
+    await this.#readYourWrites.catchUp(signal);
+    if (signal.aborted) return;
+    if (isRestorePending(view.snapshot().restore))
+      return this.#wakeTimer.set(await this.#restores.hold(read()));
+    await endCredentialTrials(context, read);
+    const rolloutsAt = await this.#rollouts.advance();
+    const decided = await this.#failureDetector.check(read, (report) => this.#decide(report));
+    const { plan, addresses, releases, brake, moves, revisions } = decided;
+    const wakeAt = earliestDeadline([plan.wakeAt, rolloutsAt, releases.wakeAt]);
+    this.#wakeTimer.set(wakeAt);
+    this.#shared.report.log(plan);
+    if (signal.aborted) return;
+
+    // Keepers come first, because ending a loss removes the record that says why one is replaced.
+    await this.#keepers.write(decided.keepers);
+    await writeBrakeAndLosses(context, brake, decided.endedLosses, revisions.brake);
+    await this.#timers.write(decided.timers);
+    // The plan depends on the records of rolling changes and moves, so it is dropped without them.
+    if (!(await writeRollingChanges(context, plan)) || plan.findsFailure) return this.#loop.kick();
+    await this.#restores.write(releases);
+    if (!(await writeRebalanceRecord(context, decided.rebalance, revisions.rebalance)))
+      return this.#loop.kick();
+    const movesAt = clock.monotonic();
+    if (!(await writeMoves(context, moves, revisions.moves))) return this.#loop.kick();
+    // After writing a long record, pause in full, so that its next write carries many changes.
+    if ((moves.moves?.length ?? 0) < maxMoves) this.#pace.waited(clock.monotonic() - movesAt);
+    if (signal.aborted) return;
+    // A path is removed before its last address, or proxies would answer it with 503 in between.
+    await this.#routes.write(decided.routes);
+    if (plan.changes.length > 0) return this.#commitPlacements(decided);
+
+    await writeAddresses(context, addresses);
+    // Reboots are decided only from a snapshot that has all other decisions, including the brake's.
+    if (brake !== null || moves.moves !== null) return;
+    if (addresses.length + plan.changeWrites.length > 0) return;
+    this.#wakeTimer.set(earliestDeadline([wakeAt, await this.#reboots.step(read)]));
+  }
+
+  async #commitPlacements({ plan, addresses, revisions }: Decisions): Promise<void> {
+    const { view, leadership, clock, log, observer, signal } = this.#context;
+    const writtenAt = clock.monotonic();
+    this.#readYourWrites.begin();
+    const ordered = this.#timers.stamped(orderChangesForCommit(plan.changes));
+    const changes = guardByRollingChanges(view.snapshot(), ordered);
+    const results = await leadership.commit(changes);
+    observer?.committed(results);
+    const committed = changes.filter((_, i) => results[i] === 'committed');
+    this.#readYourWrites.end(committed);
+    logPlacementChanges(log, committed);
+    const refused = changes.filter((_, i) => results[i] === 'conflict');
+    if (refused.length > 0) this.#loop.kick();
+    await writeAddresses(this.#context, addresses);
+    await this.#readYourWrites.catchUp(signal);
+    if (plan.changes.length + addresses.length <= fewChanges)
+      this.#pace.waited(clock.monotonic() - writtenAt);
+    await this.#catchUpAfterConflicts(refused, revisions.snapshot);
+  }
+
+  /** If etcd has refused changes, the view was stale. It has to catch up before the next plan. */
+  async #catchUpAfterConflicts(refused: PlacementChange[], revision: Revision): Promise<void> {
+    const { view } = this.#context;
+    const before = this.#conflicts;
+    this.#conflicts = new Map(refused.map(({ unit }) => [unit, (before.get(unit) ?? 0) + 1]));
+    const inARow = [...this.#conflicts.values()].reduce((a, b) => Math.max(a, b), 0);
+    if (inARow === 1) await view.atLeast(revision + 1, catchUpTimeoutMs);
+    if (inARow > 1) await view.refresh(catchUpTimeoutMs);
+    if (inARow > 2) {
+      const units = [...this.#conflicts.keys()].join(', ');
+      throw new Error(`etcd refuses the changes of ${units}, although the cluster was read again`);
+    }
+  }
+
+  #decide(report: LivenessReport): Decisions {
+    const { clock } = this.#context;
+    const { model, now, absentSince, brake } = report;
+    const { snapshot } = model;
+    const plan = this.#plan(report);
+    const rebalance = this.#rebalancer.step(model, plan, { now, at: clock.now() });
+    const moves = planNextMoves(model, plan, clock.now());
+    const keepers = this.#keepers.decide(snapshot);
+    const addresses = this.#planner.addresses.plan(model, plan, absentSince);
+    const routes = this.#routes.decide(snapshot, this.#planner.addresses.routed, addresses);
+    const timers = this.#timers.decide(snapshot, this.#planner.openTimers);
+    const deadlines = [plan, report, rebalance, keepers, routes, timers].map((each) => each.wakeAt);
+    return {
+      plan: { ...plan, wakeAt: earliestDeadline(deadlines) },
+      addresses,
+      keepers,
+      routes,
+      timers,
+      releases: this.#restores.decide(model, plan),
+      brake: brake && nextBrakeRecord(snapshot, brake.decision, brake.input),
+      endedLosses: obsoleteLossRecords(model),
+      rebalance: rebalance.step,
+      moves,
+      revisions: {
+        snapshot: snapshot.revision,
+        brake: snapshot.brake?.modRevision ?? 0,
+        rebalance: snapshot.rebalance?.modRevision ?? 0,
+        moves: snapshot.moves?.modRevision ?? 0,
+      },
+    };
+  }
+
+  #plan({ model, now, absentSince, brake }: LivenessReport): Plan {
+    const { snapshot } = model;
+    const options: PlanOptions = {
+      now,
+      absentSince,
+      certainAfterMs: this.#context.machineTtlMs + absenceMarginMs,
+      forgotten: forgottenMachines(model),
+      ...this.#previous,
+      maxReasons,
+      maxChanges: this.#maxChanges,
+    };
+    const plan = this.#selfCheck.checked(this.#planner, model, options);
+    const { relocations, observedConditions, arrivals } = plan;
+    this.#previous = { relocations, observedConditions, arrivals };
+    if (plan.changes.length < maxFirstChanges) this.#maxChanges = Infinity;
+    const size = { units: snapshot.units.size, machines: snapshot.machines.size };
+    this.#pace.planned(size);
+    this.#context.observer?.planned({
+      ...size,
+      unplaced: plan.unplaced.length,
+      absent: model.absent.size,
+      isBraked: brake !== null && brake.decision !== 'off',
+      ...countMaintenanceAndMoves(snapshot),
+      snapshot,
+    });
+    return plan;
+  }
+}

@@ -1,0 +1,99 @@
+import { isActive, maxTimerSkewMs, sameTimer, timerHistory, warnOnce } from '@muster/core';
+import type {
+  Clock,
+  ClusterSnapshot,
+  Leadership,
+  Log,
+  PlacementChange,
+  TimerHistory,
+  TimerWrite,
+} from '@muster/core';
+
+interface Parts {
+  readonly leadership: Pick<Leadership, 'writeTimers'>;
+  readonly clock: Pick<Clock, 'monotonic' | 'now'>;
+  readonly log: Log;
+}
+
+export interface TimerRecordWrites {
+  readonly writes: readonly TimerWrite[];
+  /** When to decide again even if no record changes, in boot-clock ms. Null if there is no need. */
+  readonly wakeAt: number | null;
+}
+
+/** An active timer without `Persistent=` is stored at most this often. */
+const restMs = 60_000;
+/** The retry delay of a write. Before that, the snapshot may just not show it yet. */
+const retryMs = 2_000;
+
+/** Keeps the records `timer/<unit>` up to date, for one term of a leader. */
+export class TimerController {
+  readonly #parts: Parts;
+  /** The latest history of each timer. It can be newer than the record, and outlives the states. */
+  readonly #histories = new Map<string, TimerHistory>();
+  readonly #attempts = new Map<string, { readonly at: number; readonly expect: number }>();
+  #failures = 0;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** @param open - the timers to check; those whose records are up to date are removed from it */
+  decide(snapshot: ClusterSnapshot, open: Set<string>): TimerRecordWrites {
+    const { clock } = this.#parts;
+    const now = clock.monotonic();
+    const writes: TimerWrite[] = [];
+    let wakeAt = Infinity;
+    for (const unit of open) {
+      if (snapshot.corrupt.some(({ key }) => key.endsWith(`/unit/${unit}`))) continue;
+      const stored = snapshot.timers.get(unit);
+      const record = timerHistory(snapshot, unit, clock.now(), this.#histories.get(unit));
+      if (record === null) this.#histories.delete(unit);
+      else this.#histories.set(unit, record);
+      const isSame =
+        stored?.incarnation === record?.incarnation && sameTimer(stored, record ?? undefined);
+      if (isSame || snapshot.corrupt.some(({ key }) => key.endsWith(`/timer/${unit}`))) {
+        // Keep checking a timer whose stamp is in the future: it becomes valid without any event.
+        const isAhead = [...(snapshot.states.get(unit)?.values() ?? [])].some(
+          ({ timer }) => (timer?.stamp ?? 0) > clock.now() + maxTimerSkewMs,
+        );
+        if (!isAhead) open.delete(unit);
+        if (record === null) this.#attempts.delete(unit);
+        continue;
+      }
+      const expect = stored?.modRevision ?? 0;
+      const attempt = this.#attempts.get(unit);
+      const state = snapshot.states.get(unit)?.get(record?.run?.machine ?? '');
+      const mayRest = isActive(state) && state?.timer?.stamp === undefined;
+      const pauseMs = Math.max(mayRest ? restMs : 0, attempt?.expect === expect ? retryMs : 0);
+      const dueAt = (attempt?.at ?? -Infinity) + pauseMs;
+      if (dueAt <= now) writes.push({ unit, record, expect });
+      wakeAt = Math.min(wakeAt, dueAt <= now ? now + retryMs : dueAt);
+    }
+    return { writes, wakeAt: wakeAt === Infinity ? null : wakeAt };
+  }
+
+  /** Never rejects, so that units are placed even if these writes fail. */
+  async write({ writes }: TimerRecordWrites): Promise<void> {
+    if (writes.length === 0) return;
+    const { leadership, clock, log } = this.#parts;
+    try {
+      await leadership.writeTimers(writes);
+      this.#failures = 0;
+    } catch (err) {
+      this.#failures += 1;
+      warnOnce(log, 'cannot store timers, will try again')(err, this.#failures);
+    }
+    for (const { unit, expect } of writes)
+      this.#attempts.set(unit, { at: clock.monotonic(), expect });
+  }
+
+  /** Adds each timer's last trigger time to its assignments, as of the last call of `decide`. */
+  stamped(changes: readonly PlacementChange[]): readonly PlacementChange[] {
+    return changes.map((change) => {
+      const stamp = this.#histories.get(change.unit)?.stamp;
+      if (stamp === undefined) return change;
+      return { ...change, assign: change.assign.map((each) => ({ ...each, stamp })) };
+    });
+  }
+}
