@@ -1,0 +1,4 @@
+/** Returns the text of each page by its file name. */
+export function commandPages(): Promise<Record<string, string>> {
+  return Promise.resolve({});
+}
