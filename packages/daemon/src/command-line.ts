@@ -19,14 +19,16 @@ this machine is the leader, it also assigns units to machines.
   --user           use this user's systemd and directories instead of the system's
   --state DIR      keep state in DIR instead of /var/lib/muster
                    (with --user: ~/.local/state/muster)
-  --accept-store   accept an etcd that was wiped, restored or exchanged
-  --check          check the configuration and exit
-  --remove-names   take the names of units out of the hosts files and exit
+  --accept-store   accept an etcd that was wiped, restored or exchanged,
+                   and stop the units that it lacks
+  --check          check the configuration and certificates, and exit
+  --remove-names   remove the service discovery names from the hosts files and exit;
+                   stop musterd first
   --version        print the version and exit
   --help           print this help and exit
 
 On SIGHUP, musterd reloads its configuration. Some keys take effect only after a restart.
-docs/reference/configuration.md lists the keys and their MUSTER_ variables.
+See musterd(8), and the manual's configuration page for keys and MUSTER_ variables.
 `;
 
 const options = {

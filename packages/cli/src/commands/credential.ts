@@ -42,7 +42,7 @@ const columns: Columns<CredentialListBody['credentials'][number]> = {
 
 export function addCredentialCommand(program: Command, context: CommandContext): void {
   const { terminal, connect } = context;
-  const credential = program.command('credential').description('give secrets to units');
+  const credential = program.command('credential').description('manage secrets for units');
   credential
     .command('set')
     .description('store a value, and restart the units that load it')
@@ -59,15 +59,15 @@ export function addCredentialCommand(program: Command, context: CommandContext):
   credential
     .command('undo')
     .description('bring the previous value back, and restart the units that load it')
-    .argument('<name>', 'name of a credential')
-    .option('--force', 'try a value again that was rolled back')
+    .argument('<name>', 'name of a secret')
+    .option('--force', 'retry a value that was rolled back')
     .option('--no-block', 'do not wait for the restarts')
     .addOption(textFormatOption())
     .action((name: string, options: UndoOptions) => undo(context, options, checkedName(name)));
   credential
     .command('discard')
     .description('remove the previous value, so that it cannot come back')
-    .argument('<name>', 'name of a credential')
+    .argument('<name>', 'name of a secret')
     .addOption(textFormatOption())
     .action(async (name: string, { output }: OutputOptions) => {
       const done = await connect().discardPreviousValue(checkedName(name)).catch(throwUpgradeHint);
@@ -75,7 +75,7 @@ export function addCredentialCommand(program: Command, context: CommandContext):
       else await printData(terminal, output, done);
     });
   withListOptions(credential.command('list'), fields)
-    .description('list the credentials, without their values')
+    .description('list the secrets, without their values')
     .action(async (options: ListOptions) => {
       const { credentials } = await connect().credentials().catch(throwUpgradeHint);
       await printList(context, columns, options, credentials);
@@ -83,8 +83,8 @@ export function addCredentialCommand(program: Command, context: CommandContext):
     });
   credential
     .command('remove')
-    .description('remove a credential that no unit names')
-    .argument('<name>', 'name of a credential')
+    .description('remove a secret that no unit names')
+    .argument('<name>', 'name of a secret')
     .addOption(textFormatOption())
     .action(async (name: string, { output }: OutputOptions) => {
       const removed = await connect().removeCredential(checkedName(name)).catch(throwUpgradeHint);

@@ -14,7 +14,7 @@ const mostUsers = 3;
 
 export function addFilesCommand(program: Command, context: CommandContext): void {
   withListOptions(program.command('files'), columns(0, false).wide)
-    .description('list the trees of files that travel with units')
+    .description('list the file bundles that units ship with Files=')
     .action(async (options: ListOptions) => {
       const { trees, keepers } = await context.connect().trees();
       const isWhole = options.full === true;

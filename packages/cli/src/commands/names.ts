@@ -13,7 +13,7 @@ type Options = Omit<ListOptions, 'output'> & { readonly output: ListOptions['out
 export function addDnsNamesCommand(program: Command, context: CommandContext): void {
   program
     .command('names')
-    .description('list the names under which programs find units')
+    .description('list the service discovery names of units')
     .addOption(outputOption(['table', 'wide', 'json', 'yaml', 'name', 'hosts']))
     .addOption(new FieldsOption(columns(false, true).wide))
     .option('-l, --full', 'do not shorten machine ids')

@@ -34,7 +34,7 @@ export function addNotifyCommand(program: Command, context: CommandContext): voi
     if (output === 'text') for (const line of linesOf(body)) terminal.print(escapeControls(line));
     else await printData(terminal, output, body);
   };
-  const notify = program.command('notify').description('be told when something goes wrong');
+  const notify = program.command('notify').description('send alerts when a problem begins or ends');
   notify
     .command('set')
     .description('turn notifications on, or change their settings')
@@ -43,7 +43,7 @@ export function addNotifyCommand(program: Command, context: CommandContext): voi
     .option('--heartbeat <file>', 'a file with a URL to call each minute, or -')
     .option('--no-heartbeat', 'remove the heartbeat')
     .addOption(new Option('--format <format>', 'of the messages').choices(notifyFormats))
-    .option('--after <time>', 'how long a cause has to hold (at first: 1min)', parseAfter)
+    .option('--after <time>', 'how long a problem must last (initially: 1min)', parseAfter)
     .addOption(textFormatOption())
     .action(async (options: SetOptions) =>
       show(connect().setNotify(await requestOf(options)), options),

@@ -13,7 +13,7 @@ import type { TableCell } from '../output/table.ts';
 export function addRoutesCommand(program: Command, context: CommandContext): void {
   const routes = program
     .command('routes')
-    .description('list the hosts that the proxy serves, and their certificates');
+    .description('list the ingress routes and their certificates');
   withListOptions(routes, routeColumns(0, false).wide)
     .addOption(
       new Option('--ca', 'print the certificate of the internal CA').conflicts([

@@ -9,7 +9,7 @@ const maxSocketPathBytes = 103;
 export function addWebCommand(program: Command, context: CommandContext): void {
   program
     .command('web')
-    .description('show the cluster in a browser')
+    .description('serve the web UI, which shows the cluster in a browser')
     .option('--read-only', 'show no buttons that change units')
     .option('--port <number>', 'port on 127.0.0.1, for ssh -L (default: any free one)', parsePort)
     .addOption(

@@ -10,9 +10,9 @@ export const namesAndSecretsHelp = {
   },
   routes: {
     details:
-      'A service with Route= gets requests from the unit with Proxy=haproxy. UP counts its copies. PROXIES counts the proxies that are up and have loaded the host and its certificate. Lines below the table say what is missing, and why.',
+      'A service with Route= gets requests from the unit with Proxy=haproxy. UP counts its instances that are up, and those that should be. PROXIES counts the ingress machines whose proxy is up and has loaded the host and its certificate. CERTIFICATE is acme, internal, own or missing. Lines below the table say what is missing, and do not change the exit status. --ca fails until a host has needed the internal CA.',
     examples: [
-      ['routes -o wide', 'also lists the address and port of each copy'],
+      ['routes -o wide', 'also lists the address and port of each instance'],
       ['routes --ca', 'prints the CA that clients need for Certificates=internal'],
     ],
   },
@@ -21,7 +21,7 @@ export const namesAndSecretsHelp = {
   },
   'credential set': {
     details:
-      'A file or a pipe is stored byte for byte, up to 1 MiB. At a terminal it asks for one line, without showing it. Units are restarted one at a time, and the restarts stop if one fails. If a unit with a check fails first, the previous value comes back. An unchanged value restarts nothing. Ctrl-C ends only the waiting.',
+      'A file or a pipe is stored byte for byte, up to 1 MiB. At a terminal it asks for one line, without showing it. Units are restarted one at a time, and the restarts stop if one fails. If a unit with a health check fails first, the previous value comes back. An unchanged value restarts nothing. Ctrl-C ends only the waiting.',
     examples: [
       ['credential set db-password password.txt', 'stores a file for LoadCredential=db-password'],
       ['credential set --no-restart shop.env shop.env', 'leaves running units alone'],
@@ -36,7 +36,7 @@ export const namesAndSecretsHelp = {
     examples: [['credential discard db-password', 'forgets the value before the present one']],
   },
   'credential list': {
-    examples: [['credential list', 'shows who set each credential, and which units use it']],
+    examples: [['credential list', 'shows who set each secret, and which units use it']],
   },
   'credential remove': {
     examples: [['credential remove db-password', 'removes it from the cluster']],

@@ -25,7 +25,7 @@ const otherHelp = {
   },
   verify: {
     details:
-      'Nothing is stored, and musterd need not run. An unknown option in [X-Fleet] is an error here, and only a warning for other verbs. The exit status is 1 if there are errors, and 0 if there are only warnings.',
+      'Nothing is stored, and musterd need not run. An unknown option in [X-Fleet] is an error here, and only a warning for other verbs, although plan and apply refuse one that looks misspelt. If systemd is installed, "systemd-analyze verify" checks the files too: a file that it refuses is an error, and a line that it ignores is a warning. The exit status is 1 if there are errors, and 0 if there are only warnings.',
     examples: [
       ['verify units', 'checks all unit files of a directory'],
       ['verify units/web@1', 'checks a template as one of its instances'],

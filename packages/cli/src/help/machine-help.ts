@@ -18,7 +18,7 @@ export const setupHelp = {
   },
   'set-address': {
     details:
-      'It needs root, and a majority of the servers. It restarts etcd and musterd at the new address, and has the other machines told. Units keep running. If it is interrupted, run it again.',
+      'It needs root, and a majority of the servers. It restarts etcd and musterd at the new address, and has the other machines told. Units keep running. It also works on a worker that joined with --address. If it is interrupted, run it again.',
     examples: [['set-address 10.0.0.7', 'takes this address, not that of the default route']],
   },
   leave: {
@@ -36,7 +36,7 @@ export const setupHelp = {
   },
   recover: {
     details:
-      'It needs root. It is "restore" from the data of this server, for a cluster that has lost most of its servers for good. It is refused if another server has newer data. If it is interrupted, run it again.',
+      'It needs root. It is "restore" from the data of this server, for a cluster that has lost most of its servers for good. It is refused if another server has newer data. It stops etcd while it copies the data, and needs room for two copies. If it is interrupted, run it again.',
     examples: [['recover', 'makes this server the only one']],
   },
 } as const;
@@ -63,7 +63,7 @@ export const machineHelp = {
   },
   cordon: {
     details:
-      'The cordon also lasts through a reboot. Units that are there stay, and can be started and restarted. "explain" names the cordon if it keeps a unit off a machine.',
+      'The cordon also lasts through a reboot. Units that are there stay, and can be started and restarted, but "unload" gives up their place. "explain" names the cordon if it keeps a unit off a machine.',
     examples: [
       ['cordon node-3', 'gives a machine no new units'],
       ['cordon --reason "new disk on Monday" node-3', 'records a reason for others to see'],
@@ -74,7 +74,7 @@ export const machineHelp = {
   },
   drain: {
     details:
-      'Services keep running until they are up elsewhere. Units that must not run twice are stopped first, as far as MaxUnavailable= allows. Timers are stopped, and running jobs may finish. The machine takes no units until uncordon. The command waits for the drain. Ctrl-C ends only the waiting.',
+      'Services keep running until they are up elsewhere. Units that must not run twice are stopped first, as far as MaxUnavailable= allows. Timers are stopped, and running jobs may finish. The machine takes no units until uncordon. The command waits for the drain, and exits with status 1 if a unit that could have moved has not. Ctrl-C ends only the waiting, and uncordon ends the drain. You can add --force to a drain that is under way.',
     examples: [
       ['drain node-3', 'takes a machine out of service'],
       ['drain node-3 --strict', 'fails if a service has to stay and keeps running'],
@@ -83,48 +83,48 @@ export const machineHelp = {
   },
   move: {
     details:
-      'Units that MachineOf= ties to it move too. If it fails on the new machine, it stays on the old one. For a unit with Sticky=yes it asks first, because the data stay behind. To take them along, stop the unit, copy the data, and then move and start it.',
+      'The unit moves as in a drain, even with MaxUnavailable=0. Units that MachineOf= ties to it move too. If it fails on the new machine, it stays on the old one. For a unit with Sticky=yes it asks first, because the data stay behind. To take them along, stop the unit, copy the data, and then move and start it. A sticky unit can also be moved while it is unloaded or its machine is unreachable.',
     examples: [['move ledger node-1', 'moves a service to this machine']],
   },
-  servers: { examples: [['servers', 'shows which servers vote and answer']] },
+  servers: { examples: [['servers', 'shows which servers vote and respond']] },
   'servers list': {
     details:
-      'The last line says how many more servers may fail. It works without a majority, and also lists the members of an etcd that you run yourself.',
+      'The last line says how many more servers may fail. Without a majority, ask a server, because workers get no reports then. It also lists the members of an external etcd. What it shows does not change the exit status.',
     examples: [['servers list -o wide', 'adds the ids, and the maintenance that is due']],
   },
   backup: {
     details:
-      'The file has the keys of the cluster and all credentials, so whoever reads it can be root on all machines. It works without a majority. Each server also saves a backup without files each hour, in /var/lib/muster/backups.',
+      'The file has the keys of the cluster and all secrets, so whoever reads it can be root on all machines. It needs an admin and a server, but no majority. Each server also saves a backup without file bundles each hour, in /var/lib/muster/backups.',
     examples: [
-      ['backup shop.backup', 'saves the cluster with the files of its units'],
+      ['backup shop.backup', 'saves the cluster with its file bundles'],
       ['backup shop.backup --recipient age1…', 'encrypts it for a key of age-keygen'],
     ],
   },
   accept: {
     details:
-      'After a restore no unit changes until you accept it. A unit that the backup would stop or restart is kept. Where musterd does not trust its store, run this as root on that machine.',
+      'After a restore, scheduling is paused until you accept it. A unit that the backup would stop or restart is kept. Where musterd does not trust its etcd, run this as root on that machine. If it is interrupted, run it again.',
     examples: [
-      ['accept', 'says what will happen, asks, and ends the hold'],
+      ['accept', 'says what will happen, asks, and resumes scheduling'],
       ['accept --save kept', 'writes the files of the kept units into kept/'],
-      ['accept --replace api', 'lets the backup win over the kept api.service'],
+      ['accept --replace api', 'stops the kept api.service, or reverts it to the backup'],
     ],
   },
   notify: { examples: [['notify set --webhook url.txt', 'reports what goes wrong']] },
   'notify set': {
     details:
-      'The leader reports when a cause that "status" shows begins and ends. URLs are secrets, so they come from files and are never shown. A setting that you leave out stays as it is.',
+      'The leader reports when a problem that "status" shows begins and ends. The format is initially json, and --after can be at most a day. URLs are secrets, so they come from files and are never shown. A setting that you leave out stays as it is.',
     examples: [
       ['notify set --webhook url.txt', 'posts JSON to the URL in url.txt'],
       ['notify set --unit alert', 'runs alert.service for each message'],
       ['notify set --heartbeat -', 'asks for a URL to call each minute'],
     ],
   },
-  'notify show': { examples: [['notify show', 'also lists the open causes']] },
-  'notify test': { examples: [['notify test', 'fails if a receiver does not answer']] },
+  'notify show': { examples: [['notify show', 'also lists the open problems']] },
+  'notify test': { examples: [['notify test', 'fails if a receiver does not respond']] },
   'notify off': { examples: [['notify off', 'also drops what is not delivered']] },
   reboot: {
     details:
-      'Machines are taken in the order of zone and name. The slots of "updates" say how many may be out at once, by default one. A slot is free again when its machine has stayed healthy for a while. The window of "updates" is ignored. Ctrl-C ends only the waiting; uncordon cancels the reboot.',
+      'Machines are taken in the order of zone and name. The slots of "updates" say how many may be out at once, by default one. A slot is free again when its machine has stayed healthy for a while. The window and a pause of "updates" are ignored. --force never costs etcd its majority, and respects inhibitors, which --dry-run cannot see. A machine that was cordoned or drained is cordoned afterwards. The exit status is 1 if a machine gets a problem, or uncordon cancels its reboot. Ctrl-C ends only the waiting.',
     examples: [
       ['reboot node-1 node-2', 'reboots two machines while their services stay up'],
       ['reboot node-1 --dry-run', 'shows what would move, be down, or stand in the way'],
@@ -151,7 +151,7 @@ export const machineHelp = {
   },
   'machine forget': {
     details:
-      'Their units are placed on other machines, and those with Sticky=yes begin without their data. A unit that no other machine can take runs nowhere. The settings of these machines are removed too. A present machine is refused. One that comes back later counts as new, and stops the units that it still runs.',
+      'Their units are placed on other machines, and those with Sticky=yes begin without their data. A unit that no other machine can take runs nowhere. The settings of these machines are removed too. A present machine is refused. One that comes back later counts as new, and stops the units that it still runs. In a cluster made by init, it has to join again.',
     examples: [
       ['machine forget 1a2b3c4d', 'shows its units, asks, and forgets it'],
       ['machine forget --yes 1a2b3c4d 5e6f7a8b', 'forgets two machines without asking'],
@@ -159,7 +159,7 @@ export const machineHelp = {
   },
   brake: {
     examples: [
-      ['brake', 'shows whether units of absent machines are held back'],
+      ['brake', 'shows whether units of unreachable machines are held back'],
       ['brake release', 'shows these units, asks, and places them elsewhere'],
     ],
   },
@@ -172,7 +172,7 @@ export const machineHelp = {
   },
   'rebalance run': {
     details:
-      'Units move to machines that fit their preferences better, spread them better, or are clearly less loaded. A service keeps running until it is up on its new machine. Timers, sockets, mounts and units with OnPartition=stop are stopped first. Units move one after the other, and no more move if one fails on its new machine. With "cluster set rebalance=auto", this happens whenever a machine joins or comes back.',
+      'Units move to machines that fit their preferences better, spread them better, or are clearly less loaded. A service keeps running until it is up on its new machine. Timers, sockets, mounts and units with OnPartition=stop are stopped first. Units move one after the other, and no more move if one fails on its new machine. Nothing moves while a machine is unreachable. Ctrl-C ends only the waiting.',
     examples: [
       ['rebalance --max 1', 'makes only the first move'],
       ['rebalance --at-once 4 --no-block', 'makes four moves at a time, without waiting'],
@@ -189,7 +189,7 @@ export const machineHelp = {
   },
   'brake show': {
     details:
-      'The brake goes on when at least three machines are absent, and more are absent than present. It goes off when they are back.',
+      'The brake goes on when at least three machines are unreachable, and they outnumber the present ones. It goes off when they are back.',
     examples: [['brake show -o json', 'prints it as JSON']],
   },
   'brake release': {
@@ -208,7 +208,7 @@ export const machineHelp = {
   },
   'cluster set': {
     details:
-      'Among equally good machines, placement=spread chooses the least loaded one. placement=pack chooses the fullest one that can take the unit, so that others stay empty. A machine is full when its units have reserved its resources.',
+      'Among equally good machines, placement=spread (the default) chooses the least loaded one. placement=pack chooses the fullest one that can take the unit, so that others stay empty. A machine is full when its units have reserved its resources, so units that reserve nothing all go to one machine. With rebalance=auto, units are rebalanced a minute after the last machine has joined or come back. The default is rebalance=manual.',
     examples: [
       ['cluster set placement=pack', 'fills one machine after the other'],
       ['cluster set placement=spread', 'chooses the least loaded machine again'],

@@ -7,20 +7,20 @@ const naming =
 export const unitChangeHelp = {
   submit: {
     details:
-      'If one file is refused, nothing is stored. If the cluster has a different file of the same name, you need --replace.',
+      'If one file is refused, nothing is stored. If the cluster has a different file of the same name, you need --replace, which restarts a launched unit.',
     examples: [
       ['submit units/web@.service', 'stores a template'],
       ['submit --replace units', 'stores all unit files of a directory, and replaces old ones'],
     ],
   },
   load: {
-    details: `Use it for a service that a timer, a socket or a path starts. A launched unit is stopped. ${waiting}`,
+    details: `Use it for a service that a timer, a socket or a path starts. A launched unit is stopped. Loading a template with Global=true puts its file on every machine. ${waiting}`,
     examples: [
       ['load units/cleanup-tmp.service', 'puts a service on a machine, for its timer to start'],
     ],
   },
   start: {
-    details: `Unit files are stored first. An instance uses the template beside its path, or else the one in the cluster. A unit that has failed or was stopped is started again. A running unit and a finished oneshot are left alone. ${naming} ${waiting}`,
+    details: `Unit files are stored first. An instance uses the template beside its path, or else the one in the cluster. A unit that has failed or was stopped is started again. A running unit, a finished oneshot and a failed job with Once=yes are left alone. A unit with a health check counts as launched when it first passes, and the command fails if it is unhealthy. --dry-run exits with status 1 if a unit would find no machine. ${naming} ${waiting}`,
     examples: [
       ['start units/web.service', 'stores a unit file and runs it'],
       ['start units/web@{1..3}', 'runs three instances of units/web@.service'],
@@ -29,7 +29,7 @@ export const unitChangeHelp = {
     ],
   },
   stop: {
-    details: `This includes units that a timer, a socket or another unit has started, which may start them again. ${naming} ${waiting}`,
+    details: `This includes units that a timer, a socket or another unit has started, which may start them again. On a terminal it asks first if stopping a failed instance would resume a rolling update. ${naming} ${waiting}`,
     examples: [
       ['stop web@3', 'stops one instance; it stays loaded on its machine'],
       ["stop 'web@*'", 'stops all of them'],
@@ -41,7 +41,7 @@ export const unitChangeHelp = {
   },
   run: {
     details:
-      "The command has the unit's user, credentials and files. Ctrl-C and --timeout stop it. The exit status is the command's; 125: nothing was started; 255: the result is unknown.",
+      "The command has the unit's user, secrets and files. Ctrl-C and --timeout stop it. Options stand before the command. The name web means the first that exists of web.service, web@.service and web.timer. The exit status is the command's, or 125 if nothing was started, or 255 if the result is unknown.",
     examples: [
       ['run web -- ./manage migrate', 'runs a command beside the service'],
       ['run nightly', 'runs the job of a timer now'],
@@ -64,7 +64,7 @@ export const unitChangeHelp = {
     ],
   },
   destroy: {
-    details: `${naming} ${waiting}`,
+    details: `On a terminal it asks first if a pattern matches several units. ${naming} ${waiting}`,
     examples: [
       ["destroy 'web@*'", 'removes all instances, and the template'],
       ['destroy --block-attempts 5 web@1', 'waits for 10 seconds at most'],
@@ -77,15 +77,18 @@ export const unitChangeHelp = {
 export const projectHelp = {
   plan: {
     details:
-      'It lists new units with their machines, restarts with their reasons, removed units, and changes that were made by hand. Nothing is stored. The exit status is 1 if an apply would be refused.',
+      'It lists new units with their machines, restarts with their reasons, removed units, and changes that were made by hand. It warns of hosts that would lose their route or proxy. Nothing is stored. The exit status is 1 if an apply would be refused.',
     examples: [
       ['plan units production', 'compares a directory and a layer over it with the cluster'],
-      ['plan --exit-code --reset units', 'also ends with 4 if something was changed by hand'],
+      [
+        'plan --exit-code --reset units',
+        'also exits with status 4 if something was changed by hand',
+      ],
     ],
   },
   apply: {
     details:
-      'It shows the plan and asks; without a terminal it needs --yes or --plan. Instances are replaced one after the other, and when one fails, the others stay as they are. It waits until the rollout is done, or stuck (exit status 1). Ctrl-C and --timeout end the waiting, not the rollout.',
+      'It shows the plan and asks; without a terminal it needs --yes or --plan. Changed instances get a rolling update, which stops at the first failure. It waits until the rollout is done, or stuck (exit status 1), even if there was nothing new to store. Ctrl-C and --timeout end the waiting, not the rollout.',
     examples: [
       ['apply units', 'shows the plan, asks, and carries it out'],
       ['apply --yes --prune units', 'does not ask, and destroys units whose files are gone'],
@@ -94,7 +97,7 @@ export const projectHelp = {
   },
   sync: {
     details:
-      "It fetches with this machine's git, asks nothing and does not wait for the rollout. If the unit files are those of the last sync, it only says where the cluster differs, and --reset undoes that. An undone commit stays undone. Start it from a timer in the cluster.",
+      "It fetches with this machine's git, asks nothing and does not wait for the rollout. If the unit files are those of the last sync, it only says where the cluster differs, and --reset undoes that. An undone commit stays undone. git gets 5 minutes, or the time of --timeout. Start it from a timer in the cluster.",
     examples: [
       ['sync --prune --path units git@git.example:shop.git', 'makes the cluster follow a push'],
       ['sync --reset --tag live git@git.example:shop.git', 'also undoes changes by hand'],
@@ -108,7 +111,8 @@ export const projectHelp = {
     ],
   },
   'rollout show': {
-    details: 'A rollout is stuck when something is left to do, and nothing is under way.',
+    details:
+      'A rollout is stuck when something is left to do, and nothing is under way. For a project named history, undo, retry, show or help, you cannot leave out "show".',
     examples: [['rollout show shop -o json', 'prints a rollout with its units as JSON']],
   },
   'rollout history': {
@@ -117,7 +121,7 @@ export const projectHelp = {
   },
   'rollout undo': {
     details:
-      'This is a new revision with the unit files of an earlier one. It brings back no data. It shows the plan, asks and waits as apply does; without a terminal it needs --yes only if it destroys units.',
+      'This is a new revision with the unit files of an earlier one. It brings back no data, and a second undo can undo the first. It shows the plan, asks and waits as apply does; without a terminal it needs --yes only if it destroys units.',
     examples: [
       ['rollout undo shop', 'goes back to the last completed revision before the present one'],
       ['rollout undo --prune shop 11', 'goes back to revision 11, and destroys what came later'],
@@ -125,19 +129,23 @@ export const projectHelp = {
   },
   'rollout retry': {
     details:
-      'Use it when the cause was not the file, such as a database that was down. It restarts the copies that have failed, also a job with Once=yes, and the others get their turns again. It waits as apply does.',
+      'Use it when the file was not to blame, for example because a database was down. It restarts the failed instances, including a job with Once=yes, but of unhealthy ones only the first. Then the rolling update continues. A name means a project if there is one, and an instance stands for its template. It waits as apply does.',
     examples: [
-      ['rollout retry shop', 'tries the present revision of a project again'],
-      ['rollout retry web@', 'tries the rolling change of a template again'],
+      ['rollout retry shop', 'retries the current revision of a project'],
+      ['rollout retry web@', 'retries the rolling update of a template'],
     ],
   },
   limits: { examples: [['limits', 'lists the quotas of projects, and their use']] },
-  'limits list': { examples: [['limits list -o wide', 'also shows hosts and machines']] },
+  'limits list': {
+    details:
+      'It warns of machines that ignore SocketBindDeny=, and of projects that no machine can take.',
+    examples: [['limits list -o wide', 'also shows hosts and machines']],
+  },
   'limits set': {
     details:
-      'The units of the project then run in a sandbox, and their names begin with that of the project and a dash. New limits need --memory, --cpus and --units. Later, what you leave out stays as it is, a list replaces the old one, and an empty text clears it.',
+      'The units of the project then run in a sandbox, and their names begin with that of the project and a dash. New limits need --memory, --cpus and --units, and begin with no ports, no hosts and all machines. Later, what you leave out stays as it is, a list replaces the old one, and an empty text clears it.',
     examples: [
-      ['limits set shop --memory 8G --cpus 4 --units 20', 'confines a project'],
+      ['limits set shop --memory 8G --cpus 4 --units 20', 'sets the quota of a project'],
       ['limits set shop --ports 8000-8099', 'gives it ports'],
     ],
   },
@@ -154,7 +162,7 @@ export const readOnlyVerbsHelp = {
   },
   status: {
     details:
-      'For a unit, it prints "systemctl status" from each machine that has the unit, without ssh. Without a unit, it shows the cluster and what needs attention. The exit status for units is 0 if all are active, 3 if one is not, and 4 if one does not exist or its machine does not answer.',
+      'For a unit, it prints "systemctl status" from each machine that has the unit, without ssh. Lines that begin with "Muster:" add what systemd does not know. For a template, it counts the instances. Without a unit, it shows the cluster and its problems, which do not change the exit status. The exit status for units is 0 if all are active and healthy, 3 if one is not, and 4 if one does not exist or its machine does not respond.',
     examples: [
       ['status', 'shows the state of the cluster'],
       ['status web@1', 'shows an instance, wherever it is'],
@@ -163,7 +171,7 @@ export const readOnlyVerbsHelp = {
   },
   explain: {
     details:
-      'It shows why the scheduler chose a machine, or why each machine cannot take the unit. Machines with the same reason share a line, unless you say --full. It also works while the cluster has no leader.',
+      'It shows why the scheduler chose a machine, or why each machine cannot take the unit. Machines with the same reason share a line, and at most 20 lines are shown, unless you pass --full. It also works while the cluster has no leader.',
     examples: [
       ['explain web@1', 'says why an instance is on its machine, or on none'],
       ["explain --full 'web@*'", 'explains all instances, with a line for each machine'],
@@ -171,7 +179,7 @@ export const readOnlyVerbsHelp = {
   },
   journal: {
     details:
-      'It needs no ssh. With -f, it follows the unit when it moves, and continues when musterd or the machine comes back.',
+      'It needs no ssh. With -f, it follows the unit when it moves, and continues when musterd or the machine comes back. Several units, a pattern, --project or --merge give one merged journal.',
     examples: [
       ['journal -n 50 web@1', 'shows the last 50 lines'],
       ['journal -f --since today web@1', "shows today's lines and new ones, until Ctrl-C"],
@@ -193,14 +201,14 @@ export const readOnlyVerbsHelp = {
   },
   top: {
     details:
-      'On a terminal it refreshes until Ctrl-C. 100% is one CPU, and "-" is not measured. I/O needs IOAccounting=yes in the unit.',
+      'On a terminal it refreshes every 2 s until Ctrl-C. Otherwise it measures for a second, prints once, and exits with status 1 if a machine gives no figures. 100% is one CPU, and "-" is not measured. I/O needs IOAccounting=yes in the unit.',
     examples: [
       ['top --sort memory', 'shows which unit has the most memory'],
       ["top 'web@*'", 'shows the instances of web@'],
     ],
   },
   web: {
-    details: 'It prints a link, and serves the page with your rights until Ctrl-C.',
+    details: 'It prints a link, and serves the web UI with your rights until Ctrl-C.',
     examples: [
       ['web', 'shows problems, units, machines and events'],
       ['web --read-only --port 8400', 'has no buttons, and a fixed port for ssh -L'],
@@ -208,7 +216,7 @@ export const readOnlyVerbsHelp = {
   },
   'list-units': {
     details:
-      'A unit is listed once for each machine that has it. A unit that should run and has no machine is pending; "explain" says why. JSON has pending units only with --all or --state pending. --state takes several states, such as failed,inactive. --watch keeps the table up to date on a terminal; otherwise it prints each row that changes, and "gone" for a removed one. With --group, the filters select lines, and each line counts all instances of its template.',
+      'A unit is listed once for each machine that has it. A unit that should run and has no machine is pending; "explain" says why. JSON has pending units only with --all or --state pending. --state takes several states, such as failed,inactive. --watch keeps the table up to date on a terminal; otherwise it prints each row that changes, and "gone" for a removed one. With --group, the filters select lines, and each line counts all instances of its template: WANTED should be loaded or launched, and FAILED includes unhealthy ones.',
     examples: [
       ["list-units 'web@*'", 'lists the instances of a template'],
       ['list-units --no-legend --fields=unit,active', 'prints two columns for a script'],
@@ -227,6 +235,7 @@ export const readOnlyVerbsHelp = {
     ],
   },
   'list-unit-files': {
+    details: 'DSTATE is the desired state, STATE the current one, and TARGET the machine.',
     examples: [
       ['list-unit-files', 'lists all units of the cluster'],
       ["list-unit-files -o name 'web@*'", 'prints names only'],
@@ -235,7 +244,7 @@ export const readOnlyVerbsHelp = {
   },
   files: {
     details:
-      'A tree is what one source of Files= contains. Keepers are the machines that hold every tree. A tree that no unit uses is kept while a revision names it, so that an undo can bring it back. --full shows whole digests, and all units.',
-    examples: [['files -o wide', 'also says how many machines have each tree']],
+      'A file bundle (TREE) is what one source of Files= contains. KEEPERS counts its replicas on the machines that should hold every bundle. A bundle that no unit uses is kept while a revision names it, so that a rollback can bring it back. --full shows whole digests, and all units.',
+    examples: [['files -o wide', 'also says how many machines have each bundle']],
   },
 } as const;

@@ -22,7 +22,7 @@ export function addJoinCommand(program: Command, context: CommandContext): void 
       'for a server or a worker; - reads it from standard input; not needed if the cluster knows this machine',
     )
     .option('--address <ip>', 'the address at which other machines reach this one')
-    .option('--wait <time>', 'keep trying while no server answers, such as 10m', parseWait)
+    .option('--wait <time>', 'keep retrying while no server responds, such as 10m', parseWait)
     .option('--etcd-ca <file>', 'the CA of your own etcd (default: as on the server)')
     .option('--etcd-cert <file>', 'its client certificate (default: as on the server)')
     .option('--etcd-key <file>', 'its client key (default: as on the server)')

@@ -29,7 +29,7 @@ export function addBrakeCommand(program: Command, context: CommandContext): void
     });
   brake
     .command('release')
-    .description('declare absent machines lost, so that their units start elsewhere')
+    .description('declare unreachable machines lost, so that their units start elsewhere')
     .argument('[machine...]', `${machineArgHelp} (default: all that are held back)`)
     .addOption(yesOption())
     .addOption(textFormatOption())

@@ -16,7 +16,7 @@ export function addMachineCommand(program: Command, context: CommandContext): vo
   const machine = program.command('machine').description('manage the records of machines');
   machine
     .command('forget')
-    .description('remove the records, certificates and votes of machines that are absent for good')
+    .description('remove the records, certificates and votes of machines that are lost for good')
     .argument('<machine...>', machineArgHelp)
     .addOption(yesOption())
     .addOption(textFormatOption())

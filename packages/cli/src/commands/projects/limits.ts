@@ -41,9 +41,11 @@ const columns: Columns<Row> = {
 
 export function addLimitsCommand(program: Command, context: CommandContext): void {
   const { terminal, connect } = context;
-  const limits = program.command('limits').description('show or set the limits of projects');
+  const limits = program
+    .command('limits')
+    .description('show or set the quotas and other limits of projects');
   withListOptions(limits.command('list', { isDefault: true }), columns.wide)
-    .description('list the confined projects, and what they use')
+    .description('list the projects with limits, and their use of the quota')
     .action(async (options: ListOptions) => {
       const body = await connect().limits().catch(throwUpgradeHint);
       await printList(context, columns, options, body.limits);
@@ -52,15 +54,15 @@ export function addLimitsCommand(program: Command, context: CommandContext): voi
     });
   limits
     .command('set')
-    .description('confine a project, or change its limits')
+    .description('give a project a quota and a sandbox, or change its limits')
     .argument('<project>', 'its name, which is also the prefix of its units')
-    .option('--memory <size>', 'the greatest sum of MemoryMax=', parseMemory)
-    .option('--cpus <number>', 'the greatest sum of CPUQuota=, in CPUs', parseCpus)
-    .option('--units <count>', 'the greatest number of units', parseCount)
+    .option('--memory <size>', 'quota for the sum of MemoryMax=', parseMemory)
+    .option('--cpus <number>', 'quota for the sum of CPUQuota=; 1 is 100%', parseCpus)
+    .option('--units <count>', 'quota for the number of units, without templates', parseCount)
     .option('--ports <list>', 'its ports, such as 8000-8099,5432', addPorts)
     .option('--hosts <list>', 'the hosts that Route= may name', addWords)
     .option('--machines <condition>', 'as in MachineMetadata=; can be repeated', addCondition)
-    .option('--deny-addresses <list>', 'what it cannot reach (at first: cloud metadata)', addWords)
+    .option('--deny-addresses <list>', 'as in IPAddressDeny= (initially: cloud metadata)', addWords)
     .option('--force', 'accept --machines that stops running units')
     .addOption(textFormatOption())
     .action((project: string, options: SetOptions) => set(context, project, options));

@@ -17,7 +17,10 @@ export function addPlanCommand(program: Command, context: CommandContext): void 
   const { terminal, programName } = context;
   withPlanOptions(withDirectoryArguments(program.command('plan')))
     .description('show what apply would change')
-    .option('--exit-code', 'end with status 4 if there is something to do, or the rollout is stuck')
+    .option(
+      '--exit-code',
+      'exit with status 4 if there is something to do, or the rollout is stuck',
+    )
     .action(async (directories: string[], options: Options) => {
       const change = await readDesiredProject(context, directories, options);
       const client = context.connect();

@@ -33,10 +33,10 @@ interface ShowOptions extends OutputOptions {
 
 export function addRolloutCommand(program: Command, context: CommandContext): void {
   const { terminal } = context;
-  const rollout = program.command('rollout').description('show, undo or retry what was applied');
+  const rollout = program.command('rollout').description('show, roll back or retry deployments');
   rollout
     .command('show', { isDefault: true })
-    .description('show how far the projects are, or the units of one')
+    .description('show the progress of all rollouts, or the units of one')
     .argument('[project]', 'name of a project', parseProjectName)
     .option('-l, --full', 'show each unit, also of a large rollout')
     .addOption(textFormatOption())
@@ -58,7 +58,7 @@ export function addRolloutCommand(program: Command, context: CommandContext): vo
       assertFreshResponse(context);
     });
   withApplyOptions(rollout.command('undo'))
-    .description('bring back the units of an earlier revision')
+    .description('roll back to the units of an earlier revision')
     .argument('<project>', 'name of a project', parseProjectName)
     .argument('[revision]', 'default: the last completed one before the present', parseRevision)
     .action((project: string, revision: number | undefined, options: ApplyOptions) => {
@@ -68,7 +68,7 @@ export function addRolloutCommand(program: Command, context: CommandContext): vo
     });
   rollout
     .command('retry')
-    .description('try a change again that has failed')
+    .description('retry a failed rollout or rolling update')
     .argument('[name]', 'name of a project, a unit or a template')
     .usage('[options] <name>')
     .addOption(new Option('-l, --full').hideHelp())

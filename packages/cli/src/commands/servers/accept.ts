@@ -17,10 +17,10 @@ import type { AcceptRestoreOptions } from '../../servers/accept-restore.ts';
 export function addAcceptRestoreCommand(program: Command, context: CommandContext): void {
   program
     .command('accept')
-    .description('let the cluster go on after a restore, and list the units that it keeps')
+    .description('resume scheduling after a restore, and list the kept units')
     .argument('[unit...]', 'with --replace: names or patterns of kept units (default: all)')
     .option('--save <directory>', 'write out the files of the kept units')
-    .option('--replace', 'let the backup win over kept units')
+    .option('--replace', 'stop kept units, or revert them to the backup')
     .addOption(new Option('--dry-run', 'only say what would happen').conflicts('save'))
     .addOption(yesOption())
     .addOption(textFormatOption())

@@ -13,7 +13,7 @@ export function addBackupCommand(program: Command, context: CommandContext): voi
       'encrypt for this public key of age; can be repeated',
       collectRepeatedOption,
     )
-    .option('--without-files', 'leave out the files that travel with units')
+    .option('--without-files', 'leave out the file bundles')
     .option('--force', 'replace the file if it exists')
     .action(async (file: string, options: BackupOptions) => {
       // Loaded on demand, because the help loads all verbs and does not need the backup code.

@@ -12,7 +12,7 @@ export function addServersCommand(program: Command, context: CommandContext): vo
   const servers = program.command('servers').description('show the servers and their etcd');
   const list = servers
     .command('list', { isDefault: true })
-    .description('show which servers vote and answer, also without a majority');
+    .description('show which servers vote and respond, even without a majority');
   const { wide } = serverColumns({ isManaged: true, servers: [] }, { now: 0 });
   withListOptions(list, wide).action((options: ListOptions) => listServers(context, options));
   servers

@@ -38,7 +38,7 @@ export function addJournalCommand(program: Command, context: CommandContext): vo
   const isFleet = context.programName === 'fleetctl';
   const command = program
     .command('journal')
-    .description('show the journal of units, from the machines that have them')
+    .description('show the logs of units, from the machines that have them')
     .argument(
       isFleet ? '<unit>' : '[unit...]',
       isFleet ? 'name of a unit' : 'names or patterns of units',

@@ -18,7 +18,7 @@ export function addRestartCommand(program: Command, context: CommandContext): vo
   withMachineOption(command, 'only this machine (repeatable)')
     .description('restart units on their machines')
     .argument('<unit...>', 'names or patterns of units')
-    .option('--rolling', 'one after the other, as far as MaxUnavailable= allows')
+    .option('--rolling', 'as a rolling update, within MaxUnavailable=')
     .action(async (args: string[], options: RestartOptions) => {
       const { machine, rolling = false } = options;
       if (rolling && machine !== undefined) {

@@ -21,10 +21,10 @@ interface Options {
 export function addRunCommand(program: Command, context: CommandContext): void {
   program
     .command('run')
-    .description('run a command in a copy of a unit, or run a job now')
+    .description("run a command in a unit's environment, or run a job now")
     .argument('<unit>', 'name of a unit or template')
     .argument('[command...]', 'a program and its arguments; no shell reads them')
-    .option('--machine <machine>', `use the copy on this machine: ${machineArgHelp}`)
+    .option('--machine <machine>', `use the instance on this machine: ${machineArgHelp}`)
     .option(
       '--nohup',
       'let the command outlive this program; it has no input, and logs to the journal',

@@ -10,7 +10,7 @@ export function addStartCommand(program: Command, context: CommandContext): void
     .description('run units in the cluster')
     .argument('<unit...>', 'unit files, directories of them, or names of units')
     .option('--replace', 'replace a different file of the same name in the cluster')
-    .option('--rolling', 'with --replace: restart running instances one after the other')
+    .option('--rolling', 'with --replace: restart instances as a rolling update')
     .option('--dry-run', 'only show where the units would go')
     .action((args: string[], options: LoadOrStartOptions & { readonly dryRun?: boolean }) => {
       const plan = { args, desiredState: 'launched', options } as const;

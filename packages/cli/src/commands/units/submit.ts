@@ -14,7 +14,7 @@ export function addSubmitCommand(program: Command, context: CommandContext): voi
     .description('store unit files in the cluster without starting them')
     .argument('<unit...>', 'unit files, or directories of them')
     .option('--replace', 'replace a different file of the same name in the cluster')
-    .option('--rolling', 'with --replace: restart running instances one after the other')
+    .option('--rolling', 'with --replace: restart instances as a rolling update')
     .action(async (args: string[], options: Options) => {
       const reporter = await createUnitReporter(context, options);
       const { results } = await submitUnits(context, { ...options, args, desiredState: null });

@@ -43,7 +43,7 @@ const maxNames = 20;
 export function addTopCommand(program: Command, context: CommandContext): void {
   const command = withListOptions(program.command('top'), usageColumns(false).normal);
   withMachineOption(command, 'only units on this machine (repeatable)')
-    .description('show the CPU, memory and I/O that units use')
+    .description('show the resource usage of units: CPU, memory and I/O')
     .argument('[unit...]', 'only units with these names or patterns')
     .option('--project <name>', 'only units of this project')
     .addOption(new Option('--sort <column>', 'sort by this').choices(usageSortKeys).default('cpu'))
