@@ -119,8 +119,4 @@ export const quotingPages = [
   'guides/monitoring.md',
   'guides/secrets.md',
   'guides/troubleshooting.md',
-  'reference/cli.md',
-  'reference/cli-units.md',
-  'reference/cli-inspect.md',
-  'reference/cli-machines.md',
 ];
