@@ -31,7 +31,7 @@ export async function measureApply(
 
 async function planRows(bench: DirectoryBench, add: AddRows): Promise<void> {
   step(`plan and apply of ${names.length} files`);
-  const timed = (what: string, args: readonly string[], targetMs: number): Row => {
+  const timed = (what: string, args: readonly string[]): Row => {
     const times = Array.from({ length: samples }, () =>
       bench.run(...args, bench.repository.directory),
     );
@@ -41,26 +41,22 @@ async function planRows(bench: DirectoryBench, add: AddRows): Promise<void> {
       measured: `${seconds(took)} (slowest ${seconds(Math.max(...times))})`,
       floor: null,
       ratio: null,
-      target: `<= ${targetMs / 1000} s`,
-      isMet: took <= targetMs,
     };
   };
   bench.commit();
-  add(timed('all new', ['plan'], 2000));
+  add(timed('all new', ['plan']));
   await bench.launch('apply');
   const before = await etcdCounters(bench.cluster);
-  add(timed('nothing to do', ['apply', '--yes'], 1000));
+  add(timed('nothing to do', ['apply', '--yes']));
   const writes = (await etcdCounters(bench.cluster)).revision - before.revision;
   add({
     what: `etcd writes of ${samples} applies with nothing to do`,
     measured: String(writes),
     floor: null,
     ratio: null,
-    target: '0',
-    isMet: writes === 0,
   });
   bench.commit();
-  add(timed('all changed', ['plan'], 2000));
+  add(timed('all changed', ['plan']));
   await bench.destroy('apply');
 }
 
@@ -86,11 +82,7 @@ async function launchRows(bench: DirectoryBench, rounds: number): Promise<Row[]>
     floor: `${seconds(mean.start[key])} (musterctl start)`,
     ratio: mean.apply[key] / mean.start[key],
   });
-  const up = compared('all active', 'upMs');
-  return [
-    { ...up, target: '<= 1.1 x musterctl start', isMet: up.ratio <= 1.1 },
-    { ...compared('until it returns', 'endedMs'), target: 'none set', isMet: true },
-  ];
+  return [compared('all active', 'upMs'), compared('until it returns', 'endedMs')];
 }
 
 /** A repository, and the cluster to which it is applied. */

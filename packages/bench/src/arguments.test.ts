@@ -67,12 +67,8 @@ test.each([
   expect(savedAs(read(line))).toBe(name);
 });
 
-test('the line of a row has its floor, ratio, target and verdict', () => {
-  const row = { what: 'start', measured: '3 s', floor: '2 s', ratio: 1.5, target: '<= 1 s' };
-  expect(renderLine({ ...row, isMet: false })).toBe(
-    'start: 3 s | floor 2 s | ratio 1.50 | target <= 1 s | NOT MET',
-  );
-  expect(renderLine({ ...row, floor: null, ratio: null, isMet: true })).toBe(
-    'start: 3 s | target <= 1 s | met',
-  );
+test('the line of a row has its baseline and ratio, if there are any', () => {
+  const row = { what: 'start', measured: '3 s', floor: '2 s', ratio: 1.5 };
+  expect(renderLine(row)).toBe('start: 3 s | baseline 2 s | ratio 1.50');
+  expect(renderLine({ ...row, floor: null, ratio: null })).toBe('start: 3 s');
 });

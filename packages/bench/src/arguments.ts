@@ -82,9 +82,9 @@ root. Without options, it measures starts, a cluster at rest and failover in at 
   --nomad PATH   Nomad's executable, which the case nomad measures beside muster
   --against DIR  compares with the build in DIR, which scripts/build-release --deb makes
 
-The table replaces bench/results/latest.md, or all.md with --all. With --shape own-etcd, these names
-end with -own-etcd. Nothing is saved with --quick, --only or --against, except that a whole run of
-the case nomad replaces nomad.md.`;
+The table is saved in test-results/bench as latest.md, or as all.md with --all. With --shape own-etcd,
+these names end with -own-etcd. Nothing is saved with --quick, --only or --against, except that a
+whole run of the case nomad is saved as nomad.md.`;
 
 export function hasOwnMachines(name: string | null): name is OwnCase {
   return ownCases.some((own) => own === name);

@@ -18,7 +18,6 @@ interface Timing {
 const sizes = [5000, 20_000] as const;
 const unitsAtOnce = 1000;
 const large = { databaseMb: 200, filesMb: 300 };
-const maxGrowthMb = 100;
 /** The public key of the key of age whose bytes are all 0x42. */
 const recipient = 'age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj';
 
@@ -79,21 +78,13 @@ async function storeUnits(cluster: Cluster, from: number, to: number): Promise<v
   }
 }
 
-/** The first timing sets the time for each unit that the others must not exceed. */
 function rowsOf(what: string, floor: string, timings: readonly Timing[]): Row[] {
-  const [first] = timings;
-  return timings.map(({ units, ms, floorMs }) => {
-    const limitMs = first === undefined ? 0 : (first.ms * units) / first.units;
-    const isFirst = units === first?.units;
-    return {
-      what: `${what}, ${units} units`,
-      measured: seconds(ms),
-      floor: `${seconds(floorMs)} (${floor})`,
-      ratio: ms / floorMs,
-      target: isFirst ? '-' : `<= ${seconds(limitMs)}, in step with the data`,
-      isMet: isFirst || ms <= limitMs,
-    };
-  });
+  return timings.map(({ units, ms, floorMs }) => ({
+    what: `${what}, ${units} units`,
+    measured: seconds(ms),
+    floor: `${seconds(floorMs)} (${floor})`,
+    ratio: ms / floorMs,
+  }));
 }
 
 async function memoryRows(cluster: Cluster, add: AddRows): Promise<void> {
@@ -133,8 +124,6 @@ async function memoryRow(cluster: Cluster, what: string, options: string): Promi
     measured: `${growth.toFixed(0)} MB (from ${before.peakMb.toFixed(0)} MB), ${lost} leases lost`,
     floor: null,
     ratio: null,
-    target: `<= ${maxGrowthMb} MB, none lost`,
-    isMet: growth <= maxGrowthMb && lost === 0,
   };
 }
 

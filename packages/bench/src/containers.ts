@@ -25,14 +25,13 @@ export async function containerRows(lab: Lab, add: AddRows): Promise<void> {
   const move = () => lab.sh(1, `musterctl uncordon ${first.id} && musterctl drain ${second.id}`);
   await launch('1');
   await launch('big');
-  add(row('new image of 600 MB, from stopped to started', await gapMs(lab, 2, 2), 1_000));
+  add(row('new image of 600 MB, from stopped to started', await gapMs(lab, 2, 2)));
   await move();
-  add(row('stop-first move with it, from stopped to started', await gapMs(lab, 2, 1), 1_000));
+  add(row('stop-first move with it, from stopped to started', await gapMs(lab, 2, 1)));
 }
 
-function row(what: string, ms: number, limitMs: number): Row {
-  const target = `<= ${seconds(limitMs)}`;
-  return { what, measured: seconds(ms), floor: null, ratio: null, target, isMet: ms <= limitMs };
+function row(what: string, ms: number): Row {
+  return { what, measured: seconds(ms), floor: null, ratio: null };
 }
 
 function many(count: number): { name: string; file: string }[] {
@@ -53,8 +52,7 @@ async function startRow(cluster: Cluster): Promise<Row> {
   const ms = await timed(() => cluster.launch(units));
   const reloads = await countReloads(cluster.lab, 2);
   await cluster.destroy(units.map(({ name }) => name));
-  const result = row(`20 new containers up on one machine, ${reloads} daemon-reloads`, ms, 15_000);
-  return { ...result, isMet: result.isMet && reloads === 0 };
+  return row(`20 new containers up on one machine, ${reloads} daemon-reloads`, ms);
 }
 
 async function conversionRows(cluster: Cluster): Promise<Row[]> {
@@ -66,12 +64,8 @@ async function conversionRows(cluster: Cluster): Promise<Row[]> {
   const ms = await timed(() => cluster.launch(units, 'loaded')).finally(() => clearInterval(timer));
   await cluster.destroy(units.map(({ name }) => name));
   return [
-    row('200 Quadlet files loaded on one machine, each', ms / units.length, 30),
-    row(
-      'slowest answer of its musterd meanwhile',
-      Math.max(...(await Promise.all(answers))),
-      1_000,
-    ),
+    row('200 Quadlet files loaded on one machine, each', ms / units.length),
+    row('slowest answer of its musterd meanwhile', Math.max(...(await Promise.all(answers)))),
   ];
 }
 

@@ -8,8 +8,6 @@ import { seconds } from './row.ts';
 import type { AddRows, Row } from './row.ts';
 
 const check = 'Check=/up';
-/** The default of `CheckStartSec=`, and the time that muster may need besides. */
-const verdictMs = 30_000 + 15_000;
 const quietMs = 10_000;
 
 /** Measures what the clients of a name notice of changes, with three instances and with one. */
@@ -53,27 +51,23 @@ async function measureChanges(shop: Shop, size: string, add: AddRows): Promise<v
   for (const fault of faults) {
     const what = `${size}: a version that ${fault}`;
     step(what);
-    const seen = await shop.deploy(fault);
-    const row = rowOf(what, seen, 1);
-    const target = `${row.target}, <= ${verdictMs / 1000} s`;
-    add({ ...row, target, isMet: row.isMet && seen.ms <= verdictMs });
+    add(rowOf(what, await shop.deploy(fault), 1));
   }
   step(`${size}: a good version again`);
   await shop.deploy();
 }
 
 export function rowOf(what: string, seen: Observation, status = 0): Row {
-  const { requests, errors, ran } = seen;
+  const { errors, ran } = seen;
   for (const error of new Set(errors)) say(`a request failed with: ${error}`);
   if (ran.status !== status) say(`the command said:\n${ran.stdout}${ran.stderr}`);
   const showsStatus = status !== 0 || ran.status !== 0;
+  const expected = ran.status === status ? '' : ` instead of ${status}`;
   return {
     what,
-    measured: `${summary(seen)}${showsStatus ? `, exit status ${ran.status}` : ''}`,
+    measured: `${summary(seen)}${showsStatus ? `, exit status ${ran.status}${expected}` : ''}`,
     floor: null,
     ratio: null,
-    target: `none failed${status === 0 ? '' : `, exit status ${status}`}`,
-    isMet: requests > 0 && errors.length === 0 && ran.status === status,
   };
 }
 

@@ -10,7 +10,6 @@ import { seconds } from './row.ts';
 import type { Row } from './row.ts';
 
 const machine = 2;
-const targetMs = 30_000;
 /** Clients may use an address for this long after the drain. */
 const cacheMs = 5_000;
 
@@ -52,7 +51,5 @@ export async function drainRow(
     measured: seconds(took) + failed,
     floor: null,
     ratio: null,
-    target: `<= ${targetMs / 1000} s${hasNames ? ', none failed' : ''}`,
-    isMet: took <= targetMs && failures.length === 0,
   };
 }

@@ -44,7 +44,7 @@ export async function latencyRows(
   // muster waits until the program is executed, which `systemctl` does only with `Type=exec`.
   const untilExec = await systemctlLatencies(cluster, Math.min(samples, 50), 'exec');
   const took = await startLatencies(cluster, samples);
-  const row = (part: number, name: string, targetMs: number, target: string): Row => {
+  const row = (part: number, name: string): Row => {
     const measured = percentile(took, part);
     const alone = percentile(floor, part);
     return {
@@ -52,12 +52,7 @@ export async function latencyRows(
       measured: seconds(measured),
       floor: `${seconds(alone)} (Type=exec: ${seconds(percentile(untilExec, part))})`,
       ratio: measured / alone,
-      target: `<= ${target}`,
-      isMet: measured <= targetMs,
     };
   };
-  return [
-    row(0.5, 'p50', percentile(floor, 0.5) + 15, 'systemctl start + 15 ms'),
-    row(0.99, 'p99', 250, seconds(250)),
-  ];
+  return [row(0.5, 'p50'), row(0.99, 'p99')];
 }

@@ -135,7 +135,5 @@ function launchRow(what: string, ms: number, floorMs: number): Row {
     measured: seconds(ms),
     floor: seconds(floorMs),
     ratio,
-    target: '<= 1.25 x systemctl start',
-    isMet: ratio <= 1.25,
   };
 }

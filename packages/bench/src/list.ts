@@ -9,12 +9,8 @@ const runs = 15;
  * Measures the wall time of a `musterctl list-units` process, and of an empty program on the same
  * version of Node to compare.
  * @param present - number of units in the cluster
- * @param targetMs - absent: twice the time of the empty program
  */
-export function listRow(
-  musterctl: Musterctl,
-  { present, targetMs }: { readonly present: number; readonly targetMs?: number },
-): Row & { readonly ms: number } {
+export function listRow(musterctl: Musterctl, present: number): Row & { readonly ms: number } {
   const { NODE_EXTRA_CA_CERTS: _, ...env } = process.env;
   const time = (file: string, args: readonly string[]): { ms: number; lines: number } => {
     const began = performance.now();
@@ -44,7 +40,5 @@ export function listRow(
     measured: seconds(took),
     floor: `${seconds(node)} (node -e 0)`,
     ratio: took / node,
-    target: targetMs === undefined ? '<= 2 x node -e 0' : `<= ${seconds(targetMs)}`,
-    isMet: took <= (targetMs ?? 2 * node),
   };
 }

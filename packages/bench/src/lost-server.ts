@@ -17,8 +17,6 @@ interface LostServerOptions {
 
 const workers = 2;
 const renewEveryMs = 2000;
-/** The least that a member of etcd costs if it is waited for. */
-const silenceMs = 500;
 const passesOfCommands = 5;
 const shapes: readonly { readonly servers: number; readonly faults: readonly Fault[] }[] = [
   { servers: 3, faults: ['power cut', 'cut cable', 'hang'] },
@@ -63,7 +61,6 @@ export function lossRow(
   const worst = Math.max(...times);
   const floorMs = losses[times.indexOf(worst)]?.leaseMs ?? Number.NaN;
   const harmed = losses.filter(({ harms }) => harms.length > 0).length;
-  const limitSeconds = fault === 'poweroff' ? 5 : victim.includes('etcd') ? 12 : 9;
   const machine = servers === 0 ? 'a machine' : `one of ${servers} servers`;
   const spread = `${seconds(Math.min(...times))} to ${seconds(worst)}, p50 ${seconds(percentile(times, 0.5))}, ${times.length} rounds`;
   return {
@@ -71,8 +68,6 @@ export function lossRow(
     measured: `${times.length === 1 ? seconds(worst) : spread}; others harmed in ${harmed}`,
     floor: `${seconds(floorMs)} (end of its lease)`,
     ratio: worst / floorMs,
-    target: `<= ${limitSeconds} s, none harmed`,
-    isMet: worst <= limitSeconds * 1000 && harmed === 0,
   };
 }
 
@@ -105,7 +100,5 @@ async function commandsRow({ lab, machines }: Cluster, loss: ServerLoss): Promis
     measured: `${seconds(total(runs))}; ${failed.length} failed; at most ${seconds(delayMs)} slower than usual`,
     floor: `${seconds(total(floor))} (all servers on)`,
     ratio: total(runs) / total(floor),
-    target: `none fails, none is ${seconds(silenceMs)} slower`,
-    isMet: failed.length === 0 && delayMs < silenceMs,
   };
 }

@@ -34,8 +34,6 @@ export async function nameOutageRows(lab: Lab, add: AddRows): Promise<void> {
     what: `musterd killed in ${kills} writes of /etc/hosts, ${early} of them unfinished`,
     measured: `${faults.length} damaged`,
     ...noFloor,
-    target: 'none',
-    isMet: faults.length === 0,
   });
 }
 
@@ -50,18 +48,16 @@ async function moveRows(web: NamedService, where: string, add: AddRows): Promise
   step(`a drain and a power cut, with clients of a name ${where}`);
   add(failureRow(`a drain, clients ${where}`, await web.drain()));
   const { delays } = await web.powerCut();
-  const delayRow = (resolver: string, targetMs: number): Row => {
+  const delayRow = (resolver: string): Row => {
     const own = [...delays].filter(([client]) => client.endsWith(`/${resolver.toLowerCase()}`));
     const slowest = Math.max(...own.map(([, ms]) => ms));
     return {
       what: `power cut: new copy up until all ${resolver} clients ${where} are connected`,
       measured: seconds(slowest),
       ...noFloor,
-      target: `<= ${targetMs / 1000} s`,
-      isMet: slowest <= targetMs,
     };
   };
-  add(delayRow('glibc', 1000), delayRow('Go', 6000));
+  add(delayRow('glibc'), delayRow('Go'));
 }
 
 function failureRow(during: string, attempts: readonly Attempt[]): Row {
@@ -71,7 +67,5 @@ function failureRow(during: string, attempts: readonly Attempt[]): Row {
     what: `failed connections to a name during ${during}`,
     measured: `${failed} of ${attempts.length}`,
     ...noFloor,
-    target: 'none',
-    isMet: failed === 0,
   };
 }

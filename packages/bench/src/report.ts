@@ -6,20 +6,21 @@ import { elapsed } from './progress.ts';
 import { renderTable } from './row.ts';
 import type { Row } from './row.ts';
 
+/** Where the benchmarks save their tables. git ignores it. */
+export const resultsFolder = 'test-results/bench';
+
 /** Renders a row as one line, which can be read without the head of a table. */
-export function renderLine({ what, measured, floor, ratio, target, isMet }: Row): string {
+export function renderLine({ what, measured, floor, ratio }: Row): string {
   const parts = [
     `${what}: ${measured}`,
-    ...(floor === null ? [] : [`floor ${floor}`]),
+    ...(floor === null ? [] : [`baseline ${floor}`]),
     ...(ratio === null ? [] : [`ratio ${ratio.toFixed(2)}`]),
-    `target ${target}`,
-    isMet ? 'met' : 'NOT MET',
   ];
   return parts.join(' | ');
 }
 
 /**
- * Returns the name of the run's files in bench/results; null: it saves nothing. Each kind of run
+ * Returns the name of the run's files in `resultsFolder`; null: it saves nothing. Each kind of run
  * replaces its own files as a whole, so no file has rows of two runs.
  */
 export function savedAs({ isQuick, isAll, only, against, shape, parts }: Arguments): string | null {
@@ -35,7 +36,7 @@ export function savedAs({ isQuick, isAll, only, against, shape, parts }: Argumen
  */
 export function printTable(table: string, subject: string, { isQuick }: Arguments): string {
   const computer = `${cpus().length} x ${cpus()[0]?.model ?? 'unknown CPU'}`;
-  const parts = [new Date().toISOString(), subject, computer, ...(isQuick ? ['quick'] : [])];
+  const parts = [subject, computer, ...(isQuick ? ['quick'] : [])];
   const about = `${parts.join(', ')}. The run took ${elapsed()} minutes.`;
   process.stdout.write(`\n${about}\n\n${table}\n`);
   return about;
@@ -57,8 +58,8 @@ export function report(rows: readonly Row[], subject: string, options: Arguments
 /** @param flags - those of the run, for the heading */
 export function saveTable(name: string, flags: readonly string[], text: string): void {
   const command = ['npm run bench', ...(flags.length > 0 ? ['--', ...flags] : [])].join(' ');
-  const path = `bench/results/${name}.md`;
-  mkdirSync('bench/results', { recursive: true });
+  const path = `${resultsFolder}/${name}.md`;
+  mkdirSync(resultsFolder, { recursive: true });
   writeFileSync(path, `# ${command}\n\n${text}\n`);
   process.stdout.write(`\nThe table is saved in ${path}.\n`);
 }

@@ -6,10 +6,6 @@ import type { Row } from './row.ts';
 import { etcdUsage, serviceUsage } from './usage.ts';
 import type { Usage } from './usage.ts';
 
-/** In per cent of a core. */
-const cpuTargets = { leader: 0.8, other: 0.4 };
-const idleTargetMb = 65;
-
 /** The musterd of a server, of a worker or, beside an etcd of one's own, of any machine; or etcd. */
 type Kind = 'server' | 'worker' | 'machine' | 'etcd';
 
@@ -54,8 +50,8 @@ function highest(all: readonly Process[], key: keyof Usage): Process[] {
 }
 
 interface AtRest {
-  /** `percent` is of one core. A target of null means that none is set. */
-  readonly cpu: readonly { name: string; percent: number; target: number | null }[];
+  /** `percent` is of one core. */
+  readonly cpu: readonly { name: string; percent: number }[];
   readonly memory: readonly (Process & { name: string })[];
   readonly writes: number;
   readonly renewals: number;
@@ -87,13 +83,9 @@ export async function measureRest(cluster: Cluster, forSeconds: number): Promise
   const others = highest(used.toSpliced(leaderIndex, 1), 'cpuMs').map(({ kind, cpuMs }) => ({
     name: cpuNames[kind],
     percent: percent(cpuMs),
-    target: kind === 'etcd' ? null : cpuTargets.other,
   }));
   return {
-    cpu: [
-      { name: 'leader', percent: percent(used[leaderIndex]?.cpuMs), target: cpuTargets.leader },
-      ...others,
-    ],
+    cpu: [{ name: 'leader', percent: percent(used[leaderIndex]?.cpuMs) }, ...others],
     memory: largest(after),
     writes: etcdAfter.revision - etcdBefore.revision,
     renewals: etcdAfter.leaseRenewals - etcdBefore.leaseRenewals,
@@ -107,21 +99,11 @@ export async function restRows(
   const { cpu, memory, writes, renewals } = await measureRest(cluster, forSeconds);
   const at = `at rest, ${present} units`;
   return [
-    ...cpu.map(({ name, percent, target }) =>
-      plain(
-        `CPU ${at}: ${name}`,
-        `${percent.toFixed(2)} % of a core`,
-        target === null ? 'none set' : `<= ${target} %`,
-        target === null || percent <= target,
-      ),
+    ...cpu.map(({ name, percent }) =>
+      plain(`CPU ${at}: ${name}`, `${percent.toFixed(2)} % of a core`),
     ),
-    plain(
-      `etcd writes ${at}, ${forSeconds} s`,
-      `${writes} (and ${renewals} lease renewals)`,
-      '0: lease renewals only',
-      writes === 0,
-    ),
-    ...memory.map((each) => memoryRow(at, each, null)),
+    plain(`etcd writes ${at}, ${forSeconds} s`, `${writes} (and ${renewals} lease renewals)`),
+    ...memory.map((each) => memoryRow(at, each)),
   ];
 }
 
@@ -130,24 +112,16 @@ export async function idleMemoryRows(cluster: Cluster): Promise<Row[]> {
   // V8 frees memory 10 to 25 s after the start. Until then, musterd is up to 12 MB larger.
   step('waiting 40 s for the memory of musterd to settle');
   await pause(40_000);
-  return largest(await processes(cluster)).map((each) =>
-    memoryRow('without units', each, each.kind === 'etcd' ? null : idleTargetMb),
-  );
+  return largest(await processes(cluster)).map((each) => memoryRow('without units', each));
 }
 
-function memoryRow(
-  when: string,
-  { name, rssMb, privateMb }: AtRest['memory'][number],
-  targetMb: number | null,
-): Row {
+function memoryRow(when: string, { name, rssMb, privateMb }: AtRest['memory'][number]): Row {
   return plain(
     `memory ${when}: largest RSS of ${name}`,
     `${rssMb.toFixed(1)} MB (${privateMb.toFixed(1)} private)`,
-    targetMb === null ? 'none set' : `<= ${targetMb} MB`,
-    targetMb === null || rssMb <= targetMb,
   );
 }
 
-function plain(what: string, measured: string, target: string, isMet: boolean): Row {
-  return { what, measured, floor: null, ratio: null, target, isMet };
+function plain(what: string, measured: string): Row {
+  return { what, measured, floor: null, ratio: null };
 }

@@ -76,7 +76,7 @@ function oneUnit(where: string, took: number[], floor: number[]): Figures {
 async function list(cluster: Cluster, dist: string): Promise<Figures> {
   const present = 10;
   await launch(cluster, present);
-  const { ms, ratio } = listRow(await musterctlOf(cluster, dist), { present });
+  const { ms, ratio } = listRow(await musterctlOf(cluster, dist), present);
   await destroyAll(cluster, present);
   return { 'list-units, p50, ms': ms, 'list-units / node -e 0': ratio ?? Number.NaN };
 }

@@ -61,7 +61,7 @@ export function routeOutageRows(lab: Lab, add: AddRows): Promise<void> {
     const first = await measure(site, 'a new host gets its certificate', () =>
       site.observeProxies(() => site.addHost(host, 1)),
     );
-    add({ ...first, target: `${first.target}, <= 60 s`, isMet: first.isMet && first.ms <= 60_000 });
+    add(first);
     const served = (): Promise<string[]> =>
       Promise.all(
         entries.map((each) => site.curl(each, `https://${host}/`, [...trust, '-w', '%{certs}'])),
@@ -110,15 +110,8 @@ async function measureOutage(site: Site, add: AddRows): Promise<void> {
       entries.map((each) => untilText(() => site.curl(each, `https://${shopHost}/`), /key-1/)),
     );
     const count = answers.filter(({ status }) => status === 'fulfilled').length;
-    const measured = `${count} proxies answer after ${seconds(monotonicMs() - began)}`;
-    add({
-      what,
-      measured,
-      floor: null,
-      ratio: null,
-      target: 'all',
-      isMet: count === entries.length,
-    });
+    const measured = `${count} of ${entries.length} proxies answer after ${seconds(monotonicMs() - began)}`;
+    add({ what, measured, floor: null, ratio: null });
   }
 }
 
@@ -158,16 +151,9 @@ async function measureChanges(
       site.observeProxies(() => site.addHost('blog.test', 1)),
     ),
   );
-  const isMet = await site.isChatOpen();
+  const measured = (await site.isChatOpen()) ? 'open' : 'closed';
   const what = `${title}: a WebSocket to another unit, after all these`;
-  add({
-    what,
-    measured: isMet ? 'open' : 'closed',
-    floor: null,
-    ratio: null,
-    target: 'open',
-    isMet,
-  });
+  add({ what, measured, floor: null, ratio: null });
 }
 
 async function measure(
@@ -175,7 +161,7 @@ async function measure(
   what: string,
   event: () => Promise<Observation>,
   status = 0,
-): Promise<Row & Pick<Observation, 'ms'>> {
+): Promise<Row> {
   step(what);
   const since = monotonicMs();
   const seen = await event();
@@ -187,7 +173,6 @@ async function measure(
   return {
     ...row,
     measured: `${row.measured}, slowest ${seconds(slowest)}${streams}`,
-    ms: seen.ms,
   };
 }
 

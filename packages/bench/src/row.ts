@@ -3,13 +3,10 @@ export interface Row {
   readonly what: string;
   /** For people, with its unit. */
   readonly measured: string;
-  /** What systemd or Node alone needs, measured in the same run; null: there is no comparison. */
+  /** The baseline: what systemd or Node alone needs in the same run; null: there is none. */
   readonly floor: string | null;
   /** measured / floor; null: there is no floor. */
   readonly ratio: number | null;
-  /** The target for `measured`, for people. */
-  readonly target: string;
-  readonly isMet: boolean;
 }
 
 /** Reports rows as soon as they are measured. */
@@ -28,10 +25,8 @@ export function renderTable(rows: readonly Row[]): string {
     row.measured,
     row.floor ?? '-',
     row.ratio === null ? '-' : row.ratio.toFixed(2),
-    row.target,
-    row.isMet ? 'met' : 'NOT MET',
   ]);
-  const header = ['what', 'muster', 'floor', 'ratio', 'target', ''];
+  const header = ['what', 'muster', 'baseline', 'ratio'];
   return alignTable(header, cells);
 }
 

@@ -6,7 +6,6 @@ import { serviceUsage } from './usage.ts';
 
 /** These are the same 1 GB of random bytes each time. */
 const data = 'for i in $(seq 100); do cat /srv/data; done';
-const maxGrowthMb = 64;
 
 /** Sends 1 GB through `cat` on another machine, to a reader that stalls at first. */
 export async function runRows(lab: Lab, add: AddRows): Promise<void> {
@@ -34,8 +33,6 @@ export async function runRows(lab: Lab, add: AddRows): Promise<void> {
       measured: `${isSame ? 'unchanged' : 'changed'} in ${took}; ${growth.toFixed(0)} MB`,
       floor: null,
       ratio: null,
-      target: `unchanged; <= ${maxGrowthMb} MB`,
-      isMet: isSame && growth <= maxGrowthMb,
     });
   }
 }

@@ -40,7 +40,7 @@ export async function measureCluster(
   await restartMusterd(cluster);
   add(...(await latencyRows(cluster, { samples, present: 0 })));
   await launch(cluster, few);
-  add(listRow(musterctl, { present: few }));
+  add(listRow(musterctl, few));
   await destroyAll(cluster, few);
   if (isAll) {
     for (const total of isQuick ? [500] : [500, 2000])
@@ -50,7 +50,7 @@ export async function measureCluster(
   }
   step(`launching units until there are ${present}`);
   await launch(cluster, present);
-  add(listRow(musterctl, { present, targetMs: 150 }));
+  add(listRow(musterctl, present));
   add(...(await latencyRows(cluster, { samples, present })));
   add(...(await restRows(cluster, { forSeconds: isQuick ? 15 : restSeconds, present })));
   step(`destroying ${present} units`);

@@ -33,16 +33,14 @@ export async function syncRows(lab: Lab, add: AddRows): Promise<void> {
     );
   }
   const floor = percentile(gitAlone, 0.5);
-  const row = (what: string, times: readonly number[], targetMs: number): Row => ({
+  const row = (what: string, times: readonly number[]): Row => ({
     what: `sync over ssh, ${what}, p50`,
     measured: `${seconds(percentile(times, 0.5))} (slowest ${seconds(Math.max(...times))})`,
     floor: `${seconds(floor)} (git ls-remote)`,
     ratio: percentile(times, 0.5) / floor,
-    target: `<= ${targetMs / 1000} s`,
-    isMet: percentile(times, 0.5) <= targetMs,
   });
   add(
-    row('from its start until the changed unit is active', withNews, 5000),
-    row('without news', without, 1000),
+    row('from its start until the changed unit is active', withNews),
+    row('without news', without),
   );
 }

@@ -78,8 +78,6 @@ export async function throughputRows(site: Site): Promise<Row[]> {
       measured: `${median(route)}`,
       floor: `${median(floor)}`,
       ratio,
-      target: '>= 0.9 of the floor',
-      isMet: ratio >= 0.9,
     };
   });
 }

@@ -47,7 +47,7 @@ async function cpuRows(cluster: Cluster, bench: Workbench, files: number, add: A
   const floorMs = await bench.rsync(['-az', '--zc=zlib', '--zl=1', '--fsync'], 'first');
   const first = await bench.musterctl('apply', '--yes');
   const what = `${count} of ${megabytes(bytes)} to an empty machine`;
-  add(cpuRow(what, [first], [floorMs], 'rsync -az --fsync', 1.5));
+  add(cpuRow(what, [first], [floorMs], 'rsync -az --fsync'));
 
   step(`${count}, of which one changes`);
   const [floors, changes, plans]: [number[], Cost[], Cost[]] = [[], [], []];
@@ -58,22 +58,18 @@ async function cpuRows(cluster: Cluster, bench: Workbench, files: number, add: A
     plans.push(await bench.musterctl('plan'));
   }
   const floor = 'rsync -ac --link-dest';
-  add(cpuRow(`${count}, one changed, p50`, changes, floors, floor, 1.5));
-  add(cpuRow(`${count}, plan without changes, p50`, plans, floors, floor, 1));
+  add(cpuRow(`${count}, one changed, p50`, changes, floors, floor));
+  add(cpuRow(`${count}, plan without changes, p50`, plans, floors, floor));
 
   const manifest = 'ls /var/lib/muster/files/trees/*/manifest | head -n 1';
   const manifestBytes = Number(await cluster.lab.sh(1, `gzip -1 <$(${manifest}) | wc -c`));
   const sent = Math.max(...changes.map((cost) => cost.sent));
   const received = Math.max(...changes.map((cost) => cost.received));
-  // The new manifest goes with both uploads, and the plan reads the old one.
-  const rest = Math.max(sent - 2 * manifestBytes, received - manifestBytes);
   add({
     what: `${count}, one changed, bytes that travel`,
     measured: `${megabytes(sent)} sent, ${megabytes(received)} received (all files: ${megabytes(first.sent)})`,
     floor: `${megabytes(manifestBytes)} (the manifest, gzip -1)`,
     ratio: (sent + received) / manifestBytes,
-    target: '<= 0.1 MB each way beside the manifests',
-    isMet: rest <= 100_000,
   });
 }
 
@@ -82,7 +78,6 @@ function cpuRow(
   costs: readonly Cost[],
   floorsMs: readonly number[],
   floorName: string,
-  bound: number,
 ): Row {
   const median = (of: (cost: Cost) => number): number => percentile(costs.map(of), 0.5);
   const cpuMs = median((cost) => cost.musterctlMs + cost.musterdMs);
@@ -97,8 +92,6 @@ function cpuRow(
     measured: `${seconds(cpuMs)} (${details.join(', ')})`,
     floor: `${seconds(floorMs)} (${floorName})`,
     ratio: cpuMs / floorMs,
-    target: `<= ${bound} x floor`,
-    isMet: cpuMs <= bound * floorMs,
   };
 }
 
@@ -123,15 +116,11 @@ async function memoryRows(cluster: Cluster, bench: Workbench, add: AddRows): Pro
       {
         what: `${who}, growth of musterd`,
         measured: `${growth.toFixed(0)} MB (from ${peakMb.toFixed(0)} MB)`,
-        target: '<= 100 MB',
-        isMet: growth <= 100,
         ...alone,
       },
       {
         what: `${who}, lost leases`,
         measured: String(after.lost - lost),
-        target: '0',
-        isMet: after.lost === lost,
         ...alone,
       },
     );

@@ -4,14 +4,13 @@ import { balancerConfig, visitors as visitorsProgram } from '@muster/lab/fixture
 import { Visitors } from '@muster/lab/fixtures/visitors';
 import { say } from '../progress.ts';
 import { servers } from './machines.ts';
-import { harm, level } from './part.ts';
 import type { Part, Scene, Sizes } from './part.ts';
 import { countOf, Web } from './web.ts';
 
 export function drainPart({ group }: Sizes): Part {
   const figures = {
-    time: level(`drain of ${group} services and a web service, s`),
-    missed: harm('drain: missed polls of the single web instance'),
+    time: { what: `drain of ${group} services and a web service, s` },
+    missed: { what: 'drain: missed polls of the single web instance' },
   };
   const prepare: Part['prepare'] = async (scene) => {
     const { product, record } = scene;
@@ -36,8 +35,8 @@ export function drainPart({ group }: Sizes): Part {
 
 export function rollPart(count: number): Part {
   const figures = {
-    time: level(`rolling change of ${count}: until only the new version runs, s`),
-    missed: harm(`rolling change of ${count}: polls without any answer`),
+    time: { what: `rolling change of ${count}: until only the new version runs, s` },
+    missed: { what: `rolling change of ${count}: polls without any answer` },
   };
   const prepare: Part['prepare'] = async (scene) => {
     const web = new Web(scene, { count, isRouted: false });
@@ -54,12 +53,12 @@ export function rollPart(count: number): Part {
 export function proxyPart(): Part {
   const count = 3;
   const figures = {
-    time: level('deploy with a check behind a proxy: until only the new version runs, s'),
-    failed: harm('deploy with a check behind a proxy: failed requests'),
-    badTime: level('bad version: until it is over, s'),
-    badFailed: harm('bad version: failed requests'),
-    most: harm(`bad version: most of ${count} instances that answer 500 at once`),
-    left: harm('bad version: instances bad or down after 25 s'),
+    time: { what: 'deploy with a check behind a proxy: until only the new version runs, s' },
+    failed: { what: 'deploy with a check behind a proxy: failed requests' },
+    badTime: { what: 'bad version: until it is over, s' },
+    badFailed: { what: 'bad version: failed requests' },
+    most: { what: `bad version: most of ${count} instances that answer 500 at once` },
+    left: { what: 'bad version: instances bad or down after 25 s' },
   };
   const prepare: Part['prepare'] = async (scene) => {
     const { product, record } = scene;

@@ -3,7 +3,6 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { percentile } from '../row.ts';
 import { spare, until } from './machines.ts';
 import { Muster } from './muster.ts';
-import { level } from './part.ts';
 import type { Part, Scene, Sizes } from './part.ts';
 import type { Product } from './product.ts';
 import { cpuOf, memoryOf, numberIn, sum } from './resources.ts';
@@ -12,13 +11,13 @@ const betweenReadingsMs = 3000;
 
 export function idlePart({ settleMs }: Sizes): Part {
   const figures = {
-    size: level('installed programs, MB'),
-    own: { what: 'idle: PSS of the product on 3 servers, MB', times: 0.9 },
+    size: { what: 'installed programs, MB' },
+    own: { what: 'idle: PSS of the product on 3 servers, MB' },
     musterd: { what: 'idle: of that musterd, MB', isMusterOnly: true },
     etcd: { what: 'idle: of that etcd, MB', isMusterOnly: true },
     anonymous: { what: 'idle: of that anonymous, MB' },
     files: { what: 'idle: of that file-backed, MB' },
-    all: level('idle: PSS with systemd and journald, MB'),
+    all: { what: 'idle: PSS with systemd and journald, MB' },
   } as const;
   const prepare: Part['prepare'] = async ({ product, record }) => {
     await pause(settleMs - betweenReadingsMs);
@@ -40,7 +39,7 @@ export function idlePart({ settleMs }: Sizes): Part {
 
 export function workerPart({ settleMs }: Sizes): Part {
   const figures = {
-    own: { what: 'idle worker: PSS, MB', most: 70, isMusterOnly: true },
+    own: { what: 'idle worker: PSS, MB', isMusterOnly: true },
     anonymous: { what: 'idle worker: of that anonymous, MB', isMusterOnly: true },
   } as const;
   const prepare: Part['prepare'] = async ({ product, record }) => {
@@ -58,8 +57,8 @@ export function workerPart({ settleMs }: Sizes): Part {
 
 export function startPart({ starts }: Sizes): Part {
   const figures = {
-    median: level(`start of one service, median of ${starts}, ms`),
-    slowest: level(`start of one service, slowest of ${starts}, ms`),
+    median: { what: `start of one service, median of ${starts}, ms` },
+    slowest: { what: `start of one service, slowest of ${starts}, ms` },
   };
   const prepare: Part['prepare'] = async ({ product, record }) => {
     await product.startSleepers('warm', 1);
@@ -76,15 +75,15 @@ export function startPart({ starts }: Sizes): Part {
 export function manyPart({ many, samples, settleMs, restMs }: Sizes): Part {
   const title = `${many} services`;
   const figures = {
-    launch: level(`${title}: until all run, s`),
-    cpu: { what: `${title}: CPU of 3 machines at rest, % of a core`, times: 0.5 },
+    launch: { what: `${title}: until all run, s` },
+    cpu: { what: `${title}: CPU of 3 machines at rest, % of a core` },
     ownCpu: { what: `${title}: of that the product, %` },
     etcdCpu: { what: `${title}: of the product's CPU etcd, %`, isMusterOnly: true },
     otherCpu: { what: `${title}: CPU of the rest of the machines, %` },
-    own: level(`${title}: PSS of the product, MB`),
-    all: level(`${title}: PSS with systemd and journald, MB`),
-    list: level(`${title}: list command, median of 9, ms`),
-    gone: level(`${title}: until all are gone, s`),
+    own: { what: `${title}: PSS of the product, MB` },
+    all: { what: `${title}: PSS with systemd and journald, MB` },
+    list: { what: `${title}: list command, median of 9, ms` },
+    gone: { what: `${title}: until all are gone, s` },
   } as const;
   // All samples at rest follow one launch, because the wait before them is long.
   const rested = { muster: 0, Nomad: 0 };

@@ -1,7 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { servers, until } from './machines.ts';
 import type { Copy } from './machines.ts';
-import { harm, level } from './part.ts';
 import type { Part, Sizes } from './part.ts';
 
 /** A product gets this long to store what it has started, or to act on what it has found. */
@@ -12,7 +11,9 @@ function countMissing(some: readonly Copy[], among: readonly Copy[]): number {
 }
 
 export function restartPart({ group }: Sizes): Part {
-  const figures = { restarted: harm(`restart of all daemons: processes of ${group} restarted`) };
+  const figures = {
+    restarted: { what: `restart of all daemons: processes of ${group} restarted` },
+  };
   const prepare: Part['prepare'] = async ({ product, record }) => {
     const { machines } = product;
     await product.startSleepers('kept', group);
@@ -38,8 +39,8 @@ export function cutPart(
   timers: 'default' | '8 s',
 ): Part {
   const title = `power cut of ${role === 'leader' ? 'the' : 'a'} ${role}`;
-  const time = level(`${title} with ${group} services, ${timers} timers, s`);
-  const ended = harm(`${title}: services of other machines ended`);
+  const time = { what: `${title} with ${group} services, ${timers} timers, s` };
+  const ended = { what: `${title}: services of other machines ended` };
   const prepare: Part['prepare'] = async ({ product, record }) => {
     const { machines } = product;
     await product.beforeCut(timers === '8 s');

@@ -20,23 +20,11 @@ export const quickSizes = {
 };
 export type Sizes = Readonly<typeof fullSizes>;
 
-/** A row of the table. Less is better in each. One without a target explains another row. */
+/** A row of the table. Less is better in each. */
 export interface Figure {
   readonly what: string;
-  /** The target for muster's median, as a multiple of Nomad's. */
-  readonly times?: number;
-  /** The target for muster's median, in the row's unit. */
-  readonly most?: number;
   readonly isMusterOnly?: true;
-  /** The worst samples are compared too, because a median would hide one harmful run. */
-  readonly isHarm?: true;
 }
-
-/** Returns a row in which muster must not be behind. */
-export const level = (what: string): Figure => ({ what, times: 1 });
-
-/** Returns such a row for a count of failures. */
-export const harm = (what: string): Figure => ({ ...level(what), isHarm: true });
 
 export interface Scene {
   readonly product: Product;

@@ -23,13 +23,13 @@ export function valuesOf({ samples }: Results, figure: Figure, product: ProductN
     .map(({ value }) => value);
 }
 
-/** @param wanted - the number of samples. A row with fewer says so, and meets no target. */
+/** @param wanted - the number of samples. A row with fewer says so. */
 export function renderResults(
   figures: readonly Figure[],
   results: Results,
   wanted: number,
 ): string {
-  const header = ['less is better', 'muster', 'Nomad', 'muster / Nomad', 'target', ''];
+  const header = ['less is better', 'muster', 'Nomad', 'muster / Nomad'];
   const table = alignTable(
     header,
     figures.map((figure) => cellsOf(figure, results, wanted)),
@@ -39,23 +39,16 @@ export function renderResults(
 }
 
 function cellsOf(figure: Figure, results: Results, wanted: number): string[] {
-  const { what, times, most, isMusterOnly = false } = figure;
+  const { what, isMusterOnly = false } = figure;
   const ours = valuesOf(results, figure, 'muster');
   const theirs = valuesOf(results, figure, 'Nomad');
   const ratio = percentile(ours, 0.5) / percentile(theirs, 0.5);
-  const cells = [
+  return [
     what,
     summary(ours, wanted),
     isMusterOnly ? '-' : summary(theirs, wanted),
     Number.isFinite(ratio) ? ratio.toFixed(2) : '-',
   ];
-  const limit = times === undefined ? most : times * percentile(theirs, 0.5);
-  if (limit === undefined) return [...cells, '-', ''];
-  const target = times === undefined ? `<= ${limit}` : `<= ${times} x Nomad`;
-  if (ours.length < wanted || (!isMusterOnly && theirs.length < wanted))
-    return [...cells, target, 'NOT MET (incomplete)'];
-  const hasWorseHarm = figure.isHarm === true && Math.max(...ours) > Math.max(...theirs);
-  return [...cells, target, percentile(ours, 0.5) <= limit && !hasWorseHarm ? 'met' : 'NOT MET'];
 }
 
 function summary(values: readonly number[], wanted: number): string {

@@ -46,7 +46,7 @@ export interface Arguments {
   readonly ttlSeconds: number;
   /** Fewer samples and only one small size. The results are not saved. */
   readonly isQuick: boolean;
-  /** All cases run at the sizes for which there are targets. Only these results are saved. */
+  /** All cases run at their default sizes. Only these results are saved. */
   readonly isComplete: boolean;
   /** Directory for CPU profiles of the leader and the simulated machines; null: no profiles. */
   readonly profileIn: string | null;

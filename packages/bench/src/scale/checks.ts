@@ -3,7 +3,6 @@ import type { Row } from '../row.ts';
 
 const checksPerMachine = 5;
 const hourMs = 3_600_000;
-const mostFlapWrites = 40;
 const plain = { floor: null, ratio: null };
 
 /** The units have no names, because one process could not hold all addresses for each machine. */
@@ -29,7 +28,10 @@ async function countFor(cluster: MemoryCluster, ms: number, prefix: string): Pro
 }
 
 /** Runs real agents and a real leader in memory, with five checked units on each machine. */
-export async function restRow(machines: number, forMs: number): Promise<Row> {
+export async function restRow(
+  machines: number,
+  forMs: number,
+): Promise<Row & Counted & { readonly passing: number }> {
   const cluster = new MemoryCluster(machines);
   await cluster.start();
   for (let i = 1; i <= checksPerMachine; i += 1)
@@ -44,13 +46,14 @@ export async function restRow(machines: number, forMs: number): Promise<Row> {
     ...plain,
     what: `checks at rest, ${machines} machines: writes in ${forMs / 1000} simulated s`,
     measured: `${writes} (${passing} passing checks, ${probes} probes)`,
-    target: '0',
-    isMet: writes === 0 && passing === machines * checksPerMachine && probes > passing,
+    writes,
+    probes,
+    passing,
   };
 }
 
 /** @param seconds - the copy passes for so long, fails for as long, and so on */
-export async function flapRow(seconds: number): Promise<Row> {
+export async function flapRow(seconds: number): Promise<Row & Counted> {
   const cluster = new MemoryCluster(1);
   await cluster.start();
   await cluster.write('web@1.service', fileOf(`Environment=HEALTH=flaps-${seconds}`));
@@ -59,14 +62,14 @@ export async function flapRow(seconds: number): Promise<Row> {
     ...plain,
     what: `a check that changes every ${seconds} s: writes of its state in a simulated hour`,
     measured: `${writes} (${probes} probes)`,
-    target: `<= ${mostFlapWrites}`,
-    isMet: writes > 0 && writes <= mostFlapWrites,
+    writes,
+    probes,
   };
 }
 
 /** The case `checks`. It needs no etcd, and its time is virtual. */
 export async function checkRows(machines: number): Promise<Row[]> {
-  const rows = [await restRow(machines, 60_000)];
+  const rows: Row[] = [await restRow(machines, 60_000)];
   for (const seconds of [4, 15, 45, 90, 170, 305, 610]) rows.push(await flapRow(seconds));
   return rows;
 }

@@ -39,7 +39,6 @@ export function renderGrowth(points: readonly GrowthPoint[]): string {
       {
         title: 'one more unit, above its start',
         unit: 'ms',
-        limit: 250,
         series: [
           line('p50', (point) => point.latencyP50Ms),
           line('p99', (point) => point.latencyP99Ms),
@@ -48,13 +47,11 @@ export function renderGrowth(points: readonly GrowthPoint[]): string {
       {
         title: 'musterctl list-units',
         unit: 'ms',
-        limit: 500,
         series: [line('p50', ({ listMs }) => listMs)],
       },
       {
         title: 'leader at rest',
         unit: '% of a core',
-        limit: 1,
         series: [line('CPU', (point) => point.restCpuPercent)],
       },
       {

@@ -1,5 +1,6 @@
 import { loadavg } from 'node:os';
 import { readCommandLine } from '@muster/sim/command-line';
+import { resultsFolder } from '../report.ts';
 import { renderTable } from '../row.ts';
 import type { Row } from '../row.ts';
 import { readArguments, usage } from './arguments.ts';
@@ -14,8 +15,6 @@ import type { Size } from './run.ts';
 import { endAllClusters } from './simulated-cluster.ts';
 import { serveSimulator } from './simulator.ts';
 import { serveCounters, useRows } from './use.ts';
-
-const resultsIn = 'bench/results';
 
 function say(text: string): void {
   process.stderr.write(`bench:scale: ${text}\n`);
@@ -58,12 +57,11 @@ async function main(args: readonly string[]): Promise<void> {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     process.once(signal, () => void endAllClusters().then(() => process.exit(130)));
   }
-  const startedAt = new Date();
   const loadBefore = loadavg()[0] ?? 0;
   const results = await measure(options);
-  const about = `${describeRun(startedAt, loadBefore)}, ${options.shape}${options.isQuick ? ', quick' : ''}`;
+  const about = `${describeRun(loadBefore)}, ${options.shape}${options.isQuick ? ', quick' : ''}`;
   process.stdout.write(`\n${about}\n\n${renderTable(results.rows)}\n`);
-  if (options.isComplete) writeResults(resultsIn, about, results);
+  if (options.isComplete) writeResults(resultsFolder, about, results);
 }
 
 main(process.argv.slice(2)).catch((error: unknown) => {

@@ -3,7 +3,6 @@ import { renderPlot } from './plot.ts';
 const diagram = {
   title: 'a < b',
   unit: 'ms',
-  limit: 50,
   series: [
     {
       label: 'p50',
@@ -31,7 +30,7 @@ test('equal factors are equal steps to the right, and the y axis begins at 0', (
   expect(heights[1]).toBeCloseTo(heights[0] ?? 0);
 });
 
-test('each diagram has its place, title, ticks and limit', () => {
+test('each diagram has its place, title and ticks', () => {
   const svg = renderPlot([diagram, diagram, diagram], 'machines');
   expect(svg).toContain('a &lt; b (ms)');
   expect(svg.match(/<g transform="[^"]*"/g)).toEqual([
@@ -40,7 +39,6 @@ test('each diagram has its place, title, ticks and limit', () => {
     '<g transform="translate(0 240)"',
   ]);
   expect(svg).toContain('>1k</text>');
-  expect(svg.match(/stroke-dasharray/g)).toHaveLength(3);
 });
 
 test('a single size and a figure of 0 can be drawn', () => {

@@ -9,8 +9,6 @@ export interface Diagram {
   readonly title: string;
   readonly unit: string;
   readonly series: readonly Series[];
-  /** A horizontal line, such as a target; absent: none. */
-  readonly limit?: number;
 }
 
 const panel = { width: 360, height: 240 };
@@ -39,10 +37,10 @@ export function renderPlot(diagrams: readonly Diagram[], xLabel: string): string
   ].join('\n');
 }
 
-function renderPanel({ title, unit, series, limit }: Diagram, xLabel: string): string {
+function renderPanel({ title, unit, series }: Diagram, xLabel: string): string {
   const points = series.flatMap((one) => one.points);
   const xs = [...new Set(points.map(([x]) => x))].sort((a, b) => a - b);
-  const top = niceCeiling(Math.max(...points.map(([, y]) => y), limit ?? 0));
+  const top = niceCeiling(Math.max(...points.map(([, y]) => y)));
   const scale = scaleOf(xs, top);
   const left = margin.left;
   const right = panel.width - margin.right;
@@ -52,16 +50,11 @@ function renderPanel({ title, unit, series, limit }: Diagram, xLabel: string): s
     text([left - 6, scale.y(part * top) + 4], shortNumber(part * top), 'end'),
   ]);
   const ticks = xs.flatMap((x) => text([scale.x(x), bottom + 15], shortNumber(x), 'middle'));
-  const limitLine =
-    limit === undefined
-      ? []
-      : [line([left, scale.y(limit)], [right, scale.y(limit)], '#888', '4 3')];
   return [
     text([left, 16], `${title} (${unit})`, 'start', 'font-weight="bold"'),
     ...grid,
     ...ticks,
     text([right, bottom + 30], xLabel, 'end'),
-    ...limitLine,
     ...series.flatMap((one, i) => renderSeries(one, { scale, index: i })),
   ].join('\n');
 }
@@ -104,10 +97,8 @@ function line(
   [x1, y1]: readonly [number, number],
   [x2, y2]: readonly [number, number],
   colour: string,
-  dashes = '',
 ): string {
-  const dashed = dashes === '' ? '' : ` stroke-dasharray="${dashes}"`;
-  return `<line x1="${round(x1)}" y1="${round(y1)}" x2="${round(x2)}" y2="${round(y2)}" stroke="${colour}"${dashed}/>`;
+  return `<line x1="${round(x1)}" y1="${round(y1)}" x2="${round(x2)}" y2="${round(y2)}" stroke="${colour}"/>`;
 }
 
 function text(

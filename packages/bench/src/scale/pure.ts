@@ -82,8 +82,6 @@ interface Size {
 interface PlacementCase {
   readonly name: string;
   readonly fill: (cluster: ClusterInMemory, size: Size) => void;
-  /** Target in decisions per second. */
-  readonly atLeast: number;
 }
 
 const templates = 40;
@@ -94,7 +92,6 @@ const placements: readonly PlacementCase[] = [
     fill: (cluster, { units }) => {
       for (let i = 0; i < units; i += 1) cluster.addUnit(`plain${i}.service`);
     },
-    atLeast: 50_000,
   },
   {
     name: 'conflicts',
@@ -104,7 +101,6 @@ const placements: readonly PlacementCase[] = [
         cluster.addUnit(`${web}${i}.service`, `Conflicts=${web}*.service`);
       }
     },
-    atLeast: 10_000,
   },
   {
     name: 'affinity',
@@ -114,7 +110,6 @@ const placements: readonly PlacementCase[] = [
         cluster.addUnit(`side${i}.service`, `MachineOf=lead${i}.service`);
       }
     },
-    atLeast: 10_000,
   },
   {
     name: 'metadata',
@@ -124,7 +119,6 @@ const placements: readonly PlacementCase[] = [
         cluster.addUnit(`near${i}.service`, `MachineMetadata=disk=${disk}`);
       }
     },
-    atLeast: 10_000,
   },
   {
     name: 'spread',
@@ -133,7 +127,6 @@ const placements: readonly PlacementCase[] = [
         cluster.addUnit(`wide${i % templates}@${i}.service`, 'Spread=zone');
       }
     },
-    atLeast: 10_000,
   },
   {
     name: 'global',
@@ -141,7 +134,6 @@ const placements: readonly PlacementCase[] = [
       for (let i = 0; i < units / machines; i += 1)
         cluster.addUnit(`all${i}.service`, 'Global=true');
     },
-    atLeast: 10_000,
   },
   {
     name: 'unschedulable',
@@ -150,11 +142,10 @@ const placements: readonly PlacementCase[] = [
         cluster.addUnit(`lost${i}.service`, 'MachineMetadata=zone=nowhere');
       }
     },
-    atLeast: 10_000,
   },
 ];
 
-function placementRow({ name, fill, atLeast }: PlacementCase, size: Size): Row {
+function placementRow({ name, fill }: PlacementCase, size: Size): Row {
   const bench = new Bench(size.machines);
   // The planner parses each unit once. A first plan without machines does this before the
   // measurement.
@@ -165,6 +156,7 @@ function placementRow({ name, fill, atLeast }: PlacementCase, size: Size): Row {
   cluster.showMachines();
   const { changes, unplaced } = bench.plan();
   const decided = unplaced.length + changes.reduce((sum, { assign }) => sum + assign.length, 0);
+  if (decided < size.units) throw new Error(`${name}: ${decided} of ${size.units} units decided`);
   const rate = perSecond(decided, bench);
   const restMs = bench.settle();
   const heap = `heap ${megabytes(process.memoryUsage().heapUsed)}`;
@@ -173,8 +165,6 @@ function placementRow({ name, fill, atLeast }: PlacementCase, size: Size): Row {
     measured: `${rate.toLocaleString('en')}/s, ${restMs.toFixed(2)} ms at rest, ${heap}`,
     floor: null,
     ratio: null,
-    target: `≥ ${atLeast.toLocaleString('en')}/s`,
-    isMet: rate >= atLeast && decided >= size.units,
   };
 }
 
@@ -205,8 +195,6 @@ function churnRows({ machines, units }: Size): Row[] {
       measured: `p50 ${p50.toFixed(2)} ms, p99 ${p99.toFixed(2)} ms a plan`,
       floor: null,
       ratio: null,
-      target: 'p50 ≤ 1 ms',
-      isMet: p50 <= 1,
     },
   ];
 }
@@ -218,6 +206,7 @@ function failoverRow({ machines, units }: Size): Row[] {
   const lost = machines / 10;
   for (let i = 0; i < lost; i += 1) bench.cluster.loseMachine(i * 10);
   const { changes } = bench.plan();
+  if (changes.length !== units / 10) throw new Error(`failover: ${changes.length} units moved`);
   const rate = perSecond(changes.length, bench);
   return [
     {
@@ -225,8 +214,6 @@ function failoverRow({ machines, units }: Size): Row[] {
       measured: `${changes.length} moved, ${bench.lastMs.toFixed(0)} ms, ${rate.toLocaleString('en')}/s`,
       floor: null,
       ratio: null,
-      target: '≥ 10,000/s',
-      isMet: rate >= 10_000 && changes.length === units / 10,
     },
   ];
 }
@@ -256,8 +243,6 @@ function fullRow({ machines, units }: Size): Row[] {
       measured: `p50 ${p50.toFixed(1)} ms a plan, at most ${(times.at(-1) ?? NaN).toFixed(1)} ms`,
       floor: null,
       ratio: null,
-      target: 'p50 ≤ 100 ms',
-      isMet: p50 <= 100,
     },
   ];
 }
@@ -271,6 +256,7 @@ function largeRow({ machines, units }: Size): Row {
     bench.cluster.addUnit(`${web}${i}.service`, fleet);
   }
   const { changes } = bench.plan();
+  if (changes.length !== units) throw new Error(`${changes.length} of ${units} units placed`);
   const restMs = bench.settle();
   const seconds = (performance.now() - began) / 1000;
   const { rss } = process.memoryUsage();
@@ -279,8 +265,6 @@ function largeRow({ machines, units }: Size): Row {
     measured: `${seconds.toFixed(1)} s, ${megabytes(rss)}, ${restMs.toFixed(2)} ms at rest`,
     floor: null,
     ratio: null,
-    target: '≤ 60 s, ≤ 1500 MB',
-    isMet: seconds <= 60 && rss <= 1.5e9 && changes.length === units,
   };
 }
 

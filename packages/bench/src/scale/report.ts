@@ -12,11 +12,11 @@ export interface Results {
   readonly growth: readonly GrowthPoint[];
 }
 
-/** Describes when and on which machine the results were measured. */
-export function describeRun(startedAt: Date, loadBefore: number): string {
+/** Describes on which machine the results were measured. */
+export function describeRun(loadBefore: number): string {
   const [cpu] = cpus();
   const load = `load average ${loadBefore.toFixed(1)} before, ${(loadavg()[0] ?? 0).toFixed(1)} after`;
-  return `${startedAt.toISOString()}, Node ${process.version}, ${cpus().length} x ${cpu?.model ?? 'unknown CPU'}, ${load}`;
+  return `Node ${process.version}, ${cpus().length} x ${cpu?.model ?? 'unknown CPU'}, ${load}`;
 }
 
 /** Writes `scale.md` and, if there are several sizes, `scale.svg`. */

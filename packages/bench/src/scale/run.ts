@@ -21,7 +21,7 @@ import { namesRows } from './cases/names.ts';
 export interface Size {
   readonly machines: number;
   readonly units: number;
-  /** Whether the targets apply to this size. */
+  /** Some cases run only at the largest size. */
   readonly isLargest: boolean;
 }
 
@@ -36,8 +36,6 @@ const mostMembers = 100;
 const globalUnits = 5;
 const churnPerSecond = 20;
 const failingPart = 0.2;
-const listTargetMs = 500;
-const latencyTargetMs = 250;
 
 /** Measures a new cluster of one size. */
 export async function measureSize(
@@ -118,7 +116,7 @@ class Run {
 
   #add(...rows: readonly Row[]): void {
     for (const row of rows) {
-      this.#options.say(`${row.what}: ${row.measured}${row.isMet ? '' : '  NOT MET'}`);
+      this.#options.say(`${row.what}: ${row.measured}`);
     }
     this.#options.rows.push(...rows);
   }
@@ -213,21 +211,17 @@ class Run {
   }
 
   async #latency(label: string): Promise<{ latencyP50Ms: number; latencyP99Ms: number }> {
-    const { options, size } = this.#options;
+    const { options } = this.#options;
     const samples = await latencies(this.#cluster, options.isQuick ? 10 : 100);
-    const targetMs = size.isLargest ? latencyTargetMs : null;
     const what = `one more unit, ${label}`;
-    this.#add(
-      latencyRow(samples, 0.5, { what, targetMs: null }),
-      latencyRow(samples, 0.99, { what, targetMs }),
-    );
+    this.#add(latencyRow(samples, 0.5, what), latencyRow(samples, 0.99, what));
     const above = samples.map(({ tookMs, startMs }) => tookMs - startMs);
     return { latencyP50Ms: percentile(above, 0.5), latencyP99Ms: percentile(above, 0.99) };
   }
 
   #list(): number {
     const musterctl = bundledMusterctl(`unix:${this.#cluster.leader.socket}`);
-    const row = listRow(musterctl, { present: this.#options.size.units, targetMs: listTargetMs });
+    const row = listRow(musterctl, this.#options.size.units);
     this.#add(row);
     return row.ms;
   }
@@ -254,10 +248,7 @@ class Run {
     const forMs = options.isQuick ? 3000 : 30_000;
     const samples = await churn(this.#cluster, { perSecond: churnPerSecond, forMs });
     const what = `churn: ${churnPerSecond} units a second launched and destroyed, ${label}`;
-    this.#add(
-      latencyRow(samples, 0.5, { what, targetMs: null }),
-      latencyRow(samples, 0.99, { what, targetMs: null }),
-    );
+    this.#add(latencyRow(samples, 0.5, what), latencyRow(samples, 0.99, what));
   }
 
   async #unschedulable(): Promise<void> {
@@ -268,10 +259,7 @@ class Run {
     if (total(await this.#cluster.leader.metrics(), 'muster_causes', 'unit-pending') === 0)
       throw new Error('the leader does not report the units that no machine can take');
     const what = `unschedulable: one more unit beside ${units.length} that no machine may have`;
-    this.#add(
-      latencyRow(samples, 0.5, { what, targetMs: null }),
-      latencyRow(samples, 0.99, { what, targetMs: null }),
-    );
+    this.#add(latencyRow(samples, 0.5, what), latencyRow(samples, 0.99, what));
     const began = performance.now();
     await this.#cluster.destroy(units.map(({ name }) => name));
     this.#options.say(`destroying those took ${seconds(performance.now() - began)}`);

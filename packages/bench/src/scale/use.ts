@@ -64,8 +64,6 @@ function rowOf(round: string, seconds: number, cpuSeconds: number, late: number)
     measured: `${seconds.toFixed(1)} s (CPU of the server: ${cpuSeconds.toFixed(1)} s; ${late} answers missed)`,
     floor: null,
     ratio: null,
-    target: '< 5 s',
-    isMet: seconds < 5 && late === 0,
   };
 }
 

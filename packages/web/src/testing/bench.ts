@@ -9,16 +9,9 @@ import { startWeb } from './web-process.ts';
 
 /* npm run bench:web. The browser, musterctl and the API server share this computer. */
 
-function row(what: string, value: number, most: number, unit = ''): Row {
+function row(what: string, value: number, unit = ''): Row {
   const measured = `${value.toFixed(value < 100 ? 1 : 0)} ${unit}`;
-  return {
-    what,
-    measured,
-    floor: null,
-    ratio: null,
-    target: `${most} ${unit}`,
-    isMet: value <= most,
-  };
+  return { what, measured, floor: null, ratio: null };
 }
 
 /** Returns the ms from an action until the browser has painted the verdict and the machines. */
@@ -51,8 +44,8 @@ async function measureChanges(page: Page, cluster: MadeUpCluster): Promise<Row[]
     sizes.push((await takeListBytes(page)) / 1000);
   }
   return [
-    row('lists after a change, median', percentile(sizes, 0.5), 5, 'KB'),
-    row('a change is seen, median', percentile(times, 0.5), 1000, 'ms'),
+    row('lists after a change, median', percentile(sizes, 0.5), 'KB'),
+    row('a change is seen, median', percentile(times, 0.5), 'ms'),
   ];
 }
 
@@ -80,13 +73,13 @@ async function measureViews(page: Page): Promise<Row[]> {
     return Math.max(50, ...observer.takeRecords().map(({ duration }) => duration));
   });
   return [
-    row('longest task of the main thread', longest, 250, 'ms'),
-    row('JavaScript heap', heap / 1e6, 150, 'MB'),
-    row('elements in the largest view', elements, 3000),
+    row('longest task of the main thread', longest, 'ms'),
+    row('JavaScript heap', heap / 1e6, 'MB'),
+    row('elements in the largest view', elements),
   ];
 }
 
-async function measure(browser: Browser, machines: number, mostMs: number): Promise<Row[]> {
+async function measure(browser: Browser, machines: number): Promise<Row[]> {
   process.stderr.write(`bench: ${machines} machines with ${machines * 20} units\n`);
   const cluster = await MadeUpCluster.open(machines, machines * 20);
   const web = await startWeb(cluster.endpoint);
@@ -95,12 +88,11 @@ async function measure(browser: Browser, machines: number, mostMs: number): Prom
     const verdict = row(
       `to the verdict, ${machines} machines`,
       await timeTo(page, 'All is well.', () => page.goto(web.link)),
-      mostMs,
       'ms',
     );
     if (machines < 1000)
-      return [row('page, all files, gzip', (await pageBytes(web.link)) / 1000, 40, 'KB'), verdict];
-    const lists = row('lists of the latter, gzip', (await takeListBytes(page)) / 1000, 1500, 'KB');
+      return [row('page, all files, gzip', (await pageBytes(web.link)) / 1000, 'KB'), verdict];
+    const lists = row('lists of the latter, gzip', (await takeListBytes(page)) / 1000, 'KB');
     return [
       verdict,
       lists,
@@ -117,7 +109,7 @@ async function measure(browser: Browser, machines: number, mostMs: number): Prom
 async function main(): Promise<void> {
   const browser = await launchBrowser();
   try {
-    const rows = [...(await measure(browser, 3, 1500)), ...(await measure(browser, 1000, 4000))];
+    const rows = [...(await measure(browser, 3)), ...(await measure(browser, 1000))];
     console.log(
       `Chromium ${browser.version()}, ${cpus().length} CPUs, load ${loadavg()[0]}\n\n${renderTable(rows)}`,
     );

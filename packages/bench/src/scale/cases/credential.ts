@@ -29,14 +29,12 @@ export async function credentialRows(cluster: SimulatedCluster, units: number): 
     measured: show(of(large)),
     floor: `${show(mean(of))} (${few} units)`,
     ratio: mean(of) === 0 ? null : of(large) / mean(of),
-    target: `<= ${growth} x`,
-    isMet: of(large) <= growth * mean(of),
   });
   return [
     row('CPU time of the leader', ({ leaderCpuMs }) => leaderCpuMs, seconds),
     row('CPU time of etcd', ({ etcd }) => etcd.cpuMs, seconds),
     row('writes', ({ etcd }) => etcd.writes, String),
-    { ...row('duration', ({ ms }) => ms, seconds), target: 'none set', isMet: true },
+    row('duration', ({ ms }) => ms, seconds),
   ];
 }
 

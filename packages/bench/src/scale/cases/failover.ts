@@ -7,8 +7,6 @@ import { elections } from '../cost.ts';
 import { machineId } from '../simulated-machine.ts';
 import type { SimulatedCluster } from '../simulated-cluster.ts';
 
-/** The longest failover, in addition to the TTL of the machines' leases. */
-const targetMs = 7000;
 /** Each query costs etcd some ms. */
 const pollEveryMs = 250;
 
@@ -44,13 +42,10 @@ export async function failoverRow(cluster: SimulatedCluster, ttlSeconds: number)
   const took = performance.now() - began;
   const otherLeases = (await expired()) - before - count;
   const elected = elections(await cluster.leader.metrics()) - electedBefore;
-  const limitMs = ttlSeconds * 1000 + targetMs;
   return {
-    what: `failover: power cut of ${count} machines, their ${lost.length} units active elsewhere`,
+    what: `failover: power cut of ${count} machines, their ${lost.length} units active elsewhere (ttl ${ttlSeconds} s)`,
     measured: `${seconds(took)}; ${otherLeases} other leases lost, ${elected} elections`,
     floor: null,
     ratio: null,
-    target: `<= ${seconds(limitMs)} (ttl ${ttlSeconds} s), no other lease is lost`,
-    isMet: took <= limitMs && otherLeases + elected === 0,
   };
 }

@@ -30,12 +30,7 @@ export async function latencies(cluster: SimulatedCluster, samples: number): Pro
   return found;
 }
 
-/** @param targetMs - limit for the time without the start itself; null: none */
-export function latencyRow(
-  samples: readonly Latency[],
-  part: number,
-  { what, targetMs }: { readonly what: string; readonly targetMs: number | null },
-): Row {
+export function latencyRow(samples: readonly Latency[], part: number, what: string): Row {
   const above = percentile(
     samples.map(({ tookMs, startMs }) => tookMs - startMs),
     part,
@@ -49,7 +44,5 @@ export function latencyRow(
     measured: seconds(above),
     floor: `${seconds(start)} (start)`,
     ratio: null,
-    target: targetMs === null ? 'none set' : `<= ${seconds(targetMs)}`,
-    isMet: targetMs === null || above <= targetMs,
   };
 }

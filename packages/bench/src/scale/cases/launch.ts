@@ -16,7 +16,6 @@ export interface Launched {
   readonly decisionsPerSecond: number;
 }
 
-const targetMs = 30_000;
 /** The leader reads all units for each query, which must stay a small part of its measured cost. */
 const pauseAfter = (queryMs: number): number => Math.min(5000, Math.max(250, 30 * queryMs));
 
@@ -88,21 +87,18 @@ export function launchRows(
   label: string,
   size: string,
 ): Row[] {
-  const plain = { floor: null, ratio: null, isMet: true };
+  const plain = { floor: null, ratio: null };
   return [
     {
       ...plain,
       what: `${label}: ${size}, all active`,
       measured: seconds(activeMs),
-      target: `<= ${seconds(targetMs)}, no lease is lost`,
-      isMet: activeMs <= targetMs && cost.etcd.lostLeases + cost.elections === 0,
     },
     {
       ...plain,
       what: `${label}: placed and written, from the first PUT`,
       measured: `at least ${decisionsPerSecond.toFixed(0)}/s`,
-      target: 'none set',
     },
-    { ...plain, what: `${label}: cost`, measured: describeCost(cost), target: 'none set' },
+    { ...plain, what: `${label}: cost`, measured: describeCost(cost) },
   ];
 }

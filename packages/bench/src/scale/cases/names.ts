@@ -8,8 +8,6 @@ import type { Row } from '../../row.ts';
 import { costOf } from '../cost.ts';
 import type { SimulatedCluster } from '../simulated-cluster.ts';
 
-const changeTargetMs = 1000;
-const lookupTargetMs = 2;
 const plain = { floor: null, ratio: null };
 
 /**
@@ -39,8 +37,6 @@ export async function namesRows(
       ...plain,
       what: `${what}, from a request until all have the change`,
       measured: `p50 ${median.toFixed(0)} ms, at most ${most.toFixed(0)} ms`,
-      target: `<= ${changeTargetMs} ms`,
-      isMet: most <= changeTargetMs,
     },
     await lookupRow(cluster, what),
     await restRow(cluster, what, isQuick ? 2000 : 35_000),
@@ -105,8 +101,6 @@ async function lookupRow(cluster: SimulatedCluster, what: string): Promise<Row> 
     ...plain,
     what: `${what}, a lookup of the last one`,
     measured: `${ms.toFixed(2)} ms (mean of ${lookups})`,
-    target: `<= ${lookupTargetMs} ms`,
-    isMet: ms <= lookupTargetMs,
   };
 }
 
@@ -119,7 +113,5 @@ async function restRow(cluster: SimulatedCluster, what: string, ms: number): Pro
     ...plain,
     what: `${what}, at rest for ${ms / 1000} s`,
     measured: `${etcd.writes} writes to etcd, the hosts file is ${isSame ? 'untouched' : 'written'}`,
-    target: 'nothing is written',
-    isMet: etcd.writes === 0 && isSame,
   };
 }

@@ -23,29 +23,21 @@ export function restRows(cost: Cost, size: string): Row[] {
       ...plain,
       what: `at rest, ${size}: CPU of the leader`,
       measured: `${leaderCpu.toFixed(2)} % of a core`,
-      target: '<= 1 %',
-      isMet: leaderCpu <= 1,
     },
     {
       ...plain,
       what: `at rest, ${size}: etcd writes in ${(ms / 1000).toFixed(0)} s`,
       measured: `${etcd.writes} (and ${etcd.renewals} lease renewals, ${reads} reads)`,
-      target: '0: lease renewals only',
-      isMet: etcd.writes === 0,
     },
     {
       ...plain,
       what: `at rest, ${size}: RSS of the leader`,
       measured: `${leaderRssMb.toFixed(0)} MB (heap in use: ${leaderHeapMb.toFixed(0)} MB)`,
-      target: 'none set',
-      isMet: true,
     },
     {
       ...plain,
       what: `at rest, ${size}: etcd, ${etcd.watchStreams} watch streams`,
       measured: `${((etcd.cpuMs / ms) * 100).toFixed(1)} % of a core, ${etcd.rssMb.toFixed(0)} MB`,
-      target: 'none set',
-      isMet: true,
     },
   ];
 }
