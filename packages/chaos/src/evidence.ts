@@ -164,8 +164,8 @@ export interface StoreChange {
 /** A broken promise of muster. */
 export interface Violation {
   /**
-   * `I1` and so on, see testing.md and chaos.md in docs/internals. `requests`: see `checkRequests`. `evidence`: the
-   * record of etcd's changes has a gap, so that the run cannot be judged.
+   * `I1` and so on, see the READMEs of sim and chaos. `requests`: see `checkRequests`.
+   * `evidence`: the record of etcd's changes has a gap, so that the run cannot be judged.
    */
   readonly invariant: string;
   /** One sentence for people, with names, times and machines. */

@@ -38,7 +38,7 @@ interface Installation {
   readonly directory: string;
   readonly prefix: string;
   readonly machines: number;
-  /** etcd gets the settings of "A large cluster" in docs/reference/performance.md. */
+  /** etcd gets the settings of "Tuning etcd" in docs/reference/performance.md. */
   readonly isLarge: boolean;
 }
 

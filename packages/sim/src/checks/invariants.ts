@@ -11,7 +11,7 @@ export interface Violation {
 
 /**
  * What the checker looks for. The comments give the rules, and the texts are printed for a
- * violation. docs/internals/testing.md lists the same rules.
+ * violation. packages/sim/README.md lists the same rules.
  */
 export const invariants = {
   /**
@@ -68,7 +68,7 @@ export const invariants = {
   H1: 'a sticky unit has left its data without a request',
   /**
    * When one machine is lost and nothing else happens, its services run elsewhere in time. No other
-   * machine loses its lease or a unit, or sees an outage. docs/internals/testing.md has the bounds.
+   * machine loses its lease or a unit, or sees an outage. packages/sim/README.md has the bounds.
    */
   L1: 'the loss of one machine was repaired too late, or has harmed another machine',
   /** Excepted are `OnPartition=stop`, rolling changes that go on, and known units on late machines. */
