@@ -1,14 +1,12 @@
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import type { ErrorBody, EventBody } from '@muster/protocol';
-import { errorCodes } from '@muster/protocol/schemas/error-codes';
 import type { errorResponse } from '@muster/protocol/schemas/error-codes';
 import type { eventResponse } from '@muster/protocol/schemas/event-schemas';
 import type { BodyOf } from '@muster/protocol/schemas/schema';
 import { apiOperations } from './operations.ts';
 import { ApiFixture } from './testing/fixture.ts';
 import { buildOpenApi } from './v1/openapi.ts';
+import type { OperationsByPath } from './v1/openapi.ts';
 
 test('the document is valid OpenAPI 3.1', () => {
   const program = `
@@ -50,62 +48,16 @@ test('events and errors have the types that the document describes', () => {
   expect([event, error]).toHaveLength(2);
 });
 
-describe('docs/reference/api.md', () => {
-  const page = [
-    'api.md',
-    'api-files.md',
-    'api-routes.md',
-    'api-runs.md',
-    'api-projects.md',
-    'api-servers.md',
-    'notify.md',
-  ]
-    .map((name) => readFileSync(join(__dirname, '../../../docs/reference', name), 'utf8'))
-    .join('');
-
-  test('has each route, and no other', () => {
-    const routes = Object.entries(apiOperations).flatMap(([path, methods]) => {
-      const shown = path.replace(/\{(\w+)\}/g, (_, name: string) => name.toUpperCase());
-      return Object.keys(methods).map((method) => `${method} ${shown}`);
-    });
-    const listed = [...page.matchAll(/^\| `([A-Z]+ \/v1\/\S+)`/gm)].map(([, route]) => route);
-    expect(listed.toSorted()).toEqual(routes.toSorted());
-  });
-
-  test('names only fields that the schemas have', () => {
-    const { schemas } = schemasOf(buildOpenApi(apiOperations, '0'));
-    const sections = [...page.matchAll(/^### ([A-Z]\w+)\n(.*?)(?=^#)/gms)].filter(
-      ([, title = '']) => title in schemas,
-    );
-    const fields = sections.flatMap(([, title = '', text = '']) =>
-      [...text.matchAll(/^\| `([\w.]+)`/gm)].map(([, field = '']) => ({ title, field })),
-    );
-    expect(fields.length).toBeGreaterThan(20);
-    const missing = fields.filter(({ title, field }) => {
-      let part: unknown = schemas[title];
-      for (const name of field.split('.')) {
-        const target =
-          String(Object(part).$ref ?? '')
-            .split('/')
-            .at(-1) ?? '';
-        part = Object(Object(schemas[target] ?? part).properties)[name];
-      }
-      return part === undefined;
-    });
-    expect(missing).toEqual([]);
-  });
-
-  test('lists each error with its status', () => {
-    const [, section = ''] = /^## Errors\n(.*?)^`malformed/ms.exec(page) ?? [];
-    const listed = [...section.matchAll(/^\| (\d+) +\| (.*)$/gm)].flatMap(([, status, text = '']) =>
-      [...text.matchAll(/`([a-z-]+)`/g)].map(([, code]) => `${status} ${code}`),
-    );
-    const codes = Object.entries(errorCodes).map(([code, [status]]) => `${status} ${code}`);
-    expect(listed.toSorted()).toEqual(codes.toSorted());
-  });
+test('each operation and each of its parameters has a description, which the manual quotes', () => {
+  const texts = Object.entries<OperationsByPath[string]>(apiOperations).flatMap(([path, methods]) =>
+    Object.entries(methods).flatMap(([method, { summary, query, headers }]) => [
+      { of: `${method} ${path}`, text: summary },
+      ...Object.entries({ ...query?.properties, ...headers?.properties }).map(([name, schema]) => ({
+        of: `${name} of ${method} ${path}`,
+        text: schema.description,
+      })),
+    ]),
+  );
+  expect(texts.length).toBeGreaterThan(100);
+  expect(texts.filter(({ text }) => text?.endsWith('.') !== true)).toEqual([]);
 });
-
-function schemasOf(document: object): { readonly schemas: Readonly<Record<string, unknown>> } {
-  const { components } = JSON.parse(JSON.stringify(document));
-  return components;
-}

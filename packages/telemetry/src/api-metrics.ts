@@ -4,17 +4,17 @@ import type { MetricFactory } from './metric-factory.ts';
 export function apiMetrics(factory: MetricFactory): ApiMetricsObserver {
   const requests = factory.counter(
     'muster_api_requests_total',
-    'Requests that were answered, by route, method and class of status.',
+    'Finished API requests. The status is a class such as 2xx, or gone if the client left first.',
     ['route', 'method', 'status'],
   );
   const durations = factory.seconds(
     'muster_api_request_duration_seconds',
-    'How long it took until an answer was complete.',
+    'Time until the end of an API response, including streams.',
     ['route', 'method'],
   );
   const open = factory.gauge(
     'muster_api_open_requests',
-    'Requests that are being answered; a stream is one for as long as it is open.',
+    'API requests and streams that are open now.',
     ['route'],
   );
   return {

@@ -38,10 +38,7 @@ interface MetricSources {
   readonly servers: () => ServerMetricSource;
 }
 
-/**
- * All metrics of this process, and the observers that update them. docs/reference/metrics.md
- * describes them.
- */
+/** All metrics of this process, and the observers that update them. The manual quotes their help. */
 export interface Metrics {
   readonly page: PrometheusExporter;
   readonly registry: Omit<StoreMetricsObserver, 'contact'>;
@@ -57,12 +54,11 @@ export interface Metrics {
   readonly setSources: (sources: Partial<MetricSources>) => void;
 }
 
-export function createMetrics(clock: Clock): Metrics {
-  const registers = new Registry();
+export function createMetrics(clock: Clock, registers = new Registry()): Metrics {
   const factory = new MetricFactory(registers);
   const sources: Partial<MetricSources> = {};
   factory
-    .gauge('muster_build_info', 'The version that runs; always 1.', ['version'])
+    .gauge('muster_build_info', 'The version of musterd; always 1.', ['version'])
     .set({ version }, 1);
   addCauseMetrics(factory, () => sources.causes?.() ?? null);
   addProcessMetrics(factory);
@@ -71,17 +67,17 @@ export function createMetrics(clock: Clock): Metrics {
   addStoreMetrics(factory, () => sources.registry, clock);
   factory.computedGauge(
     'muster_machine_registered',
-    'Whether this machine is registered: 0 or 1; no value where no unit can run.',
+    'Whether this machine has a valid lease: 0 or 1.',
     () => (sources.agent == null ? null : Number(sources.registry?.agent.session() != null)),
   );
   factory.computedGauge(
     'muster_agent_units_without_store',
-    'Units that run by their assignments from before this boot, because etcd has not answered since.',
+    'Units that were started without etcd after a boot, while etcd has not responded since.',
     () => (sources.agent == null ? null : (sources.offlineStart?.units() ?? 0)),
   );
   const hosts = factory.gauge(
     'muster_hosts_file_problem',
-    'Whether names cannot be written to a hosts file: 0 or 1.',
+    'Whether service discovery names cannot be written to a hosts file: 0 or 1.',
   );
   return {
     setHostsProblem: (hasProblem) => hosts.set(Number(hasProblem)),
@@ -100,8 +96,7 @@ export function createMetrics(clock: Clock): Metrics {
 }
 
 function addCauseMetrics(factory: MetricFactory, read: MetricSources['causes']): void {
-  const help =
-    'Things that are wrong in the cluster, by the code of the cause; only on the leader.';
+  const help = 'Current problems of the cluster, by code; only on the leader.';
   factory.computedGauges('code', { name: 'muster_causes', help }, () => {
     const causes = read();
     const counts = new Map(causes && causeCodes.map((code) => [code, 0]));
@@ -115,11 +110,11 @@ function loopMetrics(
   agent: () => MetricSources['agent'] | undefined,
   clock: Clock,
 ): { agent: AgentObserver; scheduler: SchedulerObserver } {
-  const passes = factory.counter('muster_loop_passes_total', 'Passes of a loop, by result.', [
+  const passes = factory.counter('muster_loop_passes_total', 'Passes of a reconcile loop.', [
     'loop',
     'result',
   ]);
-  const help = 'How long a pass took.';
+  const help = 'Duration of the passes of a reconcile loop.';
   const durations = factory.seconds('muster_loop_pass_duration_seconds', help, ['loop']);
   const passed = (loop: string): AgentObserver['passed'] => {
     for (const result of ['ok', 'failed']) passes.inc({ loop, result }, 0);
@@ -130,12 +125,12 @@ function loopMetrics(
   };
   const tasks = factory.counterFor(
     'muster_agent_tasks_total',
-    'Steps of the agent, for one unit each, by the requested systemd job and the result.',
+    'Steps that the agent took for single units, by the requested systemd job.',
     { job: ['start', 'stop', 'restart', 'none'], result: ['done', 'failed'] },
   );
   const probes = factory.counterFor(
     'muster_agent_probes_total',
-    'Probes of checks, by their type and their result.',
+    'Health check probes. A void probe does not count, as when musterd itself stalled.',
     { type: ['http', 'tcp', 'exec', 'container'], result: ['passed', 'failed', 'void'] },
   );
   addUnitStates(factory, agent);
@@ -155,37 +150,40 @@ function addUnitStates(
 ): void {
   const states = ['active', 'activating', 'deactivating', 'failed', 'inactive', 'reloading'];
   const none = new Map(states.map((state) => [state, 0]));
-  const help = "This machine's units by systemd's active state; no value where none can run.";
+  const help = 'Units on this machine, by their active state in systemd.';
   factory.computedGauges('active_state', { name: 'muster_agent_units', help }, () => {
     const counts = agent()?.activeStates();
     return counts === undefined ? new Map() : new Map([...none, ...counts]);
   });
   factory.computedGauge(
     'muster_agent_units_flapping',
-    'Units of this machine that are restarted again and again; no value where none can run.',
+    'Units on this machine with at least 5 unrequested restarts in 10 minutes.',
     () => agent()?.flapping().length ?? null,
   );
   factory.computedGauge(
     'muster_agent_units_unhealthy',
-    'Units of this machine that are active but fail their check; no value where none can run.',
+    'Units on this machine that are active, but fail their health check.',
     () => agent()?.unhealthy() ?? null,
   );
 }
 
 function schedulerMetrics(factory: MetricFactory, clock: Clock): Omit<SchedulerObserver, 'passed'> {
-  const leading = factory.gauge('muster_scheduler_leading', 'Whether this machine leads: 0 or 1.');
+  const leading = factory.gauge(
+    'muster_scheduler_leading',
+    'Whether this machine is the leader: 0 or 1.',
+  );
   const won = factory.counter(
     'muster_scheduler_elections_won_total',
     'How often this machine became leader.',
   );
   const changes = factory.counterFor(
     'muster_scheduler_changes_total',
-    'Changes of placement that the leader tried to write, by result.',
+    'Changes of assignments that the leader tried to write.',
     { result: ['committed', 'conflict', 'not-leader'] },
   );
   const checks = factory.counterFor(
     'muster_scheduler_plan_checks_total',
-    'Plans that were compared with a plan computed from scratch, by result.',
+    'Self-checks that compare a plan with one computed from scratch. A different plan is a bug in muster.',
     { result: ['same', 'different'] },
   );
   let lastPlan: PlanCounts | null = null;
@@ -209,31 +207,33 @@ function schedulerMetrics(factory: MetricFactory, clock: Clock): Omit<SchedulerO
 
 /** @param lastPlan - returns null on a machine that does not lead */
 function addPlanMetrics(factory: MetricFactory, lastPlan: () => PlanCounts | null): void {
-  const others = 'no value on other machines.';
-  const followers = 'no value on machines that do not lead.';
+  const leaderOnly = 'only on the leader.';
   factory.gaugeTable('muster_scheduler', lastPlan, {
-    units: [`Units of the cluster, as the leader saw them last; ${others}`, (p) => p.units],
+    units: [`Units in the cluster; ${leaderOnly}`, (p) => p.units],
     machines: [
-      `Machines of the cluster, as the leader saw them last; ${others}`,
+      `Machines that are reachable, or whose musterd was stopped on purpose; ${leaderOnly}`,
       (p) => p.machines,
     ],
-    unplaced_units: [`Units that the leader could not place; ${others}`, (p) => p.unplaced],
-    absent_machines: [`Absent machines that have units; ${followers}`, (p) => p.absent],
+    unplaced_units: [`Pending units; ${leaderOnly}`, (p) => p.unplaced],
+    absent_machines: [`Unreachable machines that have units; ${leaderOnly}`, (p) => p.absent],
     brake: [
-      `Whether units of absent machines are held back, 0 or 1; ${followers}`,
+      `Whether the brake has suspended failover, 0 or 1; ${leaderOnly}`,
       (p) => Number(p.isBraked),
     ],
   });
-  const help = `Machines with a cordon or a task, by state; ${followers}`;
+  const help = `Machines that are cordoned, or by the state of their drain or reboot; ${leaderOnly}`;
   factory.computedGauges(
     'state',
     { name: 'muster_scheduler_maintenance_machines', help },
     () => lastPlan()?.maintenance ?? new Map(),
   );
   factory.gaugeTable('muster_scheduler', lastPlan, {
-    reboots_needed: [`Machines that need a reboot; ${followers}`, (p) => p.rebootsNeeded],
-    reboot_problems: [`Machines whose reboot has a problem; ${followers}`, (p) => p.rebootProblems],
-    moves: [`Moves of units under way; ${followers}`, (p) => p.moves],
+    reboots_needed: [`Machines that need a reboot; ${leaderOnly}`, (p) => p.rebootsNeeded],
+    reboot_problems: [
+      `Machines whose reboot has stopped the OS updates of their group; ${leaderOnly}`,
+      (p) => p.rebootProblems,
+    ],
+    moves: [`Moves of units under way; ${leaderOnly}`, (p) => p.moves],
   });
 }
 
@@ -241,19 +241,19 @@ function registryMetrics(factory: MetricFactory): Metrics['registry'] {
   const call = factory.calls('muster_registry_request', 'operation', 'requests to etcd');
   const opened = factory.counter(
     'muster_registry_watches_opened_total',
-    'Watches that were opened.',
+    'Watches opened on etcd: a few at the start, then only after failures.',
   );
   const failed = factory.counter(
     'muster_registry_watch_failures_total',
-    'Watches that broke or could not be opened; they are opened again.',
+    'Watches on etcd that broke or could not be opened; they are retried.',
   );
   const reads = factory.counter(
     'muster_registry_full_reads_total',
-    'Complete reads of the watched data, where a watch could not continue.',
+    'Complete reads of the watched data: every 5 minutes, and after failures.',
   );
   const renewals = factory.counterFor(
     'muster_machine_lease_renewals_total',
-    "Renewals of this machine's lease, by result.",
+    "Renewals of this machine's lease. The result is gone if the lease had already expired.",
     { result: ['renewed', 'gone', 'unanswered'] },
   );
   return {
@@ -272,15 +272,15 @@ function addStoreMetrics(
 ): void {
   factory.gaugeTable('muster_registry', registry, {
     store_revision: [
-      'The highest revision of the store that was seen; no value while the store is not trusted.',
+      'The highest etcd revision seen; no value while etcd is not trusted.',
       (store) => store.revision(),
     ],
     store_trusted: [
-      'Whether the store is the one this machine belongs to: 0 means that nothing is touched.',
+      'Whether this machine trusts etcd: 0 after it was wiped, restored or replaced, and then no unit is touched.',
       (store) => Number(store.isTrusted()),
     ],
     contact_seconds: [
-      'For how long the store has answered every request; 0 if it does not answer.',
+      'How long etcd has responded to every request; 0 during an outage.',
       ({ contact }) => {
         const since = contact.unbrokenSince();
         return since === null ? 0 : (clock.monotonic() - since) / 1000;
@@ -297,16 +297,16 @@ function systemdMetrics(
   let isConnected = false;
   factory.computedGauge(
     'muster_systemd_connected',
-    'Whether the message bus is connected: 0 or 1; no value where no unit can run.',
+    'Whether musterd is connected to D-Bus: 0 or 1.',
     () => (isUsed() ? Number(isConnected) : null),
   );
   const connections = factory.counter(
     'muster_systemd_connections_total',
-    'Connections to the message bus; all but the first are reconnects.',
+    'Connections to D-Bus; all but the first are reconnects.',
   );
   const jobs = factory.counter(
     'muster_systemd_jobs_total',
-    "systemd's jobs that were asked for here and have ended, by type and result.",
+    "Finished systemd jobs that musterd requested, with systemd's result.",
     ['type', 'result'],
   );
   return {

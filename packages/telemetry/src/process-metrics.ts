@@ -16,8 +16,8 @@ export function addProcessMetrics(factory: MetricFactory): void {
   );
   const startedAt = Date.now() / 1000 - process.uptime();
   factory.gaugeTable('process', () => process, {
-    start_time_seconds: ['When it started, since the epoch.', () => startedAt],
-    resident_memory_bytes: ['Memory that is resident.', () => process.memoryUsage.rss()],
+    start_time_seconds: ['When musterd started, in seconds since the epoch.', () => startedAt],
+    resident_memory_bytes: ['Resident memory of this process.', () => process.memoryUsage.rss()],
     // Reading the directory opens a descriptor itself, which is not counted.
     open_fds: ['Open file descriptors.', () => readdirSync('/proc/self/fd').length - 1],
   });

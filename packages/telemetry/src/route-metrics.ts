@@ -16,8 +16,12 @@ export function addRouteMetrics(
       { name, help: `${help}; only on the leader.` },
       () => new Map(read().map((route) => [route.name, valueOf(route)])),
     );
-  byRoute('muster_route_copies_up', 'Copies of a route that are up', ({ up }) => up);
-  byRoute('muster_route_copies_wanted', 'Copies that a route should have', ({ wanted }) => wanted);
+  byRoute('muster_route_copies_up', 'Instances of a route that are up', ({ up }) => up);
+  byRoute(
+    'muster_route_copies_wanted',
+    'Instances of a route that should be up',
+    ({ wanted }) => wanted,
+  );
   byRoute(
     'muster_route_proxies',
     'Proxies that are up and have loaded a route',

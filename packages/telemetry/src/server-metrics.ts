@@ -12,7 +12,10 @@ const seconds = (ms: number | null | undefined): number | null => (ms == null ? 
 
 const ofVotes: GaugeTable<QuorumStatus> = {
   voters: ['Members of etcd that vote.', ({ voters }) => voters],
-  voters_answering: ['Voters that answer this server.', ({ answering }) => answering],
+  voters_answering: [
+    'Voters that respond to this server, and are not cut off.',
+    ({ answering }) => answering,
+  ],
   voters_spare: [
     'How many more voters may fail; negative without a majority.',
     tolerableVoterFailures,
@@ -20,16 +23,19 @@ const ofVotes: GaugeTable<QuorumStatus> = {
 };
 
 const ofOwn: GaugeTable<ServerHealth> = {
-  database_bytes: ["The size of this server's database.", (h) => h.member?.databaseBytes],
+  database_bytes: ["The size of this server's etcd database file.", (h) => h.member?.databaseBytes],
   database_used_bytes: ['The part of the database that holds data.', (h) => h.member?.usedBytes],
-  database_quota_bytes: ['The size at which etcd takes no writes.', (h) => h.member?.quotaBytes],
+  database_quota_bytes: [
+    'The size at which etcd accepts no more writes.',
+    (h) => h.member?.quotaBytes,
+  ],
   disk_free_bytes: ['Free space on the disk of the state directory.', (h) => h.freeBytes],
   certificate_expiry_timestamp_seconds: [
-    "The end of this server's certificates.",
+    "When this server's certificates expire.",
     (h) => seconds(h.certificateExpiresAt),
   ],
   backup_timestamp_seconds: [
-    'When the newest hourly backup last had the present data.',
+    'When the newest hourly backup was last up to date.',
     (h) => seconds(h.backup?.savedAt),
   ],
   backup_failing: [
@@ -37,11 +43,11 @@ const ofOwn: GaugeTable<ServerHealth> = {
     (h) => h.backup && Number(h.backup.problem !== undefined),
   ],
   address_lost: [
-    'Whether this server lacks its address: 0 or 1.',
+    'Whether this server has lost its IP address: 0 or 1.',
     (h) => Number(h.lacksAddress ?? 0),
   ],
   maintenance_due: [
-    'Whether its member needs a restart or a defragmentation: 0 or 1.',
+    "Whether this server's etcd needs a restart or a defragmentation: 0 or 1.",
     (h) => Number(h.due !== undefined),
   ],
 };
@@ -59,7 +65,10 @@ export function addServerMetrics(
   factory.gaugeTable('muster_server', quorum, ofVotes);
   factory.computedGauges(
     'address',
-    { name: 'muster_server_member_up', help: 'Whether the member of etcd there answers: 0 or 1.' },
+    {
+      name: 'muster_server_member_up',
+      help: 'Whether the etcd member at this address responds, and is not cut off: 0 or 1.',
+    },
     () => {
       const servers = read()?.survey?.servers ?? [];
       return new Map(

@@ -20,13 +20,16 @@ export function treeMetrics(factory: MetricFactory): TreeObserver {
   );
   const failures = factory.counterFor(
     'muster_files_failures_total',
-    'Failures to fetch or keep a tree, by reason.',
+    'Failures to fetch or store a file bundle. The reason is holder if one source machine failed.',
     { reason: reasons },
   );
-  const trees = factory.gauge('muster_files_stored_trees', 'Whole trees on this machine.');
+  const trees = factory.gauge(
+    'muster_files_stored_trees',
+    'Complete file bundles on this machine.',
+  );
   const size = factory.gauge(
     'muster_files_stored_bytes',
-    'The sum of the sizes of those that the cluster knows; shared files count for each tree.',
+    'Total size of those bundles on this machine that the cluster knows; a shared file counts for each.',
   );
   return {
     transferred: (direction, bytes) => transferred.inc({ direction }, bytes),

@@ -10,10 +10,25 @@ export interface UsageMetricSource {
 const figures = [
   ['cpuSeconds', 'counter', 'muster_unit_cpu_seconds_total', 'CPU time of a unit.'],
   ['memoryBytes', 'gauge', 'muster_unit_memory_bytes', 'Memory of a unit, with its page cache.'],
-  ['memoryMaxBytes', 'gauge', 'muster_unit_memory_max_bytes', 'MemoryMax= of a unit.'],
+  [
+    'memoryMaxBytes',
+    'gauge',
+    'muster_unit_memory_max_bytes',
+    'MemoryMax= of a unit, if it has one.',
+  ],
   ['tasks', 'gauge', 'muster_unit_tasks', 'Processes and threads of a unit.'],
-  ['readBytes', 'counter', 'muster_unit_io_read_bytes_total', 'Bytes read from disks.'],
-  ['writtenBytes', 'counter', 'muster_unit_io_written_bytes_total', 'Bytes written to disks.'],
+  [
+    'readBytes',
+    'counter',
+    'muster_unit_io_read_bytes_total',
+    'Bytes that a unit has read from disks.',
+  ],
+  [
+    'writtenBytes',
+    'counter',
+    'muster_unit_io_written_bytes_total',
+    'Bytes that a unit has written to disks.',
+  ],
   ['oomKills', 'counter', 'muster_unit_oom_kills_total', 'OOM kills in a unit since the boot.'],
 ] as const;
 

@@ -6,7 +6,8 @@ export const apiInfoOperations = {
   '/v1/version': {
     GET: {
       roles: ['reader', 'worker', 'server'],
-      summary: 'Version and state of this musterd. Works without a store.',
+      summary:
+        "Returns the version and state of this musterd, and the caller's role. It works without etcd.",
       responses: { 200: versionResponse },
       isLocal: true,
     },
@@ -14,7 +15,7 @@ export const apiInfoOperations = {
   '/v1/openapi.json': {
     GET: {
       roles: ['reader', 'worker', 'server'],
-      summary: 'This document.',
+      summary: 'Returns the OpenAPI document.',
       responses: { 200: Type.Object({}, { additionalProperties: true }) },
       isLocal: true,
     },

@@ -6,7 +6,7 @@ const errors = ['no-authority', 'conflict', 'store-full'] as const;
 export const accessOperations = {
   '/v1/join': {
     POST: {
-      summary: 'Exchanges the secret of a token for certificates.',
+      summary: 'Exchanges a token for certificates.',
       roles: 'anybody',
       body: access.joinRequest,
       responses: { 200: access.issuedCertificatesResponse },
@@ -15,7 +15,7 @@ export const accessOperations = {
   },
   '/v1/renew': {
     POST: {
-      summary: 'Gives the caller new certificates for the key that it has.',
+      summary: "Renews the caller's certificates for the same key, even if they are not valid yet.",
       roles: ['reader', 'worker', 'server'],
       responses: { 200: access.issuedCertificatesResponse },
       errors,
@@ -23,7 +23,7 @@ export const accessOperations = {
   },
   '/v1/tokens': {
     GET: {
-      summary: 'The tokens that are valid, without their secrets.',
+      summary: 'Lists the valid tokens, without their secrets.',
       responses: { 200: access.tokensResponse },
       errors: ['no-authority'],
     },
@@ -36,21 +36,21 @@ export const accessOperations = {
   },
   '/v1/tokens/{token}': {
     DELETE: {
-      summary: 'Revokes the token with this id. Certificates from it stay valid.',
+      summary: 'Revokes a token. Certificates that were issued for it stay valid.',
       responses: { 200: access.tokenInfoResponse },
       errors: ['no-authority', 'not-found'],
     },
   },
   '/v1/certificates': {
     GET: {
-      summary: 'Who has certificates.',
+      summary: 'Lists the holders of certificates.',
       responses: { 200: access.identitiesResponse },
       errors: ['no-authority'],
     },
   },
   '/v1/certificates/{holder}': {
     DELETE: {
-      summary: 'Revokes all certificates and tokens of a name or machine-id.',
+      summary: 'Revokes all certificates and tokens of a name or machine ID.',
       responses: { 200: access.identityResponse },
       errors: [...errors, 'not-found'],
     },

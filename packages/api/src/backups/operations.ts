@@ -6,8 +6,9 @@ export const backupOperations = {
   '/v1/backup': {
     GET: {
       isAudited: true,
-      summary:
-        'A backup of the cluster, with its authorities and credentials. It is not encrypted.',
+      summary: 'Downloads a backup of the cluster.',
+      description:
+        '**The backup is not encrypted, and contains the CA keys and all secrets.** The audit log records who asked, and whether the response `isComplete`. A worker refuses, and names the servers. A server sends two backups at a time. It sends `102 Processing` every 2 s until the response begins, cuts the connection after a later failure, and drops a client that reads nothing for 60 s. A backup needs no majority; `manifest.json` then has `lacksMajority`. If musterd has not read etcd since it started, it knows no revocations, and serves backups only on its socket.',
       query: backupQuery,
       contentType: binaryContentType,
       responses: { 200: backupArchiveBody },

@@ -5,7 +5,7 @@ import type { OperationsByPath } from '../v1/openapi.ts';
 export const causeOperations = {
   '/v1/causes': {
     GET: snapshotGetOperation(
-      'What is wrong in the cluster, why, and what can be done.',
+      'Lists the problems of the cluster, with their reasons and fixes.',
       causesResponse,
     ),
   },

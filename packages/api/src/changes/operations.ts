@@ -7,7 +7,7 @@ const retryErrors = ['conflict', 'content-missing', 'not-found'] as const;
 export const failedChangeOperations = {
   '/v1/failed-changes': {
     GET: snapshotGetOperation(
-      'The rolling changes that a stored failure holds back.',
+      'Lists the rolling updates that a failure has stopped.',
       changes.failedChangesResponse,
     ),
   },
@@ -15,7 +15,7 @@ export const failedChangeOperations = {
     POST: {
       changesUnits: true,
       deployers: 'unit',
-      summary: 'Tries the failed change of a unit or template again (202), if there is one.',
+      summary: 'Retries the failed update of a unit or template (202), if there is one.',
       responses: { 200: changes.changeRetryResponse, 202: changes.changeRetryResponse },
       errors: retryErrors,
     },
@@ -24,7 +24,7 @@ export const failedChangeOperations = {
     POST: {
       changesUnits: true,
       deployers: 'project',
-      summary: 'Tries again what has failed in the rollout of a project (202), if anything has.',
+      summary: 'Retries what has failed in the rollout of a project (202), if anything has.',
       responses: { 200: changes.changeRetryResponse, 202: changes.changeRetryResponse },
       errors: retryErrors,
     },

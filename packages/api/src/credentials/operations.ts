@@ -5,7 +5,7 @@ import type { OperationsByPath } from '../v1/openapi.ts';
 export const credentialOperations = {
   '/v1/credentials': {
     GET: snapshotGetOperation(
-      'The credentials that are set, without their values.',
+      'Lists the secrets and their units, without values.',
       schemas.credentialsListResponse,
     ),
   },
@@ -13,13 +13,13 @@ export const credentialOperations = {
     GET: {
       roles: ['worker', 'server'],
       isForMachines: true,
-      summary: 'The value, for a machine with a unit that names it. Admins do not get it.',
+      summary: 'Returns the value to a machine with a unit that uses it. Admins cannot read it.',
       responses: { 200: schemas.credentialValueResponse },
       errors: ['conflict', 'not-found'],
     },
     PUT: {
       deployers: 'credential',
-      summary: 'Stores a value. If it is new, the leader restarts the units that name it.',
+      summary: 'Stores a secret. If the value is new, the leader restarts the units that use it.',
       body: schemas.setCredentialRequest,
       responses: { 200: schemas.credentialWrittenResponse },
       errors: ['conflict', 'older-version', 'restore-held', 'store-full'],
@@ -27,7 +27,7 @@ export const credentialOperations = {
     DELETE: {
       changesUnits: true,
       deployers: 'credential',
-      summary: 'Removes a credential that no unit names.',
+      summary: 'Removes a secret that no unit uses.',
       responses: { 200: schemas.credentialWrittenResponse },
       errors: ['conflict', 'in-use', 'not-found'],
     },
@@ -36,7 +36,7 @@ export const credentialOperations = {
     POST: {
       changesUnits: true,
       deployers: 'credential',
-      summary: 'Exchanges the value and the previous one, and restarts the units that name it.',
+      summary: 'Swaps the current and the previous value, and restarts the units that use it.',
       body: schemas.undoCredentialRequest,
       responses: { 200: schemas.credentialWrittenResponse },
       errors: ['conflict', 'not-found', 'store-full'],
@@ -45,14 +45,14 @@ export const credentialOperations = {
   '/v1/credentials/{credential}/previous': {
     DELETE: {
       deployers: 'credential',
-      summary: 'Removes the previous value, so that it cannot come back.',
+      summary: 'Removes the previous value, so that it cannot be restored.',
       responses: { 200: schemas.credentialWrittenResponse },
       errors: ['conflict', 'not-found', 'store-full'],
     },
   },
   '/v1/credentials/{credential}/restarts': {
     GET: snapshotGetOperation(
-      'How far the restarts for the latest value are.',
+      'Returns the progress of the restarts for the latest value.',
       schemas.credentialRestartsResponse,
       ['not-found'],
     ),

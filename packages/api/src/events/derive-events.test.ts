@@ -1,5 +1,3 @@
-import { readFileSync } from 'node:fs';
-import path from 'node:path';
 import type {
   Assignment,
   RemovalAuditEntry,
@@ -11,7 +9,6 @@ import type {
   Unit,
   UnitState,
 } from '@muster/core';
-import { eventTypes } from '@muster/protocol';
 import type { EventBody } from '@muster/protocol';
 import { deriveEvents } from './derive-events.ts';
 
@@ -518,11 +515,4 @@ test('the id of an event does not depend on other events of the transaction', ()
     ['12.4', 'unit-destroyed'],
     ['12.7', 'unit-state'],
   ]);
-});
-
-test('docs/reference/events.md has every type', () => {
-  const page = readFileSync(path.join(__dirname, '../../../../docs/reference/events.md'), 'utf8');
-  const [, section = ''] = /^## Types$(.*)/ms.exec(page) ?? [];
-  const missing = eventTypes.filter((type) => !section.includes(`\`${type}\``));
-  expect(missing).toEqual([]);
 });

@@ -5,7 +5,7 @@ export const eventOperations = {
   '/v1/events': {
     GET: {
       roles: ['reader'],
-      summary: 'What happened and what happens, as server-sent events.',
+      summary: 'Streams past and future events.',
       query: eventsQuery,
       headers: eventsHeaders,
       responses: { 200: eventResponse },

@@ -11,7 +11,7 @@ export const fileOperations = {
     GET: {
       roles: machines,
       deployers: 'caller',
-      summary: 'The trees of files, their keepers, and the units that use them.',
+      summary: 'Lists the file bundles, their replicas and the units that use them.',
       query: listQuery,
       responses: { 200: schemas.treesResponse },
     },
@@ -19,7 +19,7 @@ export const fileOperations = {
   '/v1/trees/{digest}': {
     GET: {
       roles: machines,
-      summary: 'One tree, and the machines that have it.',
+      summary: 'Returns one file bundle, and the machines that have it.',
       query: listQuery,
       responses: { 200: schemas.treeResponse },
       errors: ['not-found'],
@@ -28,7 +28,9 @@ export const fileOperations = {
       // A server that is no keeper passes an admin's request on with its own certificate.
       roles: ['server'],
       deployers: 'caller',
-      summary: 'Stores a tree on a keeper, and answers when it is safe.',
+      summary: 'Uploads a file bundle, and responds when it is safely stored.',
+      description:
+        'The response comes when two keepers have the bundle, or the only reachable one. If all others are full or their musterd is stopped, one is enough after 15 s, and `warnings` says so. An upload can be repeated after any failure, and also repairs a lost bundle. After `files-few-copies`, the keepers keep trying, and the next upload sends no file again. To continue with one replica, stop musterd on the keepers that do not fetch. Start it again after the upload, or their units move after `agent.away`. A server calls this only to forward an upload.',
       query: schemas.treeUploadQuery,
       body: schemas.treeUploadStream,
       bodyType: binaryContentType,
@@ -49,7 +51,7 @@ export const fileOperations = {
     GET: {
       roles: machines,
       deployers: 'tree',
-      summary: 'The list of the files, folders and links of a tree.',
+      summary: 'Returns the manifest of a file bundle.',
       query: schemas.treeQuery,
       contentType: binaryContentType,
       responses: { 200: schemas.gzippedManifestBody },
@@ -61,7 +63,7 @@ export const fileOperations = {
       roles: machines,
       isReadOnly: true,
       deployers: 'caller',
-      summary: 'The files of a manifest that an upload has to bring. Nothing is stored.',
+      summary: 'Selects the files of a manifest that an upload must include. Nothing is stored.',
       query: schemas.treeQuery,
       body: schemas.gzippedManifestBody,
       bodyType: binaryContentType,
@@ -75,7 +77,9 @@ export const fileOperations = {
       roles: machines,
       isReadOnly: true,
       deployers: 'tree',
-      summary: 'The contents of selected files. A machine sends only a few such streams at once.',
+      summary: 'Downloads selected files of a bundle.',
+      description:
+        'A machine sends four streams at a time to workers, at most three of them to the same one, and four to all other callers. Further requests fail with `busy`.',
       query: schemas.treeQuery,
       body: schemas.fileSelectionBitmap,
       bodyType: binaryContentType,

@@ -18,7 +18,7 @@ export const systemdQueryOperations = {
   '/v1/machines/{id}/use': {
     GET: {
       roles: ['reader'],
-      summary: 'What the units of a machine use now.',
+      summary: "Returns the total resource usage of a machine's units.",
       responses: { 200: machineUsageResponse },
       errors: remote,
     },
@@ -27,7 +27,7 @@ export const systemdQueryOperations = {
     GET: {
       ...remoteInspection,
       deployers: 'copy',
-      summary: 'What `systemctl status` prints on the machine of the unit.',
+      summary: "Returns the output of `systemctl status` on the unit's machine.",
       query: unitStatusQuery,
     },
   },
@@ -35,7 +35,7 @@ export const systemdQueryOperations = {
     GET: {
       ...remoteInspection,
       deployers: 'copy',
-      summary: 'The journal of the unit on its machine, oldest entry first.',
+      summary: 'Returns the journal of a unit on one machine, oldest entry first.',
       query: Type.Object({ ...unitStatusQuery.properties, ...journalQuery.properties }),
       errors: [...remoteInspection.errors, 'too-many-streams'],
     },
@@ -44,7 +44,7 @@ export const systemdQueryOperations = {
     GET: {
       roles: ['server'],
       ...inspection,
-      summary: 'Status of a unit on this machine. For other daemons.',
+      summary: 'Returns the status of a unit on this machine.',
       isLocal: true,
     },
   },
@@ -52,7 +52,7 @@ export const systemdQueryOperations = {
     GET: {
       roles: ['server'],
       ...inspection,
-      summary: 'Journal of a unit on this machine. For other daemons.',
+      summary: 'Returns the journal of a unit on this machine.',
       query: journalQuery,
       isLocal: true,
       errors: [...inspection.errors, 'too-many-streams'],
@@ -61,7 +61,7 @@ export const systemdQueryOperations = {
   '/v1/local/use': {
     GET: {
       roles: ['server'],
-      summary: 'What the units of this machine use now. For other daemons.',
+      summary: "Returns the total resource usage of this machine's units.",
       responses: { 200: machineUsageResponse },
       isLocal: true,
       errors: ['systemd-unavailable'],

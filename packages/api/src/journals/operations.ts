@@ -6,7 +6,8 @@ export const journalOperations = {
     POST: {
       isReadOnly: true,
       deployers: 'caller',
-      summary: 'The journals of units on all their machines, merged by time, as lines of JSON.',
+      summary: 'Streams the journals of units from all their machines, merged by time.',
+      description: 'Each line is one JSON object. One musterd serves 20 merged journals at a time.',
       body: schemas.journalRequest,
       responses: { 200: schemas.journalLine },
       contentType: 'application/x-ndjson',
@@ -16,7 +17,9 @@ export const journalOperations = {
   '/v1/local/journal': {
     GET: {
       roles: ['server'],
-      summary: 'The journal of several units on this machine. For other daemons.',
+      summary: "Streams this machine's part of a merged journal.",
+      description:
+        "The caller sends exact names, because journalctl does not apply a followed pattern to new instances. When a unit is added, the caller reads that unit up to the machine's cursor, and then all units from there.",
       query: schemas.localJournalQuery,
       responses: { 200: schemas.localJournalLine },
       contentType: 'application/x-ndjson',

@@ -5,13 +5,14 @@ import type { OperationsByPath } from '../v1/openapi.ts';
 export const limitsOperations = {
   '/v1/limits': {
     GET: snapshotGetOperation(
-      'The limits of all confined projects, and what these use.',
+      'Lists the limits of all projects that have any, and their usage.',
       schemas.limitsResponse,
     ),
   },
   '/v1/limits/{project}': {
     PATCH: {
-      summary: 'Confines a project, or changes its limits.',
+      summary:
+        'Sets or changes the limits of a project, which also puts its units into the sandbox.',
       body: schemas.limitsRequest,
       responses: { 200: schemas.limitsWrittenResponse },
       errors: ['conflict', 'no-authority', 'older-version', 'refused', 'store-full'],

@@ -16,12 +16,12 @@ export const localEtcdStatusOperations = {
   '/v1/local/store': {
     GET: {
       ...common,
-      summary: 'What this machine knows of its store, and its newest notice. For other daemons.',
+      summary: 'Returns what this machine knows about its etcd, and its newest notice.',
       responses: { 200: localEtcdStatusResponse },
     },
     PUT: {
       ...common,
-      summary: 'Tells this machine of a restore, or of new servers. For other daemons.',
+      summary: 'Delivers a notice. A wrong signature gives status 400.',
       body: signedRestoreNotice,
       responses: { 200: restoreNoticeResponse },
     },

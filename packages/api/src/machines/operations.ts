@@ -11,20 +11,20 @@ export const machineOperations = {
   '/v1/machines': {
     GET: {
       roles: ['reader'],
-      summary: 'Present machines, and absent ones that have units.',
+      summary: 'Lists the reachable machines, and unreachable ones that have units.',
       query: incrementalListQuery,
       responses: { 200: machines.machinesResponse },
     },
   },
   '/v1/machine-names': {
     GET: snapshotGetOperation(
-      'The host names and addresses of all known machines, also of absent ones.',
+      'Lists the host names and addresses of all known machines, including unreachable ones.',
       machines.machineNamesResponse,
     ),
   },
   '/v1/machines/{id}': {
     DELETE: {
-      summary: 'Removes everything that is stored about an absent machine.',
+      summary: 'Removes all records of an unreachable machine (202 if that takes more than 10 s).',
       responses: { 200: machines.machineForgottenResponse, 202: machines.machineForgottenResponse },
       errors: ['conflict', 'machine-present', 'store-full'],
     },
@@ -32,7 +32,9 @@ export const machineOperations = {
   '/v1/machines/{id}/metadata': {
     PATCH: {
       changesUnits: true,
-      summary: 'Sets metadata of a machine, also of an absent one.',
+      summary: 'Sets the metadata of a machine.',
+      description:
+        'The machine may be unreachable, and keeps this metadata while it is. A machine can have 256 KiB of it.',
       body: requests.metadataPatch,
       responses: { 200: machines.metadataResponse },
       errors: ['conflict', 'store-full'],
@@ -40,13 +42,13 @@ export const machineOperations = {
   },
   '/v1/machines/{id}/cordon': {
     PUT: {
-      summary: 'The machine gets no new units. Those that it has stay there.',
+      summary: 'Cordons a machine: it keeps its units, but gets no new ones.',
       body: requests.cordonRequest,
       responses: { 200: machines.cordonResponse },
       errors: ['conflict', 'older-version', 'restore-held', 'store-full'],
     },
     DELETE: {
-      summary: 'The machine gets new units again, and is not drained any more.',
+      summary: 'Uncordons a machine, and ends its drain or reboot.',
       responses: { 200: machines.cordonResponse },
       errors: ['conflict'],
     },
@@ -54,13 +56,13 @@ export const machineOperations = {
   '/v1/machines/{id}/drain': {
     GET: {
       roles: ['reader'],
-      summary: 'How far the drain of the machine is, or what it would do.',
+      summary: 'Returns the progress of a drain, or what a drain would do.',
       query: Type.Object({ ...listQuery.properties, ...drainQuery.properties }),
       responses: { 200: moves.drainProgressResponse },
     },
     PUT: {
       changesUnits: true,
-      summary: 'Moves its units to other machines (202). `DELETE …/cordon` ends this.',
+      summary: 'Drains a machine (202). It gets no new units until it is uncordoned.',
       body: requests.drainRequest,
       responses: { 202: moves.drainBegunResponse },
       errors: ['conflict', 'not-now', 'older-version', 'store-full'],
@@ -69,7 +71,7 @@ export const machineOperations = {
   '/v1/units/{name}/move': {
     POST: {
       changesUnits: true,
-      summary: 'Moves the unit to a machine (202), with those that have to be with it.',
+      summary: 'Moves a unit, and those that must run with it, to a machine (202).',
       body: requests.moveRequest,
       responses: { 200: moves.moveBegunResponse, 202: moves.moveBegunResponse },
       errors: ['conflict', 'leaves-data', 'not-found', 'not-now', 'older-version', 'store-full'],
@@ -77,26 +79,29 @@ export const machineOperations = {
   },
   '/v1/homes': {
     GET: snapshotGetOperation(
-      'The machines with the data of sticky units, also of destroyed ones.',
+      'Lists the machines to which sticky units are pinned, including destroyed units.',
       homesResponse,
     ),
   },
   '/v1/brake': {
     GET: snapshotGetOperation(
-      'Whether units of absent machines stay where they are.',
+      'Returns whether the brake has suspended failover.',
       machines.brakeStatusResponse,
     ),
   },
   '/v1/brake/release': {
     POST: {
       changesUnits: true,
-      summary: 'Accepts that absent machines are lost, so that their units are placed elsewhere.',
+      summary: 'Declares unreachable machines lost, so that their units start elsewhere.',
       body: requests.machineIdsRequest,
       responses: { 200: machines.declaredLostResponse },
       errors: ['conflict', 'store-full'],
     },
   },
   '/v1/moves': {
-    GET: snapshotGetOperation('Moves that drains and users have asked for.', moves.movesResponse),
+    GET: snapshotGetOperation(
+      'Lists the moves that drains and users have requested.',
+      moves.movesResponse,
+    ),
   },
 } as const satisfies OperationsByPath;

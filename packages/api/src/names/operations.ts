@@ -8,13 +8,13 @@ import type { OperationsByPath } from '../v1/openapi.ts';
 export const dnsNameOperations = {
   '/v1/names': {
     GET: snapshotGetOperation(
-      'The names of units, and the addresses that they stand for.',
+      'Lists the service discovery names and their addresses.',
       dnsNamesResponse,
     ),
   },
   '/v1/targets': {
     GET: snapshotGetOperation(
-      "The TCP ports of all copies with a name, for Prometheus' `http_sd_configs`.",
+      "Lists one target per TCP port of each named instance, for Prometheus' `http_sd_configs`.",
       prometheusTargetsResponse,
     ),
   },

@@ -5,24 +5,24 @@ import type { OperationsByPath } from '../v1/openapi.ts';
 export const notifyOperations = {
   '/v1/notify': {
     GET: snapshotGetOperation(
-      'The settings of notifications without their URLs, and what is not delivered.',
+      'Returns the alert settings without their URLs, and what is not delivered yet.',
       schemas.notifySettingsResponse,
     ),
     PATCH: {
-      summary: 'Turns notifications on, or changes their settings.',
+      summary: 'Turns alerts on, or changes their settings.',
       body: schemas.notifySettingsPatch,
       responses: { 200: schemas.notifySettingsResponse },
       errors: ['conflict', 'older-version', 'store-full'],
     },
     DELETE: {
-      summary: 'Turns notifications off, and forgets the URLs and all unsent changes.',
+      summary: 'Turns alerts off, and removes the URLs and all unsent changes.',
       responses: { 200: schemas.notifySettingsResponse },
       errors: ['conflict'],
     },
   },
   '/v1/notify/test': {
     POST: {
-      summary: 'Sends a message without changes from this machine, and calls the heartbeat.',
+      summary: 'Sends a test message from this machine, and calls the heartbeat.',
       responses: { 200: schemas.notifyTestResponse },
       errors: ['conflict'],
     },

@@ -15,13 +15,13 @@ const planErrors = [
 export const projectOperations = {
   '/v1/projects': {
     GET: snapshotGetOperation(
-      'All projects, and how far their rollouts are.',
+      'Lists the projects and the state of their rollouts.',
       projects.projectsResponse,
     ),
   },
   '/v1/projects/{project}': {
     GET: snapshotGetOperation(
-      'The rollout of the present revision, unit by unit.',
+      'Returns the rollout of the current revision, unit by unit.',
       projects.rolloutResponse,
       ['not-found'],
     ),
@@ -30,17 +30,22 @@ export const projectOperations = {
     POST: {
       isReadOnly: true,
       deployers: 'revision',
-      summary: 'What an apply would do. Nothing is written.',
+      summary: 'Returns what an apply would do. Nothing is written.',
       body: projects.projectApplyRequest,
       responses: { 200: projects.projectPlanResponse },
       errors: planErrors,
     },
   },
   '/v1/projects/{project}/revisions': {
-    GET: snapshotGetOperation('The stored revisions.', projects.revisionsResponse, ['not-found']),
+    GET: snapshotGetOperation(
+      'Lists the stored revisions of a project.',
+      projects.revisionsResponse,
+      ['not-found'],
+    ),
     POST: {
       deployers: 'revision',
-      summary: 'Applies: stores a revision that the leader rolls out (202), if anything differs.',
+      summary:
+        'Applies a new revision, which the leader rolls out (202). 200 means that nothing differs.',
       body: projects.projectApplyRequest,
       responses: { 200: projects.projectAppliedResponse, 202: projects.projectAppliedResponse },
       errors: [...planErrors, 'conflict', 'older-version', 'restore-held', 'store-full'],

@@ -5,13 +5,15 @@ import type { OperationsByPath } from '../v1/openapi.ts';
 export const restoreOperations = {
   '/v1/restore': {
     GET: snapshotGetOperation(
-      'What the end of the hold after a restore will do, or which units are kept.',
+      'Returns what accepting a restore will do, or which units are kept after it.',
       schemas.restoreStatusResponse,
     ),
   },
   '/v1/restore/accept': {
     POST: {
-      summary: 'Has the leader end the hold (202), unless more would happen than the request says.',
+      summary: 'Accepts a restore, which ends the scheduling pause (202).',
+      description:
+        'Send what the operator has seen in `GET /v1/restore`. If more machines are missing or more units would start by now, the request fails with `stale-plan`. It can be repeated.',
       body: schemas.acceptRestoreRequest,
       responses: { 202: schemas.restoreAcceptedResponse },
       errors: ['conflict', 'not-now', 'stale-plan', 'store-full'],
@@ -19,7 +21,7 @@ export const restoreOperations = {
   },
   '/v1/kept/release': {
     POST: {
-      summary: 'Lets the records of the cluster win over kept copies (202).',
+      summary: "Releases kept instances, so that the cluster's records apply to them (202).",
       body: schemas.releaseKeptCopiesRequest,
       responses: { 202: schemas.keptCopiesReleasedResponse },
       errors: ['store-full'],
@@ -27,7 +29,7 @@ export const restoreOperations = {
   },
   '/v1/machines/{id}/kept-files': {
     GET: {
-      summary: 'The unit files that a machine has kept. That machine answers.',
+      summary: 'Fetches the unit files that a machine has kept since a restore.',
       responses: { 200: schemas.keptFilesResponse },
       errors: ['machine-absent', 'machine-unreachable'],
     },
@@ -35,7 +37,7 @@ export const restoreOperations = {
   '/v1/local/kept-files': {
     GET: {
       roles: ['server'],
-      summary: 'The unit files that this machine has kept. For other daemons.',
+      summary: 'Returns the unit files that this machine has kept since a restore.',
       responses: { 200: schemas.keptFilesResponse },
       isLocal: true,
     },

@@ -5,14 +5,16 @@ import type { OperationsByPath } from '../v1/openapi.ts';
 export const ingressRouteOperations = {
   '/v1/routes': {
     GET: snapshotGetOperation(
-      'The routes of units with their copies and certificates, and the proxies.',
+      'Lists the routes with their instances and certificates, and the proxies.',
       routesResponse,
     ),
   },
   '/v1/routes/ca': {
     GET: {
       roles: ['reader', 'worker', 'server'],
-      summary: 'The certificate of the internal CA for routes.',
+      summary: 'Returns the certificate of the internal CA for routes.',
+      description:
+        'The error is `not-found` until a host needs this CA. A worker cannot read it from etcd, and asks the leader.',
       responses: { 200: routeCaResponse },
       errors: ['machine-unreachable', 'not-found'],
     },

@@ -19,7 +19,7 @@ export const runOperations = {
   '/v1/units/{name}/run-place': {
     GET: {
       deployers: 'unit',
-      summary: 'The unit, machine and boot for a run.',
+      summary: 'Chooses the unit and machine for a run.',
       query: runQuery,
       responses: { 200: runTargetResponse },
       errors: ['not-found', 'not-placed', 'not-on-machine', 'machine-absent'],
@@ -29,13 +29,13 @@ export const runOperations = {
     POST: {
       ...frames,
       deployers: 'run',
-      summary: 'Starts a run on `machine`, or attaches to it.',
+      summary: 'Starts a run of exactly this unit on `machine`, or attaches to it.',
       query: runQuery,
       errors: ['machine-absent', 'machine-unreachable', 'older-version', 'systemd-unavailable'],
     },
     DELETE: {
       deployers: 'unit',
-      summary: 'Stops the runs of a unit or template on all machines.',
+      summary: 'Stops the runs of a unit or template on all machines, or on `machine`.',
       query: runQuery,
       responses: { 200: runsStoppedResponse },
       errors: ['not-found'],
@@ -45,12 +45,12 @@ export const runOperations = {
     POST: {
       ...local,
       ...frames,
-      summary: 'Starts a run on this machine, or attaches to it. For other daemons.',
+      summary: 'Starts a run on this machine, or attaches to it. No event is stored.',
       errors: ['systemd-unavailable'],
     },
     DELETE: {
       ...local,
-      summary: 'Stops the runs of `unit` on this machine. For other daemons.',
+      summary: 'Stops the runs of `unit` on this machine.',
       query: localRunsQuery,
       responses: { 200: localRunsStoppedResponse },
       errors: ['systemd-unavailable', 'systemd-refused'],

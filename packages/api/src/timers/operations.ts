@@ -4,9 +4,6 @@ import type { OperationsByPath } from '../v1/openapi.ts';
 
 export const timerOperations = {
   '/v1/timers': {
-    GET: snapshotGetOperation(
-      'The timers, with their next and last triggers and the last result.',
-      timersResponse,
-    ),
+    GET: snapshotGetOperation('Lists the timers, with their next and last runs.', timersResponse),
   },
 } as const satisfies OperationsByPath;

@@ -27,13 +27,13 @@ export const unitOperations = {
   '/v1/units': {
     GET: {
       roles: ['reader'],
-      summary: 'All units.',
+      summary: 'Lists all units.',
       query: incrementalListQuery,
       responses: { 200: units.unitsResponse },
     },
     POST: {
       deployers: 'unit-states',
-      summary: 'Creates or changes units: all of them, or none if one is refused.',
+      summary: 'Creates or changes units. If one is refused, nothing is stored.',
       body: requests.unitsWriteRequest,
       responses: { 200: units.unitsWrittenResponse },
       errors: [...unitErrors, 'restore-held'],
@@ -42,7 +42,7 @@ export const unitOperations = {
   '/v1/units/destroy': {
     POST: {
       deployers: 'unit-names',
-      summary: 'Destroys units. Names without a unit are no error.',
+      summary: 'Destroys units. Unknown names are not an error.',
       body: requests.destroyRequest,
       responses: { 200: units.unitsDestroyedResponse },
       errors: ['restore-held'],
@@ -51,7 +51,7 @@ export const unitOperations = {
   '/v1/units/{name}': {
     GET: {
       deployers: 'unit',
-      summary: 'One unit with its file, assignments and states.',
+      summary: 'Returns a unit with its file, assignments and states.',
       responses: { 200: units.unitDetailResponse },
       errors: ['not-found'],
     },
@@ -70,7 +70,7 @@ export const unitOperations = {
   },
   '/v1/units/{name}/explanation': {
     GET: snapshotGetOperation(
-      'Why the unit is on its machines, or why it is on none.',
+      'Explains why a unit is on its machines, or on none.',
       units.explanationResponse,
       ['not-found'],
     ),
@@ -78,7 +78,7 @@ export const unitOperations = {
   '/v1/states': {
     GET: {
       roles: ['reader'],
-      summary: 'What systemd says of all units, and which units wait for a machine.',
+      summary: 'Lists the state of every instance, and the pending units.',
       query: incrementalListQuery,
       responses: { 200: units.unitStatesResponse },
     },
@@ -86,7 +86,7 @@ export const unitOperations = {
   '/v1/plan': {
     POST: {
       isReadOnly: true,
-      summary: 'What `POST /v1/units` would do. Nothing is written.',
+      summary: 'Returns what `POST /v1/units` would do. Nothing is written.',
       body: requests.unitsDryRunRequest,
       responses: { 200: units.unitsDryRunResponse },
       errors: unitErrors,
@@ -96,7 +96,9 @@ export const unitOperations = {
     POST: {
       roles: ['reader'],
       isReadOnly: true,
-      summary: 'Waits until units have reached a state. Answers with lines of JSON.',
+      summary: 'Waits until units have reached a state.',
+      description:
+        'Each line of the response is one JSON object. The last is `end`, or `error` if the wait was interrupted; an outage of etcd does not end it. A unit is launched when it is active and passes its health check, or has finished successfully, on all its machines. Send `rolling: true` if a write result had `isRolling`, or else `rolling: false` if one had `failedChange`.',
       body: requests.waitRequest,
       responses: { 200: waitProgressLine },
       contentType: 'application/x-ndjson',

@@ -10,13 +10,13 @@ export const osUpdateOperations = {
   '/v1/machines/{id}/reboot': {
     GET: {
       roles: ['reader'],
-      summary: 'What a reboot of the machine would do, and what would keep it from beginning.',
+      summary: 'Returns what a reboot would do, and what would keep it from starting.',
       query: Type.Object({ ...listQuery.properties, ...rebootQuery.properties }),
       responses: { 200: drainProgressResponse },
     },
     PUT: {
       changesUnits: true,
-      summary: 'Drains, reboots and checks the machine (202). `DELETE …/cordon` ends this.',
+      summary: 'Drains, reboots and checks a machine (202). Uncordoning it cancels this.',
       body: drainRequest,
       responses: { 202: updates.rebootBegunResponse },
       errors: ['conflict', 'not-now', 'older-version', 'store-full'],
@@ -24,19 +24,19 @@ export const osUpdateOperations = {
   },
   '/v1/updates': {
     GET: snapshotGetOperation(
-      'Which machines need a reboot, how far they are, and what they wait for.',
+      'Lists which machines need a reboot, their progress, and what they wait for.',
       updates.osUpdatesResponse,
     ),
   },
   '/v1/updates/{group}': {
     PATCH: {
-      summary: 'Turns the updates of a group on, changes their settings, or pauses them.',
+      summary: 'Turns the OS updates of a group on, changes their settings, or pauses them.',
       body: updates.updateGroupPatch,
       responses: { 200: updates.updateGroupResponse },
       errors: ['conflict', 'not-found', 'older-version', 'store-full'],
     },
     DELETE: {
-      summary: 'Turns them off: no machine of the group is rebooted unasked.',
+      summary: 'Turns the OS updates of a group off, so that its machines reboot only on request.',
       responses: { 200: updates.updateGroupResponse },
       errors: ['conflict', 'not-found'],
     },

@@ -9,7 +9,9 @@ export const usageOperations = {
   '/v1/use': {
     GET: {
       roles: ['reader'],
-      summary: 'The counters of CPU, memory and I/O of each unit. Its machine is asked now.',
+      summary: 'Returns the CPU, memory and I/O counters of each unit.',
+      description:
+        'The machines are asked now, 32 at a time. A rate is the difference between two responses, divided by the difference in `at`.',
       query: usageQuery,
       responses: { 200: usageResponse },
       errors: ['not-found', 'too-many-streams'],
@@ -18,7 +20,7 @@ export const usageOperations = {
   '/v1/local/counters': {
     GET: {
       roles: ['server'],
-      summary: 'The counters of the units of this machine. For other daemons.',
+      summary: "Returns the counters of this machine's units.",
       responses: { 200: usageCountersResponse },
       isLocal: true,
       errors: ['systemd-unavailable'],

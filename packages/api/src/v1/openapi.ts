@@ -14,6 +14,8 @@ import type { EndpointAccessRule } from '../http/permission.ts';
 /** One method of one route. */
 export interface Operation extends EndpointAccessRule {
   readonly summary: string;
+  /** What a client has to know beyond the summary and the schemas, in Markdown. */
+  readonly description?: string;
   readonly query?: TObject;
   readonly headers?: TObject;
   readonly body?: TSchema;
@@ -36,7 +38,7 @@ interface Json {
   readonly [key: string]: unknown;
 }
 
-const pathParameters: Readonly<Record<string, TSchema>> = {
+export const pathParameters: Readonly<Record<string, TSchema>> = {
   name: unitName,
   id: machineId,
   project: projectName,
@@ -47,12 +49,12 @@ const pathParameters: Readonly<Record<string, TSchema>> = {
   digest: treeDigest,
 };
 
-const commonErrors = ['forbidden', 'internal', 'invalid-input', 'machine-refused'] as const;
-const storeErrors = ['store-unavailable', 'store-untrusted'] as const;
-const bodyErrors = ['busy', 'content-type', 'too-large'] as const;
+export const commonErrors = ['forbidden', 'internal', 'invalid-input', 'machine-refused'] as const;
+export const storeErrors = ['store-unavailable', 'store-untrusted'] as const;
+export const bodyErrors = ['busy', 'content-type', 'too-large'] as const;
 
 const description =
-  'Every musterd answers for the whole cluster. Later versions may add fields to answers.';
+  'Every musterd serves the whole cluster. Later versions may add fields to responses.';
 
 /** Writes the OpenAPI document. */
 export function buildOpenApi(operations: OperationsByPath, version: string): Json {
@@ -81,31 +83,14 @@ function describeOperation(
   path: string,
   components: Components,
 ): Json {
-  const { summary, query, headers, body, responses, isLocal, errors = [] } = operation;
-  const { contentType = 'application/json', bodyType = 'application/json', roles = [] } = operation;
+  const { summary, query, headers, body, responses } = operation;
+  const { contentType = 'application/json', bodyType = 'application/json' } = operation;
   const names = [...path.matchAll(/\{(\w+)\}/g)].map(([, name = '']) => name);
   const inPath = Object.fromEntries(names.map((name) => [name, pathParameters[name]]));
-  const codes = [
-    ...commonErrors,
-    ...(isLocal === true ? [] : storeErrors),
-    ...(body === undefined ? [] : bodyErrors),
-    ...(operation.changesUnits === true ? (['restore-held'] as const) : []),
-    ...(operation.deployers === undefined ? [] : (['not-found'] as const)),
-    ...(operation.deployers !== undefined && isMutatingRequest(method, operation)
-      ? (['over-budget'] as const)
-      : []),
-    ...errors,
-  ];
   return {
     summary,
-    'x-roles':
-      roles === 'anybody'
-        ? [roles]
-        : [
-            ...(operation.isForMachines === true ? [] : ['admin']),
-            ...(allowsDeployers(operation) ? ['deployer'] : []),
-            ...roles,
-          ],
+    description: operation.description,
+    'x-roles': rolesOf(operation),
     parameters: [
       ...parameters('path', inPath, components),
       ...parameters('query', query?.properties ?? {}, components),
@@ -118,9 +103,36 @@ function describeOperation(
       ...mapEntries(responses, (schema) => {
         return { description: 'Success.', content: contentOf(contentType, schema, components) };
       }),
-      ...errorResponses(codes, components),
+      ...errorResponses(errorCodesOf(method, operation), components),
     },
   };
+}
+
+/** Returns the roles that may call an operation, or `anybody`. */
+export function rolesOf(rule: EndpointAccessRule): string[] {
+  const { roles = [] } = rule;
+  if (roles === 'anybody') return [roles];
+  return [
+    ...(rule.isForMachines === true ? [] : ['admin']),
+    ...(allowsDeployers(rule) ? ['deployer'] : []),
+    ...roles,
+  ];
+}
+
+/** Returns all codes with which an operation can fail, each once. */
+export function errorCodesOf(method: string, operation: Operation): ErrorCode[] {
+  const { body, isLocal, changesUnits, deployers, errors = [] } = operation;
+  const spendsBudget = deployers !== undefined && isMutatingRequest(method, operation);
+  const codes = new Set<ErrorCode>([
+    ...commonErrors,
+    ...(isLocal === true ? [] : storeErrors),
+    ...(body === undefined ? [] : bodyErrors),
+    ...(changesUnits === true ? (['restore-held'] as const) : []),
+    ...(deployers === undefined ? [] : (['not-found'] as const)),
+    ...(spendsBudget ? (['over-budget'] as const) : []),
+    ...errors,
+  ]);
+  return [...codes];
 }
 
 function parameters(
@@ -137,7 +149,7 @@ function parameters(
 /** One response for each status, which lists the codes that have it. */
 function errorResponses(codes: readonly ErrorCode[], components: Components): Json {
   const byStatus = new Map<number, string[]>();
-  for (const code of new Set(codes)) {
+  for (const code of codes) {
     const [status, meaning] = errorCodes[code];
     byStatus.set(status, [...(byStatus.get(status) ?? []), `\`${code}\`: ${meaning}`]);
   }

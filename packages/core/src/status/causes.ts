@@ -164,10 +164,12 @@ const finders = {
       })),
 } satisfies Record<string, CauseFinder>;
 
+export type CauseCode = keyof typeof finders;
+
 export const causeCodes: readonly string[] = Object.keys(finders);
 
 /** These causes are hidden during the hold after a restore, when they are expected or stale. */
-const hiddenInHold: ReadonlySet<string> = new Set<keyof typeof finders>([
+export const hiddenInHold: ReadonlySet<string> = new Set<CauseCode>([
   'brake-on',
   'update-stopped',
   'machine-absent',

@@ -66,7 +66,7 @@ function several<T>(
 
 /**
  * All configuration keys. The file, the environment variables, the messages and the defaults are
- * derived from this table. A test compares it with docs/reference/configuration.md.
+ * derived from this table. scripts/reference/configuration-page.ts describes each key.
  */
 export const configKeys = {
   'etcd.endpoints': several('list', etcdEndpointFormat, 'http://127.0.0.1:2379'),

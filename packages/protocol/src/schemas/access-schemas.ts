@@ -13,6 +13,7 @@ const details = Type.Record(Type.String(), Type.Unknown(), {
 const servers = stringList('The URLs of the servers.');
 
 export const tokenId = Type.String({
+  description: 'The ID of a token.',
   pattern: '^[0-9a-f]{12}$',
   fault: () => 'must be the 12 characters that "musterctl token list" shows',
 });

@@ -5,7 +5,7 @@ export const backupQuery = Type.Object({
   files: Type.Optional(
     enumOf(['all', 'available', 'none'], {
       description:
-        'Which trees of `Files=` the backup has. `all` is the default, and fails if no machine sends a tree that a unit needs.',
+        'Which file bundles the backup contains. `all` is the default, and fails with `tree-missing` if a needed bundle cannot be fetched. With `available`, `missingTrees` in `manifest.json` names those that are left out.',
     }),
   ),
 });

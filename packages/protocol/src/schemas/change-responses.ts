@@ -4,10 +4,10 @@ import { enumOf, nullableString, optionalString, optionalUint, stringList } from
 
 export const failedChange = Type.Object(
   {
-    name: Type.String({ description: 'The template, or the unit if it is no instance.' }),
-    unit: Type.String({ description: 'The unit that has failed with the change.' }),
+    name: Type.String({ description: 'The template, or the unit if it has none.' }),
+    unit: Type.String({ description: 'The unit that failed with the update.' }),
     reason,
-    next: nullableString('The instance that gets its turn if `unit` is stopped. null: none does.'),
+    next: nullableString('The instance that is updated next if `unit` is stopped, or null.'),
     project: optionalString('The project of `unit`, if it has one.'),
   },
   { title: 'FailedChange' },
@@ -22,8 +22,8 @@ export const changeRetryResponse = Type.Object(
   {
     revision,
     result: enumOf(['begun', 'nothing'], { description: '`nothing`: nothing has failed.' }),
-    number: optionalUint('For a project: its present revision.'),
-    units: stringList('The launched units of the change. Sorted.'),
+    number: optionalUint('For a project: its current revision.'),
+    units: stringList('The launched units of the update. Sorted.'),
     runAgain: stringList('Failed jobs with `Once=yes` that run again. Sorted.'),
   },
   { title: 'Retry' },

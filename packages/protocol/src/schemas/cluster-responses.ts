@@ -60,7 +60,7 @@ export const rebalanceResponse = Type.Object(
         }),
         reason,
       }),
-      { description: 'Why no more moves begin. null: more do.' },
+      { description: 'Why no further moves start. null: the rebalance continues.' },
     ),
   },
   { title: 'Rebalance' },
@@ -100,7 +100,7 @@ export const rebalanceStoppedResponse = Type.Object(
 export const rebalancePlanResponse = Type.Object(
   {
     revision,
-    obstacle: nullableString('Why no move can begin now. null: one can.'),
+    obstacle: nullableString('Why no move can start now, or null.'),
     moves: Type.Array(plannedMove, {
       description: 'In the order in which the leader would make them.',
     }),
@@ -111,12 +111,12 @@ export const rebalancePlanResponse = Type.Object(
 
 export const clusterResponse = Type.Object(
   {
-    id: Type.String({ description: 'Random, given when the cluster was created.' }),
+    id: Type.String({ description: 'A random ID from the creation of the cluster.' }),
     revision,
     leader: nullable(
       Type.Object({
         machine,
-        hostname: optionalString('Absent: it is not known.'),
+        hostname: optionalString('Omitted if it is not known.'),
         apiUrl: nullableString('null: it has no TCP listener.'),
       }),
       { description: 'The machine whose musterd places units. null: there is none.' },
@@ -132,29 +132,29 @@ export const clusterResponse = Type.Object(
       assignments: uint(),
       states: uint(),
       failed: uint({ description: 'Units that have failed on at least one machine.' }),
-      flapping: uint({ description: 'Units that restart again and again on some machine.' }),
-      unhealthy: optionalUint('Units that fail their check on some machine. Absent: none.'),
-      routes: optionalUint('The rows of `/v1/routes`. Absent: none.'),
+      flapping: uint({ description: 'Units that keep restarting on some machine.' }),
+      unhealthy: optionalUint('Units that fail their health check on some machine. Omitted if 0.'),
+      routes: optionalUint('The number of routes. Omitted if 0.'),
     }),
     policy: policyResponse,
     rebalance,
     brake: brakeResponse,
-    absent: Type.Array(absentMachine, { description: 'Sorted by id.' }),
+    absent: Type.Array(absentMachine, { description: 'Sorted by ID.' }),
     corrupt: Type.Array(Type.Object({ key: Type.String(), problem: Type.String() }), {
-      description: 'Records of the store that cannot be parsed, by key.',
+      description: 'Records in etcd that cannot be parsed, by key.',
     }),
     problems: Type.Array(Type.Object({ unit: Type.String(), machine, problem: Type.String() }), {
-      description: 'What muster could not carry out, by unit and machine.',
+      description: 'Assignments that muster could not carry out, by unit and machine.',
     }),
     rolling: Type.Optional(
       Type.Array(
         Type.Object({
-          group: Type.String({ description: 'A template, or a unit that is no instance.' }),
-          waiting: uint({ description: 'How many copies wait for their turn.' }),
-          of: uint({ description: 'How many copies are changed in turns.' }),
+          group: Type.String({ description: 'A template, or a unit without one.' }),
+          waiting: uint({ description: 'How many instances wait for their turn.' }),
+          of: uint({ description: 'How many instances the update covers.' }),
           why: nullable(reason, { description: 'What the first of them waits for.' }),
         }),
-        { description: 'Rolling changes in which copies wait, if there are any. Sorted.' },
+        { description: 'Rolling updates in which instances wait, if there are any. Sorted.' },
       ),
     ),
     hostsProblems: Type.Optional(
@@ -163,7 +163,7 @@ export const clusterResponse = Type.Object(
       }),
     ),
     ignoredByOlder: optionalString(
-      'Set if `olderMachines` would ignore credentials, `Sticky=` or `Once=`.',
+      'Set if `olderMachines` would ignore secrets, `Sticky=` or `Once=`.',
     ),
     olderMachines: Type.Optional(
       Type.Array(machine, {
@@ -179,10 +179,12 @@ export const clusterResponse = Type.Object(
 const cause = Type.Object(
   {
     code: enumOf(causeCodes, { description: 'Later versions may add codes.' }),
-    key: Type.String({ description: 'Identifies the cause as long as it lasts. Do not parse it.' }),
+    key: Type.String({
+      description: 'Identifies the problem as long as it lasts. Do not parse it.',
+    }),
     title: reason,
     why: Type.String({ description: 'For people. It can have several lines.' }),
-    remedy: optionalString('What a person can do about it.'),
+    remedy: optionalString('How to fix it, for people.'),
     units: stringList('The first 20 units that it concerns.'),
     unitCount: uint({ description: 'How many units it concerns.' }),
     machines: Type.Array(machine, { description: 'The first 20 machines that it concerns.' }),
@@ -191,17 +193,17 @@ const cause = Type.Object(
     example: Type.Optional(
       Type.Object(
         { unit: Type.String(), machine, since: Type.Number() },
-        { description: 'A copy whose journal can say more, and the begin of its state.' },
+        { description: 'An instance whose journal can say more, and when its state began.' },
       ),
     ),
   },
-  { title: 'Cause', description: 'One thing that is wrong.' },
+  { title: 'Cause', description: 'One problem.' },
 );
 
 export const causesResponse = Type.Object(
   {
     revision,
-    total: uint({ description: 'How many causes there are. 0: all is well.' }),
+    total: uint({ description: 'The number of problems. 0: all is well.' }),
     causes: Type.Array(cause, { description: 'The first 100, the most general one first.' }),
     votes: Type.Optional(votes),
     silentSince,

@@ -4,20 +4,19 @@ import { optionalString, optionalUint, uint } from './schema.ts';
 /** Fields that several responses share. Later versions may add fields to any response. */
 
 export const revision = uint({
-  description: "etcd's revision that the answer is made from.",
+  description: 'The etcd revision of this response.',
 });
 
 /** Marks a response as stale, because musterd made it from its cache during an outage of etcd. */
 export const silentSince = Type.Optional(
   Type.Number({
-    description:
-      'Only while the store does not answer: since when, in ms since the epoch. The answer shows what was known then.',
+    description: 'Set while etcd does not respond, so the data may be stale.',
   }),
 );
 
-export const machine = Type.String({ description: 'Id of a machine, see machine-id(5).' });
+export const machine = Type.String({ description: 'A machine ID.' });
 
-export const reason = Type.String({ description: 'One phrase for people.' });
+export const reason = Type.String({ description: 'A phrase for people.' });
 
 export const origin = Type.Object(
   {
@@ -30,9 +29,7 @@ export const origin = Type.Object(
 
 /** The fields of a long list that has only changed rows. @param key - what identifies a row */
 export const incrementalListFields = (key: string) => ({
-  since: optionalUint(
-    'The list has only rows that have changed since this revision. Absent: it has all.',
-  ),
+  since: optionalUint('Set if the list has only the rows that have changed since this revision.'),
   gone: Type.Optional(
     Type.Array(Type.String(), { description: `With \`since\`: ${key} of each removed row.` }),
   ),

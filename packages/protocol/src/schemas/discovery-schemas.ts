@@ -22,17 +22,21 @@ export const dnsNamesResponse = Type.Object(
     names: Type.Array(
       Type.Object({
         name: Type.String(),
-        isGroup: Type.Boolean({ description: 'It is the name of all instances of a template.' }),
+        isGroup: Type.Boolean({
+          description: 'Whether the name stands for all instances of a template.',
+        }),
         address: Type.String(),
         ports: Type.Array(Type.Object({ port: uint(), protocol: Type.String() })),
         unit,
         machine,
-        isUp: Type.Boolean({ description: 'false: no copy with this name is up.' }),
-        checkNote: optionalString('For people: the copy is unhealthy, or waits for its check.'),
+        isUp: Type.Boolean({ description: 'false: no instance with this name is up.' }),
+        checkNote: optionalString(
+          'For people: the instance is unhealthy, or waits for its health check.',
+        ),
       }),
-      { description: 'One row for each name and copy.' },
+      { description: 'One row for each name and instance.' },
     ),
-    hosts: stringList('The same as lines of hosts(5).'),
+    hosts: stringList('The same names as lines of hosts(5).'),
     silentSince,
   },
   { title: 'Names' },
@@ -43,7 +47,7 @@ export const prometheusTargetsResponse = Type.Array(
     targets: stringList('One `address:port`.'),
     labels: Type.Record(Type.String(), Type.String(), {
       description:
-        '`__meta_muster_` and `name`, `unit`, `instance`, `machine`, `hostname`, `port` or `metadata_KEY`.',
+        'Labels for `relabel_configs`: `__meta_muster_` followed by `name`, `unit`, `instance`, `machine`, `hostname`, `port` or `metadata_KEY`.',
     }),
   }),
   { title: 'Targets' },
@@ -61,13 +65,13 @@ export const homesResponse = Type.Object(
 Type.FormatRegistry.Set('credential-name', (name) => credentialNameProblem(name) === null);
 
 export const credentialName = Type.String({
-  description: 'Up to 200 letters, digits and `_.@-`.',
+  description: 'The name of a secret: up to 200 letters, digits and `_.@-`.',
   format: 'credential-name',
   fault: (name: unknown) => credentialNameProblem(String(name)),
 });
 
 const value = Type.String({ description: 'Up to 1 MiB, in base64.' });
-const units = Type.Array(unit, { description: 'The units that name it. Sorted.' });
+const units = Type.Array(unit, { description: 'The units that use it. Sorted.' });
 
 export const credentialsListResponse = Type.Object(
   {
@@ -114,26 +118,29 @@ export const credentialWrittenResponse = Type.Object(
 );
 
 export const credentialValueResponse = Type.Object(
-  { revision: uint({ description: 'When the value was set.' }), value },
+  { revision: uint({ description: 'The etcd revision at which the value was set.' }), value },
   { title: 'CredentialValue' },
 );
 
 const proxyLoading = Type.Object(
   {
-    valueRevision: uint({ description: 'When the value was set.' }),
+    valueRevision: uint({ description: 'The etcd revision at which the value was set.' }),
     unused: nullable(Type.String({ description: 'For people: why no proxy loads it now.' })),
     machines: Type.Array(
       Type.Object({
         machine,
         hostname: nullable(Type.String()),
         state: enumOf(['waiting', 'loaded', 'refused', 'skipped'], {
-          description: '`skipped`: the machine is absent or away.',
+          description: '`skipped`: the machine is unreachable, or its musterd is stopped.',
         }),
         reason: nullable(reason),
       }),
     ),
   },
-  { description: 'Only for a credential of the proxy, which loads it without a restart.' },
+  {
+    description:
+      'Only for a secret of the proxy, which loads it without a restart, even with `restart: false`.',
+  },
 );
 
 export const credentialRestartsResponse = Type.Object(
@@ -145,14 +152,14 @@ export const credentialRestartsResponse = Type.Object(
         machine,
         state: enumOf(['waiting', 'stuck', 'restarting', 'up', 'failed', 'skipped'], {
           description:
-            '`stuck`: its turn does not come by itself. `skipped`: it does not run, or its machine is absent.',
+            '`stuck`: its turn will not come without help. `skipped`: it does not run, or its machine is unreachable.',
         }),
         reason: nullable(reason),
         minReadyMs: Type.Number({ description: 'How long it has to stay up to count as working.' }),
       }),
-      { description: 'The copies on machines that name the credential, by unit.' },
+      { description: 'The instances that use the secret, by unit.' },
     ),
-    rollback: optionalString('Why the previous value is back.'),
+    rollback: optionalString('Why the secret was rolled back.'),
     proxy: Type.Optional(proxyLoading),
     silentSince,
   },

@@ -3,13 +3,13 @@ import { machineId } from './requests.ts';
 import { enumOf, nullable, nullableString, stringList, uint } from './schema.ts';
 import { eventTypes } from './event.ts';
 
-const position = 'A revision, or the `id` of an event.';
+const position = 'An etcd revision, or the `id` of an event.';
 
 /** The parameters of `/v1/events`. The last three can be given more than once. */
 export const eventsQuery = Type.Object({
   after: Type.Optional(
     Type.String({
-      description: `${position} Everything after it is sent, or with \`0\` everything that is kept. Without it the stream begins now, or with \`follow=false\` with the oldest event.`,
+      description: `${position} The stream resumes after it, and \`0\` sends all events that are kept. By default, the stream begins now, or with \`follow=false\` with the oldest event.`,
     }),
   ),
   follow: Type.Optional(
@@ -19,7 +19,7 @@ export const eventsQuery = Type.Object({
     }),
   ),
   unit: Type.Optional(stringList('Names or patterns, such as `web@*.service`.')),
-  machine: Type.Optional(Type.Array(machineId, { description: 'Ids of machines.' })),
+  machine: Type.Optional(Type.Array(machineId, { description: 'Machine IDs.' })),
   type: Type.Optional(Type.Array(enumOf(eventTypes), { description: 'Types of events.' })),
 });
 
@@ -43,7 +43,8 @@ export const eventResponse = Type.Object(
       description: 'Ignore unknown types: later versions may have more.',
     }),
     time: nullable(Type.Number(), {
-      description: 'In ms since the epoch, if it was recorded. Only ids give the order of events.',
+      description:
+        'In ms since the epoch, if it was recorded. Clocks differ, so only IDs give the order of events.',
     }),
     unit: nullable(Type.String()),
     machine: nullable(Type.String()),

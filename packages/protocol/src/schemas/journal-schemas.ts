@@ -30,7 +30,9 @@ export const journalPosition = Type.Object(
     machine: machineId,
     from: microseconds,
     followed: progress,
-    added: nullable(progress, { description: 'New units, which are catching up with the others.' }),
+    added: nullable(progress, {
+      description: 'Newly added units, which are catching up with the others.',
+    }),
   },
   { description: 'How far the journal of a machine has been read.' },
 );
@@ -39,25 +41,28 @@ export const journalRequest = Type.Object(
   {
     units: Type.Optional(
       Type.Array(Type.String({ minLength: 1, maxLength: 300 }), {
-        description: 'Names, templates and patterns. Absent or empty: all units.',
+        description: 'Full names, templates and patterns. The default is all units.',
         maxItems: 1000,
       }),
     ),
-    project: Type.Optional(Type.String({ description: 'Only its units.', maxLength: 300 })),
+    project: Type.Optional(
+      Type.String({ description: 'Only the units of this project.', maxLength: 300 }),
+    ),
     machine: Type.Optional(machineId),
     lines: Type.Optional(
       nullable(uint({ maximum: 999_999_999 }), {
-        description: 'How many of the latest entries each machine sends. null: all. Absent: 10.',
+        description:
+          'How many of its latest entries each machine sends. The default is 10, and null means all.',
       }),
     ),
-    follow: Type.Optional(Type.Boolean()),
+    follow: Type.Optional(Type.Boolean({ description: 'Continues with new entries.' })),
     since,
     until,
     grep,
     resume: Type.Optional(
       Type.Object(
         { beganAt: milliseconds, positions: Type.Array(journalPosition, { maxItems: 1000 }) },
-        { description: 'Goes on where an answer with `follow` broke off.' },
+        { description: 'Resumes a response with `follow` that was interrupted.' },
       ),
     ),
   },
@@ -65,7 +70,10 @@ export const journalRequest = Type.Object(
 );
 
 const failure = { code: Type.String(), message: Type.String() };
-const errorLine = Type.Object({ type: Type.Literal('error'), ...failure });
+const errorLine = Type.Object(
+  { type: Type.Literal('error'), ...failure },
+  { description: 'journalctl has rejected a time or the pattern.' },
+);
 
 export const journalLine = Type.Union(
   [
@@ -82,16 +90,27 @@ export const journalLine = Type.Union(
         type: Type.Literal('missing'),
         machine: machineId,
         units: Type.Array(unitName),
-        leftAt: nullable(milliseconds, { description: 'null: it still has these units.' }),
+        leftAt: nullable(milliseconds, {
+          description: 'When the units left the machine. null: it still has them.',
+        }),
         ...failure,
       },
-      { description: 'Entries of this machine cannot be read.' },
+      {
+        description:
+          'The entries of this machine cannot be read. `code` is usually `machine-absent`, `machine-silent`, `machine-unreachable`, `machine-too-old`, `too-many-machines`, `too-many-units` or `entry-too-large`.',
+      },
     ),
     Type.Object(
       { type: Type.Literal('current'), beganAt: milliseconds },
-      { description: 'All past entries are sent. Without `follow` this is the last line.' },
+      {
+        description:
+          'All past entries have been sent. A response without this line is incomplete. Without `follow`, it is the last line.',
+      },
     ),
-    Type.Object({ type: Type.Literal('alive') }),
+    Type.Object(
+      { type: Type.Literal('alive') },
+      { description: 'This line is sent every second.' },
+    ),
     errorLine,
   ],
   { title: 'JournalLine' },

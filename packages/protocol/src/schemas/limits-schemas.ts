@@ -17,7 +17,7 @@ const lists = {
   machines: texts(32, 'Conditions as in `MachineMetadata=`. Empty: every machine.'),
   denyAddresses: texts(
     32,
-    'The words of `IPAddressDeny=`. At first: `link-local` and other addresses of cloud metadata.',
+    'The values for `IPAddressDeny=`. The default is `link-local` and other addresses of cloud metadata services.',
   ),
 };
 
@@ -32,7 +32,7 @@ export const limitsRequest = strictObject(
     denyAddresses: Type.Optional(lists.denyAddresses),
     force: optionalBoolean('Accepts `machines` that leave running units without a machine.'),
   },
-  { description: 'A field that is left out stays as it is. New limits need the first three.' },
+  { description: 'Omitted fields stay unchanged. New limits need the first three.' },
 );
 
 const limits = Type.Object(
@@ -43,7 +43,9 @@ const limits = Type.Object(
     ...lists,
     origin,
     used: Type.Object(quota),
-    eligibleMachines: uint({ description: 'How many present machines may run its units.' }),
+    eligibleMachines: uint({
+      description: "How many reachable machines may run the project's units.",
+    }),
     withoutPortFilter: Type.Array(Type.Object({ id: Type.String(), hostname: Type.String() }), {
       description: 'Those of them whose systemd ignores `SocketBindDeny=`.',
     }),

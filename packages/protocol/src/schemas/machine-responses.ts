@@ -23,7 +23,7 @@ const resource = (description: string): Type.TNumber => Type.Number({ descriptio
 const cordon = nullable(
   Type.Object({
     origin,
-    reason: optionalString('The words of the operator.'),
+    reason: optionalString('The reason that the operator gave.'),
   }),
   { description: 'Set while the machine takes no new units.' },
 );
@@ -37,7 +37,7 @@ export const machineResponse = Type.Object(
       'URL under which other daemons reach its API. null without a TCP listener.',
     ),
     metadata: Type.Record(Type.String(), Type.String(), {
-      description: 'From its configuration, with what operators have set on top.',
+      description: 'The metadata from its configuration, overridden by what operators have set.',
     }),
     capacity: Type.Object(
       {
@@ -53,11 +53,11 @@ export const machineResponse = Type.Object(
               memoryBytes: resource('Memory.'),
               diskBytes: resource('Disk space.'),
             },
-            { description: 'What units cannot have, because the machine itself needs it.' },
+            { description: 'What is set aside for the system.' },
           ),
         ),
       },
-      { title: 'Capacity', description: 'An absent value is not known, and is not limited.' },
+      { title: 'Capacity', description: 'An omitted value is not known, and is not limited.' },
     ),
     promised: Type.Object(
       {
@@ -66,7 +66,7 @@ export const machineResponse = Type.Object(
         diskBytes: resource('Disk space.'),
         tasks: resource('Number of tasks.'),
       },
-      { description: 'What the units that are assigned to the machine take of its capacity.' },
+      { description: 'What the units on this machine have reserved.' },
     ),
     version: Type.String({ description: 'Version of its musterd.' }),
     haproxy: optionalString('Version of its HAProxy, if it has one.'),
@@ -90,7 +90,9 @@ export const absentMachine = Type.Object(
       nullableString('Only in `/v1/cluster`. null: this musterd does not know it.'),
     ),
     units: uint({ description: 'How many units are still assigned to it.' }),
-    isHeldBack: Type.Boolean({ description: 'The brake keeps its units where they are.' }),
+    isHeldBack: Type.Boolean({
+      description: 'Whether the brake keeps its units from failing over.',
+    }),
     loss: nullable(
       Type.Object({
         isForgotten: Type.Boolean({ description: 'Everything stored about it is removed.' }),
@@ -100,15 +102,15 @@ export const absentMachine = Type.Object(
       { description: 'Set when the machine counts as lost, so that the brake ignores it.' },
     ),
   },
-  { title: 'AbsentMachine', description: 'An absent machine that has units.' },
+  { title: 'AbsentMachine', description: 'An unreachable machine that has units.' },
 );
 
 export const machinesResponse = Type.Object(
   {
     revision,
-    machines: Type.Array(machineResponse, { description: 'Sorted by id.' }),
+    machines: Type.Array(machineResponse, { description: 'Sorted by ID.' }),
     ...incrementalListFields('the id'),
-    absent: Type.Array(absentMachine, { description: 'Sorted by id.' }),
+    absent: Type.Array(absentMachine, { description: 'Sorted by ID.' }),
     silentSince,
   },
   { title: 'Machines' },
@@ -121,12 +123,13 @@ export const machineNamesResponse = Type.Object(
       Type.Object({
         id: machine,
         state: enumOf(['present', 'absent', 'former'], {
-          description: '`former`: it is absent, and has no records and no valid certificate.',
+          description:
+            '`absent`: it is unreachable. `former`: it is also without records and without a valid certificate.',
         }),
         hostname: optionalString('Its latest known host name.'),
         names: stringList('Its host names and addresses, also earlier ones.'),
       }),
-      { description: 'Sorted by id.' },
+      { description: 'Sorted by ID.' },
     ),
     silentSince,
   },
@@ -136,23 +139,25 @@ export const machineNamesResponse = Type.Object(
 export const cordonResponse = Type.Object(
   {
     machine,
-    isPresent: Type.Boolean({ description: 'false: this holds as soon as the machine is there.' }),
+    isPresent: Type.Boolean({
+      description: 'false: the cordon applies as soon as the machine is back.',
+    }),
     cordon,
-    isRebootEnded: optionalBoolean('Its reboot is called off, or it is not checked any more.'),
-    isDrainEnded: optionalTrue('The machine was drained, which has ended now.'),
+    isRebootEnded: optionalBoolean('Whether this cancelled a reboot, or the check after it.'),
+    isDrainEnded: optionalTrue("This ended the machine's drain."),
   },
   { title: 'CordonedMachine' },
 );
 
 export const brakeResponse = Type.Object(
   {
-    isOn: Type.Boolean({ description: 'Units of absent machines are not placed elsewhere.' }),
+    isOn: Type.Boolean({ description: 'Whether failover is suspended.' }),
     reason: nullableString('One phrase. null: it was never on.'),
     since: nullable(Type.Number(), {
       description: 'In ms since the epoch. null: it was never on.',
     }),
   },
-  { title: 'Brake', description: 'It stops failover when many machines vanish at once.' },
+  { title: 'Brake', description: 'The brake suspends failover when many machines vanish at once.' },
 );
 
 export const brakeStatusResponse = Type.Object(
@@ -167,7 +172,8 @@ export const declaredLostResponse = Type.Object(
       Type.Object({
         machine,
         result: enumOf(['accepted', 'present', 'unknown'], {
-          description: '`present`: it is not absent. `unknown`: nothing is stored about it.',
+          description:
+            '`present`: the machine is reachable. `unknown`: nothing is stored about it.',
         }),
       }),
       { description: 'In the order of the request.' },
@@ -210,6 +216,7 @@ export const machineUsageResponse = Type.Object(
   },
   {
     title: 'MachineUse',
-    description: 'What all its units use now. null: its kernel does not account for it.',
+    description:
+      'The current usage of all its units. A value is null if the kernel does not account for it.',
   },
 );

@@ -16,11 +16,11 @@ import {
 
 const order = enumOf(moveOrders, {
   description:
-    '`successor-first`: the old copy runs until the new one is up. `stop-first`: it ends before.',
+    '`successor-first`: the old instance runs until the new one is up. `stop-first`: it stops first.',
 });
 
 const getGoodFile = Type.Optional(
-  stringList('Units whose change has failed, and that get their last good file if they move.'),
+  stringList('Units with a failed update, which get their last healthy version if they move.'),
 );
 
 const moveFields = {
@@ -34,7 +34,7 @@ const moveFields = {
 export const move = Type.Object(
   {
     ...moveFields,
-    failure: optionalString('Why the move is being given up.'),
+    failure: optionalString('Why the move is being abandoned.'),
   },
   { title: 'Move' },
 );
@@ -58,7 +58,7 @@ export const moveBegunResponse = Type.Object(
     revision,
     result: enumOf(['begun', 'there', 'noted'], {
       description:
-        '`there`: the unit is on this machine already. `noted`: a sticky unit that no present machine has belongs there now.',
+        '`there`: the unit is already on this machine. `noted`: a sticky unit that is on no reachable machine is now pinned there.',
     }),
     units: stringList('The unit, and those that go with it.'),
     runAgain: Type.Optional(stringList('Finished jobs that the move runs again.')),
@@ -80,7 +80,10 @@ export const task = nullable(
     since: Type.Number({ description: 'When this state began, in ms since the epoch.' }),
     origin,
   }),
-  { description: 'What is done with the machine. It takes no new units, unless it is `waiting`.' },
+  {
+    description:
+      "The machine's drain or reboot. It gets no new units, unless the state is `waiting`.",
+  },
 );
 
 export const drainProgressResponse = Type.Object(
@@ -93,7 +96,7 @@ export const drainProgressResponse = Type.Object(
     state: nullable(state),
     since: nullable(Type.Number({ description: 'When this state began, in ms since the epoch.' })),
     moved: uint({ description: 'How many units have left the machine.' }),
-    of: uint({ description: 'How many units have left it, or can still go.' }),
+    of: uint({ description: 'How many units have left or can still leave.' }),
     why: nullableString('What the drain waits for, as one phrase.'),
     obstacle: Type.Optional(
       nullableString('Why a request would be refused now, or would have to wait before it begins.'),
@@ -103,13 +106,13 @@ export const drainProgressResponse = Type.Object(
         unit: Type.String(),
         type: enumOf(drainDepartureTypes, {
           description:
-            '`moves`: it is on its way. `goes`: it can go. `waits`: it can go later. `stays`: no machine can take it, or it belongs here. `held`: it must not be stopped, as with `MaxUnavailable=0`. `failed`: it did not run elsewhere.',
+            '`moves`: it is moving. `goes`: it can move. `waits`: it can move later. `stays`: no machine can take it, or it belongs here. `held`: it must not be stopped, as with `MaxUnavailable=0`. `failed`: it failed on another machine.',
         }),
         to: nullable(machine),
         order: nullable(order),
         reason: nullable(reason),
         isLeftRunning: optionalBoolean(
-          'It does not leave, is not global, and runs there. Absent from an older musterd.',
+          'Whether a unit that is not global stays and keeps running. An older musterd omits it.',
         ),
         runsAgain: optionalTrue(
           'A finished job without `Once=yes`: a move or a reboot runs it again.',
@@ -132,7 +135,7 @@ export const drainBegunResponse = Type.Object(
     machine,
     isPresent: Type.Boolean({ description: 'false: the drain begins when the machine is there.' }),
     result: enumOf(['begun', 'joined'], {
-      description: '`joined`: it was being drained already.',
+      description: '`joined`: a drain was already in progress.',
     }),
     getGoodFile,
   },

@@ -11,7 +11,7 @@ export const notifySettingsPatch = strictObject(
     format: Type.Optional(enumOf(notifyFormats)),
     afterMs: Type.Optional(uint({ maximum: maxNotifyAfterMs })),
   },
-  { description: 'A setting that is left out stays as it is.' },
+  { description: 'Omitted fields stay unchanged.' },
 );
 
 export const notifySettingsResponse = Type.Object({
@@ -25,10 +25,10 @@ export const notifySettingsResponse = Type.Object({
       afterMs: uint(),
       origin,
     }),
-    { description: 'null: notifications are off.' },
+    { description: 'null: alerts are off.' },
   ),
   open: Type.Array(Type.Object({ key: Type.String(), code: Type.String(), title: Type.String() }), {
-    description: 'The causes that have begun and not ended.',
+    description: 'The problems that have begun and not ended.',
   }),
   unsent: uint({ description: 'The number of changes that are not delivered yet.' }),
   failure: nullable(Type.Object({ why: Type.String(), since: Type.Number() })),

@@ -26,7 +26,9 @@ export const projectName = Type.String({
 
 const wantedUnit = strictObject({
   name: unitName,
-  file: optionalString('Without it, an instance has the file of its template.'),
+  file: optionalString(
+    'The text of the file, with its drop-ins merged. Without it, an instance gets the file of its template.',
+  ),
   desiredState: enumOf(desiredStates),
   isCounted: optionalBoolean('For a template: `units` has all the instances that it should have.'),
 });
@@ -35,13 +37,13 @@ export const projectApplyRequest = strictObject(
   {
     units: Type.Optional(
       boundedRequestArray(wantedUnit, {
-        description: 'All units of the project.',
+        description: 'All units of the project, at most 10,000.',
         minItems: 1,
         emptyFault: () => 'must have at least one unit',
       }),
     ),
     undo: optionalUint(
-      'Brings back the units of this revision. 0: of the last completed one before the present.',
+      'Rolls back to this revision. 0: to the last completed one before the current one.',
     ),
     destroy: optionalBoolean('Destroys all units of the project, and its history.'),
     commit: Type.Optional(
@@ -55,23 +57,33 @@ export const projectApplyRequest = strictObject(
     ),
     bringsFiles,
     prune: optionalBoolean('Destroys units of the project that are not among `units`.'),
-    most: optionalUint('How many `prune` may destroy. Default: half of the project, or 2.'),
+    most: optionalUint(
+      'How many units `prune` may destroy. The default is half of the project, or 2.',
+    ),
     adopt: optionalBoolean('Takes over units that belong to no project, or to another one.'),
     reset: optionalBoolean('Also undoes what was changed by hand.'),
     force: optionalBoolean('Accepts options of `[X-Fleet]` that look misspelt.'),
-    base: optionalUint('Refuses unless the project is at this revision. 0: it is new.'),
+    base: optionalUint(
+      'Fails with `stale-plan` unless the project is at this revision. 0: it is new.',
+    ),
     sync: Type.Optional(
       strictObject(
         {
           hash: Type.String({ pattern: '^[0-9a-f]{64}$', fault: () => 'must be a SHA-256 in hex' }),
           before: nullable(Type.String()),
         },
-        { description: 'Stores `hash` as `synced`. Refuses unless that is `before` so far.' },
+        {
+          description:
+            "Stores `hash` as the project's `synced`, provided that its current value is `before`.",
+        },
       ),
     ),
-    plan: optionalString('Refuses unless the plan has this id.'),
+    plan: optionalString('Fails with `stale-plan` unless the plan still has this `id`.'),
   },
-  { title: 'ProjectRequest', description: 'Has exactly one of `units`, `undo` and `destroy`.' },
+  {
+    title: 'ProjectRequest',
+    description: 'The request has exactly one of `units`, `undo` and `destroy`.',
+  },
 );
 
 const source = {
@@ -79,7 +91,7 @@ const source = {
   origin,
   subject: nullableString("The first line of the commit's message."),
   restores: nullable(uint(), {
-    description: 'For an undo: the revision that it brings back.',
+    description: 'For an undo: the revision that it restores.',
   }),
 };
 
@@ -91,29 +103,35 @@ const unitChange = Type.Object(
         '`leave`: the directory does not have it, and it stays without `prune`. `keep`: it was changed by hand, and stays so without `reset`.',
     }),
     from: nullable(enumOf(desiredStates), {
-      description: 'Its desired state. null: it is absent.',
+      description: 'Its current desired state. null: it does not exist.',
     }),
-    to: nullable(enumOf(desiredStates), { description: 'The same after the rollout.' }),
-    isAdopted: Type.Boolean({ description: 'It is taken over from others.' }),
+    to: nullable(enumOf(desiredStates), { description: 'Its desired state after the rollout.' }),
+    isAdopted: Type.Boolean({ description: 'Whether the project adopts it.' }),
     isRestarted: Type.Boolean(),
     isGlobal: Type.Boolean(),
     atOnce: nullable(uint(), {
       description:
-        'For a restart: how many instances or copies may be down at once. 0: it starts on another machine first.',
+        'For a restart: how many instances may be down at once. 0: it starts on another machine first.',
     }),
     way: Type.Optional(
       Type.Object(
         { order: enumOf(restartOrders), reason: Type.String() },
         {
-          description: 'For the restart of the only instance of a unit with a check: how, and why.',
+          description: 'How and why the only instance of a unit with a health check is restarted.',
         },
       ),
     ),
-    isFirst: Type.Boolean({ description: 'It is destroyed first: a new unit needs its place.' }),
-    hasHeir: optionalTrue('Another unit waits to take over its data.'),
-    lacksCheck: optionalTrue('It has a name and is restarted, but has no `Check=`.'),
+    isFirst: Type.Boolean({
+      description: 'Whether it is destroyed first, because a new unit needs its place.',
+    }),
+    hasHeir: optionalTrue('A renamed unit waits to take over its data.'),
+    lacksCheck: optionalTrue(
+      'It has a service discovery name and is restarted, but has no `Check=`.',
+    ),
     inheritsFrom: Type.Optional(
-      stringList('The units whose data and home it takes over. It starts after they have ended.'),
+      stringList(
+        'The units whose data and pinned machine it takes over. It starts after they have stopped.',
+      ),
     ),
     options: Type.Array(
       Type.Object({
@@ -129,7 +147,8 @@ const unitChange = Type.Object(
       'What was done by hand, such as `stopped by root@node-1`. It is lost, unless the action is `keep`.',
     ),
     placement: nullable(Type.Object({ machines: Type.Array(machine), reason }), {
-      description: 'Where it would go; no machines: none can take it. null: it does not move.',
+      description:
+        'Where it would be placed. `machines` is empty if none can take it. null: it does not move.',
     }),
     warnings: stringList('One sentence each.'),
   },
@@ -140,13 +159,16 @@ export const projectPlanResponse = Type.Object(
   {
     revision,
     project: projectName,
-    id: Type.String({ description: 'The same as long as the same would be done to each unit.' }),
-    base: uint({ description: 'The present revision of the project. 0: it is new.' }),
+    id: Type.String({
+      description:
+        'Identifies the plan. It stays the same as long as the same would be done to each unit.',
+    }),
+    base: uint({ description: 'The current revision of the project. 0: it is new.' }),
     hasChanges: Type.Boolean({ description: 'false: an apply writes nothing.' }),
     ...source,
     isHeld: optionalTrue('This undo or destroy would take effect when the restore is accepted.'),
-    wasUndone: optionalTrue('An undo has come since a revision last had these units.'),
-    changes: Type.Array(unitChange, { description: 'Sorted. Units that stay are left out.' }),
+    wasUndone: optionalTrue('A revision with these units was undone.'),
+    changes: Type.Array(unitChange, { description: 'The units that change. Sorted.' }),
     others: Type.Array(
       Type.Object({
         unit: Type.String(),
@@ -176,16 +198,16 @@ const rollout = {
   synced: Type.Optional(nullableString('Identifies the units that a sync brought last.')),
   ...source,
   state: enumOf(['rolling', 'stuck', 'done'], {
-    description: '`stuck`: something is left to do, and nothing is under way.',
+    description: '`stuck`: work remains, but nothing is in progress.',
   }),
   why: nullableString('What it waits for, as one phrase.'),
   stuckAt: Type.Optional(
     Type.Object(
       {
         code: enumOf(['failed', 'blocked', 'waiting', 'leader-too-old']),
-        unit: nullableString('The unit whose `state` the code is.'),
+        unit: nullableString('The unit that is in this state.'),
       },
-      { description: 'Only if it is stuck: `why` for programs.' },
+      { description: 'The reason for programs, if the rollout is stuck.' },
     ),
   ),
   since: nullable(Type.Number(), {
@@ -207,14 +229,14 @@ const failure = Type.Object(
     code: optionalString(
       'Only for the unit whose failure is stored: `failed`, `unhealthy`, `crashed`, `vanished` or `companion`. A later version may have others.',
     ),
-    isStored: optionalTrue('It holds the change back until that is tried again.'),
+    isStored: optionalTrue('The failure stops the update until it is retried.'),
     rollback: Type.Optional(
       Type.Object(
         {
           state: enumOf(['changing', 'done', 'failed']),
           reason: nullable(reason),
         },
-        { description: 'How the unit fares with its last good file. Absent: it has not got it.' },
+        { description: 'The state of its rollback to the last healthy version, if there is one.' },
       ),
     ),
   },
@@ -234,13 +256,13 @@ export const rolloutResponse = Type.Object(
         to: nullable(enumOf(desiredStates), { description: 'null: it is destroyed.' }),
         state: enumOf(['done', 'skipped', 'changing', 'waiting', 'failed', 'blocked'], {
           description:
-            "`skipped`: its machine is absent, and is not waited for. `waiting`: its turn has not come. `blocked`: no machine can take it, it is somebody else's, or it has to run and does not.",
+            '`skipped`: its machine is unreachable, and is not waited for. `waiting`: its turn has not come. `blocked`: no machine can take it, it has another owner, or it has to run and does not.',
         }),
         machines: Type.Array(machine, { description: 'Where it is, or where it has failed.' }),
         reason: nullable(reason),
         failure: Type.Optional(failure),
         hasLastGoodFile: optionalTrue(
-          'The change has failed, and the unit runs the file from before.',
+          'The update has failed, and the unit runs its last healthy version.',
         ),
       }),
       { description: 'The units that this rollout changes. Sorted.' },

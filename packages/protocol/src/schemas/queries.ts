@@ -10,7 +10,7 @@ Type.FormatRegistry.Set('search-text', (text) => printable.test(text));
 
 const journalTime = Type.Optional(
   Type.String({
-    description: 'A time as journalctl(1) takes it.',
+    description: 'A time in the syntax of journalctl(1).',
     pattern: '^[\\w:+.@ /-]{1,64}$',
     fault: (value: unknown) => `${quoted(value)} is not a time as journalctl(1) takes it`,
   }),
@@ -31,7 +31,7 @@ export const journalQuery = Type.Object({
       fault: (value: unknown) => `must be a number or "all", not ${quoted(value)}`,
     }),
   ),
-  follow: switchParameter('`true`: the answer goes on with new lines.'),
+  follow: switchParameter('`true`: the response continues with new lines.'),
   output: Type.Optional(
     Type.String({
       description: 'An output format of journalctl(1).',
@@ -59,34 +59,38 @@ export const journalQuery = Type.Object({
   since: journalTime,
 });
 
-/** `machine` is required if the unit is on several machines. */
 export const unitStatusQuery = Type.Object({
-  machine: Type.Optional(machineId),
+  machine: Type.Optional({
+    ...machineId,
+    description: 'A machine ID. It is required if the unit is on several machines.',
+  }),
 });
 
 /** The query parameters of `GET /v1/machines/{id}/drain`. */
 export const drainQuery = Type.Object({
-  force: switchParameter('`true`: what a forced drain would do.'),
+  force: switchParameter('`true`: returns what a forced drain would do.'),
 });
 
 /** The query parameters of `GET /v1/machines/{id}/reboot`. */
 export const rebootQuery = Type.Object({
   ...drainQuery.properties,
-  with: optionalString('Ids of machines that would be rebooted too, separated by commas.'),
+  with: optionalString(
+    'The IDs of other machines that would be rebooted too, separated by commas.',
+  ),
 });
 
 export const listQuery = Type.Object({
   afterRevision: optionalUint(
-    'The answer is at least as new as this revision, or it is a 503 after 5 seconds.',
+    'The response is at least as new as this revision, or has status 503 after 5 s.',
   ),
   newerThan: optionalUint(
-    'The answer comes when the store has changed since this revision, or after 20 seconds.',
+    'Delays the response until etcd has changed since this revision, for at most 20 s.',
   ),
 });
 
 export const incrementalListQuery = Type.Object({
   ...listQuery.properties,
   since: optionalUint(
-    'The `revision` of an earlier answer. Only changes are sent, if musterd still knows them.',
+    'The `revision` of an earlier response. Only changes are sent, if musterd still knows them.',
   ),
 });

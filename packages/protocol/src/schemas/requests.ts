@@ -26,7 +26,7 @@ export const unitName = Type.String({
 });
 
 export const machineId = Type.String({
-  description: 'Id of a machine, see machine-id(5).',
+  description: 'A machine ID.',
   pattern: '^[0-9a-f]{32}$',
   fault: () => 'must be 32 lower-case hexadecimal digits',
 });
@@ -61,10 +61,10 @@ const unitFields = {
     'Only with `loaded`: stops the unit once, even if its timer or socket started it.',
   ),
   replace: optionalBoolean(
-    'Allows another unit file than the stored one. The unit keeps its identity and its desired state.',
+    'Allows a file that differs from the stored one, which is otherwise a 409. The unit keeps its identity and its desired state.',
   ),
   rolling: optionalBoolean(
-    'The new file, or the restart, reaches the instances of a template and the copies of a global unit one after the other (`MaxUnavailable=`). If one fails, the others stay as they are.',
+    'Applies the new file, or the restart, as a rolling update (see `MaxUnavailable=`), which stops at the first failure.',
   ),
 };
 
@@ -72,7 +72,7 @@ export const unitWriteRequest = strictObject(
   { name: unitName, ...unitFields },
   {
     title: 'UnitRequest',
-    description: 'The desired state of one unit. Absent fields change nothing.',
+    description: 'The desired state of one unit. Omitted fields stay unchanged.',
   },
 );
 
@@ -90,7 +90,7 @@ export const putUnitRequest = strictObject(
 );
 
 export const bringsFiles = optionalBoolean(
-  'Has no effect. A musterd that does not know files refuses it.',
+  'Send `true` with units that have file bundles. It has no effect, but a musterd that is too old for bundles refuses it, instead of storing the unit unchecked.',
 );
 
 export const unitsWriteRequest = strictObject(
@@ -135,10 +135,10 @@ export const waitRequest = strictObject(
     rolling: Type.Optional(
       nullable(Type.Boolean(), {
         description:
-          'true: the rolling changes of the units have to be complete. false: in a failed change, a copy with its last good file is enough.',
+          'true: the rolling updates of the units must be complete. false: in a failed update, an instance with its last healthy version is enough.',
       }),
     ),
-    timeoutMs: Type.Optional(nullable(uint(), { description: 'Absent or null: no limit.' })),
+    timeoutMs: Type.Optional(nullable(uint(), { description: 'By default, there is no limit.' })),
   },
   { title: 'WaitRequest' },
 );
@@ -174,7 +174,7 @@ export const cordonRequest = strictObject(
 export const drainRequest = strictObject(
   {
     force: optionalBoolean(
-      'Stops running jobs, and units that `MaxUnavailable=` does not let be down.',
+      'Also stops running jobs, and units that `MaxUnavailable=` would keep up.',
     ),
   },
   { title: 'DrainRequest' },
@@ -183,7 +183,7 @@ export const drainRequest = strictObject(
 export const moveRequest = strictObject(
   {
     machine: machineId,
-    leaveData: optionalBoolean('Also move units with `Sticky=yes`. Their data stay behind.'),
+    leaveData: optionalBoolean('Also moves units with `Sticky=yes`. Their data stays behind.'),
   },
   { title: 'MoveRequest' },
 );
@@ -204,7 +204,7 @@ export const rebalanceRequest = strictObject(
   {
     limit: Type.Optional(
       nullable(uint({ minimum: 1 }), {
-        description: 'The largest number of moves. Absent or null: no limit.',
+        description: 'The largest number of moves. By default, there is no limit.',
       }),
     ),
     atOnce: Type.Optional(

@@ -19,16 +19,16 @@ const copy = Type.Object({
   machine: nullable(machine, { description: 'null: the leader has yet to choose one.' }),
   outcome: enumOf(restoreAcceptanceOutcomes, {
     description:
-      '`kept-…`: the copy is left alone, because the cluster lacks the unit, has another text, has it stopped, or has it elsewhere. `follows`: the unit is assigned to where it runs. `waits`: it can only run on a machine that is not back. `stops`: it was stopped, unloaded or destroyed during the hold.',
+      '`kept-…`: the instance is left alone, because the backup lacks the unit, has another file, has it stopped, or has it elsewhere. `follows`: the unit is assigned to where it runs. `waits`: it can only run on a machine that is not back. `stops`: it was stopped, unloaded or destroyed during the pause.',
   }),
   kept: Type.Optional(
     Type.Object(
       { hash, desiredState: enumOf(['loaded', 'launched']) },
-      { description: 'What the machine keeps. Absent: it keeps no copy.' },
+      { description: 'What the machine keeps, if it keeps an instance.' },
     ),
   ),
-  isDown: optionalTrue('The kept copy does not run.'),
-  isReleased: optionalTrue('The copy is released, so the records of the cluster win.'),
+  isDown: optionalTrue('The kept instance does not run.'),
+  isReleased: optionalTrue("The instance is released, so the cluster's records apply to it."),
   mayRunAgain: optionalTrue(
     'A job with `Once=yes`. If it has run since the backup, it runs twice.',
   ),
@@ -46,24 +46,29 @@ export const restoreStatusResponse = Type.Object(
         savedAt: time,
         at: time,
         hold: enumOf(restoreHoldStates, {
-          description: '`accepted`: the leader is ending the hold.',
+          description: 'The state of the scheduling pause. `accepted`: the leader is ending it.',
         }),
       }),
       { description: 'null: muster has never restored this cluster.' },
     ),
     copies: Type.Array(copy, {
-      description: 'During the hold: what its end will do. Later: the kept copies. Sorted by unit.',
+      description:
+        'During the pause: the instances that differ from the backup. Later: the kept ones. Sorted by unit.',
     }),
-    missing: stringList('During the hold: the machines that are not back.'),
-    cordoned: stringList('During the hold: the machines that the backup has cordoned or draining.'),
-    rollouts: stringList('During the hold: the projects whose rollout will go on.'),
+    missing: stringList(
+      'During the pause: the machines that are not back, and will count as lost.',
+    ),
+    cordoned: stringList(
+      'During the pause: the machines that are cordoned or draining in the backup.',
+    ),
+    rollouts: stringList('During the pause: the projects whose rollout will continue.'),
     undone: Type.Optional(
-      stringList('During the hold: the projects that were undone or destroyed in it.'),
+      stringList('During the pause: the projects that were undone or destroyed in it.'),
     ),
     rolling: Type.Optional(
-      stringList('During the hold: the units that a rolling change will restart.'),
+      stringList('During the pause: the units that a rolling update will restart.'),
     ),
-    hostnames: Type.Record(Type.String(), Type.String(), { description: 'By machine id.' }),
+    hostnames: Type.Record(Type.String(), Type.String(), { description: 'By machine ID.' }),
     refusal: nullableString('Why the restore cannot be accepted now.'),
     silentSince,
   },
@@ -75,7 +80,10 @@ export const acceptRestoreRequest = strictObject(
   {
     restore: Type.String({ description: 'The id of the restore.' }),
     missing: Type.Array(machineId, { description: 'The machines that may count as lost.' }),
-    starting: Type.Array(unitName, { description: 'The units that may be started.' }),
+    starting: Type.Array(unitName, {
+      description:
+        'The units that may be started: those with the outcome `starts`, `starts-elsewhere` or `waits`.',
+    }),
   },
   { title: 'AcceptRequest' },
 );
@@ -90,7 +98,7 @@ export const releaseKeptCopiesRequest = strictObject(
 export const keptCopiesReleasedResponse = Type.Object(
   {
     copies: Type.Array(Type.Object({ unit: Type.String(), machine }), {
-      description: 'Those of the request that were kept.',
+      description: 'The instances of the request that were kept.',
     }),
   },
   { title: 'Released' },
@@ -98,5 +106,5 @@ export const keptCopiesReleasedResponse = Type.Object(
 
 export const keptFilesResponse = Type.Object(
   { files: Type.Array(Type.Object({ unit: Type.String(), hash, text: Type.String() })) },
-  { title: 'KeptFiles', description: 'Also has units that the machine no longer keeps.' },
+  { title: 'KeptFiles', description: 'The list also has units that the machine no longer keeps.' },
 );

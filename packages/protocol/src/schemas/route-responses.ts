@@ -11,7 +11,9 @@ const certificate = Type.Object(
     state: enumOf(certificateStates, {
       description: '`expiring`: less than a sixth of its lifetime is left.',
     }),
-    credential: nullableString('The credential that holds it.'),
+    credential: nullableString(
+      'The secret that holds it. Like the next two fields, it is null if the certificate is missing.',
+    ),
     source: nullableString('`own`, `internal`, or the URL of an ACME directory.'),
     notAfter: nullable(time),
     order: nullable(
@@ -29,11 +31,15 @@ const route = Type.Object(
     name: Type.String({ description: 'As in `Route=`, without the port.' }),
     host: Type.String(),
     path: Type.String(),
-    isPlain: Type.Boolean({ description: 'It has `http://`.' }),
-    project: nullableString('The project that owns the host.'),
+    isPlain: Type.Boolean({ description: 'Whether the route is plain HTTP (`http://`).' }),
+    project: nullableString(
+      'The project that owns the host. null: the units outside of projects own it.',
+    ),
     units: stringList('A template stands for its instances.'),
-    up: uint({ description: 'Copies that are up.' }),
-    wanted: uint({ description: 'All copies, and launched units that have none yet.' }),
+    up: uint({ description: 'The number of instances that are up.' }),
+    wanted: uint({
+      description: 'The number of instances that should be up, including pending ones.',
+    }),
     copies: Type.Array(
       Type.Object({
         unit: Type.String(),
@@ -41,11 +47,14 @@ const route = Type.Object(
         address: Type.String(),
         port: nullable(uint(), { description: 'null: its machine has not chosen one yet.' }),
         isUp: Type.Boolean(),
-        getsRequests: Type.Boolean({ description: 'It is up, or unhealthy while none is up.' }),
+        getsRequests: Type.Boolean({
+          description: 'True if it is up, or is unhealthy while no instance is up.',
+        }),
       }),
     ),
     servedBy: Type.Array(machine, {
-      description: 'Entry machines whose proxy is up, and has loaded the host and its certificate.',
+      description:
+        'The ingress machines whose proxy is up, and has loaded the host and its certificate.',
     }),
     certificate: nullable(certificate, { description: 'null: the route is plain.' }),
   },
@@ -55,14 +64,17 @@ const route = Type.Object(
 const proxy = Type.Object(
   {
     machine,
-    state: enumOf(proxyStates, { description: '`away`: musterd is stopped on its machine.' }),
-    problem: nullableString('Why musterd cannot keep it current.'),
+    state: enumOf(proxyStates, {
+      description:
+        '`away`: musterd is stopped on its machine. `absent`: the machine is unreachable or shutting down.',
+    }),
+    problem: nullableString('Why musterd cannot keep it up to date.'),
     refused: Type.Array(Type.Object({ credential: Type.String(), message: Type.String() }), {
-      description: 'Credentials whose present values HAProxy has refused.',
+      description: 'The secrets whose current values HAProxy has rejected.',
     }),
     unreachable: Type.Optional(
       Type.Array(Type.Object({ unit: Type.String(), machine, port: uint() }), {
-        description: 'Copies that are up, and to which its machine cannot connect.',
+        description: 'Instances that are up, but to which this machine cannot connect.',
       }),
     ),
     notes: stringList('For people: why it is not up or current.'),
@@ -75,9 +87,9 @@ export const routesResponse = Type.Object(
     revision,
     routes: Type.Array(route, { description: 'Sorted by host and path.' }),
     proxyUnit: nullableString('The unit with `Proxy=`.'),
-    certificates: optionalString('Its `Certificates=`. Absent: there is no such unit.'),
-    proxies: Type.Array(proxy, { description: 'One for each entry machine.' }),
-    note: nullableString('For people: why there is no entry machine.'),
+    certificates: optionalString('Its `Certificates=`, if there is such a unit.'),
+    proxies: Type.Array(proxy, { description: 'One for each ingress machine.' }),
+    note: nullableString('For people: why there is no ingress machine.'),
     silentSince,
   },
   { title: 'Routes' },

@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { machineId, unitName } from './requests.ts';
-import { enumOf, boundedRequestArray, strictObject, uint } from './schema.ts';
+import { enumOf, optionalBoolean, boundedRequestArray, strictObject, uint } from './schema.ts';
 
 export const runQuery = Type.Object({ machine: Type.Optional(machineId) });
 
@@ -13,8 +13,13 @@ export const terminalSize = strictObject({
 
 /** The request that starts a `musterctl run`. It is sent in the frame `open`. */
 export const runRequest = strictObject({
-  id: Type.String({ pattern: '^[0-9a-f]{8,32}$', fault: () => 'must be 8 to 32 digits of 0-9a-f' }),
-  bootId: Type.String({ maxLength: 128 }),
+  id: Type.String({
+    description:
+      '8 to 32 random digits of `0-9a-f`. A known ID only attaches to its run. A result is kept for 10 minutes.',
+    pattern: '^[0-9a-f]{8,32}$',
+    fault: () => 'must be 8 to 32 digits of 0-9a-f',
+  }),
+  bootId: Type.String({ maxLength: 128, description: 'From `run-place`, like `unit`.' }),
   unit: unitName,
   work: Type.Union(
     [
@@ -25,7 +30,11 @@ export const runRequest = strictObject({
       strictObject({ type: enumOf(['own-command']) }),
       strictObject({ type: enumOf(['job']) }),
     ],
-    { fault: () => 'must have the type "job", "own-command", or "command" with words' },
+    {
+      description:
+        '`command` runs `words`, which only this type has. `own-command` runs the command of the unit in a temporary unit. `job` starts the unit itself.',
+      fault: () => 'must have the type "job", "own-command", or "command" with words',
+    },
   ),
   terminal: Type.Optional(
     strictObject({
@@ -33,9 +42,9 @@ export const runRequest = strictObject({
       term: Type.Optional(Type.String({ maxLength: 128 })),
     }),
   ),
-  nohup: Type.Optional(Type.Boolean()),
-  timeoutMs: Type.Optional(uint({ minimum: 1 })),
-  attachOnly: Type.Optional(Type.Boolean()),
+  nohup: optionalBoolean('As `musterctl run --nohup`.'),
+  timeoutMs: Type.Optional(uint({ minimum: 1, description: 'As `musterctl run --timeout`.' })),
+  attachOnly: optionalBoolean('Refuses an unknown `id` instead of starting a run.'),
 });
 
 export const runTargetResponse = Type.Object({

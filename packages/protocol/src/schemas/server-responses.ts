@@ -11,7 +11,7 @@ const report = Type.Object(
     machine,
     hostname: Type.String(),
     address: Type.String(),
-    version: Type.String({ description: 'That of musterd.' }),
+    version: Type.String({ description: 'The version of musterd.' }),
     member: nullable(
       Type.Object({
         version: Type.String(),
@@ -20,18 +20,18 @@ const report = Type.Object(
         usedBytes: uint({ description: 'The part of it that holds data.' }),
         quotaBytes: uint(),
       }),
-      { description: 'null: its etcd does not answer it, or it runs none.' },
+      { description: 'null: its etcd does not respond, or it runs none.' },
     ),
     freeBytes: nullable(Type.Number(), { description: 'On the disk of the state directory.' }),
-    certificateExpiresAt: time('The end of its certificates'),
+    certificateExpiresAt: time('When its certificates expire'),
     lacksAddress: Type.Optional(Type.Literal(true)),
     backup: Type.Optional(
       Type.Object(
         {
-          savedAt: time('When its newest backup last had the present data'),
+          savedAt: time('When its newest backup was last up to date'),
           problem: Type.Optional(reason),
         },
-        { description: 'Absent: hourly backups are off.' },
+        { description: 'Omitted if hourly backups are off.' },
       ),
     ),
     due: Type.Optional(
@@ -39,14 +39,14 @@ const report = Type.Object(
         {
           work: enumOf(['restart', 'defragment']),
           problem: Type.Optional(reason),
-          isForAlarm: optionalTrue('It frees a full etcd.'),
+          isForAlarm: optionalTrue('The work frees space in a full etcd.'),
         },
         { description: 'The maintenance that its member needs.' },
       ),
     ),
     strays: Type.Optional(
       Type.Array(Type.Object({ reason: enumOf(strayMachineReasons), address: Type.String() }), {
-        description: 'Machines of the cluster that answer it, but do not follow its store.',
+        description: 'Machines that respond to it, but cannot follow its notice.',
       }),
     ),
   },
@@ -61,7 +61,7 @@ const server = Type.Object(
     member: nullable(
       Type.Object({
         id: nullableString('As etcdctl writes it. null: not known.'),
-        isLearner: Type.Boolean({ description: 'It has a copy of the data, but no vote.' }),
+        isLearner: Type.Boolean({ description: 'Whether it replicates the data without a vote.' }),
         answers: Type.Boolean(),
         hasLeader: Type.Boolean(),
         version: nullable(Type.String()),
@@ -69,8 +69,12 @@ const server = Type.Object(
       }),
       { description: 'Its member of etcd, as the asked machine sees it. null: it has none.' },
     ),
-    health: nullable(report, { description: 'null: its musterd does not report.' }),
-    busy: Type.Optional(enumOf(serverBusyReasons, { description: 'Why it need not answer now.' })),
+    health: nullable(report, {
+      description: "The server's own report. null: its musterd does not run, or is too old.",
+    }),
+    busy: Type.Optional(
+      enumOf(serverBusyReasons, { description: 'Why it is not expected to respond now.' }),
+    ),
   },
   { title: 'Server' },
 );
@@ -78,7 +82,7 @@ const server = Type.Object(
 export const votes = Type.Object(
   {
     voters: uint(),
-    answering: uint({ description: 'The voters that answer, and are not cut off.' }),
+    answering: uint({ description: 'The voters that respond, and are not cut off.' }),
     hasLeader: Type.Boolean({ description: 'false: etcd takes no reads and writes.' }),
   },
   { title: 'Votes' },
@@ -86,7 +90,9 @@ export const votes = Type.Object(
 
 export const serversResponse = Type.Object(
   {
-    isManaged: Type.Boolean({ description: 'false: the operator runs etcd.' }),
+    isManaged: Type.Boolean({
+      description: 'false: etcd is external, and `servers` has only its members.',
+    }),
     votes,
     servers: Type.Array(server, { description: 'Sorted by name.' }),
   },
@@ -100,7 +106,8 @@ export const etcdMaintenanceResponse = Type.Object(
         machine,
         work: enumOf(['restart', 'defragment']),
         state: enumOf(['due', 'working', 'unconfirmed', 'blocked', 'failed'], {
-          description: '`unconfirmed` and `failed` wait for a POST.',
+          description:
+            '`due`: it starts by itself in a moment. `unconfirmed`: it could stop a unit with `OnPartition=stop`, and waits for a `POST`. `blocked`: it waits for something else, such as a voter that is down. `failed`: no other server is maintained until a `POST` retries it.',
         }),
         why: nullable(reason),
       }),

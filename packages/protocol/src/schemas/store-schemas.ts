@@ -5,7 +5,10 @@ import { enumOf, nullable, strictObject, stringList, uint } from './schema.ts';
 export const signedRestoreNotice = strictObject(
   {
     text: Type.String({ maxLength: 4096, description: 'The notice as JSON.' }),
-    signature: Type.String({ maxLength: 256, description: "By the API's CA, in base64." }),
+    signature: Type.String({
+      maxLength: 256,
+      description: "The signature of the API's CA, in base64.",
+    }),
   },
   { title: 'Notice' },
 );
@@ -13,13 +16,20 @@ export const signedRestoreNotice = strictObject(
 export const localEtcdStatusResponse = Type.Object({
   cluster: nullable(Type.String()),
   restore: nullable(Type.Object({ id: Type.String(), firstRevision: uint() }), {
-    description: 'The restore that has made the store which the machine trusts.',
+    description: 'The restore that created the etcd which the machine trusts.',
   }),
   notice: nullable(signedRestoreNotice),
-  revision: uint({ description: 'The highest one that the machine has acted on.' }),
-  isStoreWorking: Type.Boolean(),
-  servers: stringList('The IP addresses that it uses.'),
-  machines: Type.Array(Type.Object({ id: Type.String(), address: Type.String() })),
+  revision: uint({
+    description:
+      'The highest etcd revision that the machine has acted on, except during a scheduling pause.',
+  }),
+  isStoreWorking: Type.Boolean({
+    description: 'Whether a majority of its etcd has just responded.',
+  }),
+  servers: stringList('The IP addresses of its servers.'),
+  machines: Type.Array(Type.Object({ id: Type.String(), address: Type.String() }), {
+    description: 'The machines that it last knew.',
+  }),
   health: nullable(Type.Object({}, { additionalProperties: true })),
   data: nullable(Type.Object({ revision: uint(), raftTerm: uint(), raftIndex: uint() }), {
     description: 'How new the data of its member of etcd is.',

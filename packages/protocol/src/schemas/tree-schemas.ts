@@ -6,7 +6,7 @@ import type { BodyOf } from './schema.ts';
 /** The digest that identifies a tree of `Files=`. */
 
 export const treeDigest = Type.String({
-  description: 'The SHA-256 of the manifest, as 64 hex digits.',
+  description: 'The digest of a file bundle, as 64 hex digits.',
   pattern: '^[0-9a-f]{64}$',
   fault: () => 'must be 64 hex digits in lower case',
 });
@@ -15,9 +15,13 @@ const treeFields = {
   digest: Type.String(),
   bytes: uint({ description: 'The sum of the sizes of its files.' }),
   files: uint(),
-  isSafe: Type.Boolean({ description: 'Enough keepers have had it, so a unit may name it.' }),
-  needsUpload: Type.Boolean({ description: 'It is not safe, or no running keeper has it.' }),
-  downloads: stringList('For each URL that gave it, a hash of the checksum and the options.'),
+  isSafe: Type.Boolean({ description: 'Whether it has had enough replicas for a unit to use it.' }),
+  needsUpload: Type.Boolean({
+    description: 'True if it is not safe, or no running keeper has it.',
+  }),
+  downloads: stringList(
+    'For each URL from which it was downloaded, a hash of the checksum and the options.',
+  ),
 };
 
 export const treesResponse = Type.Object(
@@ -25,7 +29,7 @@ export const treesResponse = Type.Object(
     revision,
     keepers: Type.Array(
       Type.Object({ machine, hostname: nullable(Type.String()), isPresent: Type.Boolean() }),
-      { description: 'The machines that are to hold every tree.' },
+      { description: 'The machines that store a replica of every bundle.' },
     ),
     trees: Type.Array(
       Type.Object({
@@ -35,7 +39,9 @@ export const treesResponse = Type.Object(
         usedBy: Type.Array(
           Type.Object({
             unit: Type.String({ description: 'A template stands for its instances.' }),
-            destination: Type.String({ description: 'Or the relative path that names it.' }),
+            destination: Type.String({
+              description: 'The destination, or the relative path that names the bundle.',
+            }),
           }),
           { description: 'Empty if only earlier revisions name it, or nothing does.' },
         ),
@@ -57,7 +63,7 @@ export const treeResponse = Type.Object(
         apiUrl: nullableString('null: it has no TCP address.'),
         isKeeper: Type.Boolean(),
       }),
-      { description: 'The present machines that have it, keepers first.' },
+      { description: 'The reachable machines that have it, keepers first.' },
     ),
     silentSince,
   },
@@ -76,7 +82,7 @@ export const treeStoredResponse = Type.Object(
 
 const local = Type.Optional(
   enumOf(['true', 'false'], {
-    description: 'true: the request is not passed on to another machine.',
+    description: '`true`: the request is not forwarded to another machine.',
   }),
 );
 
@@ -89,7 +95,8 @@ export const treeUploadQuery = Type.Object({
   local,
   downloads: Type.Optional(
     Type.String({
-      description: 'Up to 32 values for `downloads` of the tree, with commas.',
+      description:
+        "Up to 32 hashes, separated by commas, to add to the bundle's `downloads`, of which the last 32 are kept. Those of a deployer are stored as `PROJECT:HASH`, and count only for that project's deployers.",
       pattern: `^${download}(,${download}){0,31}$`,
       fault: () => 'must be up to 32 hashes of 64 hex digits, with commas',
     }),

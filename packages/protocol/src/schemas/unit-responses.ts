@@ -35,7 +35,7 @@ const desiredState = enumOf(desiredStates, { description: 'What users asked for.
 const project = optionalString('The project that the unit belongs to, if there is one.');
 const role = enumOf(assignmentRoles, {
   description:
-    '`holder` runs the unit. `successor` pulls its image before it moves there. `released` keeps an old copy until another machine has taken over.',
+    '`holder` runs the unit. `successor` pulls its image before the unit moves there. `released` keeps an old instance until another machine has taken over.',
 });
 
 const failures = Type.Object(
@@ -59,7 +59,7 @@ export const unitResponse = Type.Object(
     desiredState,
     currentState: enumOf(desiredStates, {
       description:
-        "As fleet has it: `inactive` until a machine has carried out the latest request, then that request's state.",
+        'As in fleet: `inactive` until a machine has carried out the latest request, then the desired state.',
     }),
     isGlobal: Type.Boolean({ description: 'It runs on all suitable machines (`Global=`).' }),
     description: nullableString('`Description=` of the unit file.'),
@@ -72,7 +72,9 @@ export const unitResponse = Type.Object(
     }),
     failures: nullable(failures, { description: 'null: it was not moved for a failure.' }),
     keptOn: Type.Optional(
-      Type.Array(machine, { description: 'The machines that keep a copy since a restore.' }),
+      Type.Array(machine, {
+        description: 'The machines that have kept an instance since a restore.',
+      }),
     ),
     project,
     home: optionalString('Only in the list: the machine with the data of a sticky unit.'),
@@ -101,7 +103,7 @@ const exitFields = {
 const check = Type.Object(
   {
     status: enumOf(checkStatuses, {
-      description: '`pending`: this run has not passed yet, and `CheckStartSec=` is not over.',
+      description: '`pending`: this run has not passed yet, and `CheckStartSec=` has not elapsed.',
     }),
     hasPassed: Type.Boolean({ description: 'This run has passed at some time.' }),
     isOutdated: optionalTrue('The check has changed, and has no new result yet.'),
@@ -116,11 +118,14 @@ const check = Type.Object(
           question: Type.String({ description: 'For people: `GET http://10.0.0.1:8080/up`.' }),
           answer: Type.String({ description: 'For people: `500`, or `no answer in 2s`.' }),
         },
-        { description: 'The last probe that failed. Absent while the check passes.' },
+        { description: 'The last probe that failed. Omitted while the check passes.' },
       ),
     ),
   },
-  { title: 'Check', description: 'The result of its check. Only while a unit with one is active.' },
+  {
+    title: 'Check',
+    description: 'The result of the health check, while a unit that has one is active.',
+  },
 );
 
 const crash = Type.Object(
@@ -144,7 +149,7 @@ export const unitStateResponse = Type.Object(
     condition: Type.Optional(
       enumOf(conditions, {
         description:
-          'How the copy fares, compared with what is asked of it. `failed`, `flapping`, `unhealthy` (it is active, but fails its check), `ended` (it should stay up, but has ended without an error) and `unknown` (it ended while musterd was not running) need attention. `skipped`: a condition of its unit file is not met. `idle`: it is only loaded. Older versions do not send it, and later ones may add values.',
+          'The state of the instance, compared with its desired state. `failed`, `flapping`, `unhealthy` (it is active, but fails its health check), `ended` (it should stay up, but has exited without an error) and `unknown` (it ended while musterd was not running) are problems. `skipped`: a condition of its unit file is not met. `idle`: it is only loaded. Older versions omit this field, and later ones may add values.',
       }),
     ),
     loadState: Type.String({ description: '`LoadState` of org.freedesktop.systemd1(5).' }),
@@ -166,11 +171,17 @@ export const unitStateResponse = Type.Object(
     }),
     check: Type.Optional(check),
     crash: Type.Optional(crash),
-    port: optionalUint('The port that the copy has for `Ports=auto`.'),
+    port: optionalUint("The instance's port for `Ports=auto`."),
     kept: Type.Optional(
       Type.Object(
-        { desiredState: enumOf(['loaded', 'launched'], { description: 'Its last order.' }) },
-        { description: 'The copy is from before a restore, and muster leaves it alone.' },
+        {
+          desiredState: enumOf(['loaded', 'launched'], {
+            description: 'The desired state of its last assignment.',
+          }),
+        },
+        {
+          description: 'Set if the instance is from before a restore, and muster leaves it alone.',
+        },
       ),
     ),
     pulling: optionalString('The image that the unit waits for.'),
@@ -194,18 +205,20 @@ export const unitStateResponse = Type.Object(
               description: 'Later versions may add codes.',
             },
           ),
-          credential: optionalString('With `credential-not-set`: the one that the unit waits for.'),
+          credential: optionalString(
+            'With `credential-not-set`: the secret that the unit waits for.',
+          ),
         },
-        { description: '`problem` for programs. Absent if the problem has no code.' },
+        { description: 'The problem for programs, if it has a code.' },
       ),
     ),
     failure: nullableString(
       'Everything that is wrong, in one phrase for people. null: nothing is.',
     ),
-    since: Type.Number({ description: 'Begin of this active state, in ms since the epoch.' }),
+    since: Type.Number({ description: 'When this active state began, in ms since the epoch.' }),
     hash,
     isCurrent: Type.Boolean({
-      description: 'Whether it answers the latest request. If not, it says nothing about it.',
+      description: 'false: this state is from before the latest request.',
     }),
   },
   { title: 'UnitState', description: 'What systemd says of a unit on one machine.' },
@@ -219,15 +232,16 @@ export const unitStatesResponse = Type.Object(
     pending: Type.Array(
       Type.Object({
         unit,
-        machine: nullableString('The absent machine that has the unit. null: none has it.'),
+        machine: nullableString('The unreachable machine that has the unit. null: none has it.'),
         code: Type.Optional(
           enumOf(pendingUnitCodes, {
-            description: '`reason` for programs. Later versions may add codes.',
+            description:
+              'The reason for programs. `placing`: the unit is about to be placed. Later versions may add codes.',
           }),
         ),
         reason,
       }),
-      { description: 'Units that should run and that no present machine has. Sorted by unit.' },
+      { description: 'Units that should run, but are on no reachable machine. Sorted by unit.' },
     ),
     silentSince,
   },
@@ -237,7 +251,7 @@ export const unitStatesResponse = Type.Object(
 export const unitDetailResponse = Type.Object(
   {
     ...unitResponse.properties,
-    file: nullableString('null: it is missing in the store.'),
+    file: nullableString('The text of the unit file. null: it is missing in etcd.'),
     options: Type.Array(
       Type.Object({ section: Type.String(), name: Type.String(), value: Type.String() }),
       { description: 'The options of the unit file, in its order.' },
@@ -252,11 +266,11 @@ export const unitDetailResponse = Type.Object(
         starts: uint(),
         reason,
         heldBack: optionalString(
-          'Only while a change of the unit has failed: which file it has, and why.',
+          'Only while an update of the unit has failed: which file it has, and why.',
         ),
         revision: uint(),
       }),
-      { description: "The leader's orders. Sorted by machine." },
+      { description: "The leader's assignments. Sorted by machine." },
     ),
     states: Type.Array(unitStateResponse, { description: 'Sorted by machine.' }),
   },
@@ -269,15 +283,15 @@ export const unitWriteResult = Type.Object(
     result: enumOf(['created', 'updated', 'unchanged', 'conflict'], {
       description: '`conflict`: others kept changing the unit, and nothing was written.',
     }),
-    revision: uint({ description: 'Of the write. 0 for a conflict.' }),
+    revision: uint({ description: 'The etcd revision of the write, or 0 for a conflict.' }),
     hash,
     desiredState,
     isGlobal: Type.Boolean(),
     project,
-    isNewContent: Type.Boolean({ description: 'The unit has got another unit file.' }),
-    isRolling: optionalTrue('The unit is in the rolling change that was asked for.'),
+    isNewContent: Type.Boolean({ description: 'Whether the unit file has changed.' }),
+    isRolling: optionalTrue('The unit is part of the requested rolling update.'),
     failedChange: Type.Optional(failedChange),
-    getsGoodFile: optionalBoolean('With `failedChange`: the unit runs with its last good file.'),
+    getsGoodFile: optionalBoolean('With `failedChange`: the unit runs its last healthy version.'),
     warnings: stringList('One sentence each.'),
   },
   { title: 'UnitResult' },
@@ -287,7 +301,7 @@ const isHeld = optionalTrue('The request takes effect when the restore is accept
 
 export const unitsWrittenResponse = Type.Object(
   {
-    revision: uint({ description: 'The highest of all results.' }),
+    revision: uint({ description: 'The highest etcd revision of all results.' }),
     units: Type.Array(unitWriteResult, { description: 'In the order of the request.' }),
     isHeld,
   },
@@ -300,7 +314,7 @@ export const destroyResult = Type.Object(
     result: enumOf(['destroyed', 'absent', 'conflict'], {
       description: '`absent`: there was no such unit.',
     }),
-    revision: uint({ description: 'Of the write. 0 if nothing was written.' }),
+    revision: uint({ description: 'The etcd revision of the write, or 0 if nothing was written.' }),
     project,
     isSticky: optionalTrue('A unit of the same name returns to its machine.'),
   },
@@ -309,7 +323,7 @@ export const destroyResult = Type.Object(
 
 export const unitsDestroyedResponse = Type.Object(
   {
-    revision: uint({ description: 'The highest of all results.' }),
+    revision: uint({ description: 'The highest etcd revision of all results.' }),
     units: Type.Array(destroyResult, { description: 'In the order of the request.' }),
     isHeld,
   },
@@ -321,9 +335,12 @@ const explanation = Type.Object(
     unit,
     status: enumOf(['placed', 'pending', 'inactive', 'template', 'unreadable'], {
       description:
-        '`placed`: a present machine has the unit. `pending`: it should run, but none has it. `unreadable`: one of its records cannot be parsed.',
+        '`placed`: a reachable machine has the unit. `pending`: it should run, but none has it. `unreadable`: one of its records cannot be parsed.',
     }),
-    reason: Type.String({ description: 'One sentence about the unit, which it calls "it".' }),
+    reason: Type.String({
+      description:
+        "One sentence about the unit. The responding musterd decides with the leader's code, but does not know how long a machine has been unreachable, so it may say what happens once that has lasted long enough.",
+    }),
     notes: stringList('Further remarks, one sentence each.'),
     machines: Type.Array(
       Type.Object({
@@ -331,9 +348,9 @@ const explanation = Type.Object(
         verdict: enumOf(machineVerdicts, { description: 'How the machine relates to the unit.' }),
         reason,
         blockedBy: optionalString('The unit that is in the way there.'),
-        scarce: optionalString('The option that wants more than other units have left.'),
+        scarce: optionalString('The option that asks for more than other units have left.'),
       }),
-      { description: 'Present machines, and absent ones that have the unit. Sorted by id.' },
+      { description: 'Reachable machines, and unreachable ones that have the unit. Sorted by ID.' },
     ),
   },
   { title: 'Explanation' },
@@ -350,7 +367,8 @@ export const unitsDryRunResponse = Type.Object(
   {
     revision,
     units: Type.Array(Type.Object({ ...plannedResult, explanation }), {
-      description: 'In the order of the request. Of a placed unit, only its own machines.',
+      description:
+        'In the order of the request. The explanation of a placed unit lists only its own machines.',
     }),
     others: Type.Array(
       Type.Object({

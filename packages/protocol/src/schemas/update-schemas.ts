@@ -27,10 +27,10 @@ const settings = {
   slots: uint({
     minimum: 1,
     maximum: 1000,
-    description: 'How many machines may be out at once.',
+    description: 'How many machines may be out of service at once.',
   }),
   zone: nullable(Type.String(keyRules), {
-    description: 'A key of metadata. Machines that are out together have the same value.',
+    description: 'A metadata key. Machines that are out of service together have the same value.',
   }),
   window: nullable(
     Type.String({ maxLength: 200, fault: () => 'must be a text of up to 200 characters' }),
@@ -38,15 +38,17 @@ const settings = {
       description: 'Such as `Sat 02:00/4h Europe/Berlin`. null: at any time.',
     },
   ),
-  settleMs: uint({ description: 'How long a machine has to be well after its reboot.' }),
+  settleMs: uint({ description: 'How long a machine must stay healthy after its reboot.' }),
 };
 
 export const updateGroupPatch = strictObject(
   {
     ...Type.Partial(Type.Object(settings)).properties,
-    isPaused: optionalBoolean('Alone, it does not create the group.'),
+    isPaused: optionalBoolean(
+      'Pauses or resumes the updates. Alone, it does not create the group.',
+    ),
   },
-  { title: 'UpdateGroupPatch', description: 'Absent fields stay as they are.' },
+  { title: 'UpdateGroupPatch', description: 'Omitted fields stay unchanged.' },
 );
 
 const group = Type.Object(
@@ -73,8 +75,8 @@ export const osUpdatesResponse = Type.Object(
     machines: Type.Array(
       Type.Object({
         machine,
-        hostname: nullableString('null: it is absent, and was not noted.'),
-        bootId: nullableString('null: it is absent.'),
+        hostname: nullableString('null: it is unreachable, and its name is not known.'),
+        bootId: nullableString('null: it is unreachable.'),
         group: Type.String(),
         task: nullable(enumOf(['drain', 'reboot'])),
         state: enumOf(['updated', 'unknown', 'waiting', 'draining', 'rebooting', 'checking'], {
@@ -82,18 +84,21 @@ export const osUpdatesResponse = Type.Object(
             '`updated`: it needs no reboot, whether or not it ever had an update. `unknown`: it does not say.',
         }),
         since: nullable(Type.Number({ description: 'In ms since the epoch.' })),
-        version: nullableString('Of its operating system.'),
+        version: nullableString('The version of its operating system.'),
         kernel: optionalString('The release of its kernel, if it is known.'),
         nextVersion: nullableString('What a reboot brings, if it is known.'),
         moved: uint({ description: 'While it is drained: how many units have left it.' }),
-        of: uint({ description: 'How many units have left it, or can still go.' }),
+        of: uint({ description: 'How many units have left or can still leave.' }),
         why: nullable(reason, { description: 'What it waits for.' }),
         problem: nullable(reason, {
           description: 'Stops the group until the machine has passed its check.',
         }),
-        ailment: optionalString('If it did not get well: the `why` that `problem` quotes.'),
+        ailment: optionalString('If it did not become healthy: the `why` that `problem` quotes.'),
       }),
-      { description: 'Present machines, and absent ones that are rebooted. By group and name.' },
+      {
+        description:
+          'Reachable machines, and unreachable ones that are rebooting. Sorted by group and name.',
+      },
     ),
     absent: Type.Optional(
       Type.Array(
@@ -103,7 +108,8 @@ export const osUpdatesResponse = Type.Object(
           group: nullableString('null: it is not known.'),
         }),
         {
-          description: 'The other absent machines that are known. Their need is not. Sorted by id.',
+          description:
+            'The other unreachable machines, which may or may not need a reboot. Sorted by ID.',
         },
       ),
     ),
@@ -116,9 +122,9 @@ export const rebootBegunResponse = Type.Object(
   {
     revision,
     machine,
-    bootId: Type.String({ description: 'The boot that is to end.' }),
+    bootId: Type.String({ description: 'The ID of the boot before the reboot.' }),
     result: enumOf(['begun', 'joined'], {
-      description: '`joined`: it was to be rebooted already.',
+      description: '`joined`: a reboot was already requested.',
     }),
   },
   { title: 'RebootBegun' },

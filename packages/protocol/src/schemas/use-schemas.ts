@@ -33,7 +33,10 @@ export const usageResponse = Type.Object(
         code: enumOf(['absent', 'silent', 'too-old', 'failed', 'not-asked']),
         why: Type.String({ description: "A phrase that follows the machine's name." }),
       }),
-      { description: 'The machines that have some of the units, and gave no counters.' },
+      {
+        description:
+          'The machines that have some of the units, but returned no counters. `silent`: there was no response within 3 s. `not-asked`: the machine was still waiting to be asked after 15 s.',
+      },
     ),
   },
   { title: 'Use' },
@@ -50,7 +53,7 @@ export const usageQuery = Type.Object({
   project: optionalString('Only the units of this project.'),
   machine: Type.Optional(
     Type.String({
-      description: 'Ids of machines, separated by commas.',
+      description: 'Machine IDs, separated by commas.',
       pattern: '^[0-9a-f]{32}(,[0-9a-f]{32})*$',
       fault: () => 'must be ids of machines, separated by commas',
     }),

@@ -5,7 +5,7 @@ import { nullable, nullableString, optionalString, uint } from './schema.ts';
 const unit = Type.String({ description: 'Name of the unit.' });
 
 const pending = Type.Array(
-  Type.Object({ unit, why: Type.String({ description: 'One phrase for people.' }) }),
+  Type.Object({ unit, why: Type.String({ description: 'A phrase for people.' }) }),
 );
 
 /** A wait answers with lines of JSON. The last one is `end`, or `error` if the wait broke off. */
@@ -29,10 +29,10 @@ export const waitProgressLine = Type.Union(
         machine: nullable(Type.String()),
         reason,
         invocationId: optionalString(
-          'If a rolling change is followed: the failed run, for `invocation` of the journal.',
+          'In a rolling update: the failed run, for `invocation` of the journal.',
         ),
       },
-      { description: 'The unit will not get there.' },
+      { description: 'The unit will not reach the state.' },
     ),
     Type.Object(
       {
@@ -40,11 +40,11 @@ export const waitProgressLine = Type.Union(
         pending: uint({ description: 'How many units are still waited for.' }),
         examples: pending,
       },
-      { description: 'Sent every two seconds without other news.' },
+      { description: 'This line is sent every 2 s while nothing else happens.' },
     ),
     Type.Object({
       type: Type.Literal('end'),
-      done: uint({ description: 'How many units got there.' }),
+      done: uint({ description: 'How many units reached the state.' }),
       failed: uint({ description: 'How many units failed.' }),
       pending,
     }),

@@ -1,0 +1,82 @@
+import { causeCodes, hiddenInHold } from '../../packages/core/src/status/causes.ts';
+import type { CauseCode } from '../../packages/core/src/status/causes.ts';
+import { code, codeList, table } from './server-markdown.ts';
+
+const fix = (anchor: string): string =>
+  `[How to fix it](../../guides/troubleshooting.md#${anchor}).`;
+
+const meanings: Readonly<Record<CauseCode, string>> = {
+  'etcd-silent': `etcd does not respond. The other problems in the list are the last known ones. ${fix('a-server-is-down')}`,
+  'two-clusters': `Since a restore, the old and the restored cluster are both running. Both show this until one has joined the other. ${fix('the-cluster-runs-twice')}`,
+  'server-down': `A server's etcd does not respond, or is cut off from the other members. ${fix('a-server-is-down')}`,
+  'server-address': `A server no longer has its IP address. ${fix('a-servers-address-has-changed')}`,
+  'no-leader': 'There is no leader. Units keep running, but none is placed or moved.',
+  'limits-ignored':
+    "The leader's musterd is too old for project limits, and ignores their `--machines`.",
+  'restore-held':
+    'The cluster was restored, and scheduling is paused until you [accept the restored data](../../guides/backup.md#accept-the-restored-data).',
+  'brake-on': 'The [brake](../guarantees.md#many-machines-vanish-at-once) has suspended failover.',
+  'records-corrupt': 'Some records in etcd cannot be parsed.',
+  'compaction-refused': 'etcd does not allow the leader to compact it, and will fill up.',
+  'database-full': `A server's database has reached 80% of its quota. ${fix('etcd-is-full')}`,
+  'disk-low': 'The free disk space of a server is less than three times the size of its database.',
+  'certificate-expiring': `A server's certificate expires within 30 days, which means that its renewal has failed. ${fix('certificates-and-clocks')}`,
+  'backup-failing': 'The last hourly backup of a server failed.',
+  'notify-failing': 'The last [alert](../../guides/monitoring.md#alerts) could not be delivered.',
+  'maintenance-waits':
+    'A restart or defragmentation of etcd has failed or waits for `musterctl servers maintain`, or space in a full etcd cannot be freed yet.',
+  'update-stopped':
+    '[OS updates](../../guides/maintenance.md#os-updates) have stopped, because the reboot of a machine went wrong or the machine keeps asking for reboots.',
+  'machine-stray':
+    'A machine responds, but cannot follow the restored cluster: the machine or its state is newer than the backup, or its musterd is too old.',
+  'machine-absent': `A machine that has units or their data is unreachable. \`units\` lists those that wait for it. ${fix('a-machine-is-unreachable')}`,
+  'disk-unwritable': `The state or runtime directory of a machine is full or read-only. ${fix('a-disk-is-full')}`,
+  'clock-skew': `A machine's clock differs from the leader's by more than a minute. If most clocks do, the problem names the leader. ${fix('certificates-and-clocks')}`,
+  'files-lost':
+    'No reachable machine has the [file bundles](../../guides/files.md) that some units need.',
+  'files-few-copies':
+    'File bundles have too few replicas, because machines that should store them are unreachable or full, or have been fetching them for more than a minute.',
+  'proxy-down':
+    '[Routes](../../guides/https.md) have instances, but no proxy is up. A proxy has 30 s to start.',
+  'proxy-unattended':
+    'musterd has been stopped on an ingress machine for 30 s. Rolling updates and planned moves of units with routes wait for it.',
+  'proxy-problem': 'musterd cannot keep the proxy on its machine up to date.',
+  'proxy-cannot-connect':
+    'An ingress machine cannot connect to instances that are up, for example because of a firewall.',
+  'proxy-refuses': 'HAProxy rejects the value of a secret. The last working value stays in use.',
+  'route-certificate-missing':
+    'A host has no certificate, and either an order has failed or its units and the proxy were started more than 2 minutes ago.',
+  'route-certificate-expired': 'The certificate of a host has expired.',
+  'route-certificate-expiring':
+    'The certificate of a host has less than a sixth of its lifetime left.',
+  'units-kept': `After a restore, machines keep units that the backup would stop or restart. These units have no failover. ${fix('units-are-kept-after-a-restore')}`,
+  'unit-failed': `A unit has failed, or systemd rejects its file. ${fix('a-unit-has-failed')}`,
+  'unit-refused': 'muster cannot run a unit on the machine to which it is assigned.',
+  'unit-flapping': 'A unit was restarted at least 5 times in 10 minutes.',
+  'unit-unhealthy': `A unit is active, but fails its health check. ${fix('a-unit-is-unhealthy')}`,
+  'unit-restarting': 'A unit has failed, and systemd is waiting to restart it.',
+  'unit-ended': 'A service that should stay up has exited without an error.',
+  'unit-unknown': 'A unit ended while musterd was not running, so its result is unknown.',
+  'unit-skipped': 'A unit that was up is now skipped, because a `Condition…=` is not met.',
+  'job-failed':
+    "The last run of a started timer's job failed or has an unknown result, and no problem above shows it.",
+  'unit-pending': `No machine can take a unit, or the unit waits for another one to end. ${fix('a-unit-is-pending')}`,
+  'credential-rolled-back':
+    'A unit failed with the new value of a secret, so the [previous value](../../guides/secrets.md#rotate-a-secret) is back in use.',
+  'rebalance-failed': 'The last rebalance failed.',
+  'rollout-stuck': 'The rollout of a project is stuck.',
+  'change-failed':
+    'A [rolling update has failed](../../guides/rolling-updates.md#when-an-update-fails), even if all instances are up again. Within a rollout, the code is `rollout-stuck` instead.',
+  'rolling-change-stuck': 'A rolling update outside a rollout is stuck for another reason.',
+};
+
+export function problemParts(): Record<string, string> {
+  const byCode: Readonly<Record<string, string>> = meanings;
+  return {
+    codes: table(
+      ['code', 'meaning'],
+      causeCodes.map((each) => [code(each), byCode[each] ?? '']),
+    ),
+    hidden: `${codeList([...hiddenInHold])}.`,
+  };
+}
