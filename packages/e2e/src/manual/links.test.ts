@@ -3,11 +3,22 @@ import path from 'node:path';
 
 const repository = path.resolve(__dirname, '../../../..');
 const manual = filesIn('docs', /\.md$/);
+const written = manual.filter((page) => !page.includes('/generated/'));
+/** The pages that explain a package, beside its code. */
+const notes = readdirSync(path.join(repository, 'packages'), { withFileTypes: true })
+  .flatMap((entry) =>
+    entry.isDirectory()
+      ? readdirSync(path.join(entry.parentPath, entry.name)).map((name) => `${entry.name}/${name}`)
+      : [entry.name],
+  )
+  .filter((name) => name.endsWith('.md'))
+  .map((name) => `packages/${name}`);
 const pages = [
   ...readdirSync(repository).filter((name) => name.endsWith('.md')),
   ...manual,
   ...filesIn('units', /\.md$/),
-  ...filesIn('bench', /\.md$/),
+  ...filesIn('packaging', /\.md$/),
+  ...notes,
 ];
 
 test.each(pages)('every relative link in %s leads somewhere', (page) => {
@@ -20,19 +31,26 @@ test('the index links to every page of the manual', () => {
 });
 
 test.each([
-  ['how to deploy from git', { file: 'docs/guides/git.md' }],
+  ['how to deploy from git', { file: 'docs/guides/projects.md' }],
   [
     'why a unit is pending',
     { file: 'docs/guides/troubleshooting.md', anchor: 'a-unit-is-pending' },
   ],
   ['how to back up', { file: 'docs/guides/backup.md' }],
-  ['what a metric means', { file: 'docs/reference/metrics.md' }],
+  ['what a metric means', { file: 'docs/reference/generated/metrics.md' }],
 ])('the README links to %s', (_, link) => {
   expect(linksIn('README.md')).toContainEqual(link);
 });
 
-test('no page of the manual is longer than 25 kB', () => {
-  expect(manual.filter((page) => statSync(path.join(repository, page)).size > 25_000)).toEqual([]);
+test('the written pages have at most 40,000 words together', () => {
+  const words = [...written, 'README.md', 'CONTRIBUTING.md', 'CHANGELOG.md', 'SECURITY.md']
+    .flatMap((page) => read(page).split(/\s+/))
+    .filter((word) => /[\p{L}\p{N}]/u.test(word));
+  expect(words.length).toBeLessThanOrEqual(40_000);
+});
+
+test('no written page is longer than 25 kB', () => {
+  expect(written.filter((page) => statSync(path.join(repository, page)).size > 25_000)).toEqual([]);
 });
 
 test('every page that code, scripts or unit files name exists', () => {
@@ -40,19 +58,21 @@ test('every page that code, scripts or unit files name exists', () => {
     .flatMap((folder) => filesIn(folder, /./))
     .filter((file) => !/\/(?:node_modules|dist)\//.test(file));
   const named = sources.flatMap((source) =>
-    (read(source).match(/\bdocs\/[\w/-]+\.md/g) ?? []).map((page) => ({ source, page })),
+    (read(source).match(/\b(?:docs|packages)\/[\w/-]+\.md/g) ?? []).map((page) => ({
+      source,
+      page,
+    })),
   );
   expect(named).not.toEqual([]);
-  expect(named.filter(({ page }) => !manual.includes(page))).toEqual([]);
+  expect(named.filter(({ page }) => !existsSync(path.join(repository, page)))).toEqual([]);
 });
 
-test.each([
-  'docs/internals/architecture.md',
-  'docs/internals/records.md',
-  'docs/internals/benchmarks.md',
-  'CONTRIBUTING.md',
-])('every path in %s exists', (page) => {
-  const paths = pathsIn(page);
+test('every path in a page for developers exists', () => {
+  const paths = [
+    ...written.filter((page) => page.includes('/internals/')),
+    'CONTRIBUTING.md',
+    ...notes,
+  ].flatMap(pathsIn);
   expect(paths).not.toEqual([]);
   const isThere = (name: string): boolean =>
     ['', 'packages'].some((folder) => existsSync(path.join(repository, folder, name)));
@@ -119,8 +139,3 @@ function filesIn(folder: string, names: RegExp): string[] {
 function read(file: string): string {
   return readFileSync(path.join(repository, file), 'utf8');
 }
-
-test('the README shows the unit file of the shop as it is', () => {
-  const read = (file: string): string => readFileSync(`${__dirname}/../../../../${file}`, 'utf8');
-  expect(read('README.md')).toContain(read('units/shop/shop-web@.service').replace(/^#.*\n/, ''));
-});

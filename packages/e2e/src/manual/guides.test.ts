@@ -7,17 +7,24 @@ const read = (file: string): string =>
 const commandsOf = (file: string): string[][] =>
   readRecordings(read(file)).map(({ command, output }) => [command, output]);
 
-test('the guide to projects quotes the session that the lab runs', () => {
-  const shown = commandsOf('docs/guides/projects.md');
-  const session = commandsOf('packages/e2e/src/manual/git-session.md');
+test.each([
+  ['projects', 'git-session'],
+  ['service-discovery', 'cli-session'],
+])('the guide %s quotes %s, which the lab runs', (guide, session) => {
+  const shown = commandsOf(`docs/guides/${guide}.md`);
   expect(shown).not.toEqual([]);
-  expect(session).toEqual(expect.arrayContaining(shown));
+  expect(commandsOf(`packages/e2e/src/manual/${session}.md`)).toEqual(
+    expect.arrayContaining(shown),
+  );
 });
 
 test.each([
   ['files', ['hello/web@.service']],
   ['rolling-updates', ['hello/web@.service']],
+  ['service-discovery', ['hello/web@.service']],
   ['https', ['hello/web@.service', 'shop/shop-web@.service']],
+  ['storage', ['shop/shop-db.service']],
+  ['jobs', ['shop/shop-dump.timer']],
 ])('the first unit in the guide %s has only lines of %j', (guide, examples) => {
   const [, unit] = /^```ini\n#.*\n([^`]+)```$/m.exec(read(`docs/guides/${guide}.md`)) ?? [];
   const lines = examples.flatMap((example) => read(`units/${example}`).split('\n'));

@@ -1,0 +1,65 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import { checkUnitFile, parseUnitFile, unknownFleetOptions } from '@muster/core';
+import { verbs } from '../../../cli/src/verbs.ts';
+
+const repository = path.resolve(__dirname, '../../../..');
+const read = (file: string): string => readFileSync(path.join(repository, file), 'utf8');
+const pages = readdirSync(path.join(repository, 'docs'), { recursive: true, encoding: 'utf8' })
+  .filter((name) => name.endsWith('.md') && !name.includes('/generated/'))
+  .map((name) => `docs/${name}`)
+  .concat('README.md');
+
+function blocksOf(page: string, language: string): string[] {
+  const fence = new RegExp(`^ *\`\`\`(?:${language})\\n([\\s\\S]*?)^ *\`\`\`$`, 'gm');
+  return [...read(page).matchAll(fence)].map(([, text = '']) => text);
+}
+
+test('the README shows the unit file of the shop as it is', () => {
+  expect(read('README.md')).toContain(read('units/shop/shop-web@.service').replace(/^#.*\n/, ''));
+});
+
+test("the README's figures are those of the performance page", () => {
+  const figuresOf = (page: string): string | undefined =>
+    /^\| measurement .*\n(?:\|.*\n)+/m.exec(read(page))?.[0];
+  expect(figuresOf('README.md')).toMatch(/\d/);
+  expect(figuresOf('README.md')).toBe(figuresOf('docs/reference/performance.md'));
+});
+
+test('muster accepts each unit file of the manual', () => {
+  const units = pages.flatMap((page) =>
+    blocksOf(page, 'ini').flatMap((text) => {
+      const [, name] = /^# (?:\S+\/)?(\S+\.(?:service|timer|socket))\n/.exec(text) ?? [];
+      return name === undefined ? [] : [{ page, name, file: parseUnitFile(text) }];
+    }),
+  );
+  expect(units.length).toBeGreaterThan(10);
+  const problems = units.flatMap(({ page, name, file }) =>
+    [...checkUnitFile(file, name).problems, ...unknownFleetOptions(file)].map(
+      (problem) => `${page}: ${name}: ${problem}`,
+    ),
+  );
+  expect(problems).toEqual([]);
+});
+
+test('each command of the manual has a verb and options that musterctl knows', () => {
+  const reference = read('docs/reference/generated/musterctl.md').split(/^## (?=musterctl )/m);
+  const commands = pages.flatMap((page) => {
+    const code = [
+      ...blocksOf(page, 'sh|shellsession|console'),
+      ...(read(page).match(/`musterctl [^`\n]+`/g) ?? []),
+    ].join('\n');
+    // What follows ` -- ` is the command of `run` or `ssh`.
+    const found = code.matchAll(/\bmusterctl ([a-z][\w-]*)((?:(?! -- | #)[^\n|;&`)])*)/g);
+    return [...found].map(([, verb = '', rest = '']) => ({ page, verb, rest }));
+  });
+  expect(commands.length).toBeGreaterThan(200);
+  const unknown = commands.flatMap(({ page, verb, rest }) => {
+    if (verb !== 'help' && !Object.hasOwn(verbs, verb)) return [`${page}: ${verb}`];
+    const help = reference.filter((section, i) => i === 0 || section.split(/\s/)[1] === verb);
+    const known = new Set(['--help', ...(help.join('').match(/--[a-z][\w-]*/g) ?? [])]);
+    const options = rest.match(/(?<= )--[a-z][\w-]*/g) ?? [];
+    return options.filter((each) => !known.has(each)).map((each) => `${page}: ${verb} ${each}`);
+  });
+  expect(unknown).toEqual([]);
+});
