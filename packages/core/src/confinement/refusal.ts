@@ -1,7 +1,7 @@
 import { escapeControls } from '../text/printable.ts';
 import type { UnitOption } from '../unit-file/parser.ts';
 
-/** The error codes of the confinement rules, as listed in docs/reference/confinement.md. */
+/** The error codes of the confinement rules, as listed in docs/reference/sandbox.md. */
 export const confinementErrorCodes = [
   'confined-name',
   'confined-type',

@@ -1,7 +1,10 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
+import { Command } from 'commander';
 import { checkUnitFile, parseUnitFile, unknownFleetOptions } from '@muster/core';
-import { verbs } from '../../../cli/src/verbs.ts';
+import { createCommandContext } from '../../../cli/src/connection/create-context.ts';
+import { openTerminal } from '../../../cli/src/output/terminal.ts';
+import { defineProgram } from '../../../cli/src/program.ts';
 
 const repository = path.resolve(__dirname, '../../../..');
 const read = (file: string): string => readFileSync(path.join(repository, file), 'utf8');
@@ -42,8 +45,15 @@ test('muster accepts each unit file of the manual', () => {
   expect(problems).toEqual([]);
 });
 
-test('each command of the manual has a verb and options that musterctl knows', () => {
-  const reference = read('docs/reference/generated/musterctl.md').split(/^## (?=musterctl )/m);
+test('each command of the manual has a verb and options that musterctl knows', async () => {
+  const program = new Command();
+  const terminal = openTerminal(process.stdout, process.stderr, {});
+  const given = { terminal, environment: {}, programName: 'musterctl' } as const;
+  await defineProgram(program, createCommandContext(program, given));
+  const flagsOf = ({ options, commands }: Command): (string | undefined)[] => [
+    ...options.map(({ long }) => long),
+    ...commands.flatMap(flagsOf),
+  ];
   const commands = pages.flatMap((page) => {
     const code = [
       ...blocksOf(page, 'sh|shellsession|console'),
@@ -55,9 +65,15 @@ test('each command of the manual has a verb and options that musterctl knows', (
   });
   expect(commands.length).toBeGreaterThan(200);
   const unknown = commands.flatMap(({ page, verb, rest }) => {
-    if (verb !== 'help' && !Object.hasOwn(verbs, verb)) return [`${page}: ${verb}`];
-    const help = reference.filter((section, i) => i === 0 || section.split(/\s/)[1] === verb);
-    const known = new Set(['--help', ...(help.join('').match(/--[a-z][\w-]*/g) ?? [])]);
+    const command = program.commands.find((each) =>
+      [each.name(), ...each.aliases()].includes(verb),
+    );
+    if (command === undefined) return verb === 'help' ? [] : [`${page}: ${verb}`];
+    const known = new Set([
+      '--help',
+      ...program.options.map(({ long }) => long),
+      ...flagsOf(command),
+    ]);
     const options = rest.match(/(?<= )--[a-z][\w-]*/g) ?? [];
     return options.filter((each) => !known.has(each)).map((each) => `${page}: ${verb} ${each}`);
   });

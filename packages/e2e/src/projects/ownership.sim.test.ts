@@ -34,7 +34,7 @@ const byHand = fc.record({
 });
 type Drawn<T> = T extends fc.Arbitrary<infer Value> ? Value : never;
 
-/** The ownership table of docs/guides/git.md, without revisions, a leader or a store. */
+/** The ownership table of docs/guides/projects.md, without revisions, a leader or a store. */
 class Model {
   readonly units = new Map<string, Content & { owner: string | null }>();
   readonly #directories = new Map<string, ReadonlyMap<string, Content>>();
