@@ -1,42 +1,59 @@
 import { Cluster } from '../../../lab/src/cluster.ts';
 import { Lab } from '../../../lab/src/lab.ts';
 import { launchBrowser, openTab, sees, until } from './browser.ts';
-import { billingUnit } from './lab-units.ts';
 import { startWeb } from './web-process.ts';
 
-/* Takes the picture of the README. `scripts/web picture` runs this, and removes the lab. */
+/*
+ * Takes the picture of the README. `scripts/web picture` deploys the shop with `scripts/up`, runs
+ * this, and removes the lab.
+ */
 
 const path = 'docs/web.png';
 
+/** The time for the cards and the events to follow the units. */
+const settleMs = 5000;
+
 async function main(): Promise<void> {
-  console.log('booting three machines with the example units');
+  // The lab runs already, so this only waits until it is settled.
   const cluster = await Cluster.up(3, {}, new Lab('photo'));
   const { lab } = cluster;
-  const applied = await lab.musterctl(['apply', '--yes', 'units']);
-  if (applied.status !== 0) throw new Error(applied.stderr);
+  // The other units fail over, so only the loss of the database leaves a unit pending.
+  const lost = await cluster.waitForActive('shop-db.service', [1, 2, 3], 60_000, 1);
+  const web = await startWeb(`unix:${await lab.socket(lost === 1 ? 2 : 1)}`);
+  try {
+    await photograph(web.link, () => {
+      console.log(`cutting the power of ${cluster.at(lost).name}, which has the database`);
+      return lab.kill(lost);
+    });
+    console.log(path);
+  } finally {
+    await web.stop();
+  }
+}
+
+async function photograph(link: string, cutPower: () => Promise<void>): Promise<void> {
   const browser = await launchBrowser();
-  const web = await startWeb(`unix:${await lab.socket(1)}`);
   try {
     const { page } = await openTab(browser, {
       viewport: { width: 1360, height: 740 },
       deviceScaleFactor: 1.5,
     });
-    await page.goto(web.link);
-    console.log('cutting the power of one of them');
-    await lab.kill(3);
-    await sees(page, '.causes', 'no other machine can take');
-    await until(
-      'the end of the failover',
-      () => page.innerText('main'),
-      (text) => !/waiting for another|\d changing/.test(text),
-    );
-    await (await cluster.api(1, 'root')).writeUnits([billingUnit((await lab.machine(2)).id)]);
-    await sees(page, '.causes', /[2-9] s.*FATAL/);
-    await page.screenshot({ path });
-    console.log(path);
+    const untilUp = (prefix: string, wanted: number): Promise<void> =>
+      until(
+        `${wanted} of ${prefix}* to be up`,
+        () => page.locator(`.tile.present .copy.up[title^="${prefix}"]`).count(),
+        (up) => up === wanted,
+      );
+    await page.goto(link);
+    await untilUp('shop-web@', 3);
+    await cutPower();
+    await sees(page, '.causes', 'shop-db');
+    await untilUp('shop-web@', 3);
+    await untilUp('shop-worker', 1);
+    await page.waitForTimeout(settleMs);
+    await page.screenshot({ path, fullPage: true });
   } finally {
     await browser.close();
-    await web.stop();
   }
 }
 
