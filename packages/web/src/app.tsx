@@ -19,7 +19,7 @@ export function App({ live }: { live: ClusterAutoRefresher }) {
   const wrong = cluster?.answers.causes?.total;
   const silentSince = cluster?.answers.summary.silentSince;
   const oldSince = page && (silentSince ?? (live.isOld ? live.answeredAt : null));
-  const verdict = oldSince === null ? verdictOf(wrong) : 'The picture is old.';
+  const verdict = oldSince === null ? verdictOf(wrong) : 'The data is out of date.';
   useTab(
     page ? `${verdict} · muster` : 'muster',
     page ? wrong === 0 && oldSince === null : problem === null,
@@ -31,7 +31,7 @@ export function App({ live }: { live: ClusterAutoRefresher }) {
     scrollTo(0, 0);
   }, [view, name]);
   const hasRoutes = cluster?.answers.summary.counts.routes !== undefined;
-  const contact = log?.isFollowing ? 'live' : 'asking';
+  const contact = log?.isFollowing ? 'live' : 'polling';
   return (
     <>
       <Header
@@ -40,8 +40,8 @@ export function App({ live }: { live: ClusterAutoRefresher }) {
       />
       {oldSince !== null && (
         <p class="old" role="alert">
-          This picture is from {formatTimeOfDay(oldSince)}, <Age since={oldSince} /> ago:{' '}
-          <Text of={problem ?? (silentSince ? 'etcd does not answer' : 'there is no answer')} />.
+          This data is from {formatTimeOfDay(oldSince)}, <Age since={oldSince} /> ago:{' '}
+          <Text of={problem ?? (silentSince ? 'etcd does not answer' : 'there is no response')} />.
         </p>
       )}
       <main tabIndex={-1} key={`${view}/${name}`}>
@@ -58,9 +58,9 @@ export function App({ live }: { live: ClusterAutoRefresher }) {
 
 /** Returns the headline for the number of problems. The number is undefined for an old musterd. */
 function verdictOf(wrong: number | undefined): string {
-  if (wrong === undefined) return 'This musterd is too old to say if all is well.';
+  if (wrong === undefined) return 'This musterd is too old to report problems.';
   if (wrong === 0) return 'All is well.';
-  return wrong === 1 ? 'One thing is wrong.' : `${formatNumber(wrong)} things are wrong.`;
+  return wrong === 1 ? 'There is one problem.' : `There are ${formatNumber(wrong)} problems.`;
 }
 
 function viewOf(view: string, name: string, verdict: string) {
@@ -81,17 +81,17 @@ function viewOf(view: string, name: string, verdict: string) {
 }
 
 function NoPicture({ live: { problem, isLockedOut } }: { live: ClusterAutoRefresher }) {
-  if (problem === null) return <p class="lead">Reading the cluster …</p>;
+  if (problem === null) return <p class="lead">Loading the cluster …</p>;
   return (
     <>
-      <h1>{isLockedOut ? 'This page needs a new link.' : 'The cluster cannot be read.'}</h1>
+      <h1>{isLockedOut ? 'The web UI needs a new link.' : 'The cluster cannot be read.'}</h1>
       <p class="lead">
         The reason: <Text of={problem} />.
       </p>
       <p>
         {isLockedOut
           ? 'Press Enter where musterctl web runs, and open the link that it prints.'
-          : 'The page keeps trying.'}
+          : 'The web UI keeps retrying.'}
       </p>
     </>
   );

@@ -79,10 +79,10 @@ test('the verdict follows the cluster, with one card for each cause', async () =
     'article',
     /^3 instances of thumbs@ have failed on .*203\/EXEC: its program cannot be run no such file$/,
   );
-  expect(await page.title()).toBe('One thing is wrong. · muster');
+  expect(await page.title()).toBe('There is one problem. · muster');
   expect(await page.getAttribute('[rel=icon]', 'href')).toBe('wrong.svg');
   await sees(page, 'aside', '3 instances of thumbs@: failed');
-  await page.getByLabel('Light up').fill('web@');
+  await page.getByLabel('Highlight').fill('web@');
   expect(await page.locator('.copy:not(.dim)').count()).toBe(3);
   for (const instance of [1, 2, 3]) cluster.report(`thumbs@${instance}.service`);
   await sees(page, 'h1', 'All is well.');
@@ -100,7 +100,7 @@ test('a service that has ended is wrong; with an older musterd there are states,
   );
   cluster.fail(unit, 1);
   await sees(page, '.copy.failed', /^1$/);
-  await sees(page, 'h1', 'This musterd is too old to say if all is well.');
+  await sees(page, 'h1', 'This musterd is too old to report problems.');
   await page.unrouteAll();
   allowFailedRequests();
 });
@@ -154,12 +154,12 @@ test('keys find and open a unit; Stop asks again, and its state waits for system
   await press('Stop');
   expect(await cluster.api.cluster.unit(unit)).toMatchObject({ desiredState: 'launched' });
   await press('Yes, stop it');
-  await sees(page, '.buttons', /Start Stop asked for/);
+  await sees(page, '.buttons', /Start Stop requested/);
   await sees(page, '.rows', 'active (running)');
   cluster.report(unit, { activeState: 'inactive', subState: 'dead' });
   await sees(page, '.rows', 'inactive (dead)');
   await press('Start');
-  await sees(page, '.lead', 'meant to run');
+  await sees(page, '.lead', 'desired state: launched');
   await page.goBack();
   await sees(page, '.name', /^api@1$/);
 });
@@ -207,7 +207,7 @@ test('an update at 360 px and in grey: nothing scrolls sideways, and states diff
     .locator('.legend .mark')
     .evaluateAll((marks) => marks.map((mark) => getComputedStyle(mark).clipPath));
   expect(new Set(shapes).size).toBe(7);
-  await press('Dark or light');
+  await press('Dark or light mode');
   await page.reload();
   expect(await page.evaluate(() => getComputedStyle(document.documentElement).colorScheme)).toBe(
     'dark',
@@ -231,7 +231,7 @@ test('unread minutes are hatched, and are read when somebody goes there', async 
   );
   await sees(page, '.events', 'instances of');
   await go(page, '#/events');
-  await sees(page, '.choices', 'all 3,005 wrong 0 people 1,000 machines 5');
+  await sees(page, '.choices', 'all 3,005 problems 0 users 1,000 machines 5');
 });
 
 test('a hidden tab closes its streams, and misses nothing', async () => {
@@ -266,7 +266,7 @@ test('a hidden tab closes its streams, and misses nothing', async () => {
   await sees(page, '.events', 'active (running), was failed');
 });
 
-test('without a stream it keeps asking, and without answers it says that the picture is old', async () => {
+test('without a stream it polls, and without responses it says that the data is out of date', async () => {
   await page.clock.install();
   await page.route('**/v1/events?*', (route) =>
     route.fulfill({
@@ -277,16 +277,16 @@ test('without a stream it keeps asking, and without answers it says that the pic
   await show(3, 3);
   cluster.fail(unit, 1);
   await page.clock.fastForward(5000);
-  await sees(page, 'h1', 'One thing is wrong.');
+  await sees(page, 'h1', 'There is one problem.');
   await web.stop();
   await page.clock.fastForward(40_000);
-  await sees(page, '.old', /This picture is from .* musterctl web does not answer/);
-  await sees(page, 'h1', 'The picture is old.');
+  await sees(page, '.old', /This data is from .* musterctl web does not respond/);
+  await sees(page, 'h1', 'The data is out of date.');
   web = await startWeb(cluster.endpoint, ['--port', new URL(web.link).port]);
   await page.clock.fastForward(5000);
-  await sees(page, 'h1', 'This page needs a new link.');
+  await sees(page, 'h1', 'The web UI needs a new link.');
   await page.goto(web.link);
-  await sees(page, 'h1', 'One thing is wrong.');
+  await sees(page, 'h1', 'There is one problem.');
   allowFailedRequests();
 });
 

@@ -34,7 +34,7 @@ afterAll(async () => {
 test('by keys alone from the verdict to the reason in the journal, and to a restart', async () => {
   const { id, name } = await lab.machine(2);
   await (await cluster.api()).writeUnits([billingUnit(id)]);
-  await sees(page, 'h1', 'One thing is wrong.');
+  await sees(page, 'h1', 'There is one problem.');
   await sees(
     page,
     '.causes',

@@ -46,14 +46,14 @@ async function call(path: string, signal: AbortSignal, body?: object): Promise<R
     },
     ...(body && { method: 'POST', body: JSON.stringify(body) }),
   }).catch(() => {
-    throw new RequestError(0, { code: 'unreachable', message: 'musterctl web does not answer' });
+    throw new RequestError(0, { code: 'unreachable', message: 'musterctl web does not respond' });
   });
   if (response.ok) return response;
   // The body may not be JSON, because a reverse proxy sends its own error pages.
   const { error }: Partial<ErrorBody> = await response.json().catch(() => ({}));
   throw new RequestError(
     response.status,
-    error ?? { code: 'unknown', message: `the answer has status ${response.status}` },
+    error ?? { code: 'unknown', message: `the response has status ${response.status}` },
   );
 }
 

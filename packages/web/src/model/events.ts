@@ -61,8 +61,8 @@ function whatOf(event: EventBody): string {
     return `${event.details.to?.activeState ?? 'no longer there'}${why}`;
   // Use only the check's result. Its target names the machine, and would prevent grouping.
   if (event.type === 'unit-unhealthy')
-    return `unhealthy: ${event.details.to?.check?.fault?.answer ?? 'the check fails'}`;
-  if (event.type === 'unit-healthy') return 'the check passes';
+    return `unhealthy: ${event.details.to?.check?.fault?.answer ?? 'the health check fails'}`;
+  if (event.type === 'unit-healthy') return 'the health check passes';
   if (event.type === 'unit-submitted')
     return `submitted, to be ${event.details.to?.desiredState}, by ${event.by}`;
   if (event.type === 'unit-changed') return `${changeOf(event.details)}, by ${event.by}`;
@@ -72,7 +72,7 @@ function whatOf(event: EventBody): string {
   if (event.type === 'unit-assigned') return 'placed';
   if (event.type === 'unit-reassigned') return event.reason ?? changeOf(event.details);
   if (event.type === 'unit-withdrawn') return `taken off their machines${why}`;
-  if (event.type === 'home-changed') return 'the machine of their data has changed';
+  if (event.type === 'home-changed') return 'their pinned machine has changed';
   if (event.type === 'machine-joined') return 'joined';
   return event.id;
 }

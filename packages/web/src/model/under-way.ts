@@ -3,7 +3,7 @@ import type { OsUpdatesBody } from '@muster/protocol';
 import type { Cluster, ClusterResponses } from './cluster.ts';
 import { formatNumber, joinWithDots, pluralize } from './text.ts';
 
-/** One card in the "Under way" section: a machine or group of units in progress, or next. */
+/** One card in the "In progress" section: a machine or group of units in progress, or next. */
 export interface InProgressItem {
   readonly subject: string;
   readonly state: string;
@@ -23,7 +23,7 @@ type UpdateRow = OsUpdatesBody['machines'][number];
 
 const inHand = ['checking', 'rebooting', 'draining'] as const;
 
-/** Lists the updates, drains, rebalances and rolling changes that have not ended. */
+/** Lists the updates, drains, rebalances and rolling updates that have not ended. */
 export function operationsInProgress(cluster: Cluster): Work[] {
   const { answers } = cluster;
   return [...updates(cluster), ...drains(answers), ...rebalance(answers), ...rollouts(answers)];
@@ -121,7 +121,7 @@ function* rollouts({ projects, summary: { rolling = [] } }: ClusterResponses): G
   }
   if (rolling.length === 0) return;
   yield {
-    title: 'Rolling change',
+    title: 'Rolling update',
     counts: `${formatNumber(rolling.reduce((sum, { waiting }) => sum + waiting, 0))} waiting`,
     steps: rolling.map(({ group, waiting, of, why }) => ({
       subject: group,

@@ -6,6 +6,13 @@ import { formatNumber, formatTimeOfDay } from '../model/text.ts';
 import { usePage } from './hooks.ts';
 import { ErrorMessage, LinkedText } from './text.tsx';
 
+const kindLabels: Readonly<Record<EventEntry['kind'], string>> = {
+  wrong: 'problem',
+  people: 'user action',
+  decided: 'automatic action',
+  routine: 'routine',
+};
+
 export function EventLines({ lines }: { lines: readonly GroupedEventLine[] }) {
   return (
     <ol class="events">
@@ -14,7 +21,7 @@ export function EventLines({ lines }: { lines: readonly GroupedEventLine[] }) {
           <time title={time === null ? 'Its time was not recorded.' : new Date(time).toString()}>
             {time === null ? '' : formatTimeOfDay(time)}
           </time>
-          <i class={`mark ${kind}`} role="img" aria-label={kind} />
+          <i class={`mark ${kind}`} role="img" aria-label={kindLabels[kind]} />
           <LinkedText of={text} />
         </li>
       ))}
@@ -50,7 +57,7 @@ export function EventList({
     <>
       <EventLines lines={lines.slice(0, limit)} />
       {lines.length === 0 && (
-        <p class="quiet">There are none{log.hasEarlier && ' among those that have been read'}.</p>
+        <p class="quiet">There are none{log.hasEarlier && ' among those that have been loaded'}.</p>
       )}
       <ErrorMessage of={log.problem} />
       {(hasMore || (log.hasEarlier && !isFull)) && (
@@ -60,12 +67,12 @@ export function EventList({
           ref={button}
           onClick={() => (hasMore ? setLimit(limit + 100) : void log.readEarlier())}
         >
-          {log.isReading ? 'Reading …' : 'Earlier events'}
+          {log.isReading ? 'Loading …' : 'Earlier events'}
         </button>
       )}
       {isFull && !hasMore && (
         <p class="quiet">
-          The page keeps {formatNumber(maxEventLogEntries)} events. musterctl events shows earlier
+          The web UI keeps {formatNumber(maxEventLogEntries)} events. musterctl events shows earlier
           ones.
         </p>
       )}

@@ -10,7 +10,7 @@ const tabs = [
   ['routes', 'Routes'],
 ] as const;
 
-const marks = { live: 'up', asking: 'changing', offline: 'failed' } as const;
+const marks = { live: 'up', polling: 'changing', offline: 'failed' } as const;
 
 export function Header(props: { contact: keyof typeof marks; hasRoutes: boolean }) {
   const { contact, hasRoutes } = props;
@@ -42,7 +42,12 @@ export function Header(props: { contact: keyof typeof marks; hasRoutes: boolean 
         }
       />
       <SchemeButton />
-      <button class="keys" aria-label="Keys" title="Keys" onClick={showShortcutsDialog}>
+      <button
+        class="keys"
+        aria-label="Keyboard shortcuts"
+        title="Keyboard shortcuts"
+        onClick={showShortcutsDialog}
+      >
         ?
       </button>
       <small class="contact">
@@ -66,7 +71,7 @@ function SchemeButton() {
     setScheme(next);
   };
   return (
-    <button aria-label="Dark or light" title="Dark or light" onClick={change}>
+    <button aria-label="Dark or light mode" title="Dark or light mode" onClick={change}>
       ◐
     </button>
   );

@@ -78,7 +78,7 @@ function useJournal(source: JournalSource) {
       whileTabVisible(async (signal) => {
         while (!signal.aborted) {
           const why = await follow(signal).then(() => 'it has ended', messageOf);
-          if (!signal.aborted) setProblem(`The journal cannot be followed: ${why}. Trying again.`);
+          if (!signal.aborted) setProblem(`The journal cannot be followed: ${why}. Retrying.`);
           await sleep(retryMs, signal);
         }
       }),

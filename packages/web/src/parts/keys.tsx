@@ -8,14 +8,14 @@ const help = [
   ['Enter', 'open it'],
   ['Tab', 'next link or button'],
   ['Esc', 'leave a field, close this'],
-  ['?', 'show these keys'],
+  ['?', 'show these shortcuts'],
 ] as const;
 
 export function ShortcutsDialog({ hasRoutes }: { hasRoutes: boolean }) {
   const shown = help.filter(([keys]) => hasRoutes || keys !== '4');
   return (
-    <dialog aria-label="Keys" onClick={(event) => event.currentTarget.close()}>
-      <h2>Keys</h2>
+    <dialog aria-label="Keyboard shortcuts" onClick={(event) => event.currentTarget.close()}>
+      <h2>Keyboard shortcuts</h2>
       <dl>
         {shown.map(([keys, what]) => (
           <>

@@ -144,8 +144,8 @@ export function MachineCell(props: Props) {
     sanitizeText(name, 64),
     machineBadge(props.machine),
     pluralize(copies.length, 'unit'),
-    wrong > 0 && `${wrong} wrong`,
-    body && `${share} % of memory promised`,
+    wrong > 0 && `${wrong} with a problem`,
+    body && `${share} % of memory reserved`,
   );
   return (
     <a

@@ -34,7 +34,7 @@ export function EventsPerMinuteChart({
               class={isUnread ? 'unread' : ''}
               tabIndex={minute === now ? 0 : -1}
               aria-pressed={minute === chosen}
-              title={`${minuteLabel(minute)}: ${isUnread ? 'not read yet' : `${pluralize(all, 'event')}, ${wrong} wrong`}`}
+              title={`${minuteLabel(minute)}: ${isUnread ? 'not loaded yet' : `${pluralize(all, 'event')}, ${pluralize(wrong, 'problem')}`}`}
               style={{
                 '--all': `${height}%`,
                 '--wrong': `${wrong && Math.max(8, (height * wrong) / all)}%`,

@@ -71,7 +71,7 @@ export function ClusterMap({ light }: { light: string }) {
       {picture}
       <p class="legend">
         {density === 'cells'
-          ? 'A square is a machine, filled by the memory that it has promised. Its number counts the units that are wrong.'
+          ? 'Each square is a machine, and its fill shows the reserved memory. Its number counts the units with a problem.'
           : statusesWorstFirst.toReversed().map((status) => (
               <span>
                 <StatusIcon of={status} />

@@ -20,14 +20,14 @@ export function UnitButtons({ unit: { body, copies } }: { unit: Unit }) {
   useEffect(() => setUnconfirmed(null), [body.desiredState]);
   const send = async (verb: Verb): Promise<void> => {
     setUnconfirmed(null);
-    setOutcome({ note: 'Asking …', isBusy: true });
+    setOutcome({ note: 'Sending …', isBusy: true });
     try {
       const { units } = await requestJson<UnitsWrittenBody>('v1/units', {
         units: [{ name: body.name, ...changes[verb] }],
       });
       if (units[0]?.result === 'conflict')
         throw new Error('others keep changing the unit; try again');
-      setOutcome({ note: `${verb} asked for at ${formatTimeOfDay(Date.now())}.` });
+      setOutcome({ note: `${verb} requested at ${formatTimeOfDay(Date.now())}.` });
     } catch (error) {
       setOutcome({ problem: `${verb}: ${messageOf(error)}` });
     }

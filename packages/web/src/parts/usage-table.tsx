@@ -48,7 +48,7 @@ export function ResourceUsageTable({ of, name }: { of: 'unit' | 'machine'; name:
   );
   return (
     <section class="use">
-      <h2>Use</h2>
+      <h2>Resource usage</h2>
       <ErrorMessage of={problem} />
       <ShowMoreList items={missing} first={3}>
         {({ machine, why }) => <ErrorMessage of={`${machineName(cluster, machine)} ${why}`} />}

@@ -40,7 +40,7 @@ async function measureChanges(page: Page, cluster: MadeUpCluster): Promise<Row[]
     const isFailure = round % 2 === 0;
     const change = (): void =>
       isFailure ? cluster.fail('web@1.service', 1) : cluster.report('web@1.service');
-    times.push(await timeTo(page, isFailure ? 'One thing is wrong.' : 'All is well.', change));
+    times.push(await timeTo(page, isFailure ? 'There is one problem.' : 'All is well.', change));
     sizes.push((await takeListBytes(page)) / 1000);
   }
   return [

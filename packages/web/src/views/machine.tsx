@@ -95,7 +95,7 @@ function Maintenance({ machine: { id, body, update } }: { machine: Machine }) {
     steps.push({ subject: id, state: `was cordoned by ${origin.by}`, why: reason });
   }
   if (awaySince) {
-    const why = 'Its musterd was stopped. These are the last states that it reported.';
+    const why = 'Its agent was stopped. These are the last states that it reported.';
     steps.push({ subject: id, state: 'is away', since: awaySince, why });
   }
   return (
@@ -115,7 +115,7 @@ function Resources({ body: { id, capacity, promised } }: { body: MachineBody }) 
     write: (amount: number) => string,
   ) => {
     // `promised` is optional, because an older musterd does not report reserved resources.
-    const amounts = { used: value?.[resource], promised: promised?.[resource] };
+    const amounts = { used: value?.[resource], reserved: promised?.[resource] };
     return (
       <section>
         <h2>
@@ -125,7 +125,7 @@ function Resources({ body: { id, capacity, promised } }: { body: MachineBody }) 
           <label>
             {what}
             <progress value={amount ?? 0} max={capacity[resource] || 1} />
-            <span>{amount == null ? 'not known' : write(amount)}</span>
+            <span>{amount == null ? 'unknown' : write(amount)}</span>
           </label>
         ))}
       </section>

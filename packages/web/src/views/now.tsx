@@ -35,7 +35,7 @@ export function OverviewView({ verdict }: { verdict: string }) {
       <div class="columns">
         <div>
           <div class="tools">
-            <SearchField name="light" label="Light up" hint="a unit or machine" />
+            <SearchField name="light" label="Highlight" hint="a unit or machine" />
           </div>
           <ClusterMap light={getUrlParam('light')} />
         </div>
@@ -54,9 +54,9 @@ function summaryOf({ answers, copies, machines }: Cluster): string {
     .map(({ id }) => id);
   return joinWithDots(
     pluralize(answers.machines.length, 'machine'),
-    `${pluralize(copies.filter(({ status }) => status === 'up').length, 'unit copy', 'unit copies')} up`,
+    `${pluralize(copies.filter(({ status }) => status === 'up').length, 'unit')} up`,
     changing > 0 && `${formatNumber(changing)} changing`,
-    counts.away > 0 && `musterd is stopped on ${pluralize(counts.away, 'machine')}`,
+    counts.away > 0 && `agent stopped on ${pluralize(counts.away, 'machine')}`,
     gone.length > 0 && `${shortList(gone, 2)} ${gone.length === 1 ? 'has' : 'have'} left`,
     leader && `led by ${leader.machine}`,
     votes !== undefined && describeQuorum(votes),
@@ -113,7 +113,7 @@ function UnderWay() {
   if (work.length === 0) return null;
   return (
     <section class="under-way">
-      <h2>Under way</h2>
+      <h2>In progress</h2>
       {work.map(({ title, counts, steps }) => (
         <div key={title}>
           <h3>

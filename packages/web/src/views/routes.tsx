@@ -52,7 +52,7 @@ function AllRoutes() {
     <>
       <ErrorMessage of={problem ?? note} />
       <div class="tools">
-        <SearchField name="q" label="Only" hint="a host or unit" />
+        <SearchField name="q" label="Filter" hint="a host or unit" />
       </div>
       <div class="rows wide routes">
         <ShowMoreList items={found} first={100}>
@@ -134,7 +134,7 @@ function Proxies({ of: { proxies, proxyUnit } }: { of: RoutesBody }) {
   const { cluster } = usePage();
   return (
     <>
-      <h2>Proxies</h2>
+      <h2>Ingress machines</h2>
       <div class="rows proxies">
         {proxies.map(({ machine, state, problem, refused, notes }) => (
           <div key={machine} class="row" data-row>

@@ -23,8 +23,6 @@ import { UnitButtons } from '../parts/unit-buttons.tsx';
 import { getUrlParam, machineHref, setUrlParam } from '../parts/url-hash.ts';
 import { ResourceUsageTable } from '../parts/usage-table.tsx';
 
-const wishes = { launched: 'meant to run', loaded: 'loaded, not started', inactive: 'only stored' };
-
 export function UnitView({ name }: { name: string }) {
   const { cluster, log } = usePage();
   const rights = useRightsOnUnit(name);
@@ -48,7 +46,7 @@ export function UnitView({ name }: { name: string }) {
       <div class="columns">
         {(unit || isKept) && (
           <div>
-            {copies.length > 0 && <h2>Where</h2>}
+            {copies.length > 0 && <h2>Machines</h2>}
             <div class="rows">
               <ShowMoreList items={copies} first={6}>
                 {(copy) => (
@@ -80,7 +78,7 @@ function summaryOf({ body }: Unit): string {
   const { name, description, desiredState, isGlobal, project, origin } = body;
   return joinWithDots(
     description && sanitizeText(description, 200).replace(/%i/gi, instanceNameOf(name)),
-    wishes[desiredState],
+    `desired state: ${desiredState}`,
     isGlobal && 'global',
     project && `project ${project}`,
     `last changed by ${origin.by}`,
@@ -125,7 +123,7 @@ const verdicts: Readonly<Record<ExplanationBody['machines'][number]['verdict'], 
   holds: 'here',
   takes: 'next',
   leaves: 'leaving',
-  released: 'old copy',
+  released: 'released',
   absent: 'absent',
   able: 'possible',
   refuses: 'not possible',
@@ -145,7 +143,7 @@ function WhyHere({ unit: { body, status } }: { unit: Unit }) {
   lines.sort(([a], [b]) => order.indexOf(a.verdict) - order.indexOf(b.verdict));
   return (
     <section class="explanation">
-      <h2>{value && value.status !== 'placed' ? 'Why nowhere' : 'Why here'}</h2>
+      <h2>{value && value.status !== 'placed' ? 'Why it is not placed' : 'Why it is here'}</h2>
       <ErrorMessage of={problem} />
       {value &&
         [value.reason, ...value.notes].map((text) => (

@@ -63,7 +63,7 @@ export function UnitsView() {
       {groups.length === 0 && (
         <p class="quiet">
           {cluster.units.size === 0
-            ? 'There are no units yet. musterctl start FILE brings one.'
+            ? 'There are no units yet. musterctl start FILE adds one.'
             : 'No unit matches.'}
         </p>
       )}
@@ -83,9 +83,9 @@ function search(cluster: Cluster, words: readonly string[]): Map<string, Unit[]>
       !inUse.has(unit.body.name) && (words.length === 0 || containsAllWords(textOf(unit), words)),
   );
   const byFilter = groupBy(found, ({ status }) =>
-    isProblemStatus(status) ? 'wrong' : statusLabel(status),
+    isProblemStatus(status) ? 'problems' : statusLabel(status),
   );
-  const filters = ['wrong', 'changing', 'up', 'not running'];
+  const filters = ['problems', 'changing', 'up', 'not running'];
   return new Map([
     ['all', found],
     ...filters.map((name): [string, Unit[]] => [name, byFilter.get(name) ?? []]),
