@@ -1,4 +1,5 @@
 import { Command, Option } from 'commander';
+import { manualPage } from '@muster/core';
 import { parseProjectName, parseSeconds } from './args/option-values.ts';
 import { versionLine } from './args/program-name.ts';
 import type { CommandContext } from './connection/context.ts';
@@ -47,6 +48,7 @@ export async function defineProgram(
     .exitOverride()
     .showSuggestionAfterError()
     .addHelpText('after', exitStatusHelp[programName])
+    .addHelpText('after', `\nManual:\n  ${manualPage('docs/README.md')}`)
     .addOption(
       new Option(
         '--endpoint <url>',

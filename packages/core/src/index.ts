@@ -24,6 +24,7 @@ export { groupBy } from './runtime/group-by.ts';
 export { Listeners } from './runtime/listeners.ts';
 export { warnOnce } from './runtime/log.ts';
 export type { Log } from './runtime/log.ts';
+export { manualPage } from './runtime/manual.ts';
 export { ReconcileLoop } from './runtime/reconcile-loop.ts';
 export { abortable, linkSignals, untilAborted } from './runtime/signals.ts';
 export { stronglyConnectedComponents } from './runtime/strongly-connected.ts';

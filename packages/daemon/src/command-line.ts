@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { closestWord } from '@muster/core';
+import { closestWord, manualPage } from '@muster/core';
 import type { DaemonFlags } from '@muster/host';
 
 /** The parsed arguments. For `misuse`, the caller prints the message and exits with status 2. */
@@ -28,7 +28,8 @@ this machine is the leader, it also assigns units to machines.
   --help           print this help and exit
 
 On SIGHUP, musterd reloads its configuration. Some keys take effect only after a restart.
-See musterd(8), and the manual's configuration page for keys and MUSTER_ variables.
+The .deb, RPM and system extension install musterd(8). For keys and MUSTER_ variables, see
+${manualPage('docs/reference/generated/configuration.md')}.
 `;
 
 const options = {

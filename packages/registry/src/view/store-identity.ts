@@ -1,4 +1,4 @@
-import { Listeners, Mutex, StoreUntrustedError } from '@muster/core';
+import { Listeners, manualPage, Mutex, StoreUntrustedError } from '@muster/core';
 import type {
   Clock,
   Log,
@@ -344,7 +344,8 @@ export class StoreIdentityCheck {
     const before = this.#distrust;
     // Keep the original reason for distrust, which is more specific.
     if (before !== null && problem === foundBefore) return;
-    const remedy = problem === this.#objection ? 'see docs/guides/backup.md' : acceptRemedy;
+    const remedy =
+      problem === this.#objection ? `see ${manualPage('docs/guides/backup.md')}` : acceptRemedy;
     const message = `the store is not trusted: ${problem}; ${remedy}`;
     if (problem === null) this.#distrust = null;
     else if (before?.message !== message) {

@@ -1,7 +1,7 @@
 import { lstat, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { UnpackedBackup } from '@muster/backup';
-import { decodeLeniently, InvalidInputError } from '@muster/core';
+import { decodeLeniently, InvalidInputError, manualPage } from '@muster/core';
 import { errorCode, currentListenAddress, readFileIfPresent, tlsPaths } from '@muster/host';
 import type { Membership } from '@muster/host';
 import type { BackupClusterInfo } from '@muster/registry';
@@ -21,8 +21,7 @@ import type { RestoreTarget } from './stage-snapshot.ts';
 /** The clock skew that is tolerated between this machine and the one that saved the backup. */
 const skewMs = 60_000;
 
-const ownEtcdProblem =
-  'this machine belongs to a cluster whose etcd you operate: restore that etcd, and run "musterctl accept" (docs/guides/backup.md)';
+const ownEtcdProblem = `this machine belongs to a cluster whose etcd you operate: restore that etcd, and run "musterctl accept" (see ${manualPage('docs/guides/backup.md')})`;
 
 /**
  * Checks that this machine can become the server, and chooses its address.

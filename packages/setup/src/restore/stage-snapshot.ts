@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { mkdir, rm, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
-import { formatBytes } from '@muster/core';
+import { formatBytes, manualPage } from '@muster/core';
 import type { Revision } from '@muster/core';
 import { serviceUrl } from '@muster/host';
 import { openEtcdAdmin, RestoredEtcdEditor } from '@muster/registry';
@@ -98,7 +98,7 @@ export async function stageSnapshot(
     const saved = await data.read(revision);
     if (saved === null || (await admin.roster.read()).servers.length === 0) {
       throw new SetupError(
-        `this data has no cluster below ${prefix} whose servers run etcd: set etcd.prefix if it had another prefix, and see docs/guides/backup.md for an etcd that you operate`,
+        `this data has no cluster below ${prefix} whose servers run etcd: set etcd.prefix if it had another prefix, and for an etcd that you operate see ${manualPage('docs/guides/backup.md')}`,
       );
     }
     return { id, firstRevision: revision + 1, formerRevision: former, saved, admin, data, close };

@@ -25,7 +25,7 @@ export async function checkUnitIsLoadable(unit: string): Promise<string | null> 
   const state = await systemctl('show', '--value', '-p', 'LoadState', unit);
   if (state === 'loaded') return null;
   if (state !== 'not-found') return `${unit} is ${state}; see systemctl status ${unit}`;
-  return `${unit} is not installed; docs/start/packages.md says where to get it`;
+  return `${unit} is not installed; install muster's .deb, RPM or system extension, which include it`;
 }
 
 /** @throws {SetupError} if a musterd is running outside of musterd.service */
