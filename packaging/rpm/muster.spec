@@ -54,4 +54,5 @@ if [ "$1" -gt 0 ]; then set -- upgrade; else set -- remove; fi
 /usr/share/fish/vendor_completions.d/*
 /usr/share/zsh/site-functions/*
 %doc /usr/share/doc/muster
+%doc /usr/share/man/man*/*
 %license /usr/share/licenses/muster

@@ -19,6 +19,8 @@ hide_host() {
   hide /etc/systemd/system /etc/systemd/network /etc/rc?.d /etc/fstab /etc/crypttab \
     /etc/machine-id /etc/hostname /etc/hosts /etc/resolv.conf /etc/environment /etc/muster \
     /var/lib/dbus/machine-id /var/lib/muster /var/lib/etcd /var/log/journal /var/tmp /root /home
+  # Otherwise dpkg updates the index of all man pages when it installs muster.
+  hide /var/lib/man-db
 }
 
 mask() { ln -sfn /dev/null "$1/etc/systemd/system/$2"; }

@@ -21,7 +21,7 @@ etcd_files() {
     die "the mirror no longer has etcd $version: pin a newer one in packaging/downloads, or set PACKAGE_ETCD"
   else
     say "warning: the mirror no longer has etcd $version, so the packages get the older one of Debian $ETCD_FALLBACK_RELEASE," \
-      'which has more known security holes. To use another, set PACKAGE_ETCD (docs/start/packages.md).' >&2
+      'which has more known security holes. To use another, set PACKAGE_ETCD (packaging/README.md).' >&2
     release_etcd_files "$ETCD_FALLBACK_RELEASE"
   fi
 }

@@ -5,10 +5,9 @@
 # package.json.
 make_tgz() {
   local root=$WORK/npm
-  install -D -m 0644 -t "$root" LICENSE README.md
+  install -D -m 0644 -t "$root" LICENSE
   install -D -m 0644 -t "$root/packaging" packaging/*.{service,slice,socket}
-  install -D -m 0644 -t "$root/packaging" packaging/alerts.yml
-  add_examples "$root/units"
+  add_manual "$root"
   cp -r "$WORK/dist" "$root/"
   node -p 'const { name, description, license, engines, bin, files } = require("./package.json");
     JSON.stringify({ name, version: process.argv[1], description, license, engines, bin, files }, null, 2)' \

@@ -29,5 +29,4 @@ arrange_for_rpm() {
   ln -sr "$1"/libexec/muster/* "$1/lib/muster/"
   mv "$1"/share/zsh/{vendor-completions,site-functions}
   mv "$1"/share/doc/muster/copyright* "$1/share/licenses/muster/"
-  put "$1/share/doc/muster/CHANGELOG.md" <CHANGELOG.md
 }

@@ -15,6 +15,10 @@ make_tree() {
   put "$usr/share/muster/proxy.service" <units/proxy/proxy.service
   add_examples "$usr/share/muster/examples"
   put "$usr/share/muster/alerts.yml" <packaging/alerts.yml
+  add_manual "$usr/share/doc/muster"
+  # The shop's README links to ../../docs, also from among the examples.
+  ln -s ../doc/muster/docs "$usr/share/muster/docs"
+  add_man_pages "$usr/share/man"
   put "$usr/share/doc/muster/copyright" <LICENSE
   put "$usr/share/doc/muster/copyright.libraries" <"$WORK/dist/LICENSES.txt"
   put "$usr/share/doc/muster/copyright.node" <"$node/LICENSE"
@@ -33,6 +37,22 @@ add_examples() {
   mkdir -p "$1"
   cp -r units/{proxy,shop} "$1/"
   chmod -R u=rwX,go=rX,a-s "$1"
+}
+
+# The manual and the files that it links to, in the layout of the repository. For the npm package,
+# `files` in package.json has to name them too.
+add_manual() {
+  mkdir -p "$1"
+  cp -r --parents {README,CHANGELOG,CONTRIBUTING,SECURITY}.md docs units \
+    packages/*.md packages/*/*.md packaging/{*.md,alerts.yml} "$1/"
+  chmod -R u=rwX,go=rX,a-s "$1"
+}
+
+add_man_pages() {
+  local page
+  for page in musterctl.1 musterd.8 muster.unit.5; do
+    node scripts/package.d/man-page.mjs "$page" "$VERSION" | gzip -9n | put "$1/man${page##*.}/$page.gz"
+  done
 }
 
 # The units in packaging/ are for an installation by hand. A package has the groups, and its

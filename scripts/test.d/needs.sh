@@ -33,7 +33,9 @@ programs_of() {
     postgresql) echo pg_ctlcluster:postgresql ;;
     promtool) echo promtool:prometheus ;;
     caddy | chromium | curl | fish | git | haproxy | jq | nginx | strace | tmux | zsh) echo "$1:$1" ;;
-    packaged-etcd | deb | release:*) echo curl:curl ar:binutils xz:xz-utils ;;
+    man) echo lowdown:lowdown man:man-db ;;
+    packaged-etcd) echo curl:curl ar:binutils xz:xz-utils ;;
+    deb | release:*) echo curl:curl ar:binutils xz:xz-utils lowdown:lowdown ;;
     root:*) echo debootstrap:debootstrap ;;
     unshare | compiled | commit:*) ;;
     *) die "a test file has the unknown need '$1'; scripts/test.d/needs.sh lists the known ones" ;;

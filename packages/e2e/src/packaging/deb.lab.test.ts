@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { Lab, labSystems, testLabName } from '@muster/lab/lab';
 import { builds, previousVersion, recordFigure, sh, version } from '@muster/lab/packages';
 import { PackageLab } from './machine.ts';
+import { deadLinksBelow } from './shipped-manual.ts';
 
 // The life of the .deb on a machine. Each test continues where the one before has ended.
 
@@ -45,6 +46,25 @@ test('the .deb has a maintainer with an address, and a changelog for its version
   expect(maintainer).toMatch(/^[^<]+ <\S+@\S+>$/m);
   expect(changelog).toContain(`muster (${version.trim()}) `);
   expect(changelog).toContain(` -- ${maintainer.trim()}  `);
+});
+
+test('the .deb has the man pages, the manual and the examples', async () => {
+  const root = mkdtempSync(`${tmpdir()}/muster-test-deb-files-`);
+  try {
+    await sh(
+      `dpkg-deb --fsys-tarfile current/*_amd64.deb | tar -x -C ${root} ./usr/share`,
+      directory,
+    );
+    await sh(
+      `gzip -t man/man1/musterctl.1.gz man/man8/musterd.8.gz man/man5/muster.unit.5.gz
+      ls doc/muster/README.md doc/muster/docs/README.md muster/examples/proxy muster/examples/shop`,
+      `${root}/usr/share`,
+    );
+    expect(deadLinksBelow(`${root}/usr/share/doc/muster`)).toEqual([]);
+    expect(deadLinksBelow(`${root}/usr/share/muster/examples`)).toEqual([]);
+  } finally {
+    rmSync(root, { recursive: true });
+  }
 });
 
 describe.each(systems)('the .deb on %s', (system) => {

@@ -9,7 +9,7 @@ const current = `${builds}/current`;
 const debVersion = version.replace('-', '~');
 
 describe.each([
-  [`muster-${version}.tgz`, 1.5],
+  [`muster-${version}.tgz`, 2],
   [`muster-${version}-linux-x64`, 115],
   [`muster-${version}-linux-arm64`, 115],
   [`muster_${debVersion}_amd64.deb`, 45],
@@ -55,13 +55,13 @@ test('the programs for arm64 run in qemu, and are the same in all formats', asyn
       diff -r deb/usr/lib/muster raw/usr/lib/muster >&2
       cmp deb/usr/share/muster/proxy.service '${repository}/units/proxy/proxy.service' >&2
       cmp deb/usr/share/muster/alerts.yml '${repository}/packaging/alerts.yml' >&2
-      diff -r deb/usr/share/muster raw/usr/share/muster >&2
+      for part in muster man doc/muster/docs; do diff -r deb/usr/share/$part raw/usr/share/$part >&2; done
       for example in proxy shop; do
         diff -r deb/usr/share/muster/examples/$example '${repository}'/units/$example >&2
       done
       mkdir rpm
       rpm2cpio ${current}/*.aarch64.rpm | (cd rpm && busybox cpio -id)
-      for part in bin lib share/muster; do diff -r deb/usr/$part rpm/usr/$part >&2; done
+      for part in bin lib share/muster share/man; do diff -r deb/usr/$part rpm/usr/$part >&2; done
       cmp deb/usr/lib/muster/muster ${current}/*-linux-arm64 >&2
       echo 'log: { level: debug }' >musterd.yaml`,
       scratch,

@@ -1,6 +1,7 @@
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { builds, repository, sh, version } from '@muster/lab/packages';
+import { deadLinksBelow } from './shipped-manual.ts';
 
 jest.setTimeout(300_000);
 
@@ -17,14 +18,15 @@ const installed = () =>
     'bin/musterctl --version; bin/musterd --version; ls lib/node_modules/muster | LC_ALL=C sort | xargs',
     `${scratch}/prefix`,
   );
-const complete = `musterctl version ${version}\nmusterd ${version}\nLICENSE README.md dist package.json packaging units`;
+const complete = `musterctl version ${version}\nmusterd ${version}\nCHANGELOG.md CONTRIBUTING.md LICENSE README.md SECURITY.md dist docs package.json packages packaging units`;
 
-test('the .tgz gives both programs, without dependencies', async () => {
+test('the .tgz gives both programs and the manual, without dependencies', async () => {
   await sh(`scripts/package tgz --out ${scratch}`);
   await install('npm --offline', './*.tgz');
   expect(await installed()).toBe(complete);
-  for (const file of ['units/proxy', 'units/shop', 'packaging/alerts.yml'])
+  for (const file of ['docs', 'units', 'packaging/alerts.yml'])
     await sh(`diff -r ${file} "$(npm root -g --prefix ${scratch}/prefix)/muster/${file}"`);
+  expect(deadLinksBelow(`${scratch}/prefix/lib/node_modules/muster`)).toEqual([]);
 });
 
 test.each([
