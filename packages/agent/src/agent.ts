@@ -259,6 +259,7 @@ export class Agent {
     return this.#states.unitsWhere(({ check }) => check?.status === 'failing').length;
   }
 
+  /** An added or removed `await` in a pass changes the digests of the simulation. */
   async #pass(signal: AbortSignal): Promise<void> {
     const source = this.#etcdSource() ?? (await this.#offlineSource());
     if (source === null) return;

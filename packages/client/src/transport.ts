@@ -122,7 +122,10 @@ const lastConnectMs = 10_000;
 /** No connection was made, so nothing of the request was sent. */
 class NotSentError extends UnreachableError {}
 
-/** Sends a request, and resolves when the response begins. It is never carried out twice. */
+/**
+ * Sends a request, and resolves when the response begins. It is never carried out twice, unless it
+ * has `usesPool` and its kept connection turns out to be closed.
+ */
 export async function sendRequest(
   options: TransportOptions,
   call: HttpRequestSpec,

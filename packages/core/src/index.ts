@@ -299,6 +299,7 @@ export {
 export type { NamedCredential } from './unit-file/named-credentials.ts';
 export {
   hashUnitFile,
+  isSystemdTrue,
   lastOption,
   optionsWithLineNumbers,
   optionValues,

@@ -22,7 +22,10 @@ function isLaunched(assignment: Assignment): boolean {
   return isHolder(assignment) && assignment.desiredState === 'launched';
 }
 
-/** Whether the leader has yet to permit the launched job here, or to record how its run ended. */
+/**
+ * Whether a launched job waits for the leader: it has no permit yet, or its open run was withdrawn or
+ * belongs to another machine or boot.
+ */
 export function isAwaitingRunDecision(input: UnitInput, bootId: string): boolean {
   const { assignment } = input;
   if (assignment?.run === undefined || !isLaunched(assignment)) return false;

@@ -1,9 +1,10 @@
 import {
+  expandSpecifiers,
+  isSystemdTrue,
+  joinedPodAndNetworkUnits,
   lastOption,
   optionValues,
   parseUnitFile,
-  expandSpecifiers,
-  joinedPodAndNetworkUnits,
   parseUnitName,
   quadletUnitName,
 } from '@muster/core';
@@ -26,7 +27,7 @@ export function readHealingOptions(text: string): HealingOptions {
   // longer known, because systemd unloads inactive units.
   const mayStayDown =
     (lastOption(file, 'Service', 'RestartPreventExitStatus') ?? '') !== '' ||
-    /^(?:1|yes|y|true|t|on)$/i.test(lastOption(file, 'Unit', 'StopWhenUnneeded') ?? '');
+    isSystemdTrue(lastOption(file, 'Unit', 'StopWhenUnneeded'));
   return {
     restartsAlways: lastOption(file, 'Service', 'Restart') === 'always' && !mayStayDown,
     boundTo: [

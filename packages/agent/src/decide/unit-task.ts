@@ -43,8 +43,9 @@ export interface MachineFacts {
    * have withdrawn them long ago, so the agent only restarts units that went down by themselves.
    */
   readonly isHeld: boolean;
-  /** `AgentSnapshot` describes this field and the next one. */
+  /** The etcd revision at which this machine began to trust a restored etcd. */
   readonly acceptedAt?: Revision | undefined;
+  /** The hold after a restore is in effect. */
   readonly isOnHold?: true | undefined;
   /** Units that were stopped because the lease was lost. See `Systemd.fenced`. */
   readonly fenced: ReadonlySet<string>;

@@ -18,7 +18,7 @@ export function credentialProvider(controller: CredentialController): Provider {
       const named = credentialsNeededBy(unit, text);
       if (named.length === 0) return null;
       return async (attempt) => {
-        // A running unit is not ended in the hope that its next start creates a missing file.
+        // A running unit needs all credentials now: its next start might not create a missing one.
         const made = isRunning ? new Set<string>() : credentialsCreatedAtStart(unit, text);
         const required = checkpoint?.credentialRevision ?? 0;
         attempt.providedRevision = await controller.provide(named, required, made);

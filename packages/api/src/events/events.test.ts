@@ -1,3 +1,4 @@
+// suite: lab
 import { mkdtempSync, rmSync } from 'node:fs';
 import { request } from 'node:http';
 import type { IncomingMessage } from 'node:http';
@@ -17,8 +18,6 @@ import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
 import { createApiServer } from '../server.ts';
 import type { ApiServer } from '../server.ts';
-
-// suite: lab
 
 const m1 = `1234abcd${'1'.repeat(24)}`;
 const m2 = `5678abcd${'2'.repeat(24)}`;

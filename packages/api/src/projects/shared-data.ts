@@ -1,11 +1,12 @@
 import {
   groupBy,
-  templateOrName,
+  isSystemdTrue,
   lastOption,
-  tryParseUnitFile,
   parseUnitName,
-  unitFactsIn,
   templateOf,
+  templateOrName,
+  tryParseUnitFile,
+  unitFactsIn,
 } from '@muster/core';
 import type { UnitFacts } from '@muster/core';
 import type { RevisionDraft } from './draft.ts';
@@ -100,9 +101,7 @@ function areTied(a: Member, b: Member, members: ReadonlyMap<string, Member>): bo
 
 function userOf({ name, text }: Member): { readonly name: string; readonly isDynamic: boolean } {
   const file = tryParseUnitFile(text) ?? { options: [] };
-  const isDynamic = /^(?:1|yes|y|true|t|on)$/i.test(
-    lastOption(file, 'Service', 'DynamicUser') ?? '',
-  );
+  const isDynamic = isSystemdTrue(lastOption(file, 'Service', 'DynamicUser'));
   const implied = isDynamic ? parseUnitName(name).prefix : 'root';
   return { name: lastOption(file, 'Service', 'User') ?? implied, isDynamic };
 }

@@ -19,10 +19,14 @@ export async function peerClientOf(
   return peers(machine, await findPeerApiUrl(machine, units));
 }
 
-/** A 403 is ambiguous, so the other machine's OpenAPI document decides in that case. */
+/**
+ * Is stricter than `isTooOld`, because a machine that is too old is taken to have no runs. The error
+ * must come from a musterd, and after a 403 the machine's OpenAPI document decides.
+ */
 export async function isTooOldForRuns(peer: ApiClient, error: unknown): Promise<boolean> {
   if (!(error instanceof ApiError) || !isTooOld(error)) return false;
-  return error.status === 404 || !(await peer.hasRuns().catch(() => true));
+  if (error.code !== 'forbidden') return error.code === 'no-such-path';
+  return !(await peer.hasRuns().catch(() => true));
 }
 
 /**

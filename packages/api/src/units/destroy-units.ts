@@ -44,7 +44,7 @@ export async function destroyUnits(
       );
     });
     remaining = remaining.filter((name) => results.get(name)?.result === 'conflict');
-    return null;
+    return remaining.length === 0 ? true : null;
   });
   if ((await restoreHoldField(registry)).isHeld) await releaseDestroyed(registry, results, origin);
   await releaseUnknown(registry, results, origin);

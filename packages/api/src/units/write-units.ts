@@ -89,7 +89,7 @@ export async function writeUnits(
     for (const [name, result] of done)
       results.set(name, { ...withWarnings(result, warnings), ...notes.get(name) });
     remaining = remaining.filter(({ name }) => results.get(name)?.result === 'conflict');
-    return null;
+    return remaining.length === 0 ? true : null;
   });
   return checked.flatMap(({ name }) => results.get(name) ?? []);
 }

@@ -7,7 +7,7 @@ export class UsageError extends Error {
 
 /** A request failed, or failed for some of the units. The program ends with status 1. */
 export class CommandFailedError extends Error {
-  override readonly name = 'OperationError';
+  override readonly name = 'CommandFailedError';
 }
 
 /** There was nothing to do, which is not a failure. The program ends with status 0. */

@@ -142,7 +142,7 @@ async function syncDirectory(path: string): Promise<void> {
   await directory?.close();
 }
 
-/** @throws {OperationError} if the backup lacks files that units need */
+/** @throws {CommandFailedError} if the backup lacks files that units need */
 function report(
   terminal: Terminal,
   { manifest, snapshotBytes, trees }: CheckedBackup,

@@ -24,7 +24,7 @@ export function withMachineOption(command: Command, description: string): Comman
  * Finds a machine by any name that musterctl prints for it, and returns its id. A present machine
  * comes before an absent one of the same name. A complete id is returned even if nothing is known
  * of it.
- * @throws {OperationError} if no machine or more than one matches
+ * @throws {CommandFailedError} if no machine or more than one matches
  */
 export async function findMachine(client: ApiClient, text: string): Promise<string> {
   const [id] = await findMachines(client, [text]);
@@ -35,7 +35,7 @@ export async function findMachine(client: ApiClient, text: string): Promise<stri
 /**
  * Resolves several names as `findMachine` does, and returns each id once.
  * @param present - the present machines, if the caller has read them already
- * @throws {OperationError}
+ * @throws {CommandFailedError}
  */
 export async function findMachines(
   client: ApiClient,
@@ -52,7 +52,7 @@ export async function findMachines(
 /**
  * Resolves names for verbs that declare absent machines lost. Present machines get no priority
  * here, so that a name shared by a present and an absent machine is rejected as ambiguous.
- * @throws {OperationError} if no machine or more than one matches a text
+ * @throws {CommandFailedError} if no machine or more than one matches a text
  */
 export async function findAbsentMachines(
   client: ApiClient,

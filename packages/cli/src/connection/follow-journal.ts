@@ -92,7 +92,8 @@ async function showUntilEnd(
       for await (const piece of client.journal(unit, { ...query, onBegin }, controller.signal)) {
         await terminal.write(piece);
       }
-      throw new UnreachableError(`the journal of ${unit} ended`);
+      const why = new UnreachableError(`the journal of ${unit} ended`);
+      return { type: 'broken', until: until(), why };
     } catch (why) {
       return { type: 'broken', until: until(), why };
     }

@@ -133,7 +133,7 @@ function writeUrlFile(file: string, urls: readonly string[]): void {
   writeFileAtomically(file, urls.map((url) => `${url}\n`).join(''));
 }
 
-/** Writes a file atomically, so that readers never see a part of it. @throws {OperationError} */
+/** Writes a file atomically, so that readers never see a part of it. @throws {CommandFailedError} */
 function writeFileAtomically(file: string, text: string, mode = 0o644): void {
   const temporary = `${file}.${process.pid}-${Date.now()}`;
   try {
@@ -186,7 +186,7 @@ export function apiTargetOfLogin(
   return { ...target, onServers };
 }
 
-/** @throws {OperationError} */
+/** @throws {CommandFailedError} */
 export function assertLoginNotExpired({ directory, tls }: Login): void {
   if (certificateExpiryOf(tls.cert) >= Date.now()) return;
   throw new CommandFailedError(

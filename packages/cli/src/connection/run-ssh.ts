@@ -8,7 +8,7 @@ const fromOthers = ['SIGTERM', 'SIGHUP'] as const;
  * Runs ssh on the standard streams of this program.
  * @returns the exit status of the remote command, 255 if ssh itself failed, or 128 and the number
  *   of the signal that ended ssh
- * @throws {OperationError} if ssh cannot be started
+ * @throws {CommandFailedError} if ssh cannot be started
  */
 export function runSsh(args: readonly string[]): Promise<number> {
   // node:child_process is loaded on demand, because few commands need it.

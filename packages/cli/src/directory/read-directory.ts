@@ -1,6 +1,7 @@
 import {
   checkUnitName,
   expandSpecifiers,
+  isSystemdTrue,
   lastOption,
   OptionSizeLimiter,
   optionsToEmbed,
@@ -273,6 +274,6 @@ function unitStartedBy(unit: NamedFile): string | null {
   if (type === 'timer') return orDefault(optionValues(unit, 'Timer', 'Unit')[0]);
   if (type === 'path') return orDefault(optionValues(unit, 'Path', 'Unit')[0]);
   if (type !== 'socket') return null;
-  const accepts = /^(?:1|yes|y|true|t|on)$/i.test(lastOption(unit, 'Socket', 'Accept') ?? '');
+  const accepts = isSystemdTrue(lastOption(unit, 'Socket', 'Accept'));
   return accepts ? `${prefix}@.service` : orDefault(lastOption(unit, 'Socket', 'Service'));
 }

@@ -36,7 +36,7 @@ const types: Readonly<Partial<Record<ReadEntry['type'], FileSourceEntry['type']>
 
 /**
  * Reads a tar archive, plain or gzip. Its contents go to the spool, and its names stay in memory.
- * @throws {SourceError}
+ * @throws {FileSourceError}
  */
 export async function listTarArchive(
   pieces: ByteChunks,

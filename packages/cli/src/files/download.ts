@@ -33,7 +33,7 @@ const curlOptions = [
 ].flat();
 const maxAttempts = 3;
 
-/** Downloads with curl, which honours the user's proxies, CAs and logins. @throws {SourceError} */
+/** Downloads with curl, which honours the user's proxies, CAs and logins. @throws {FileSourceError} */
 export async function download(
   url: string,
   options: DownloadOptions,

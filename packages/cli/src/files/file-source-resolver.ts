@@ -257,7 +257,7 @@ class MountPointAdder {
   /** Caches extended manifests, as many units may need the same mount points in a large tree. */
   readonly #manifests = new Map<string, Manifest>();
 
-  /** @throws {SourceError} if an existing entry conflicts with a mount point */
+  /** @throws {FileSourceError} if an existing entry conflicts with a mount point */
   add(tree: LocalTree, file: UnitFile, source: FileSource, trees: TreesByOptionIndex): LocalTree {
     const added = pointsIn(file, source, (each) => entriesOf(each, trees));
     if (added.length === 0) return tree;
@@ -272,7 +272,7 @@ class MountPointAdder {
 /**
  * Returns the key under which the cluster caches the tree of a URL. It includes the mount points,
  * which change the tree. Otherwise a unit's digest would depend on other units.
- * @throws {SourceError}
+ * @throws {FileSourceError}
  */
 function downloadCacheKey(file: UnitFile, source: FileSource, trees: TreesByOptionIndex): string {
   const wanted = pointsIn(file, source, (each) =>

@@ -47,7 +47,7 @@ export interface FileSourceLocator {
   /**
    * Finds a source, and follows the links that lead to it.
    * @returns its `path`, which is the same however it is named, and its listing
-   * @throws {SourceError}
+   * @throws {FileSourceError}
    */
   find(
     folder: string,

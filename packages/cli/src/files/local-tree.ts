@@ -20,7 +20,7 @@ export type LocalTrees = ReadonlyMap<Digest, LocalTree>;
 
 /** A source of files cannot be read, or is not allowed in a tree. */
 export class FileSourceError extends Error {
-  override readonly name: string = 'SourceError';
+  override readonly name: string = 'FileSourceError';
   /** One sentence for each problem, with the path and the remedy. */
   readonly reasons: readonly string[];
 

@@ -39,7 +39,7 @@ export function unsupportedArchiveError(label: string, problem: string): FileSou
 /**
  * Reads all entries of a tar archive. The `tar` parser skips what it does not understand, which
  * would silently lose files, so all such cases are rejected here.
- * @throws {SourceError}
+ * @throws {FileSourceError}
  */
 export async function parseArchive(pieces: ByteChunks, handlers: Handlers): Promise<void> {
   const { label, onEntry, onContent, onProgress } = handlers;

@@ -34,7 +34,7 @@ interface Reading extends ReadTreeOptions {
 
 /**
  * Lists, checks and hashes a source. The same files give the same digest from any listing.
- * @throws {SourceError}
+ * @throws {FileSourceError}
  */
 export async function readTree(
   listing: FileSourceListing,
@@ -66,7 +66,7 @@ export async function readTree(
   return { manifest: manifestOf(entries, label), label, read: readAgain(read, label) };
 }
 
-/** @throws {SourceError} */
+/** @throws {FileSourceError} */
 export function manifestOf(entries: readonly ManifestEntry[], label: string): Manifest {
   try {
     return makeManifest(entries);
@@ -289,7 +289,7 @@ class SourceErrorCollector {
     }
   }
 
-  /** @throws {SourceError} if anything has been refused */
+  /** @throws {FileSourceError} if anything has been refused */
   assertNone(): void {
     if (this.#reasons.length === 0) return;
     const more = this.#reasons.length - mostShown;

@@ -63,7 +63,7 @@ export class FileSourceReader {
    * Downloads a URL, unless the cluster already has the resulting tree.
    * @param key - the cache key under which the cluster may have that tree
    * @returns null if there is no cluster
-   * @throws {SourceError}
+   * @throws {FileSourceError}
    */
   async readUrl(source: FileSource, key: string): Promise<ReadSource | null> {
     if (this.#options.connect === null) return null;
@@ -79,7 +79,7 @@ export class FileSourceReader {
     return { tree: { ...tree, downloads: [key] }, warnings };
   }
 
-  /** @param folder - the base directory for a relative path @throws {SourceError} */
+  /** @param folder - the base directory for a relative path @throws {FileSourceError} */
   async readPath(source: FileSource, folder: string): Promise<ReadSource> {
     const { path, listing } = this.origin.find(folder, source.source);
     // This throws if musterd is too old for files, before anything large is read.

@@ -15,7 +15,7 @@ export class SpoolFile {
   size = 0;
   #fd: number | undefined;
 
-  /** @throws {SourceError} */
+  /** @throws {FileSourceError} */
   append(bytes: Uint8Array): void {
     try {
       this.#fd ??= openNameless();

@@ -52,7 +52,7 @@ export interface MachinesForList {
   readonly chosenIds: ReadonlySet<string> | null;
 }
 
-/** @throws {OperationError} if --machine names no machine, or more than one */
+/** @throws {CommandFailedError} if --machine names no machine, or more than one */
 export async function fetchMachinesForList(
   client: ApiClient,
   isShown: boolean,

@@ -49,7 +49,7 @@ export function withListOptions(command: Command, fields: readonly string[]): Co
 
 /**
  * Returns the names of the columns to print.
- * @throws {UsageError} for an unknown name; for fleetctl an OperationError, which gives status 1
+ * @throws {UsageError} for an unknown name; for fleetctl an CommandFailedError, which gives status 1
  */
 export function chooseColumns<T>(
   columns: Columns<T>,
@@ -82,12 +82,12 @@ export async function printList<T>(
 ): Promise<void> {
   const { output } = options;
   if (output === 'json' || output === 'yaml') return printData(terminal, output, items);
-  const { header, rows } =
-    output === 'name'
-      ? { header: [], rows: new Set(items.map(columns.nameOf)) }
-      : tableLines({ terminal, programName }, columns, options, items);
-  const lines = [...header, ...rows];
-  if (lines.length > 0) terminal.print(lines.join('\n'));
+  const print = (lines: readonly string[]): void => {
+    if (lines.length > 0) terminal.print(lines.join('\n'));
+  };
+  if (output === 'name') return print([...new Set(items.map(columns.nameOf))]);
+  const { header, rows } = tableLines({ terminal, programName }, columns, options, items);
+  print([...header, ...rows]);
 }
 
 /** Returns the lines of the table. The header has one line, or none. */

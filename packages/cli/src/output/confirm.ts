@@ -13,7 +13,7 @@ export function yesOption(): Option {
 
 /**
  * Asks the user to confirm something, unless --yes was given.
- * @throws {UsageError} if there is no terminal @throws {OperationError} if the answer is no
+ * @throws {UsageError} if there is no terminal @throws {CommandFailedError} if the answer is no
  */
 export async function confirm(
   { canPrompt }: Pick<Terminal, 'canPrompt'>,

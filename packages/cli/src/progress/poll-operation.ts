@@ -132,7 +132,7 @@ interface Messages<A> {
 /**
  * Like `pollOperation`, but throws unless the operation has ended.
  * @returns the last response
- * @throws {OperationError} after the timeout
+ * @throws {CommandFailedError} after the timeout
  * @throws {InterruptedError}
  */
 export async function pollOperationOrThrow<A extends Answer>(

@@ -9,7 +9,7 @@ export function isRestoreOnHold({ restore }: RestoreStatusBody): boolean {
 
 /**
  * Waits until the hold after a restore is over.
- * @throws {OperationError} on a timeout
+ * @throws {CommandFailedError} on a timeout
  * @throws {InterruptedError}
  */
 export function waitForEndOfRestoreHold(

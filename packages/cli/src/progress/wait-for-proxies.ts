@@ -13,7 +13,7 @@ export const proxyTimeoutSeconds = 75;
 
 /**
  * Waits until the running proxies have loaded a credential, or explains why none uses it.
- * @throws {OperationError} if a proxy rejects the credential, or on a timeout
+ * @throws {CommandFailedError} if a proxy rejects the credential, or on a timeout
  * @throws {InterruptedError}
  */
 export async function waitForProxies(name: string, waiting: RestartWaitContext): Promise<void> {

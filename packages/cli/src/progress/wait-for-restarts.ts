@@ -12,7 +12,7 @@ export interface RestartWaitContext extends WaitContext {
 
 /**
  * Waits while the leader restarts the units that use a changed credential.
- * @throws {OperationError} if a unit fails, or on a timeout
+ * @throws {CommandFailedError} if a unit fails, or on a timeout
  * @throws {InterruptedError}
  */
 export async function awaitCredentialRestarts(waiting: RestartWaitContext): Promise<void> {

@@ -67,7 +67,7 @@ export async function applyProject(
   );
 }
 
-/** @throws {OperationError} if musterd would refuse the plan, or it is not the approved one */
+/** @throws {CommandFailedError} if musterd would refuse the plan, or it is not the approved one */
 async function assertAccepted(apply: Apply): Promise<void> {
   const { plan, options, terminal } = apply;
   const isOther = options.plan !== undefined && options.plan !== plan.id;
@@ -134,7 +134,7 @@ async function followUnfinished(apply: Apply): Promise<void> {
   await followRollout(apply, { number: plan.base, revision: plan.revision });
 }
 
-/** Shows the progress of a rollout. @throws {OperationError} unless it is done in the end */
+/** Shows the progress of a rollout. @throws {CommandFailedError} unless it is done in the end */
 export async function followRollout(
   apply: Following,
   { number, revision }: Pick<ProjectAppliedBody, 'number' | 'revision'>,
@@ -166,7 +166,7 @@ export async function followRollout(
 
 /**
  * Waits until the routes are served, and returns whether there are any.
- * @throws {OperationError}
+ * @throws {CommandFailedError}
  */
 async function untilServed(apply: Following, rollout: RolloutBody): Promise<boolean> {
   const wait = { ...apply, revision: rollout.revision, timeout: apply.options.timeout };

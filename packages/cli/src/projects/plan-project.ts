@@ -30,7 +30,7 @@ export interface FetchedPlan {
   readonly machineOf: (id: string) => string;
 }
 
-/** Asks musterd for the plan. @throws {OperationError} after it has printed what is wrong */
+/** Asks musterd for the plan. @throws {CommandFailedError} after it has printed what is wrong */
 export async function fetchPlan(
   terminal: Terminal,
   client: ApiClient,

@@ -27,7 +27,7 @@ interface Verdict {
 /**
  * Waits until the proxies serve the routes of a project whose rollout is done.
  * @returns whether the project has routes
- * @throws {OperationError} if a proxy cannot connect to a copy, or on a timeout
+ * @throws {CommandFailedError} if a proxy cannot connect to a copy, or on a timeout
  * @throws {InterruptedError}
  */
 export async function waitForRoutes(wait: RoutesWait): Promise<boolean> {

@@ -149,7 +149,7 @@ function showEffects(
 
 const asReleased = (copy: RestorePreviewRow): RestorePreviewRow => ({ ...copy, isReleased: true });
 
-/** Returns the kept copies that --replace names. @throws {OperationError} for a name without one */
+/** Returns the kept copies that --replace names. @throws {CommandFailedError} for a name without one */
 function chosenCopies({ options }: Run, body: RestoreStatusBody): readonly RestorePreviewRow[] {
   if (options.replace === undefined) return [];
   const kept = isRestoreOnHold(body) ? body.copies.filter(staysKeptAfterHold) : body.copies;

@@ -26,7 +26,7 @@ interface SaveKeptFilesResult {
 /**
  * Writes the files of all kept units into a directory, without overwriting any. If machines
  * keep different files for one unit, each goes into a folder with the id of its machine.
- * @throws {OperationError} if the directory cannot be created
+ * @throws {CommandFailedError} if the directory cannot be created
  */
 export async function saveKeptFiles(
   client: ApiClient,

@@ -46,7 +46,7 @@ export class Git {
 
   /**
    * @param failure - the beginning of the error's message; git's reason follows it
-   * @throws {OperationError}
+   * @throws {CommandFailedError}
    */
   run(args: readonly string[], failure: string, options: RunOptions = {}): Promise<string> {
     const { env, input, write } = options;

@@ -94,7 +94,7 @@ export async function stopUnloadOrRestart(
   if (!isHeld) reporter.finished(waited, verb);
 }
 
-/** @throws {OperationError} if the server gave up on a unit because others kept changing it */
+/** @throws {CommandFailedError} if the server gave up on a unit because others kept changing it */
 export function throwOnConflicts(
   results: readonly { readonly name: string; readonly result: string }[],
 ): void {

@@ -30,7 +30,7 @@ interface PlanRequest extends LaunchPlan {
 
 /**
  * Prints where units would be placed, and which other units would have to move.
- * @throws {OperationError} if a unit would have no machine, because a real start would fail, too
+ * @throws {CommandFailedError} if a unit would have no machine, because a real start would fail, too
  */
 export async function printPlacementDryRun(
   context: CommandContext,

@@ -60,7 +60,7 @@ interface UnitSubmission {
  * Stores units with one request. If the API refuses one of them, nothing is stored.
  * @returns the result for each unit, including conflicts. `isStoredOnly` marks units that are not
  *   started, such as the template of an instance.
- * @throws {OperationError} after the reasons are printed
+ * @throws {CommandFailedError} after the reasons are printed
  * @throws {UsageError} if --replace is given for a unit without a file
  */
 export async function submitUnits(

@@ -29,7 +29,7 @@ const repeatIntervalMs = 60_000;
 
 /**
  * Waits for all units with one request, and reports each when it is done.
- * @throws {OperationError} if some did not; each of them is reported before
+ * @throws {CommandFailedError} if some did not; each of them is reported before
  * @throws {InterruptedError}
  */
 export async function waitForUnits(

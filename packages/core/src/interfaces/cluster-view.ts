@@ -93,7 +93,7 @@ export interface ClusterSnapshot {
   readonly lastCordon: Revision;
   readonly updateGroups: ReadonlyMap<string, UpdateGroup>;
   readonly projects: ReadonlyMap<string, Project>;
-  /** The limits, by project. `limitsIn` adds the projects whose record is corrupt. */
+  /** The limits, by project. `projectLimitsIn` adds the projects whose record is corrupt. */
   readonly limits: ReadonlyMap<string, StoredLimits>;
   /** The stored revisions, by project and then by revision number. */
   readonly projectRevisions: ReadonlyMap<string, ReadonlyMap<number, ProjectRevision>>;

@@ -173,9 +173,9 @@ export interface InvocationNote {
     | {
         readonly invocationId: string;
         readonly since: number;
-        /** The `UnitHost.identityOf` of each tree path, when the run mounted it. */
+        /** The `TreeMountHost.identityOf` of each tree path, when the run mounted it. */
         readonly mounted?: Readonly<Record<string, string>>;
-        /** The `UnitHost.identityOf` of each of the run's mount points on the host. */
+        /** The `TreeMountHost.identityOf` of each of the run's mount points on the host. */
         readonly destinations?: Readonly<Record<string, string>>;
       }
     | undefined;

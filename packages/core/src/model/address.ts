@@ -15,7 +15,7 @@ export interface ReachablePort {
 export interface Address {
   readonly unit: string;
   readonly machine: string;
-  /** `ip` and `hostname` are unvalidated reports of the machine. `nameTable` validates them. */
+  /** `ip` and `hostname` are unvalidated reports of the machine. `buildHostNameTable` validates them. */
   readonly ip: string;
   readonly hostname: string;
   readonly ports: readonly ReachablePort[];

@@ -83,7 +83,7 @@ export interface RebootTask extends Omit<DrainTask, 'type' | 'state'> {
   readonly kernel?: string;
   /** The machine reported that it needed a reboot, and must no longer report that afterwards. */
   readonly wasNeeded?: true;
-  /** The OS version that the reboot should bring, as in `MachineSystem`. */
+  /** The OS version that the reboot should bring, as in `MachineOsStatus`. */
   readonly nextVersion?: string;
   /** The host and cluster units that had failed before the reboot. Absent until reported. */
   readonly failedBefore?: readonly string[];

@@ -186,7 +186,7 @@ class Decision implements EarlyDestroyPlan {
     return null;
   }
 
-  /** Destroys an old unit once its renamed units are prepared. `heldUnits` staggers instances. */
+  /** Destroys an old unit once its renamed units are prepared. `unitsWaitingForOrder` staggers instances. */
   #destroyIfReplaced(name: string, renamedUnits: readonly string[]): void {
     const snapshot = this.#snapshot;
     const ready = renamedUnits

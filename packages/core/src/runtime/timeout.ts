@@ -1,5 +1,8 @@
 import type { Clock } from './clock.ts';
 
+/** setTimeout would fire at once for a delay above these 24 days. */
+const maxDelayMs = 2 ** 31 - 1;
+
 /**
  * Returns the result of the work, or null after `ms` or when `signal` aborts. The work is not
  * canceled. To cancel it, give it `linkSignals([signal, AbortSignal.timeout(ms)])` instead.
@@ -10,6 +13,7 @@ export async function withTimeout<T>(
   clock: Pick<Clock, 'sleep'>,
   signal?: AbortSignal,
 ): Promise<T | null> {
+  if (clock === realTimer && signal === undefined) return withRealTimeout(work, ms);
   const timer = new AbortController();
   // Without an abort reason, Node would create an exception with a costly stack trace.
   const cancelTimer = (): void => timer.abort('canceled');
@@ -23,6 +27,14 @@ export async function withTimeout<T>(
   }
 }
 
+/** Avoids an AbortController, which takes 70 µs with Node 20. Each call to etcd comes this way. */
+function withRealTimeout<T>(work: Promise<T>, ms: number): Promise<T | null> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(resolve, Math.min(ms, maxDelayMs), null);
+    work.finally(() => clearTimeout(timer)).then(resolve, reject);
+  });
+}
+
 /** The `sleep` of the real clock, for `withTimeout` in code that is never simulated. */
 export const realTimer: Pick<Clock, 'sleep'> = {
   sleep: (ms, signal) =>
@@ -33,8 +45,7 @@ export const realTimer: Pick<Clock, 'sleep'> = {
         signal.removeEventListener('abort', wake);
         resolve();
       };
-      // setTimeout would fire at once for a longer delay, so the delay is capped at 24 days.
-      const timer = setTimeout(wake, Math.min(ms, 2 ** 31 - 1));
+      const timer = setTimeout(wake, Math.min(ms, maxDelayMs));
       signal.addEventListener('abort', wake);
     }),
 };

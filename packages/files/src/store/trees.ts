@@ -47,13 +47,15 @@ export class TreesDirectoryStore {
     return names.includes('manifest') && names.includes('tree') ? 'whole' : 'damaged';
   }
 
-  /**
-   * Reads a tree's manifest. Returns null if it is missing or corrupt.
-   * @param isOfInterest - can return false to skip the parsing; the result is then null too
-   */
-  async readManifest(
+  /** Reads a tree's manifest. Returns null if it is missing or corrupt. */
+  readManifest(digest: Digest): Promise<Manifest | null> {
+    return this.#read(digest, 'manifest');
+  }
+
+  /** @param isOfInterest - can return false to skip the parsing; the result is then null too */
+  async #read(
     digest: Digest,
-    name = 'manifest',
+    name: string,
     isOfInterest: (encoded: Buffer) => boolean = () => true,
   ): Promise<Manifest | null> {
     const flag = constants.O_RDONLY | constants.O_NOFOLLOW;
@@ -70,7 +72,7 @@ export class TreesDirectoryStore {
 
   /** Returns the manifest that a damaged tree had, or null if it is missing or corrupt. */
   readSuspect(digest: Digest): Promise<Manifest | null> {
-    return this.readManifest(digest, suspect);
+    return this.#read(digest, suspect);
   }
 
   /** Returns the paths that are missing or have the wrong type, and all paths below them. */
@@ -121,7 +123,7 @@ export class TreesDirectoryStore {
       hashes.size > 100 || [...hashes].some((hash) => encoded.includes(hash));
     const sharers: Digest[] = [];
     for (const digest of await this.inState('whole')) {
-      const manifest = await this.readManifest(digest, 'manifest', mayShare);
+      const manifest = await this.#read(digest, 'manifest', mayShare);
       const files = fileEntriesOf(manifest?.entries ?? []).filter(({ sha256 }) =>
         hashes.has(sha256),
       );

@@ -156,7 +156,10 @@ class YamlWalk implements RawSettings {
     const value = this.#resolve(node);
     if (isEmpty(value)) return;
     const items = this.#items(configKeys[key].kind, value);
-    if (items !== null) return void this.settings.set(key, { where, items });
+    if (items !== null) {
+      this.settings.set(key, { where, items });
+      return;
+    }
     const { kind, expected } = configKeys[key];
     const shape = { text: '', list: 'a list of ', map: 'a map of ' }[kind];
     this.problems.push(`${where}: ${key} is ${describe(value)}; expected ${shape}${expected}`);

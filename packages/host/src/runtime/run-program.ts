@@ -5,8 +5,11 @@ class ProgramError extends MusterError {
   readonly code = 'program';
 }
 
-/** This is far above the units' own timeouts, for which `systemctl start` and `stop` may wait. */
-const timeoutMs = 3_600_000;
+/**
+ * `systemctl` waits for the units' own timeouts, and a restore must be able to copy data from a
+ * failing disk, however slowly.
+ */
+const timeoutMs = Infinity;
 
 /** Runs a program, and returns its trimmed output. @throws {ProgramError} if it fails */
 export async function runProgramOrThrow(...command: readonly string[]): Promise<string> {

@@ -158,8 +158,13 @@ export class SingleMemberStore implements MemberConnection {
     if (this.#connection !== null) return this.#connection;
     const client = connectEtcdMember(this.endpoint, this.#options.tls, this.#generation);
     const keepalives = new LeaseKeepaliveStreams(client);
-    const unused = { openWatches: 0, unansweredSince: null, isRefused: false };
-    this.#connection = { client, keepalives, ...unused };
+    this.#connection = {
+      client,
+      keepalives,
+      openWatches: 0,
+      unansweredSince: null,
+      isRefused: false,
+    };
     if (this.#isClosed) disconnect(this.#connection);
     return this.#connection;
   }

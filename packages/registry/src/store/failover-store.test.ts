@@ -175,7 +175,7 @@ test('a server returns to its own member when that is well', async () => {
   health.a = 'well';
   await clock.advance(10_000);
   expect(await read()).toBe(1);
-  expect(seen).toEqual(['opened', 'NoAnswerError']);
+  expect(seen).toEqual(['opened', 'MemberUnavailableError']);
 });
 
 test.each(['silent', 'refusing'] as const)('a watch opens beside a %s member', async (how) => {
@@ -190,7 +190,7 @@ test('an open watch fails once when a call finds its member dead', async () => {
   await clock.advance(10);
   health.a = 'silent';
   await read();
-  expect(seen).toEqual(['opened', 'NoAnswerError']);
+  expect(seen).toEqual(['opened', 'MemberUnavailableError']);
 });
 
 test('a closed store asks no member any more, and its calls end', async () => {

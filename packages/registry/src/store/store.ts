@@ -299,6 +299,6 @@ export interface StoreMembers {
   /** The host of the member that calls go to, which is therefore known to be reachable. */
   hostInUse?(): string;
   locate(): Promise<readonly MemberLocation[]>;
-  /** See `EtcdMembers.probe`. @param key - any key that this client may read */
+  /** See `EtcdMemberProber.probe`. @param key - any key that this client may read */
   probe(key: string): Promise<readonly EtcdMember[]>;
 }

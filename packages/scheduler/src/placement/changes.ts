@@ -222,7 +222,7 @@ export function assignmentFor(
 ): Next {
   const isKept = place.role === 'released' && stored !== undefined;
   const spec = (hasTurn ? model.pending.get(unit.name) : undefined) ?? model.specs.get(unit.name);
-  // A renamed unit must never start beside the old unit: see `getsNoFile`.
+  // A renamed unit must never start beside the old unit: see `mustWithholdUnitFile`.
   const isWaitingRename =
     place.role === 'successor' && previousDataOwners(model.snapshot, unit.name).length > 0;
   const { hash, restarts, starts } = isKept

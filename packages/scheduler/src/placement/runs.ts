@@ -108,7 +108,7 @@ function storedRun(
 
 function needsRun(unit: Unit, next: Next, run: JobRun | undefined): boolean {
   if (next.desiredState !== 'launched') return false;
-  // In a rolling restart, the counter reaches the assignment when the unit has its turn.
+  // In a rolling restart, `restarts` reaches the assignment when the unit has its turn.
   return run === undefined || (run.rerun < (unit.rerun ?? 0) && next.restarts >= unit.restarts);
 }
 

@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { isIP } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
 import type { PeerCertificate } from 'node:tls';
@@ -102,6 +103,8 @@ export async function sendRestoreNotice(
 }
 
 function callSignal({ limitMs, signal }: MachineCallOptions): ReturnType<typeof linkSignals> {
+  // Each of up to `maxConcurrentCalls` calls listens to the caller's signal until it has ended.
+  if (signal !== undefined) setMaxListeners(0, signal);
   return linkSignals([AbortSignal.timeout(limitMs), signal]);
 }
 

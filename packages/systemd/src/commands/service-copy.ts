@@ -1,4 +1,4 @@
-import { lastOption, parseUnitName } from '@muster/core';
+import { isSystemdTrue, lastOption, parseUnitName } from '@muster/core';
 import type { UnitFile, UnitOption } from '@muster/core';
 import { unescapeUnitNamePart } from '@muster/core/files';
 
@@ -40,7 +40,7 @@ export function derivedServiceName(unit: string, prefix: string): string {
 export function deriveService(original: OriginalService, added: readonly UnitOption[]): UnitFile {
   const { unit, file, user, slice } = original;
   const service = (name: string, value: string) => ({ section: 'Service', name, value });
-  const isDynamic = isYes(lastOption(file, 'Service', 'DynamicUser'));
+  const isDynamic = isSystemdTrue(lastOption(file, 'Service', 'DynamicUser'));
   // A confined unit keeps its forced user: systemd may have loaded another unit of this name.
   const isConfined = lastOption(file, 'X-Muster', 'Confined') !== null;
   const kept = file.options.filter(
@@ -48,7 +48,7 @@ export function deriveService(original: OriginalService, added: readonly UnitOpt
   );
   const preserve = lastOption(file, 'Service', 'RuntimeDirectoryPreserve') ?? 'no';
   // systemd would move the preserved directory of a dynamic user away, to /run/private.
-  const bindsRuntime = isDynamic && !isYes(preserve) && preserve !== 'restart';
+  const bindsRuntime = isDynamic && !isSystemdTrue(preserve) && preserve !== 'restart';
   const directories = bindsRuntime ? runtimeDirectories(kept) : [];
   const options = [
     { section: 'Unit', name: 'JoinsNamespaceOf', value: unit },
@@ -64,10 +64,6 @@ export function deriveService(original: OriginalService, added: readonly UnitOpt
     ...added,
   ];
   return { options: options.map((o) => ({ ...o, value: expandNameSpecifiers(unit, o.value) })) };
-}
-
-function isYes(value: string | null): boolean {
-  return /^(?:1|yes|y|true|t|on)$/i.test(value ?? '');
 }
 
 function runtimeDirectories(options: readonly UnitOption[]): string[] {

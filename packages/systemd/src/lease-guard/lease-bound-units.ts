@@ -19,7 +19,8 @@ interface WriteContext {
  */
 export class LeaseBoundUnits {
   readonly files: ManagedUnitFiles;
-  readonly guard: LeaseGuard;
+  readonly guard: Pick<LeaseGuard, 'setDeadlines' | 'limitDeadlines' | 'fenced'>;
+  readonly #guard: LeaseGuard;
   /** Units that systemd may have loaded as lease-bound, even if their files have changed since. */
   readonly #loaded = new Set<string>();
   /**
@@ -31,7 +32,8 @@ export class LeaseBoundUnits {
   constructor(options: LeaseGuardOptions) {
     this.files = new ManagedUnitFiles(options.unitDirectory, options.directory);
     this.files.prepare();
-    this.guard = new LeaseGuard(options);
+    this.#guard = new LeaseGuard(options);
+    this.guard = this.#guard;
     // Units of an earlier musterd process are still running and need the guard from the start.
     this.list();
   }
@@ -47,11 +49,11 @@ export class LeaseBoundUnits {
   ): Promise<UnitFileWriteResult> {
     if (isLeaseBound(name, file.text)) {
       this.#loaded.add(name);
-      this.guard.install();
+      this.#guard.install();
       if (this.files.isUnbound(name)) await context.startGuard();
-      this.guard.install();
-      this.guard.setEpoch(name, file.epoch ?? 0);
-    } else this.guard.forgetFenced(name); // Its MUSTER_EPOCH stays until systemd reads the file.
+      this.#guard.install();
+      this.#guard.setEpoch(name, file.epoch ?? 0);
+    } else this.#guard.forgetFenced(name); // Its MUSTER_EPOCH stays until systemd reads the file.
     const written = this.files.write(name, file, context.hostDirectories);
     this.#updateGuard();
     return written;
@@ -59,7 +61,7 @@ export class LeaseBoundUnits {
 
   remove(name: string): void {
     this.files.remove(name);
-    this.guard.forget(name);
+    this.#guard.forget(name);
     this.#loaded.delete(name);
     this.#updateGuard();
   }
@@ -81,7 +83,7 @@ export class LeaseBoundUnits {
   }
 
   setEpoch(name: string, epoch: Revision): void {
-    if (this.files.bound.has(name)) this.guard.setEpoch(name, epoch);
+    if (this.files.bound.has(name)) this.#guard.setEpoch(name, epoch);
   }
 
   /** Compares a new list of systemd's loaded units with the last one. Call this with every list. */
@@ -103,22 +105,22 @@ export class LeaseBoundUnits {
 
   /** Returns whether the unit is bound to the lease, and the last guard has decided to end. */
   hasEndingGuard(name: string): boolean {
-    return this.files.bound.has(name) && this.guard.isEnding();
+    return this.files.bound.has(name) && this.#guard.isEnding();
   }
 
   noteFenced(names: readonly string[]): void {
-    this.guard.noteFenced(names.filter((name) => this.files.bound.has(name)));
+    this.#guard.noteFenced(names.filter((name) => this.files.bound.has(name)));
   }
 
   forgetFenced(name: string, note?: number): void {
     if (this.files.bound.has(name) || name.startsWith(runUnitPrefix))
-      this.guard.forgetFenced(name, note);
+      this.#guard.forgetFenced(name, note);
   }
 
   /** Marks the units as fenced. Returns false instead of throwing, so that listing still works. */
   #tryToMark(units: readonly string[]): boolean {
     try {
-      this.guard.noteFenced(units);
+      this.#guard.noteFenced(units);
       return true;
     } catch {
       return false;
@@ -146,8 +148,8 @@ export class LeaseBoundUnits {
     for (const name of this.files.bound) this.#loaded.add(name);
     this.#wasGuardNeeded = this.#loaded.size > 0;
     try {
-      if (this.#loaded.size > 0) this.guard.install();
-      else this.guard.uninstall();
+      if (this.#loaded.size > 0) this.#guard.install();
+      else this.#guard.uninstall();
     } catch (error) {
       if (!(error instanceof CannotWriteError)) throw error;
     }

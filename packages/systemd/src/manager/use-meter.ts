@@ -72,8 +72,8 @@ function hasMemoryController(cgroup: string): boolean {
 
 /** Yields the name and cgroup of each unit but slices. It skips cgroups that a unit has made. */
 function* unitCgroups(parent: string): Generator<[string, string]> {
-  for (const entry of unlessMissing(() => readdirSync(parent, { withFileTypes: true }), 'ENODEV') ??
-    []) {
+  const entries = unlessMissing(() => readdirSync(parent, { withFileTypes: true }), 'ENODEV');
+  for (const entry of entries ?? []) {
     if (!entry.isDirectory()) continue;
     const path = join(parent, entry.name);
     if (entry.name.endsWith('.slice')) yield* unitCgroups(path);

@@ -61,7 +61,14 @@ async function drain(
     if (output !== 'text') return printData(terminal, output, begun);
     return terminal.print(`${nameOf(machine)} is being drained.`);
   }
-  const waiting = { ...begun, machine, timeout, nameOf, terminal, isQuiet: output !== 'text' };
+  const waiting = {
+    revision: begun.revision,
+    machine,
+    timeout,
+    nameOf,
+    terminal,
+    isQuiet: output !== 'text',
+  };
   const ended = await waitForDrain(client, waiting);
   if (output !== 'text') await printData(terminal, output, ended);
   else for (const line of resultLines(ended, nameOf)) terminal.print(line);
@@ -99,7 +106,7 @@ function resultLines({ machine, moved, of, units }: DrainProgressBody, nameOf: N
   ];
 }
 
-/** @throws {OperationError} if the drain left movable units behind, as held or failed */
+/** @throws {CommandFailedError} if the drain left movable units behind, as held or failed */
 function throwIfHeld({ machine, units }: DrainProgressBody, nameOf: NameOf): void {
   const left = units.filter(({ type }) => type === 'held' || type === 'failed');
   if (left.length === 0) return;
@@ -114,7 +121,7 @@ function leftRunning(units: DrainProgressBody['units']): string[] {
   return units.filter(({ isLeftRunning }) => isLeftRunning === true).map(({ unit }) => unit);
 }
 
-/** @throws {OperationError} unless it is certain that only global units keep running there */
+/** @throws {CommandFailedError} unless it is certain that only global units keep running there */
 function throwIfLeftRunning({ machine, units }: DrainProgressBody, nameOf: NameOf): void {
   if (units.some(({ isLeftRunning }) => isLeftRunning === undefined))
     throw new CommandFailedError(
@@ -143,7 +150,7 @@ interface Waiting extends WaitContext {
 
 /**
  * Waits until a machine is drained, and shows where its units go.
- * @throws {OperationError} if somebody cancels the drain, or on a timeout
+ * @throws {CommandFailedError} if somebody cancels the drain, or on a timeout
  * @throws {InterruptedError}
  */
 function waitForDrain(client: ApiClient, waiting: Waiting): Promise<DrainProgressBody> {

@@ -101,7 +101,7 @@ interface Waiting extends WaitContext {
 
 /**
  * Waits until a rebalance is over, and prints a line for each move when it begins.
- * @throws {OperationError} if the rebalance fails, is stopped, or times out
+ * @throws {CommandFailedError} if the rebalance fails, is stopped, or times out
  * @throws {InterruptedError}
  */
 async function waitForRebalance(client: ApiClient, waiting: Waiting): Promise<void> {

@@ -104,7 +104,7 @@ const outageTimeoutMs = 15 * 60_000;
 
 /**
  * Waits until machines have been rebooted and checked, and prints their steps.
- * @throws {OperationError} if a reboot fails or is canceled, or on a timeout
+ * @throws {CommandFailedError} if a reboot fails or is canceled, or on a timeout
  * @throws {InterruptedError}
  */
 async function waitForReboots(
@@ -144,7 +144,7 @@ class Progress {
     this.#waiting = waiting;
   }
 
-  /** Prints each machine's progress. @throws {OperationError} if a reboot fails or is canceled */
+  /** Prints each machine's progress. @throws {CommandFailedError} if a reboot fails or is canceled */
   show(body: OsUpdatesBody): void {
     const nameOf = hostnameLookup(body);
     for (const { machine, bootId } of this.#waiting.begun) {

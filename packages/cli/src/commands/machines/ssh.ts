@@ -105,8 +105,8 @@ interface SshTarget {
 
 /**
  * Returns the machine to log in to.
- * @param unit - the unit with the name of the target; null if there is none
- * @throws {OperationError} if no machine or more than one matches
+ * @param unit - the unit with the name of the target; null if there is none, or `as` is `machine`
+ * @throws {CommandFailedError} if no machine or more than one matches
  */
 function chooseSshMachine(
   { text, as }: SshTarget,

@@ -39,7 +39,7 @@ const outageTimeoutMs = 180_000;
 /**
  * Approves the pending restarts and defragmentations of etcd one by one, until none is due.
  * @param timeout - the value of --timeout, in seconds
- * @throws {OperationError} if one fails, or the next cannot begin
+ * @throws {CommandFailedError} if one fails, or the next cannot begin
  */
 async function maintainServers(
   { connect, terminal }: CommandContext,

@@ -171,7 +171,7 @@ interface Plan {
   readonly signal: AbortSignal;
 }
 
-/** Prints the merged journal. @throws {OperationError} at the end, if a machine was unreadable */
+/** Prints the merged journal. @throws {CommandFailedError} at the end, if a machine was unreadable */
 async function showMergedJournal(context: CommandContext, plan: Plan): Promise<void> {
   const { terminal } = context;
   const { request, format } = plan;

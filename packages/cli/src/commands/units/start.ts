@@ -14,6 +14,7 @@ export function addStartCommand(program: Command, context: CommandContext): void
     .option('--dry-run', 'only show where the units would go')
     .action((args: string[], options: LoadOrStartOptions & { readonly dryRun?: boolean }) => {
       const plan = { args, desiredState: 'launched', options } as const;
-      return (options.dryRun === true ? printPlacementDryRun : loadOrStartUnits)(context, plan);
+      if (options.dryRun === true) return printPlacementDryRun(context, plan);
+      return loadOrStartUnits(context, plan);
     });
 }
