@@ -28,22 +28,22 @@ import {
 import type { PassInputs } from './act/pass-inputs.ts';
 import { TaskPlanner } from './act/task-planner.ts';
 import { UnitHealthMonitor } from './checks/unit-health.ts';
-import { HealingPolicy } from './decide/healing.ts';
+import { AgentRestartPolicy } from './decide/healing.ts';
 import { isStartRequested, isRunningOrChanging } from './decide/predicates.ts';
-import { planUnit } from './decide/plan.ts';
+import { planUnitTask } from './decide/plan.ts';
 import type { MachineFacts, UnitFileReader, UnitInput, UnitTask } from './decide/unit-task.ts';
 import type { KeptUnitFileCollector } from './outages/kept-files.ts';
-import { planOffline } from './outages/offline-start.ts';
+import { planOfflineUnitStart } from './outages/offline-start.ts';
 import type { AssignmentReader, OfflineStart } from './outages/offline-start.ts';
 import { clearFencedMarks, SelfFencing } from './outages/self-fencing.ts';
-import { withFileAwareProber } from './prepare/placed-unit.ts';
+import { withTreeAwareProber } from './prepare/placed-unit.ts';
 import { PrerequisiteFetcher } from './prepare/preparations.ts';
 import type { Provider } from './prepare/provider.ts';
 import { createProviders } from './prepare/providers.ts';
 import type { ProviderOptions } from './prepare/providers.ts';
-import { ObservedStates } from './report/observed-states.ts';
-import type { PassEvents } from './report/observed-states.ts';
-import { Publisher } from './report/publisher.ts';
+import { UnitStateTracker } from './report/observed-states.ts';
+import type { EventsSinceLastPass } from './report/observed-states.ts';
+import { UnitStatePublisher } from './report/publisher.ts';
 
 /** How many units one pass changes. The states are published before the next pass changes more. */
 const tasksPerPass = 100;
@@ -69,7 +69,7 @@ export interface AgentOptions extends AutoPortOptions, ProviderOptions, ClientDr
 /** Where a pass gets its assignments: from etcd, or from the cache in an offline start. */
 interface AssignmentSource {
   readonly reader: AssignmentReader;
-  readonly plan: typeof planUnit;
+  readonly plan: typeof planUnitTask;
   /** Returns whether the assignments are still valid. */
   readonly isHeld: () => boolean;
 }
@@ -84,7 +84,7 @@ interface Pass {
   readonly texts: UnitFileReader;
 }
 
-interface Observation extends Pick<PassEvents, 'isBusy' | 'texts'> {
+interface Observation extends Pick<EventsSinceLastPass, 'isBusy' | 'texts'> {
   readonly passInputs: PassInputs;
   readonly loaded: ReadonlyMap<string, LoadedUnit>;
   readonly ended: readonly JobEnd[];
@@ -103,7 +103,7 @@ interface Plan {
  * Makes this machine's systemd run the units that are assigned to the machine, and publishes their
  * states.
  *
- * Each pass compares a snapshot of the assignments with a list of systemd's units. `planUnit`
+ * Each pass compares a snapshot of the assignments with a list of systemd's units. `planUnitTask`
  * decides the next step of each unit, and `Applier` carries it out. If a read fails, the pass does
  * nothing. If musterd dies in between, the next one continues from the checkpoints in /run/muster.
  * `NewUnitFastPath` lets a few new units go ahead of that comparison.
@@ -117,15 +117,15 @@ export class Agent {
   readonly #providers: readonly Provider[];
   readonly #preparations: PrerequisiteFetcher;
   readonly #ports: AutoPortAllocator;
-  readonly #states: ObservedStates;
-  readonly #publisher: Publisher;
+  readonly #states: UnitStateTracker;
+  readonly #publisher: UnitStatePublisher;
   readonly #health: UnitHealthMonitor;
   readonly #fence: SelfFencing;
   /** Null until the checkpoints have been loaded. */
   #checkpoints: CheckpointCache | null = null;
   #files: Map<string, string> = new Map();
   #filesReadAt = -Infinity;
-  readonly #healing: HealingPolicy;
+  readonly #healing: AgentRestartPolicy;
   readonly #comparison: UnitFileComparer;
   readonly #planner: TaskPlanner;
   readonly #inputs = new UnitInputCollector((hash) => this.#options.keptFiles?.excerptOf(hash));
@@ -176,11 +176,11 @@ export class Agent {
     this.#preparations = new PrerequisiteFetcher(this.#providers, unsettle);
     this.#ports = new AutoPortAllocator(options, unsettle);
     const prober = this.#ports.resolving(options.prober);
-    this.#health = new UnitHealthMonitor(withFileAwareProber({ ...options, prober }), unsettle);
+    this.#health = new UnitHealthMonitor(withTreeAwareProber({ ...options, prober }), unsettle);
     this.leaving = new ClientDrainController(options, this.#health, unsettle);
-    this.#states = new ObservedStates(options, this.#health);
-    this.#publisher = new Publisher(options, this.#states, this.#health);
-    this.#healing = new HealingPolicy(log);
+    this.#states = new UnitStateTracker(options, this.#health);
+    this.#publisher = new UnitStatePublisher(options, this.#states, this.#health);
+    this.#healing = new AgentRestartPolicy(log);
     this.#comparison = new UnitFileComparer(log);
     this.#planner = new TaskPlanner(this.#applier, this.#comparison);
     this.#fence = new SelfFencing(options);
@@ -442,7 +442,7 @@ export class Agent {
     snapshot: AgentSnapshot,
     ended: readonly JobEnd[],
     checkpoints: CheckpointCache,
-  ): PassEvents {
+  ): EventsSinceLastPass {
     return {
       ended: new Set(ended.map((end) => end.unit)),
       checkpoints,
@@ -465,13 +465,13 @@ export class Agent {
       offlineStart?.forbid('it is registered');
     }
     if (!this.#wasRegistered) return null;
-    return { reader: registry, plan: planUnit, isHeld: () => this.#isHeld() };
+    return { reader: registry, plan: planUnitTask, isHeld: () => this.#isHeld() };
   }
 
   /** Returns the cached assignments, or null if units may not be started without etcd now. */
   async #offlineSource(): Promise<AssignmentSource | null> {
     const reader = (await this.#options.offlineStart?.reader()) ?? null;
-    return reader === null ? null : { reader, plan: planOffline, isHeld: () => true };
+    return reader === null ? null : { reader, plan: planOfflineUnitStart, isHeld: () => true };
   }
 
   #isHeld(): boolean {

@@ -3,7 +3,7 @@ import { VirtualClock } from '@muster/core/testing';
 import { noOpTask } from './decide/unit-task.ts';
 import type { UnitInput } from './decide/unit-task.ts';
 import { timerStampProvider } from './prepare/stamps.ts';
-import { TimerStates } from './report/timer-states.ts';
+import { TimerTriggerTracker } from './report/timer-states.ts';
 
 const unit = 'job.timer';
 
@@ -20,7 +20,7 @@ function scene() {
     raiseStamp: async (_, stamp) => void (host.timer = { stamp }),
   };
   const options = { clock, systemd: { timers } };
-  const states = new TimerStates(options);
+  const states = new TimerTriggerTracker(options);
   const look = async (input: UnitInput) => {
     await states.update([input], new Set());
     return states.of(unit);

@@ -1,5 +1,5 @@
 import type { Machine } from '@muster/core';
-import { emptyNotifiedRecord } from './plan-changes.ts';
+import { emptyAlertState } from './plan-changes.ts';
 import { absentMachineCauses } from './absent-machines.ts';
 
 test('a machine without units is missed until it is back or no member', () => {
@@ -7,7 +7,7 @@ test('a machine without units is missed until it is back or no member', () => {
   const snapshot = {
     machines: new Map([['back', {} as Machine]]),
     gone: new Map(['back', 'seen', 'left'].map((id) => [id, 'missed' as const])),
-    notified: { ...emptyNotifiedRecord, open },
+    notified: { ...emptyAlertState, open },
   };
   const found = absentMachineCauses(snapshot, [
     ...['back', 'seen', 'reported', 'agentless'].map((name) => ({ name, role: 'server' as const })),

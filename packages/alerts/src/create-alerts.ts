@@ -14,8 +14,8 @@ import { isRestorePending, rebootsAsPlanned } from '@muster/core/recovery';
 import { createExplainer } from '@muster/scheduler';
 import type { ServerStatusCache } from '@muster/servers';
 import type { Metrics } from '@muster/telemetry';
-import { emptyNotifiedRecord } from './plan-changes.ts';
-import type { CauseObservation } from './plan-changes.ts';
+import { emptyAlertState } from './plan-changes.ts';
+import type { ProblemSnapshot } from './plan-changes.ts';
 import { runAlertLoop } from './reporter.ts';
 import { createAlertSender } from './sender.ts';
 import { groupCausesBySubject, replaceServerNamesWithIds } from './subjects.ts';
@@ -40,7 +40,7 @@ interface Leading {
   readonly placesAll: () => boolean;
 }
 
-export interface Alerts {
+export interface AlertsComponent {
   readonly test: TestWebhookSender;
   /** Reports the causes, and exports them as a metric, until the signal aborts. Never rejects. */
   whileLeading(access: Leading, signal: AbortSignal): Promise<void>;
@@ -48,7 +48,7 @@ export interface Alerts {
 
 const surveyTimeoutMs = 1000;
 
-export function createAlerts(options: AlertsOptions): Alerts {
+export function createAlerts(options: AlertsOptions): AlertsComponent {
   const { units, access, servers, metrics, runUnit, clock, log } = options;
   const clusterName = async (): Promise<string> =>
     (await access?.authorities())?.cluster ?? (await units.cluster()).snapshot().clusterId;
@@ -56,10 +56,10 @@ export function createAlerts(options: AlertsOptions): Alerts {
   return {
     test: async (signal) => {
       const { hasWebhook, unit, hasHeartbeat } = (await units.notify.read())?.settings ?? {};
-      const { open } = (await units.cluster()).snapshot().notified ?? emptyNotifiedRecord;
+      const { open } = (await units.cluster()).snapshot().notified ?? emptyAlertState;
       const calls: Awaited<ReturnType<TestWebhookSender>>[number][] = [];
       if (hasWebhook || unit) {
-        const failure = await sender.send({ ...emptyNotifiedRecord, open }, signal);
+        const failure = await sender.send({ ...emptyAlertState, open }, signal);
         calls.push({ target: hasWebhook ? 'webhook' : 'unit', failure });
       }
       if (hasHeartbeat) calls.push({ target: 'heartbeat', failure: await sender.beat(signal) });
@@ -81,7 +81,7 @@ export function createAlerts(options: AlertsOptions): Alerts {
           return snapshot && findCauses({ ...known, survey, snapshot }, explainer);
         },
       });
-      const observe = (): Promise<CauseObservation> => observeCauses(view, explainer, options);
+      const observe = (): Promise<ProblemSnapshot> => observeCauses(view, explainer, options);
       await runAlertLoop({ view, leadership, observe, sender, clock, log }, signal);
       metrics.setSources({ causes: () => null });
     },
@@ -92,7 +92,7 @@ async function observeCauses(
   view: View,
   explainer: PlacementExplainer,
   { access, servers, clock }: AlertsOptions,
-): Promise<CauseObservation> {
+): Promise<ProblemSnapshot> {
   const seen = await servers.recent(surveyTimeoutMs);
   const holders = [...((await access?.follow())?.holders().values() ?? [])];
   const snapshot = view.snapshot();

@@ -1,2 +1,2 @@
 export { createAlerts } from './create-alerts.ts';
-export type { Alerts } from './create-alerts.ts';
+export type { AlertsComponent } from './create-alerts.ts';

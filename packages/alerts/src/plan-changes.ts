@@ -2,7 +2,7 @@ import type { AlertEvent, AlertState, OngoingAlert, Revision } from '@muster/cor
 import type { AlertSubject } from './subjects.ts';
 
 /** The problems of the cluster at one moment, by subject key. */
-export interface CauseObservation {
+export interface ProblemSnapshot {
   readonly subjects: ReadonlyMap<string, AlertSubject>;
   /** True if some causes cannot be observed now. No open cause is then reported as ended. */
   readonly isPartial: boolean;
@@ -23,7 +23,7 @@ export interface DeliveryResult {
   readonly failure: string | null;
 }
 
-export const emptyNotifiedRecord: AlertState = { open: [], unsent: [], dropped: 0, modRevision: 0 };
+export const emptyAlertState: AlertState = { open: [], unsent: [], dropped: 0, modRevision: 0 };
 
 const endAfterMs = 120_000;
 const maxUnsent = 200;
@@ -37,7 +37,7 @@ const maxOpen = { units: 500, all: 1000 };
 /** Advances each problem's timers by `ms`, assuming no change since the previous observation. */
 export function advanceProblemTimes(
   times: ProblemDurations,
-  observation: CauseObservation,
+  observation: ProblemSnapshot,
   open: readonly OngoingAlert[],
   ms: number,
 ): ProblemDurations {
@@ -60,7 +60,7 @@ export function advanceProblemTimes(
 }
 
 interface Moment {
-  readonly observation: CauseObservation;
+  readonly observation: ProblemSnapshot;
   readonly times: ProblemDurations;
   readonly afterMs: number;
   /** The snapshot's revision. It prefixes the ids of changes, and is higher for each write. */

@@ -11,16 +11,16 @@ import { isRestorePending } from '@muster/core/recovery';
 import {
   queueDueAlerts,
   applyDeliveryResult,
-  emptyNotifiedRecord,
+  emptyAlertState,
   advanceProblemTimes,
 } from './plan-changes.ts';
-import type { CauseObservation, ProblemDurations, DeliveryResult } from './plan-changes.ts';
+import type { ProblemSnapshot, ProblemDurations, DeliveryResult } from './plan-changes.ts';
 import type { AlertSender } from './sender.ts';
 
 interface ReporterOptions {
   readonly view: Pick<ClusterView, 'snapshot' | 'atLeast' | 'onChange'>;
   readonly leadership: Pick<Leadership, 'writeNotified'>;
-  readonly observe: () => Promise<CauseObservation>;
+  readonly observe: () => Promise<ProblemSnapshot>;
   readonly sender: AlertSender;
   readonly clock: Clock;
   readonly log: Log;
@@ -55,7 +55,7 @@ export async function runAlertLoop(options: ReporterOptions, signal: AbortSignal
 class Reporter {
   readonly #options: ReporterOptions;
   readonly #signal: AbortSignal;
-  #last: { observation: CauseObservation; snapshot: ClusterSnapshot; at: number } | null = null;
+  #last: { observation: ProblemSnapshot; snapshot: ClusterSnapshot; at: number } | null = null;
   #times: ProblemDurations = new Map();
   #countedAt = 0;
   #isSending = false;
@@ -104,7 +104,7 @@ class Reporter {
     if (notify.hasHeartbeat && failingMs < beatWhileFailingMs) void this.#beat();
   }
 
-  async #observe(): Promise<CauseObservation> {
+  async #observe(): Promise<ProblemSnapshot> {
     const { view, clock, observe } = this.#options;
     const [last, snapshot, at] = [this.#last, view.snapshot(), clock.monotonic()];
     if (last?.snapshot === snapshot && at < last.at + observeAgainMs) return last.observation;
@@ -112,11 +112,11 @@ class Reporter {
     return this.#last.observation;
   }
 
-  async #recordChanges(observation: CauseObservation): Promise<void> {
+  async #recordChanges(observation: ProblemSnapshot): Promise<void> {
     const { view, leadership, clock } = this.#options;
     const { notify, notified, revision } = view.snapshot();
     if (notify === null) return;
-    const [stored, result, now] = [notified ?? emptyNotifiedRecord, this.#result, clock.now()];
+    const [stored, result, now] = [notified ?? emptyAlertState, this.#result, clock.now()];
     // Cap the elapsed time, because nothing was observed while passes were failing.
     const ms = Math.min(clock.monotonic() - this.#countedAt, 3 * passMs);
     this.#countedAt = clock.monotonic();

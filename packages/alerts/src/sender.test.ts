@@ -3,8 +3,8 @@ import { formatAlertBody } from './message.ts';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
-import type { NotifyRegistry } from '@muster/core';
-import { emptyNotifiedRecord } from './plan-changes.ts';
+import type { AlertSettingsRegistry } from '@muster/core';
+import { emptyAlertState } from './plan-changes.ts';
 import { createAlertSender } from './sender.ts';
 
 const unsent = Array.from({ length: 40 }, (_, i) => {
@@ -28,11 +28,11 @@ test.each([
   const webhook = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
   const stored = { settings: { unit: null, format: 'text' }, urls: { webhook } };
   const sender = createAlertSender({
-    registry: { read: async () => stored } as unknown as NotifyRegistry,
+    registry: { read: async () => stored } as unknown as AlertSettingsRegistry,
     clusterName: async () => 'shop',
     runUnit: () => Promise.reject(new Error('no unit is set')),
   });
-  const sent = sender.send({ ...emptyNotifiedRecord, unsent }, new AbortController().signal);
+  const sent = sender.send({ ...emptyAlertState, unsent }, new AbortController().signal);
   expect(await sent.finally(() => server.close())).toBe(result);
   expect(lines).toEqual(unsent.slice(0, arrived).map(({ title }) => `Began: ${title}`));
 });

@@ -1,11 +1,11 @@
 import type { UnitCommandRequest } from '@muster/api';
 import { httpRequestOnce } from '@muster/client';
 import { messageOf } from '@muster/core';
-import type { AlertState, NotifyRegistry, ExecResult } from '@muster/core';
+import type { AlertState, AlertSettingsRegistry, ExecResult } from '@muster/core';
 import { formatAlertBody } from './message.ts';
 
 interface SenderOptions {
-  readonly registry: Pick<NotifyRegistry, 'read'>;
+  readonly registry: Pick<AlertSettingsRegistry, 'read'>;
   readonly clusterName: () => Promise<string>;
   readonly runUnit: (command: UnitCommandRequest) => Promise<ExecResult>;
 }

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { createApiClient, joinCluster, openRemoteRun } from '@muster/client';
+import { createApiClient, joinCluster, startRemoteExec } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { makeManifest, selectFiles } from '@muster/core/files';
 import type { JournalRequest, ProjectApplyRequest } from '@muster/protocol';
@@ -250,7 +250,7 @@ test('a run is of a confined file of its own, and ends with the certificate', as
   const run = async (inPath: string, unit = inPath) => {
     const place = { unit: inPath, machine: workerId, hostname: 'b', bootId: 'boot' };
     const work = { type: 'command', words: ['cat'] } as const;
-    return openRemoteRun(await ci.connectRun(place), {
+    return startRemoteExec(await ci.connectRun(place), {
       id: 'abcd1234',
       bootId: 'boot',
       unit,

@@ -1,5 +1,5 @@
 import { createApiClient } from '@muster/client';
-import type { ChangeFailure, CheckState } from '@muster/core';
+import type { ChangeFailure, HealthCheckState } from '@muster/core';
 import { encodeRollingChange } from '../../registry/src/records/change-codec.ts';
 import { idOf, MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
 import { useCliCluster } from './testing/cli-cluster.ts';
@@ -22,7 +22,10 @@ const run = (line: string): Promise<Ended> =>
   cli().run('musterctl', line.split(' '), { MUSTER_ENDPOINT: made.endpoint });
 const shown = (status: number, text: string) => ({ status, out: expect.stringContaining(text) });
 
-function check(status: CheckState['status'], answer = 'no answer in 2s'): { check: CheckState } {
+function check(
+  status: HealthCheckState['status'],
+  answer = 'no answer in 2s',
+): { check: HealthCheckState } {
   return { check: { status, hasPassed: false, fault: { code: 'timeout', question, answer } } };
 }
 

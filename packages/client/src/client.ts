@@ -1,18 +1,18 @@
 import { longPollTimeoutMs, splitLines } from '@muster/protocol';
 import type {
-  CausesBody,
+  ClusterProblemsBody,
   ClusterBody,
   EtcdMaintenanceBody,
-  ExplanationBody,
+  PlacementExplainBody,
   JournalLine,
   JournalRequest,
-  NotifySettingsBody,
-  NotifySettingsPatch,
-  NotifyTestBody,
+  AlertSettingsBody,
+  AlertSettingsPatch,
+  AlertTestResultBody,
   UnitsDryRunRequest,
-  PolicyBody,
+  SchedulerPolicyBody,
   ServersBody,
-  StatesBody,
+  UnitStatesBody,
   UnitDetailBody,
   UnitWriteRequest,
   UnitsDestroyedBody,
@@ -28,8 +28,8 @@ import type { RequestFunctions } from './calls.ts';
 import { discoveryClient } from './discovery-client.ts';
 import { UnreachableError } from './endpoint.ts';
 import { clusterListClient } from './list-client.ts';
-import { maintenanceClient } from './maintenance-client.ts';
-import { sendRequiringFilesSupport, sendWithLegacyFallback } from './older-daemon.ts';
+import { machineAdminClient } from './maintenance-client.ts';
+import { sendRequiringFilesSupport, sendWithStopKeyFallback } from './older-daemon.ts';
 import { projectClient } from './project-client.ts';
 import { eventsQueryString, readEvents } from './read-events.ts';
 import type { EventsQuery } from './read-events.ts';
@@ -41,8 +41,8 @@ import {
   streamResponseBody,
 } from './read-response.ts';
 import { createGetProxy } from './relay.ts';
-import { restoreClient } from './restore-client.ts';
-import { remoteRunClient } from './run-client.ts';
+import { restoreHoldClient } from './restore-client.ts';
+import { remoteExecClient } from './run-client.ts';
 import { restoreNoticeClient } from './store-client.ts';
 import { createTransport, getViaLocalSocket, sendRequest } from './transport.ts';
 import type { ApiClientOptions, HttpRequestSpec, TransportOptions } from './transport.ts';
@@ -124,11 +124,11 @@ function clientOver(
   return {
     ...tokenAndCertClient(calls),
     ...discoveryClient(calls),
-    ...maintenanceClient(calls),
+    ...machineAdminClient(calls),
     ...projectClient(calls, trees.trees),
-    ...restoreClient(calls),
+    ...restoreHoldClient(calls),
     ...trees,
-    ...remoteRunClient(calls, transport, timeoutMs),
+    ...remoteExecClient(calls, transport, timeoutMs),
     ...restoreNoticeClient(transport),
 
     ...clusterListClient(calls, false),
@@ -155,15 +155,15 @@ function clientOver(
         path: `/v1/backup?files=${files}`,
         silenceMs: timeoutMs,
       }),
-    notify: () => json<NotifySettingsBody>('GET', '/v1/notify'),
-    setNotify: (request: NotifySettingsPatch) =>
-      json<NotifySettingsBody>('PATCH', '/v1/notify', request),
-    removeNotify: () => json<NotifySettingsBody>('DELETE', '/v1/notify'),
+    notify: () => json<AlertSettingsBody>('GET', '/v1/notify'),
+    setNotify: (request: AlertSettingsPatch) =>
+      json<AlertSettingsBody>('PATCH', '/v1/notify', request),
+    removeNotify: () => json<AlertSettingsBody>('DELETE', '/v1/notify'),
     testNotify: async () => {
       const call = { method: 'POST', path: '/v1/notify/test', silenceMs: timeoutMs + notifyTestMs };
-      return parseResponse<NotifyTestBody>(await jsonTextOf(transport, call));
+      return parseResponse<AlertTestResultBody>(await jsonTextOf(transport, call));
     },
-    causes: () => json<CausesBody>('GET', '/v1/causes'),
+    causes: () => json<ClusterProblemsBody>('GET', '/v1/causes'),
     servers: () => json<ServersBody>('GET', '/v1/servers'),
     etcdMaintenance: () => json<EtcdMaintenanceBody>('GET', '/v1/servers/maintenance'),
     /** Begins the next restart or defragmentation of etcd. Does not wait for its end. */
@@ -175,9 +175,9 @@ function clientOver(
       return { ...body, rebalance: body.rebalance ?? null };
     },
     /** Changes the policy of the whole cluster. It does not move units that already run. */
-    setPolicy: (policy: Partial<Pick<PolicyBody, 'placement' | 'rebalance'>>) =>
-      json<PolicyBody>('PATCH', '/v1/cluster', policy),
-    states: async () => (await json<StatesBody>('GET', '/v1/states')).states,
+    setPolicy: (policy: Partial<Pick<SchedulerPolicyBody, 'placement' | 'rebalance'>>) =>
+      json<SchedulerPolicyBody>('PATCH', '/v1/cluster', policy),
+    states: async () => (await json<UnitStatesBody>('GET', '/v1/states')).states,
     /** Returns null when there is no such unit. */
     unit: (name: string) =>
       json<UnitDetailBody>('GET', unitPath(name)).catch((error: unknown) => {
@@ -185,12 +185,12 @@ function clientOver(
         throw error;
       }),
     /** Explains why a unit is on its machine, or why no machine can take it. It must exist. */
-    explain: (name: string) => json<ExplanationBody>('GET', `${unitPath(name)}/explanation`),
+    explain: (name: string) => json<PlacementExplainBody>('GET', `${unitPath(name)}/explanation`),
     /** Returns what a write of these units would do, without writing. */
     planUnits: (request: UnitsDryRunRequest) => json<UnitsDryRunBody>('POST', '/v1/plan', request),
     /** Writes all units, or none of them if one is refused. */
     writeUnits: (requests: readonly UnitWriteRequest[]) =>
-      sendWithLegacyFallback(requests, (units) => {
+      sendWithStopKeyFallback(requests, (units) => {
         const write = (guard: object) =>
           json<UnitsWrittenBody>('POST', '/v1/units', { units, ...guard });
         return sendRequiringFilesSupport(units, write, trees.trees);

@@ -5,7 +5,7 @@ import type { Endpoint } from './endpoint.ts';
  * Verifies through `/v1/version` that an endpoint supports the header `Muster-Deployer`, before any
  * other request. An older musterd would ignore the header and act with an admin's rights.
  */
-export class DeployerSupportProbe {
+export class DeployerHeaderCheck {
   readonly project: string;
   readonly #confirmed = new Set<string>();
 

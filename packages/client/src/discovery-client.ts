@@ -2,7 +2,7 @@ import type {
   CredentialListBody,
   CredentialValueBody,
   CredentialWrittenBody,
-  HomesBody,
+  StickyHomesBody,
   DnsNamesBody,
   CredentialRestartsBody,
   RouteCaBody,
@@ -22,8 +22,8 @@ export function discoveryClient({ json }: RequestFunctions) {
     timers: () => json<TimersBody>('GET', '/v1/timers'),
     /** Lists the machines to which sticky units are bound. Empty for an older musterd. */
     homes: async () =>
-      (await json<HomesBody>('GET', '/v1/homes').catch(nullOnErrorCode('no-such-path')))?.homes ??
-      [],
+      (await json<StickyHomesBody>('GET', '/v1/homes').catch(nullOnErrorCode('no-such-path')))
+        ?.homes ?? [],
     credentials: () => json<CredentialListBody>('GET', '/v1/credentials'),
     /** Stores a credential's value. Does not wait for the restarts of its units. */
     setCredential: (

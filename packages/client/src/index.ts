@@ -13,9 +13,9 @@ export {
 export { maxGzippedManifestBytes, gzipManifest, gunzipManifest } from './tree-bodies.ts';
 export type { EventsQuery } from './read-events.ts';
 export { streamEventsWithRetry } from './resume-events.ts';
-export { openRemoteRun } from './remote-run.ts';
-export type { RemoteRunResult, RemoteRun } from './remote-run.ts';
-export { RunChannel, runUpgradeProtocol } from './run-channel.ts';
+export { startRemoteExec } from './remote-run.ts';
+export type { RemoteExecResult, RemoteRun } from './remote-run.ts';
+export { ExecFrameChannel, execUpgradeHeader } from './run-channel.ts';
 export { fetchServerTime } from './server-time.ts';
 export type { Dialer } from './stream-agent.ts';
 export type { ApiClientOptions } from './transport.ts';

@@ -2,7 +2,7 @@ import { ListCache, listRowKeyFunctions } from '@muster/protocol';
 import type {
   MachineBody,
   MachinesBody,
-  StatesBody,
+  UnitStatesBody,
   UnitBody,
   UnitsBody,
   UnitStateBody,
@@ -46,10 +46,10 @@ export function clusterListClient({ json, longPoll }: RequestFunctions, keepsCop
       return units.apply(body, body.units);
     },
     /** Long poll. Resolves at a change after `revision`, or after about 20 s; for 0, at once. */
-    statesAfter: async (revision: number, signal?: AbortSignal): Promise<StatesBody> => {
+    statesAfter: async (revision: number, signal?: AbortSignal): Promise<UnitStatesBody> => {
       const path = `/v1/states${since(states)}`;
       // Older versions of musterd do not send `pending`.
-      const body = await longPoll<Omit<StatesBody, 'pending'>>(path, revision, signal);
+      const body = await longPoll<Omit<UnitStatesBody, 'pending'>>(path, revision, signal);
       return { pending: [], ...body, states: states.apply(body, body.states) };
     },
   };

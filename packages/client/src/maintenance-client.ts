@@ -30,7 +30,7 @@ import { nullOnErrorCode } from './api-error.ts';
 import type { RequestFunctions } from './calls.ts';
 
 /** The part of `ApiClient` that changes machines, and moves units between them. */
-export function maintenanceClient({ json, longPoll }: RequestFunctions) {
+export function machineAdminClient({ json, longPoll }: RequestFunctions) {
   const path = (machine: string): string => `/v1/machines/${encodeURIComponent(machine)}`;
   return {
     /** Returns the current resource usage of a machine's units, as that machine measures it. */

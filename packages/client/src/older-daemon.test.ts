@@ -1,6 +1,6 @@
 import type { UnitWriteRequest } from '@muster/protocol';
 import { ApiError } from './api-error.ts';
-import { sendWithLegacyFallback } from './older-daemon.ts';
+import { sendWithStopKeyFallback } from './older-daemon.ts';
 
 const units = [{ name: 'a.service', desiredState: 'loaded', stop: true }] as const;
 
@@ -12,7 +12,7 @@ function olderDaemon(requests: readonly UnitWriteRequest[]): Promise<readonly Un
 }
 
 test('a daemon that does not know "stop" gets the request again without it', async () => {
-  expect(await sendWithLegacyFallback(units, olderDaemon)).toEqual([
+  expect(await sendWithStopKeyFallback(units, olderDaemon)).toEqual([
     { name: 'a.service', desiredState: 'loaded' },
   ]);
 });
@@ -21,7 +21,7 @@ test('a daemon that knows it gets one request, and its refusal is final', async 
   const send = jest.fn(() =>
     Promise.reject(new ApiError(400, { error: { code: 'template', message: 'no' } })),
   );
-  await expect(sendWithLegacyFallback(units, send)).rejects.toThrow('no');
+  await expect(sendWithStopKeyFallback(units, send)).rejects.toThrow('no');
   expect(send.mock.calls).toEqual([[units]]);
 });
 
@@ -32,6 +32,6 @@ test.each([
   const send = jest.fn(() =>
     Promise.reject(new ApiError(400, { error: { code: 'invalid-input', message: 'no' } })),
   );
-  await expect(sendWithLegacyFallback([unit], send)).rejects.toThrow('no');
+  await expect(sendWithStopKeyFallback([unit], send)).rejects.toThrow('no');
   expect(send).toHaveBeenCalledTimes(1);
 });

@@ -7,7 +7,7 @@ import { ApiError } from './api-error.ts';
  * Such a musterd stops only units that muster has started. An unknown key has no error code of its
  * own, so any invalid request is retried, which is harmless: it is refused again.
  */
-export async function sendWithLegacyFallback<T>(
+export async function sendWithStopKeyFallback<T>(
   units: readonly UnitWriteRequest[],
   send: (units: readonly UnitWriteRequest[]) => Promise<T>,
 ): Promise<T> {

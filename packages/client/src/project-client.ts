@@ -1,14 +1,14 @@
 import type {
   ProjectAppliedBody,
   FailedChangesBody,
-  LimitsBody,
+  ProjectLimitsBody,
   LimitsRequest,
   LimitsWrittenBody,
   ProjectPlanBody,
   ProjectApplyRequest,
   ProjectsBody,
-  ChangeRetryBody,
-  RevisionsBody,
+  RolloutRetryBody,
+  ProjectRevisionsBody,
   RolloutBody,
 } from '@muster/protocol';
 import type { RequestFunctions } from './calls.ts';
@@ -39,17 +39,17 @@ export function projectClient(
     /** Long-polls the rollout of a project, like `statesAfter`. */
     rolloutAfter: (project: string, revision: number, signal?: AbortSignal) =>
       longPoll<RolloutBody>(path(project), revision, signal),
-    limits: () => json<LimitsBody>('GET', '/v1/limits'),
+    limits: () => json<ProjectLimitsBody>('GET', '/v1/limits'),
     setLimits: (project: string, request: LimitsRequest) =>
       json<LimitsWrittenBody>('PATCH', `/v1/limits/${encodeURIComponent(project)}`, request),
     removeLimits: (project: string) =>
       json<LimitsWrittenBody>('DELETE', `/v1/limits/${encodeURIComponent(project)}`),
     failedChanges: () => json<FailedChangesBody>('GET', '/v1/failed-changes'),
     /** Retries the failed changes of a project's rollout. Does not wait for the result. */
-    retryProject: (project: string) => json<ChangeRetryBody>('POST', `${path(project)}/retry`),
+    retryProject: (project: string) => json<RolloutRetryBody>('POST', `${path(project)}/retry`),
     /** Like `retryProject`, for the rolling change of a unit or template. */
     retryUnit: (name: string) =>
-      json<ChangeRetryBody>('POST', `/v1/units/${encodeURIComponent(name)}/retry`),
-    revisions: (project: string) => json<RevisionsBody>('GET', `${path(project)}/revisions`),
+      json<RolloutRetryBody>('POST', `/v1/units/${encodeURIComponent(name)}/retry`),
+    revisions: (project: string) => json<ProjectRevisionsBody>('GET', `${path(project)}/revisions`),
   };
 }

@@ -1,31 +1,34 @@
 import { parseRecord, parseProcessExit } from '@muster/core';
 import type { JsonFields, ExecHandle, ExecOutput, ExecRequest, ExecResult } from '@muster/core';
 import { ApiError } from './api-error.ts';
-import { maxRunMessageBytes } from './run-channel.ts';
-import type { RunChannel } from './run-channel.ts';
+import { maxExecMessageBytes } from './run-channel.ts';
+import type { ExecFrameChannel } from './run-channel.ts';
 
 /** `lost` means that a connection on the way has broken. The machine may still know the result. */
-export type RemoteRunResult = ExecResult | { readonly type: 'lost'; readonly reason: string };
+export type RemoteExecResult = ExecResult | { readonly type: 'lost'; readonly reason: string };
 
 export interface RemoteRun extends Omit<ExecHandle, 'result'> {
-  readonly result: Promise<RemoteRunResult>;
+  readonly result: Promise<RemoteExecResult>;
 }
 
 /**
  * Starts a command of `musterctl run` by sending its request over a new channel.
  * @throws {ApiError} with the code `run-lost` if the request may have arrived but got no response
  */
-export function openRemoteRun(channel: RunChannel, request: ExecRequest): Promise<RemoteRun> {
+export function startRemoteExec(
+  channel: ExecFrameChannel,
+  request: ExecRequest,
+): Promise<RemoteRun> {
   return new Promise((resolve, reject) => {
     const refuse = (status: number, code: string, message: string): void => {
       reject(new ApiError(status, { error: { code, message } }));
       channel.close();
     };
-    if (Buffer.byteLength(JSON.stringify(request)) > maxRunMessageBytes) {
+    if (Buffer.byteLength(JSON.stringify(request)) > maxExecMessageBytes) {
       return refuse(413, 'too-large', 'the command is longer than 1 MiB: pass the data as input');
     }
-    let told: RemoteRunResult | null = null;
-    const result = channel.closed.then((reason): RemoteRunResult => {
+    let told: RemoteExecResult | null = null;
+    const result = channel.closed.then((reason): RemoteExecResult => {
       refuse(502, 'run-lost', reason);
       return told ?? { type: 'lost', reason };
     });
@@ -44,7 +47,7 @@ export function openRemoteRun(channel: RunChannel, request: ExecRequest): Promis
   });
 }
 
-function controlsOf(channel: RunChannel): Omit<RemoteRun, 'unit' | 'isNew' | 'result'> {
+function controlsOf(channel: ExecFrameChannel): Omit<RemoteRun, 'unit' | 'isNew' | 'result'> {
   // Writes are chained, so that the end of the input cannot overtake a pending write.
   let written = Promise.resolve();
   const write = (data: Uint8Array): Promise<void> =>
@@ -59,13 +62,13 @@ function controlsOf(channel: RunChannel): Omit<RemoteRun, 'unit' | 'isNew' | 're
   };
 }
 
-async function* outputOf(channel: RunChannel): AsyncGenerator<ExecOutput> {
+async function* outputOf(channel: ExecFrameChannel): AsyncGenerator<ExecOutput> {
   for await (const { stream, data } of channel.pieces()) {
     if (stream !== 'stdin') yield { stream, data };
   }
 }
 
-function readResult(f: JsonFields): RemoteRunResult {
+function readResult(f: JsonFields): RemoteExecResult {
   const type = f.oneOf('type', ['exited', 'not-started', 'unknown', 'lost']);
   if (type !== 'exited') return { type, reason: f.text('reason') };
   return {

@@ -1,14 +1,14 @@
 import type {
   AcceptRestoreRequest,
   KeptCopiesReleasedBody,
-  KeptFilesBody,
+  KeptUnitFilesBody,
   RestoreAcceptedBody,
   RestoreStatusBody,
 } from '@muster/protocol';
 import type { RequestFunctions } from './calls.ts';
 
 /** The part of `ApiClient` about the hold after a restore, and about kept units. */
-export function restoreClient({ json, longPoll }: RequestFunctions) {
+export function restoreHoldClient({ json, longPoll }: RequestFunctions) {
   return {
     restore: () => json<RestoreStatusBody>('GET', '/v1/restore'),
     /** Long-polls the status of the restore, like `statesAfter`. */
@@ -21,6 +21,6 @@ export function restoreClient({ json, longPoll }: RequestFunctions) {
     releaseKept: (copies: KeptCopiesReleasedBody['copies']) =>
       json<KeptCopiesReleasedBody>('POST', '/v1/kept/release', { copies }),
     keptFiles: (machine: string) =>
-      json<KeptFilesBody>('GET', `/v1/machines/${encodeURIComponent(machine)}/kept-files`),
+      json<KeptUnitFilesBody>('GET', `/v1/machines/${encodeURIComponent(machine)}/kept-files`),
   };
 }

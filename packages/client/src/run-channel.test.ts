@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import type { Socket } from 'node:net';
-import { RunChannel } from './run-channel.ts';
+import { ExecFrameChannel } from './run-channel.ts';
 
 let near: Socket;
 let far: Socket;
@@ -18,7 +18,7 @@ beforeEach(async () => {
 afterEach(() => [near, far].forEach((socket) => socket.destroy()));
 
 test('a stalled reader holds the writer back, is not silent, and still gets a stop', async () => {
-  const [writer, reader] = [new RunChannel(near, 50), new RunChannel(far, 50)];
+  const [writer, reader] = [new ExecFrameChannel(near, 50), new ExecFrameChannel(far, 50)];
   writer.listen(() => {});
   const message = new Promise((resolve) => reader.listen(resolve));
   const size = 8 * 1024 ** 2;
@@ -37,7 +37,7 @@ test.each([
   ['05ffffffff', 5000, 'a frame is too large'],
   ['050000000141'.repeat(33), 5000, 'the other side has sent more than it may'],
 ])('a peer that breaks the rules is cut off (%#)', async (hex, pingMs, reason) => {
-  const channel = new RunChannel(near, pingMs);
+  const channel = new ExecFrameChannel(near, pingMs);
   channel.listen(() => {});
   far.write(Buffer.from(hex, 'hex'));
   expect(await channel.closed).toBe(reason);

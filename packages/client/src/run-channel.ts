@@ -2,7 +2,7 @@ import type { Duplex } from 'node:stream';
 import { messageOf } from '@muster/core';
 
 /** The value of the HTTP header `Upgrade` for the connection of `musterctl run`. */
-export const runUpgradeProtocol = 'muster-run';
+export const execUpgradeHeader = 'muster-run';
 
 /** A frame is its type (one byte, an index in this list), its length (four), and its content. */
 const frameTypes = [
@@ -30,7 +30,7 @@ interface Piece {
 
 const headBytes = 5;
 const maxPieceBytes = 64 * 1024;
-export const maxRunMessageBytes = 1024 * 1024;
+export const maxExecMessageBytes = 1024 * 1024;
 /** The flow-control window: how many data frames may be sent but not yet acknowledged. */
 const maxOpenPieces = 32;
 /** Only a peer that acknowledges data without reading it can leave this much unsent. */
@@ -42,7 +42,7 @@ const maxSilentPings = 6;
  * backpressure by acknowledging data only when it is consumed. So pings and messages never wait
  * behind unread data.
  */
-export class RunChannel {
+export class ExecFrameChannel {
   /** This resolves with a phrase that says why the connection has ended. */
   readonly closed: Promise<string>;
   readonly #socket: Duplex;
@@ -137,7 +137,7 @@ export class RunChannel {
     let rest = this.#unread.length === 0 ? bytes : Buffer.concat([this.#unread, bytes]);
     while (rest.length >= headBytes && !this.isClosed) {
       const end = headBytes + rest.readUInt32BE(1);
-      if (end > headBytes + maxRunMessageBytes) throw new Error('a frame is too large');
+      if (end > headBytes + maxExecMessageBytes) throw new Error('a frame is too large');
       if (rest.length < end) break;
       this.#take(frameTypes[rest.readUInt8(0)], rest.subarray(headBytes, end));
       rest = rest.subarray(end);

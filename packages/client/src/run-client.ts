@@ -1,4 +1,4 @@
-import type { RunTargetBody, RunsStoppedBody } from '@muster/protocol';
+import type { ExecTargetBody, ExecsStoppedBody } from '@muster/protocol';
 import type { RequestFunctions } from './calls.ts';
 import { unreachableError } from './endpoint.ts';
 import {
@@ -7,14 +7,14 @@ import {
   streamResponseBody,
   throwIfError,
 } from './read-response.ts';
-import { RunChannel, runUpgradeProtocol } from './run-channel.ts';
+import { ExecFrameChannel, execUpgradeHeader } from './run-channel.ts';
 import { sendRequest } from './transport.ts';
 import type { TransportOptions } from './transport.ts';
 
 /** The timeout for stopping runs. It exceeds the 90 s that systemd gives a process to exit. */
 const stopMs = 120_000;
 
-export function remoteRunClient(
+export function remoteExecClient(
   { json }: RequestFunctions,
   transport: TransportOptions,
   timeoutMs: number,
@@ -23,16 +23,16 @@ export function remoteRunClient(
     const query = machine === undefined ? '' : `?machine=${encodeURIComponent(machine)}`;
     return `/v1/units/${encodeURIComponent(unit)}/${what}${query}`;
   };
-  const connect = async (path: string, signal?: AbortSignal): Promise<RunChannel> => {
+  const connect = async (path: string, signal?: AbortSignal): Promise<ExecFrameChannel> => {
     const call = {
       method: 'POST',
       path,
-      upgrade: runUpgradeProtocol,
+      upgrade: execUpgradeHeader,
       silenceMs: timeoutMs,
       signal,
     };
     const response = await sendRequest(transport, call);
-    if (response.statusCode === 101) return new RunChannel(response.socket);
+    if (response.statusCode === 101) return new ExecFrameChannel(response.socket);
     await throwIfError(transport, response);
     response.destroy();
     throw unreachableError(transport.endpoint, new Error('what answers there is not musterd'));
@@ -48,13 +48,13 @@ export function remoteRunClient(
       return '/v1/local/runs' in paths;
     },
     runPlace: (name: string, machine?: string) =>
-      json<RunTargetBody>('GET', pathOf(name, 'run-place', machine)),
-    /** Returns a channel for `openRemoteRun`. Nothing is started yet. */
-    connectRun: ({ unit, machine }: RunTargetBody, signal?: AbortSignal) =>
+      json<ExecTargetBody>('GET', pathOf(name, 'run-place', machine)),
+    /** Returns a channel for `startRemoteExec`. Nothing is started yet. */
+    connectRun: ({ unit, machine }: ExecTargetBody, signal?: AbortSignal) =>
       connect(pathOf(unit, 'runs', machine), signal),
     connectLocalRun: (signal?: AbortSignal) => connect('/v1/local/runs', signal),
     stopRuns: (name: string, machine?: string) =>
-      stop<RunsStoppedBody>(pathOf(name, 'runs', machine), stopMs + timeoutMs),
+      stop<ExecsStoppedBody>(pathOf(name, 'runs', machine), stopMs + timeoutMs),
     stopLocalRuns: async (unit: string, signal: AbortSignal) => {
       const path = `/v1/local/runs?unit=${encodeURIComponent(unit)}`;
       return (await stop<{ readonly units: readonly string[] }>(path, stopMs, signal)).units;

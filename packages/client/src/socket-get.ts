@@ -29,7 +29,7 @@ export function isPlainAsciiRequest({ path, headers }: SocketRequest): boolean {
  * short command. It speaks HTTP/1.0, so the answer is never chunked. An answer without a length
  * ends with the connection, and the caller has to check that it is complete.
  */
-export function socketGet(request: SocketRequest): Promise<SocketResponse> {
+export function unixSocketHttpGet(request: SocketRequest): Promise<SocketResponse> {
   const { socketPath, path, headers, silenceMs } = request;
   const fields = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
   return new Promise((resolve, reject) => {

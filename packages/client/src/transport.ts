@@ -1,9 +1,9 @@
 import { request as httpRequest } from 'node:http';
 import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
-import { DeployerSupportProbe } from './deployer-check.ts';
+import { DeployerHeaderCheck } from './deployer-check.ts';
 import { parseEndpoints, unreachableError, UnreachableError } from './endpoint.ts';
 import type { ClientTls, Endpoint, ConnectionTarget } from './endpoint.ts';
-import { isPlainAsciiRequest, responseTimeoutError, socketGet } from './socket-get.ts';
+import { isPlainAsciiRequest, responseTimeoutError, unixSocketHttpGet } from './socket-get.ts';
 import { DialerHttpAgent } from './stream-agent.ts';
 import type { Dialer } from './stream-agent.ts';
 
@@ -50,7 +50,7 @@ export interface TransportOptions extends Destination {
   /** The value of the header `Muster-User`, or null to omit the header. */
   readonly user: string | null;
   /** Set if the caller has limited itself to a deployer's rights with `--as-deployer`. */
-  readonly deployer?: DeployerSupportProbe;
+  readonly deployer?: DeployerHeaderCheck;
   /** If not null, it is called with one log line for each response. */
   readonly trace: ((text: string) => void) | null;
   /** Opens and reuses the connections. If null, each request opens a socket of its own. */
@@ -83,8 +83,7 @@ export interface HttpRequestSpec {
 /** @throws {BadEndpointError} */
 export function createTransport(options: ApiClientOptions): TransportOptions {
   const { user = null, trace = null, fallback, dialer, asDeployer, pool } = options;
-  const limited =
-    asDeployer === undefined ? {} : { deployer: new DeployerSupportProbe(asDeployer) };
+  const limited = asDeployer === undefined ? {} : { deployer: new DeployerHeaderCheck(asDeployer) };
   const destination = destinationOf(options);
   const direct = { ...destination, ...limited, user, trace, fallback, pool, agent: null };
   if (dialer === undefined) return direct;
@@ -168,7 +167,7 @@ export async function getViaLocalSocket(
   const request = { socketPath, path, headers: callerHeaders(user), silenceMs };
   if (method !== 'GET' || signal !== undefined || !isPlainAsciiRequest(request)) return null;
   const begun = process.uptime();
-  const { status, headers, text } = await socketGet(request).catch((cause: unknown) => {
+  const { status, headers, text } = await unixSocketHttpGet(request).catch((cause: unknown) => {
     throw unreachableError(endpoint, cause);
   });
   trace?.(`GET ${path} ${status} after ${Math.round((process.uptime() - begun) * 1000)} ms`);

@@ -11,9 +11,9 @@ export {
   isProjectOwnedName,
   isProjectUnitName,
   owningProjectOf,
-  projectPrefix,
+  projectNamePrefix,
 } from './confinement/ownership.ts';
-export type { RuleRefusal } from './confinement/refusal.ts';
+export type { ConfinementRefusal } from './confinement/refusal.ts';
 export {
   defaultDenyAddresses,
   formatPortSpan,
@@ -23,7 +23,7 @@ export {
   unprivilegedPorts,
   projectUserName,
 } from './confinement/sandbox.ts';
-export type { LimitsWrite } from './interfaces/projects.ts';
+export type { ProjectLimitsWrite } from './interfaces/projects.ts';
 export type { LimitsByProject, PortSpan, ProjectLimits, StoredLimits } from './model/limits.ts';
-export { readMetadataOption } from './options/metadata.ts';
-export { projectLimitsIn } from './projects/project-limits.ts';
+export { readMetadataConditions } from './options/metadata.ts';
+export { allProjectLimits } from './projects/project-limits.ts';

@@ -3,7 +3,7 @@
 export { FilesMismatchError, FilesNoSpaceError, FilesUnavailableError } from './files/errors.ts';
 export { architectureMismatch, whyFilesMayBeUnsupported } from './files/file-needs.ts';
 export { hostPathsInUnitFile } from './files/host-paths.ts';
-export type { HostPath } from './files/host-paths.ts';
+export type { HostResolvedPath } from './files/host-paths.ts';
 export {
   comparePaths,
   isDigest,
@@ -36,7 +36,7 @@ export { downloadKey, fileSourceName, readFileSources } from './files/sources.ts
 export type { FileSource } from './files/sources.ts';
 export {
   sourcesWithDigests,
-  filesSection,
+  xFilesSectionName,
   isTreeOption,
   mayHaveTrees,
   treeDigestsBySource,
@@ -55,7 +55,7 @@ export {
 } from './files/tree-mounts.ts';
 export type { ImageInTree } from './files/tree-mounts.ts';
 export type {
-  TreeCopyRegistry,
+  TreeReplicaRegistry,
   ClusterTreeRecords,
   TreeSourceMachine,
 } from './interfaces/copy-registry.ts';
@@ -73,7 +73,7 @@ export type {
   Digest,
   Keepers,
   Tree,
-  TreeCopy,
+  TreeReplicaRecord,
   TreeSize,
   TreeReplicationStatus,
 } from './model/tree.ts';

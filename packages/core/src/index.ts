@@ -1,6 +1,10 @@
 // Clock, log, errors, timeouts and the reconcile loop.
 export { backoffMs } from './runtime/backoff.ts';
-export type { CallObserver, CallResult, ReconcilePassResult } from './runtime/call-observer.ts';
+export type {
+  CallMetricsObserver,
+  RemoteCallOutcome,
+  ReconcilePassResult,
+} from './runtime/call-observer.ts';
 export type { Clock, Unsubscribe } from './runtime/clock.ts';
 export { forEachLimited, Mutex } from './runtime/concurrency.ts';
 export {
@@ -61,7 +65,7 @@ export {
 export type {
   AccessRole,
   Authorities,
-  Authority,
+  CaKeyPair,
   Identity,
   MachineRole,
   JoinToken,
@@ -71,7 +75,7 @@ export { mustWithholdUnitFile, isHolder, assignmentRoles } from './model/assignm
 export type {
   Assignment,
   Placement,
-  PlacementFailures,
+  RescheduleHistory,
   AssignmentRole,
 } from './model/assignment.ts';
 export { changeFailureCodes, waitsForTurn } from './model/change.ts';
@@ -83,7 +87,7 @@ export type {
   RollingRequestGroup,
 } from './model/change.ts';
 export { checkStatuses, parseCheckState, parseCrashRecord } from './model/check-state.ts';
-export type { ProbeFailure, CheckState, Crash, Probe } from './model/check-state.ts';
+export type { ProbeFailure, HealthCheckState, Crash, Probe } from './model/check-state.ts';
 export { packingStrategies } from './model/cluster.ts';
 export type { Brake, CorruptRecord, Leader, PackingStrategy, Policy } from './model/cluster.ts';
 export {
@@ -100,7 +104,7 @@ export {
 } from './model/exit-status.ts';
 export type { ProcessExit } from './model/exit-status.ts';
 export { knowsFeature, machinesTooOldFor } from './model/feature-versions.ts';
-export type { Feature } from './model/feature-versions.ts';
+export type { VersionedFeature } from './model/feature-versions.ts';
 export type { StickyHome, StickyHomeFields } from './model/home.ts';
 export {
   describeFailedJobRun,
@@ -128,7 +132,7 @@ export {
   isCordonedOrDraining,
 } from './model/maintenance.ts';
 export type { DrainTask, MaintenanceTask, Maintenance, RebootTask } from './model/maintenance.ts';
-export { maxMoves, moveOrders, movesUnderWay, rebalanceEndReasons } from './model/move.ts';
+export { maxParallelMoves, moveOrders, movesUnderWay, rebalanceEndReasons } from './model/move.ts';
 export type {
   MoveRequester,
   MoveOrder,
@@ -147,28 +151,34 @@ export type {
   HandoverStep,
   Project,
   ProjectRevision,
-  ProjectUnit,
+  RevisionUnitEntry,
   RemovalPolicy,
   RevisionContent,
   WantedUnit,
 } from './model/project.ts';
 export {
   restartCountersFor,
-  bumpMachineCounters,
+  bumpRestartsOnMachines,
   bumpRestartCounter,
   hasCurrentCounters,
   carryOverRerun,
 } from './model/restart-counters.ts';
 export type { RestartCounters } from './model/restart-counters.ts';
 export { hasTimerRunFailed, maxTimerSkewMs, sameTimer } from './model/timer.ts';
-export type { TimerHistory, TimerRecord, TimerRun, TimerState, TimerWrite } from './model/timer.ts';
+export type {
+  TimerHistory,
+  TimerRecord,
+  TimerJobRun,
+  TimerState,
+  TimerWrite,
+} from './model/timer.ts';
 export { desiredStates } from './model/unit.ts';
-export type { DesiredState, PerMachineCounters, Origin, Revision, Unit } from './model/unit.ts';
-export { drainingSubState, waitsForRestart } from './model/unit-state.ts';
-export type { ProblemDetails, UnitState } from './model/unit-state.ts';
+export type { DesiredState, MachineRestartCounters, Origin, Revision, Unit } from './model/unit.ts';
+export { drainingSubState, isAutoRestartSubState } from './model/unit-state.ts';
+export type { AgentProblemDetails, UnitState } from './model/unit-state.ts';
 export {
   unknownNextOsVersion,
-  defaultUpdateSettings,
+  defaultRebootPolicy,
   rebootNeedValues,
   updateGroupMetadataKey,
 } from './model/update.ts';
@@ -204,57 +214,57 @@ export type {
   TerminalSize,
 } from './interfaces/exec.ts';
 export {
-  drainDepartureTypes,
+  unitDrainOutcomeTypes,
   pendingUnitCodes,
-  restartOrders,
+  rollingRestartOrders,
   machineVerdicts,
 } from './interfaces/explainer.ts';
 export type {
   PlacementExplainer,
   UnitExplanation,
-  MachineVerdict,
+  PlacementVerdict,
   PendingUnit,
   PlacementPreview,
   PlacementRefusal,
-  RestartStrategy,
+  LoneInstanceRestart,
   PlacementSideEffect,
-  DrainDeparture,
+  UnitDrainOutcome,
 } from './interfaces/explainer.ts';
 export { HistoryCompactedError } from './interfaces/history.ts';
 export type {
   RemovalAuditEntry,
   ChangeBatch,
-  History,
+  RecordHistory,
   HistoryQuery,
-  HistoryReader,
+  RecordChangeStream,
   RecordChange,
 } from './interfaces/history.ts';
 export type { UnitInspector, JournalQuery, UnitUsage } from './interfaces/inspector.ts';
 export type {
-  AddressChange,
+  UnitAddressesWrite,
   LeaderCampaign,
   CommitResult,
   Leadership,
   PlacementChange,
-  RolloutStep,
+  RolloutWrite,
   StoreConnectivity,
-  RebootTaskChange,
+  RebootTaskWrite,
 } from './interfaces/leadership.ts';
 export type {
   AssignmentDiskStore,
   CachedAssignments,
   CheckpointStore,
-  HealthCheckTally,
-  LeaseRecord,
-  LeaseStore,
+  SavedHealthCheckState,
+  SavedMachineLease,
+  LeaseDiskStore,
   InvocationNote,
   EtcdIdentityRecord,
   EtcdIdentityStore,
   RaftLogIdentity,
   UnitCheckpoint,
 } from './interfaces/local-state.ts';
-export type { LeaseAge, MachineLeases } from './interfaces/machine-leases.ts';
-export type { NotifyRegistry } from './interfaces/notify-registry.ts';
+export type { LeaseAge, LeaseAgeReader } from './interfaces/machine-leases.ts';
+export type { AlertSettingsRegistry } from './interfaces/notify-registry.ts';
 export type { Prober, ProbeRequest, ProbeResult } from './interfaces/prober.ts';
 export type { ProjectRegistry, ProjectRevisionSwitch } from './interfaces/projects.ts';
 export type {
@@ -264,7 +274,7 @@ export type {
   SetupMessage,
   SetupRequest,
 } from './interfaces/setup.ts';
-export { conditionNotMet } from './interfaces/systemd.ts';
+export { skippedStartResult } from './interfaces/systemd.ts';
 export type {
   UnitFileWriteResult,
   JobEnd,
@@ -273,8 +283,8 @@ export type {
   Systemd,
   SystemdTimerStatus,
   SystemdTimers,
-  UnitDetails,
-  UnitInvocation,
+  SystemdUnitDetails,
+  InvocationResult,
 } from './interfaces/systemd.ts';
 export type { UnitLinter } from './interfaces/unit-linter.ts';
 export type {
@@ -293,10 +303,10 @@ export type { InstallLink, MachineSpecifiers } from './unit-file/install-section
 export { findRefuseManual } from './unit-file/manual-jobs.ts';
 export {
   loadedCredentials,
-  mayNameCredentials,
+  mayRequestCredentials,
   namedCredentials,
 } from './unit-file/named-credentials.ts';
-export type { NamedCredential } from './unit-file/named-credentials.ts';
+export type { RequestedCredential } from './unit-file/named-credentials.ts';
 export {
   hashUnitFile,
   isSystemdTrue,
@@ -327,7 +337,7 @@ export {
   quadletTypeOf,
   quadletUnitName,
   quadletUnitTypes,
-  unsupportedQuadlet,
+  unsupportedQuadletReason,
 } from './quadlet/file-names.ts';
 export {
   quadletGeneratorInput,
@@ -339,7 +349,7 @@ export { neededImages } from './quadlet/images.ts';
 export type { NeededImage } from './quadlet/images.ts';
 export { noQuadletReason, podmanMismatch } from './quadlet/podman-version.ts';
 export {
-  optionsToEmbed,
+  embeddedQuadletOptions,
   embeddedSectionPrefix,
   joinedPodAndNetworkUnits,
   mayBeQuadlet,
@@ -350,8 +360,8 @@ export {
 } from './quadlet/stored-text.ts';
 
 // The meaning and the validation of unit files.
-export { defaultAvailability, unitsThatMayBeDown } from './options/availability.ts';
-export { allocatableOf, amountOnMachine, capacityOf } from './options/capacity.ts';
+export { defaultAvailability, maxUnavailableCount } from './options/availability.ts';
+export { allocatableOf, resourceNeedOnMachine, capacityOf } from './options/capacity.ts';
 export type { ResourceAmounts } from './options/capacity.ts';
 export {
   companionUnitNames,
@@ -373,7 +383,11 @@ export { unitDnsNames, reachablePorts } from './options/network-name.ts';
 export { describePort, portsConflict } from './options/ports.ts';
 export type { PortClaim } from './options/ports.ts';
 export type { Preferences, SpreadPreference } from './options/preferences.ts';
-export { misspeltOptions, parseRequirements, unknownFleetOptions } from './options/requirements.ts';
+export {
+  misspeltOptionWarnings,
+  parseRequirements,
+  unknownOptionWarnings,
+} from './options/requirements.ts';
 export type { Requirements } from './options/requirements.ts';
 export { rescheduleDelayMs } from './options/reschedule.ts';
 export type { ReschedulePolicy } from './options/reschedule.ts';
@@ -387,7 +401,7 @@ export type { UnitFacts } from './unit-facts/unit-facts.ts';
 
 // The condition of units and of the cluster, and the host names of units.
 export { processActivityOf, isActive, isDown } from './status/activity.ts';
-export type { SystemdState } from './status/activity.ts';
+export type { ActiveAndSubState } from './status/activity.ts';
 export { causeCodes, causesOf, compactionRemedy } from './status/causes.ts';
 export {
   describeChangeFailure,
@@ -396,19 +410,19 @@ export {
 } from './status/change-causes.ts';
 export {
   conditionOf,
-  conditions,
+  copyConditions,
   isServing,
   isFailureCondition,
   outcomeOf,
   unitRefusalReason,
 } from './status/condition.ts';
-export type { Condition, ChangeOutcome } from './status/condition.ts';
+export type { Condition, CopyChangeOutcome } from './status/condition.ts';
 export {
   rollingChangeOf,
   findBlockingFailure,
   changeFailureOfFile,
   failureBlockingNewFile,
-  fileForUnplacedUnit,
+  haltedChangeFileToPlace,
   availableLastGoodFile,
   fileDuringHaltedChange,
   blockingFailure,
@@ -426,7 +440,7 @@ export {
   failureStatusText,
   describeFlapping,
 } from './status/failure-phrases.ts';
-export { timerHistory } from './status/timer-history.ts';
+export { mergeTimerHistory } from './status/timer-history.ts';
 export { hostsFileLines } from './names/hosts-lines.ts';
 export { buildHostNameTable } from './names/name-table.ts';
 
@@ -461,5 +475,5 @@ export {
   removalProgress,
   unitProgress,
 } from './projects/unit-progress.ts';
-export { rebootFactsOf, updateGroupOf } from './updates/reboot-facts.ts';
-export { parseUpdateWindow, windowState } from './updates/window.ts';
+export { machineRebootInfo, updateGroupOf } from './updates/reboot-facts.ts';
+export { parseUpdateWindow, rebootWindowState } from './updates/window.ts';

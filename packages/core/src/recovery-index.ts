@@ -10,11 +10,11 @@ export {
 } from './acceptance/preview.ts';
 export type {
   RestoreAcceptancePreview,
-  CopyAfterAcceptance,
+  CopyOutcomeAfterHold,
   KeptUnitRelocation,
 } from './acceptance/preview.ts';
 export type {
-  AcceptStoreRequest,
+  TrustRestoredEtcdRequest,
   RecoverRequest,
   RestoreRequest,
   SetAddressRequest,
@@ -23,8 +23,8 @@ export type { KeptUnitInfo } from './model/unit-state.ts';
 export { keptUnitFileExcerpt } from './recovery/kept.ts';
 export type {
   KeptCopy,
-  KeptFile,
-  KeptFileStore,
+  KeptUnitFile,
+  KeptUnitFileStore,
   KeptCopyRelease,
   KeptReleaseWrite,
 } from './recovery/kept.ts';
@@ -59,12 +59,12 @@ export type {
   EtcdMemberHealth,
   ExtraServerHealth,
   ServerHealth,
-  MaintenanceTurn,
+  EtcdMaintenanceLock,
   StrayMachine,
 } from './recovery/server-health.ts';
 export {
   quorumStatusOf,
-  hasStoppedMember,
+  isLocalEtcdStopped,
   isMemberDown,
   lacksMajority,
   lostAddressRemedy,
@@ -91,8 +91,8 @@ export {
   evaluateMaintenanceTurn,
   findLeaseBoundUnit,
   etcdPauseWarning,
-  planMaintenanceTurn,
+  planEtcdMaintenance,
 } from './status/maintenance-turn.ts';
-export type { MaintenanceTurnInput, MaintenanceTurnPlan } from './status/maintenance-turn.ts';
+export type { EtcdMaintenanceInput, EtcdMaintenanceDecision } from './status/maintenance-turn.ts';
 export { strayMachineAddresses, twoClustersRemedy } from './status/restore-causes.ts';
 export { rebootsAsPlanned } from './status/server-causes.ts';

@@ -1,13 +1,13 @@
 /* `@muster/core/routes` has everything about `Route=`, the proxy and its certificates. */
 
-export type { CertificateStore } from './interfaces/certificate-store.ts';
+export type { RouteCertificateStore } from './interfaces/certificate-store.ts';
 export type { ProxyRegistry } from './interfaces/proxy-registry.ts';
-export type { AutoPortStore, AutoPortFiles } from './interfaces/unit-ports.ts';
+export type { LastAutoPortStore, AutoPortFiles } from './interfaces/unit-ports.ts';
 export { isProxyCredential, proxyCredentialPrefixes } from './model/credential.ts';
 export { autoPort, autoPortRange, routeHostProblem, routePathProblem } from './model/route.ts';
 export type {
   AcmeAccount,
-  CertificateOrder,
+  AcmeOrderRetryState,
   RouteClaimWrite,
   ProxyReport,
   Route,
@@ -26,7 +26,7 @@ export { routeHostRefs, routeHostRefsOf } from './routes/host-references.ts';
 export type { RouteHostRef } from './routes/host-references.ts';
 export { certificateFinder } from './routes/proxy-credentials.ts';
 export type { CertificateCredential } from './routes/proxy-credentials.ts';
-export { findProxy, haproxyMismatch } from './routes/proxy-unit.ts';
+export { findProxyUnit, haproxyMismatch } from './routes/proxy-unit.ts';
 export { certificateStates } from './status/certificate-status.ts';
 export { hasBecomeUnhealthy } from './status/condition.ts';
 export { proxyStates } from './status/proxy-status.ts';

@@ -1,13 +1,13 @@
-import { machineIdMismatchMessage, ConfigError, DuplicateMachineFile } from '@muster/host';
+import { machineIdMismatchMessage, ConfigError, DuplicateIdMarkerFile } from '@muster/host';
 import type { Config } from '@muster/host';
-import { MachineAdmission, checkCertificateExpiry } from '@muster/servers';
+import { ClusterAdmissionState, checkCertificateExpiry } from '@muster/servers';
 import type { DaemonOptions } from './daemon-context.ts';
 
 const duplicateReason =
   'another machine with the machine-id of this one was alive when this one last tried to join';
 
 /** @throws {ConfigError} if the certificates were issued for another machine id */
-export function assertOwnMembership({ membership }: Config, machine: string): void {
+export function assertJoinedMachineId({ membership }: Config, machine: string): void {
   if (membership === undefined || membership.machine === machine) return;
   throw new ConfigError([machineIdMismatchMessage(membership)]);
 }
@@ -17,13 +17,13 @@ export function assertOwnMembership({ membership }: Config, machine: string): vo
  * local files already show that, or else the API would serve requests for a moment after each
  * start.
  */
-export async function createAdmission(
+export async function createMachineAdmission(
   { config, hasAgent, clock, log }: DaemonOptions,
   bootId: string,
-): Promise<MachineAdmission> {
+): Promise<ClusterAdmissionState> {
   const isManaged = config.membership?.etcd === null;
   const expiry = isManaged ? await checkCertificateExpiry(config.state, clock.now()) : null;
-  if (expiry !== null || !hasAgent) return new MachineAdmission(expiry);
-  const refusedIn = await new DuplicateMachineFile(config.runtime, log).load(bootId);
-  return new MachineAdmission(refusedIn === bootId ? duplicateReason : null);
+  if (expiry !== null || !hasAgent) return new ClusterAdmissionState(expiry);
+  const refusedIn = await new DuplicateIdMarkerFile(config.runtime, log).load(bootId);
+  return new ClusterAdmissionState(refusedIn === bootId ? duplicateReason : null);
 }

@@ -5,7 +5,7 @@ import {
   certificateHostOfUrl,
   readMachineAddress,
 } from '@muster/host';
-import type { CertificateReport, ComponentContext, Config } from '@muster/host';
+import type { CertificateProblems, ComponentContext, Config } from '@muster/host';
 import { formatListenAddress } from './daemon-api.ts';
 
 const checkEveryMs = 24 * 3_600_000;
@@ -14,7 +14,7 @@ const checkEveryMs = 24 * 3_600_000;
  * Checks the configured certificates, including whether the API's covers the address that this
  * machine will publish. It can be called before musterd listens.
  */
-export async function checkConfiguredCertificates(config: Config): Promise<CertificateReport> {
+export async function checkConfiguredCertificates(config: Config): Promise<CertificateProblems> {
   const listen = config.api.listen.map(formatListenAddress);
   const url = advertisedApiUrl(listen, await readMachineAddress(config.machine.address), true);
   return checkCertificates(config, { host: certifiedHost(config, url), now: Date.now() });
@@ -32,7 +32,7 @@ function certifiedHost({ membership }: Config, url: string | null): string | nul
  * Faulty certificates are only logged, and musterd starts anyway: units do not need them, and an
  * upgrade must not stop a machine whose certificate was already wrong.
  */
-export function logCertificateProblems({ faults, warnings }: CertificateReport, log: Log): void {
+export function logCertificateProblems({ faults, warnings }: CertificateProblems, log: Log): void {
   for (const problem of faults) {
     log.warn({ problem }, 'a certificate is wrong: machines or etcd refuse each other');
   }
@@ -47,7 +47,7 @@ export async function warnOfCertificates({ running, clock, log }: ComponentConte
 }
 
 /** Checks the certificates daily until the signal aborts, as they can expire while musterd runs. */
-export async function watchCertificates(
+export async function checkCertificatesDaily(
   context: ComponentContext,
   signal: AbortSignal,
 ): Promise<void> {

@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
-import { Agent, LocalAddressWatcher } from '@muster/agent';
+import { Agent, AddressRecordWatcher } from '@muster/agent';
 import { linkSignals } from '@muster/core';
 import type { Log } from '@muster/core';
 import type { Config } from '@muster/host';
@@ -8,11 +8,11 @@ import { AutoPortsFile } from '@muster/host';
 import { createProxyController } from '@muster/ingress';
 import {
   createCredentialController,
-  createHostClashCheck,
+  createConfinementCheck,
   credentialFetcher,
   MachineEnvUpdater,
-  MachineProber,
-  openUnitHost,
+  UnitHealthProber,
+  openTreeMountHost,
 } from '@muster/provision';
 import type { MachineSelfReport } from '@muster/registry';
 import { FileCheckpointStore, openSystemd, Podman } from '@muster/systemd';
@@ -22,7 +22,7 @@ import type { ApiComponents } from './create-api.ts';
 import type { OfflineStartComponent } from './create-offline-start.ts';
 import type { DaemonContext } from './daemon-context.ts';
 import {
-  announceDeparture,
+  announceDaemonStop,
   waitForClientsOnLeave,
   waitForUnitsOnShutdown,
 } from './presence/leave-cluster.ts';
@@ -76,24 +76,24 @@ function assembleAgent(context: DaemonContext, { files, runner, offline }: Agent
   const { systemd, outage } = connectSystemd(context);
   const shared = { registry: registry.agent, clock, log };
   const environment = new MachineEnvUpdater(config.runtime, { ...shared, machine });
-  const checkpoints = openCheckpoints(config, machine.bootId, log);
+  const checkpoints = openCheckpointStore(config, machine.bootId, log);
   const openView = () => registry.units.cluster();
   const retirement = new DisabledAgentEvictor({ ...shared, openView, systemd, checkpoints });
   const local = { manager: config.agent.manager, env, directory: config.runtime };
   const containers = new Podman(local);
   const address = (): string | null => running.machine.address;
-  const prober = new MachineProber({ ...local, address, clock, log });
+  const prober = new UnitHealthProber({ ...local, address, clock, log });
   const { offlineStart, keptFiles } = offline;
   const agent = new Agent({
     containers,
-    unitHost: openUnitHost(context),
-    hostClash: createHostClashCheck(context),
+    unitHost: openTreeMountHost(context),
+    hostClash: createConfinementCheck(context),
     prober,
     portStore: new AutoPortsFile(config.state, log),
     trees: files.trees,
     proxy: createProxyController(context, credentialFetcher(config, registry)),
     credentials: createCredentialController(context, { kept: keptFiles, runs: runner, log }),
-    addresses: new LocalAddressWatcher(machine.id, registry.addresses, clock),
+    addresses: new AddressRecordWatcher(machine.id, registry.addresses, clock),
     proxies: registry.proxy,
     registry: retirement.agentRegistry(),
     systemd,
@@ -177,11 +177,11 @@ async function runAgent(
   parts.containers.close();
   await parts.prober.close();
   unsubscribe();
-  await announceDeparture(leaving, end);
+  await announceDaemonStop(leaving, end);
   await systemd.close();
   parts.outage.close();
 }
 
-export function openCheckpoints(config: Config, bootId: string, log: Log): FileCheckpointStore {
+export function openCheckpointStore(config: Config, bootId: string, log: Log): FileCheckpointStore {
   return new FileCheckpointStore({ directory: join(config.runtime, 'units'), bootId, log });
 }

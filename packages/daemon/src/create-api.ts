@@ -1,11 +1,11 @@
 import { hostname } from 'node:os';
-import type { Alerts } from '@muster/alerts';
+import type { AlertsComponent } from '@muster/alerts';
 import { KeptUnitsFile } from '@muster/host';
 import type { TreeService } from '@muster/provision';
 import { createExplainer } from '@muster/scheduler';
 import type { MembershipComponent, ServerHealthComponent } from '@muster/servers';
 import { openInspector, QueuedLinter } from '@muster/systemd';
-import type { MachineRunner, UsageMeter } from '@muster/systemd';
+import type { LocalExecRunner, UsageMeter } from '@muster/systemd';
 import { etcdMemberIdsOn } from '@muster/updates';
 import { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext } from './daemon-context.ts';
@@ -18,9 +18,9 @@ export interface ApiComponents {
   readonly files: TreeService;
   readonly health: ServerHealthComponent;
   readonly member: MembershipComponent | null;
-  readonly runner: MachineRunner;
+  readonly runner: LocalExecRunner;
   readonly meter: UsageMeter;
-  readonly alerts: Alerts;
+  readonly alerts: AlertsComponent;
 }
 
 export function createApi(

@@ -4,7 +4,7 @@ import {
   OfflineStart,
   offlineStartBlocker,
 } from '@muster/agent';
-import { AssignmentFile, DuplicateMachineFile, KeptUnitsFile } from '@muster/host';
+import { AssignmentFile, DuplicateIdMarkerFile, KeptUnitsFile } from '@muster/host';
 import { checkCertificateExpiry } from '@muster/servers';
 import type { DaemonContext } from './daemon-context.ts';
 
@@ -25,7 +25,7 @@ export async function createOfflineStart(context: DaemonContext): Promise<Offlin
   const { bootId } = context.running.machine;
   const log = context.log.child({ component: 'agent' });
   const assignments = openAssignmentFile(context);
-  const duplicateFile = new DuplicateMachineFile(config.runtime, log);
+  const duplicateFile = new DuplicateIdMarkerFile(config.runtime, log);
   const lease = await leaseStore.load();
   const offlineStart = new OfflineStart({
     connectivity: registry.contact,

@@ -1,23 +1,23 @@
 import { join } from 'node:path';
-import { checkConfinedUnit, resolveUnitFiles } from '@muster/agent';
+import { checkConfinedUnit, resolveUnitTreePaths } from '@muster/agent';
 import { NotFoundError } from '@muster/core';
 import { treesNamedIn } from '@muster/core/files';
-import { createHostClashCheck, openUnitHost } from '@muster/provision';
+import { createConfinementCheck, openTreeMountHost } from '@muster/provision';
 import type { TreeService } from '@muster/provision';
-import { MachineRunner, matchesUnitFileHash, Podman } from '@muster/systemd';
+import { LocalExecRunner, matchesUnitFileHash, Podman } from '@muster/systemd';
 import type { DaemonContext } from './daemon-context.ts';
 
 /** Creates the component that executes the commands of `musterctl run` on this machine. */
-export function createRunner(context: DaemonContext, files: TreeService): MachineRunner {
+export function createExecRunner(context: DaemonContext, files: TreeService): LocalExecRunner {
   const { config, running, registry, stopDeadline, env, clock, log } = context;
   const { manager } = config.agent;
-  const hostClash = createHostClashCheck(context);
+  const hostClash = createConfinementCheck(context);
   const storedText = async (hash: string): Promise<string> => {
     const text = (await registry.agent.unitFiles([hash])).get(hash);
     if (text === undefined) throw new NotFoundError('etcd no longer has its file: restart it');
     return text;
   };
-  return new MachineRunner({
+  return new LocalExecRunner({
     manager,
     env,
     bootId: running.machine.bootId,
@@ -29,8 +29,8 @@ export function createRunner(context: DaemonContext, files: TreeService): Machin
     quadletText: async (unit, hash) => {
       const text = await storedText(hash);
       if (treesNamedIn(text).length === 0) return text;
-      const unitHost = openUnitHost({ running: { ...running, config }, env });
-      return resolveUnitFiles(unit, text, { trees: files.trees, unitHost }).text;
+      const unitHost = openTreeMountHost({ running: { ...running, config }, env });
+      return resolveUnitTreePaths(unit, text, { trees: files.trees, unitHost }).text;
     },
     checkConfinedUnit: async (unit, { hash, text }) => {
       if (!matchesUnitFileHash(text, hash))

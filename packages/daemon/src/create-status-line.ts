@@ -2,12 +2,12 @@ import type { OfflineStart } from '@muster/agent';
 import { MusterError } from '@muster/core';
 import type { Registry } from '@muster/registry';
 import type { DaemonApi } from './daemon-api.ts';
-import type { DaemonContext, DaemonStatus } from './daemon-context.ts';
-import { StatusLine, statusText } from './service-manager/status-line.ts';
-import type { StatusFacts } from './service-manager/status-line.ts';
+import type { DaemonContext, StatusLineSources } from './daemon-context.ts';
+import { StatusLine, formatStatusLine } from './service-manager/status-line.ts';
+import type { StatusLineData } from './service-manager/status-line.ts';
 
 /** Returns the status that applies until `createStatusLine` is called. */
-export function initialStatus(): DaemonStatus {
+export function initialDaemonStatus(): StatusLineSources {
   return { isLeading: false, isStoreSilent: false, changed: () => {}, text: () => 'starting' };
 }
 
@@ -16,11 +16,11 @@ export function createStatusLine(
   { running, registry, admission, status, sdNotify, clock }: DaemonContext,
   { api, offlineStart }: { api: DaemonApi; offlineStart: OfflineStart },
 ): StatusLine {
-  const storeState = (): StatusFacts['store'] => {
+  const storeState = (): StatusLineData['store'] => {
     if (!registry.isTrusted()) return 'untrusted';
     return status.isStoreSilent ? 'silent' : 'answers';
   };
-  const facts = (): StatusFacts => ({
+  const facts = (): StatusLineData => ({
     machine: running.machine.id,
     bound: api.bound,
     isLeading: status.isLeading,
@@ -33,7 +33,7 @@ export function createStatusLine(
     isRetiring: running.machine.isRetiring === true,
   });
   const line = new StatusLine({ notifier: sdNotify, clock, facts });
-  status.text = () => statusText(facts());
+  status.text = () => formatStatusLine(facts());
   status.changed = () => line.changed();
   registry.agent.onChange(status.changed);
   offlineStart.onChange(status.changed);

@@ -1,9 +1,9 @@
 import type { InheritedSocket } from '@muster/api';
-import type { ComponentContext, Config, FileLeaseStore, StoreIdentityFile } from '@muster/host';
+import type { ComponentContext, Config, MachineLeaseFile, EtcdIdentityFile } from '@muster/host';
 import type { EtcdAdmin, Registry } from '@muster/registry';
-import type { MachineAdmission } from '@muster/servers';
+import type { ClusterAdmissionState } from '@muster/servers';
 import type { Metrics, RootLog } from '@muster/telemetry';
-import type { ReloadRequests } from './reload/reload-requests.ts';
+import type { ConfigReloadQueue } from './reload/reload-requests.ts';
 import type { SdNotifier } from './service-manager/sd-notify.ts';
 import type { StopDeadline } from './service-manager/stop-deadline.ts';
 
@@ -14,15 +14,15 @@ export interface DaemonOptions extends Omit<ComponentContext, 'running'> {
   readonly hasAgent: boolean;
   readonly sdNotify: SdNotifier;
   readonly stopDeadline: Pick<StopDeadline, 'extend'>;
-  readonly knownStore: StoreIdentityFile;
-  readonly leaseStore: FileLeaseStore;
+  readonly knownStore: EtcdIdentityFile;
+  readonly leaseStore: MachineLeaseFile;
   /** True with `--accept-store`, by which the operator confirms that this etcd is the right one. */
   readonly acceptStore: boolean;
   /** The sockets that systemd has passed in by socket activation. */
   readonly inherited: readonly InheritedSocket[];
   /** Stops musterd gracefully, so that systemd starts it again. */
   readonly restart: () => void;
-  readonly reloads: ReloadRequests;
+  readonly reloads: ConfigReloadQueue;
   /** Reads the configuration again. @throws {ConfigError} */
   readonly loadConfig: () => Promise<Config>;
 }
@@ -31,13 +31,13 @@ export interface DaemonOptions extends Omit<ComponentContext, 'running'> {
 export interface DaemonContext extends DaemonOptions, Pick<ComponentContext, 'running'> {
   readonly registry: Registry;
   readonly admin: EtcdAdmin;
-  readonly admission: MachineAdmission;
+  readonly admission: ClusterAdmissionState;
   readonly metrics: Metrics;
-  readonly status: DaemonStatus;
+  readonly status: StatusLineSources;
 }
 
 /** The inputs of musterd's status line that the registry does not know. */
-export interface DaemonStatus {
+export interface StatusLineSources {
   isLeading: boolean;
   isStoreSilent: boolean;
   /** Has to be called when the status line may have changed. */

@@ -5,11 +5,11 @@ import {
   acquireInstanceLock,
   ConfigError,
   createClock,
-  FileLeaseStore,
+  MachineLeaseFile,
   loadConfig,
   prepareDirectories,
   readBootId,
-  StoreIdentityFile,
+  EtcdIdentityFile,
 } from '@muster/host';
 import type { Config, DaemonFlags, InstanceLock } from '@muster/host';
 import { removeNamesFromHostsFiles } from '@muster/provision';
@@ -19,11 +19,11 @@ import { createLog } from '@muster/telemetry';
 import type { RootLog } from '@muster/telemetry';
 import { checkConfiguredCertificates } from './certificate-warnings.ts';
 import { parseCommandLine, usageText } from './command-line.ts';
-import { openCheckpoints } from './create-agent.ts';
-import { forgetInheritedSockets, inheritedSockets } from './service-manager/inherited-sockets.ts';
+import { openCheckpointStore } from './create-agent.ts';
+import { unsetListenFdsEnv, inheritedSockets } from './service-manager/inherited-sockets.ts';
 import { createSdNotifier } from './service-manager/sd-notify.ts';
 import { StopDeadline, stopWithinMs } from './service-manager/stop-deadline.ts';
-import { ReloadRequests } from './reload/reload-requests.ts';
+import { ConfigReloadQueue } from './reload/reload-requests.ts';
 import { onReloadSignal } from './reload/reload-signal.ts';
 import { runDaemon } from './run-daemon.ts';
 
@@ -78,13 +78,13 @@ async function check(flags: DaemonFlags): Promise<void> {
 async function run(flags: DaemonFlags): Promise<void> {
   const { acceptStore } = flags;
   const stop = new AbortController();
-  const reloads = new ReloadRequests();
+  const reloads = new ConfigReloadQueue();
   // Install this handler first, because SIGHUP ends a process that has none.
   onReloadSignal(() => reloads.request());
   // Without a handler, SIGUSR1 opens Node's debugger, to which any local user could connect.
   process.on('SIGUSR1', () => undefined);
   const inherited = inheritedSockets(process.env, process.pid);
-  forgetInheritedSockets(process.env);
+  unsetListenFdsEnv(process.env);
   const { config, misread } = await load(flags);
   await prepareDirectories(config);
   const lock = await acquireInstanceLock(config.state);
@@ -92,7 +92,7 @@ async function run(flags: DaemonFlags): Promise<void> {
   if (misread !== null) log.warn({ reason: misread }, 'a value of the configuration is misread');
   const hasAgent = config.agent.enabled || (await hasUnitsLeft(config, log));
   const unitsLock = hasAgent ? await lockUnits(config) : null;
-  const knownStore = new StoreIdentityFile(config.state);
+  const knownStore = new EtcdIdentityFile(config.state);
   if (acceptStore) await knownStore.forget();
   const sdNotify = createSdNotifier({ env: process.env, log });
   const stopDeadline = new StopDeadline(sdNotify, () => exitLate(log));
@@ -120,7 +120,7 @@ async function run(flags: DaemonFlags): Promise<void> {
         sdNotify,
         stopDeadline,
         knownStore,
-        leaseStore: new FileLeaseStore(config, log),
+        leaseStore: new MachineLeaseFile(config, log),
         acceptStore,
         inherited,
         restart: () => {
@@ -146,7 +146,7 @@ async function run(flags: DaemonFlags): Promise<void> {
  * `agent.enabled` is false now.
  */
 async function hasUnitsLeft(config: Config, log: RootLog): Promise<boolean> {
-  return (await openCheckpoints(config, await readBootId(), log).load()).size > 0;
+  return (await openCheckpointStore(config, await readBootId(), log).load()).size > 0;
 }
 
 function exitLate(log: RootLog): void {

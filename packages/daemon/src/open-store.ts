@@ -3,21 +3,21 @@ import { readEtcdTls } from '@muster/host';
 import { openEtcdAdmin, openRegistryOn } from '@muster/registry';
 import type { DevEtcd } from '@muster/servers';
 import { OutageLog } from '@muster/telemetry';
-import { openCheckpoints } from './create-agent.ts';
+import { openCheckpointStore } from './create-agent.ts';
 import type { DaemonContext } from './daemon-context.ts';
 
 /**
  * Opens the connection to etcd, without waiting for a response.
  * @throws {StoreUntrustedError} if units run here, but no state file says for which cluster
  */
-export async function openStore(
+export async function openEtcdRegistry(
   context: Omit<DaemonContext, 'registry' | 'admin'>,
   { etcd, objection }: { etcd: DevEtcd | null; objection: () => Promise<string | null> },
 ): Promise<Pick<DaemonContext, 'registry' | 'admin'>> {
   const { config, clock, log, knownStore, acceptStore, metrics, status } = context;
   const { machine } = context.running;
   if (!acceptStore && (await knownStore.load()) === null) {
-    const checkpoints = await openCheckpoints(config, machine.bootId, log).load();
+    const checkpoints = await openCheckpointStore(config, machine.bootId, log).load();
     if (checkpoints.size > 0) {
       throw new StoreUntrustedError(
         `units of a cluster run here, but ${config.state} does not say of which; start musterd once with --accept-store to join the one that is configured`,

@@ -10,9 +10,9 @@ import { startEtcd } from '../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../registry/src/testing/etcd.ts';
 import { until } from '../../registry/src/testing/fixture.ts';
 import { loadConfig } from '../../host/src/config/config.ts';
-import { readSystemFacts } from '../../host/src/machine/facts.ts';
+import { detectMachineInfo } from '../../host/src/machine/facts.ts';
 import { createClock } from '../../host/src/runtime/clock.ts';
-import { acceptStore } from '../../setup/src/setup/accept-store.ts';
+import { trustConfiguredEtcd } from '../../setup/src/setup/accept-store.ts';
 import { createLog } from '../../telemetry/src/log.ts';
 import { TestDaemon } from './testing/test-daemon.ts';
 
@@ -97,7 +97,7 @@ function suite(): void {
     const lines: string[] = [];
     const setup = {
       config: (await loadConfig({ ...input, env: manager.env })).config,
-      facts: await readSystemFacts(null),
+      facts: await detectMachineInfo(null),
       membership: null,
       clock: createClock(),
       log: createLog('error', { write: () => undefined }),
@@ -107,7 +107,9 @@ function suite(): void {
       ask: async (line: string) => void lines.push(line),
     };
     const request = { verb: 'accept', isDryRun: !agrees } as const;
-    await acceptStore(setup, request, (verb) => (verb === 'stop' ? daemon.stop() : launch()));
+    await trustConfiguredEtcd(setup, request, (verb) =>
+      verb === 'stop' ? daemon.stop() : launch(),
+    );
     return lines.join('\n');
   };
   const untilKept = (...units: string[]): Promise<boolean> =>
@@ -128,7 +130,7 @@ function suite(): void {
       /it was restored.*\n {2}new.service will be kept.*\nGo on with the restored/,
     );
     await untilKept('new.service');
-    const { files } = await client.keptFiles((await readSystemFacts(null)).id);
+    const { files } = await client.keptFiles((await detectMachineInfo(null)).id);
     const file = files.find(({ unit }) => unit === 'new.service')?.text ?? '';
     await client.writeUnits([{ name: 'new.service', file, desiredState: 'launched' }]);
     await untilKept();

@@ -2,30 +2,30 @@ import { setMaxListeners } from 'node:events';
 import { createAlerts } from '@muster/alerts';
 import { linkSignals, untilAborted } from '@muster/core';
 import type { ExecResult } from '@muster/core';
-import { readCapacity, readSystemFacts, readMachineFeatures } from '@muster/host';
-import type { SystemFacts, MachineRecordUpdater } from '@muster/host';
-import { createHostsController, createTreeService } from '@muster/provision';
+import { readCapacity, detectMachineInfo, readMachineFeatures } from '@muster/host';
+import type { DetectedMachineInfo, MachineRecordUpdater } from '@muster/host';
+import { createHostsFileController, createTreeService } from '@muster/provision';
 import { createMembershipComponent, createServerHealth, startDevEtcd } from '@muster/servers';
 import { UsageMeter } from '@muster/systemd';
 import { createMetrics, createProjectLookup } from '@muster/telemetry';
-import { assertOwnMembership, createAdmission } from './admission.ts';
+import { assertJoinedMachineId, createMachineAdmission } from './admission.ts';
 import {
   checkConfiguredCertificates,
   logCertificateProblems,
-  watchCertificates,
+  checkCertificatesDaily,
 } from './certificate-warnings.ts';
 import { createAgent } from './create-agent.ts';
 import { createApi } from './create-api.ts';
 import type { ApiComponents } from './create-api.ts';
 import { createOfflineStart, openAssignmentFile } from './create-offline-start.ts';
-import { createRunner } from './create-runner.ts';
+import { createExecRunner } from './create-runner.ts';
 import { createScheduler } from './create-scheduler.ts';
-import { createStatusLine, initialStatus } from './create-status-line.ts';
+import { createStatusLine, initialDaemonStatus } from './create-status-line.ts';
 import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext, DaemonOptions } from './daemon-context.ts';
-import { openStore } from './open-store.ts';
-import { serveReloads } from './serve-reloads.ts';
-import { watchMachineFacts, watchMachineProblems } from './watch-machine.ts';
+import { openEtcdRegistry } from './open-store.ts';
+import { handleConfigReloads } from './serve-reloads.ts';
+import { publishMachineChanges, watchMachineProblems } from './watch-machine.ts';
 
 interface Services extends ApiComponents {
   readonly api: DaemonApi;
@@ -39,25 +39,27 @@ interface Services extends ApiComponents {
  */
 export async function runDaemon(options: DaemonOptions, signal: AbortSignal): Promise<void> {
   const { config, clock, log } = options;
-  const facts = await readSystemFacts(config.machine.address);
+  const facts = await detectMachineInfo(config.machine.address);
   const capacity = await readCapacity(config);
-  assertOwnMembership(config, facts.id);
+  assertJoinedMachineId(config, facts.id);
   const machine = { ...facts, apiUrl: null, metadata: config.machine.metadata, capacity };
   const etcd = config.dev
     ? await startDevEtcd({ directory: config.state, clock, log: log.child({ component: 'etcd' }) })
     : null;
   const metrics = createMetrics(clock);
-  const admission = await createAdmission(options, facts.bootId);
-  const status = initialStatus();
+  const admission = await createMachineAdmission(options, facts.bootId);
+  const status = initialDaemonStatus();
   const shared = { ...options, running: { config, machine }, metrics, admission, status };
   // etcd cannot answer before `services` exists, because nothing is awaited in between.
   const objection = async (): Promise<string | null> =>
     services.member?.notices.objection() ?? null;
-  const store = await openStore(shared, { etcd, objection }).catch(async (error: unknown) => {
-    // Otherwise the child process would keep this process alive.
-    await etcd?.stop();
-    throw error;
-  });
+  const store = await openEtcdRegistry(shared, { etcd, objection }).catch(
+    async (error: unknown) => {
+      // Otherwise the child process would keep this process alive.
+      await etcd?.stop();
+      throw error;
+    },
+  );
   const context: DaemonContext = { ...shared, ...store };
   const services = createServices(context, facts, signal);
   const { api } = services;
@@ -80,7 +82,11 @@ export async function runDaemon(options: DaemonOptions, signal: AbortSignal): Pr
   }
 }
 
-function createServices(context: DaemonContext, facts: SystemFacts, signal: AbortSignal): Services {
+function createServices(
+  context: DaemonContext,
+  facts: DetectedMachineInfo,
+  signal: AbortSignal,
+): Services {
   const { config, running, registry, metrics, env, clock, log } = context;
   const files = createTreeService(context, {
     architecture: facts.architecture,
@@ -94,7 +100,7 @@ function createServices(context: DaemonContext, facts: SystemFacts, signal: Abor
     reloadApi: () => api.listen(running.config.api, running.machine.address),
     requestReload: () => context.reloads.request(),
   });
-  const runner = createRunner(context, files);
+  const runner = createExecRunner(context, files);
   const meter = new UsageMeter({ manager: config.agent.manager, env, clock, signal });
   metrics.setSources({ use: { meter, projectsOf: createProjectLookup(registry.units, clock) } });
   const alerts = createAlerts({
@@ -135,7 +141,7 @@ async function runLoops(
     running.machine = { ...running.machine, ...changes };
     void agent?.publish(running.machine);
   };
-  const names = createHostsController(context, updateMachine);
+  const names = createHostsFileController(context, updateMachine);
   const loops = Promise.all([
     names.run(stop),
     files.run(updateMachine, stop),
@@ -150,11 +156,11 @@ async function runLoops(
     await sdNotify.ready(statusLine.text());
     log.info({ machine: running.machine.id, version: running.machine.version }, 'musterd runs');
     const reloadable = { api, agent, offlineStart, scheduler, names, statusLine };
-    const { publish } = serveReloads(context, reloadable, stop);
+    const { publish } = handleConfigReloads(context, reloadable, stop);
     await Promise.all([
       loops,
-      watchCertificates(context, stop),
-      watchMachineFacts(context, { api, publish }, stop),
+      checkCertificatesDaily(context, stop),
+      publishMachineChanges(context, { api, publish }, stop),
     ]);
     // Otherwise a late reload could send READY=1 to systemd after STOPPING=1.
     await context.reloads.end();

@@ -7,7 +7,7 @@ import type { AgentComponent } from './create-agent.ts';
 import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext } from './daemon-context.ts';
 import { reloadConfig } from './reload/reload.ts';
-import type { ReloadTargets } from './reload/reload.ts';
+import type { ConfigReloadHooks } from './reload/reload.ts';
 import type { StatusLine } from './service-manager/status-line.ts';
 
 interface Reloadable {
@@ -20,14 +20,14 @@ interface Reloadable {
 }
 
 /** Starts to apply reloads of the configuration to the components, until `reloads.end()`. */
-export function serveReloads(
+export function handleConfigReloads(
   context: DaemonContext,
   { api, agent, offlineStart, scheduler, names, statusLine }: Reloadable,
   stopSignal: AbortSignal,
-): Pick<ReloadTargets, 'publish'> {
+): Pick<ConfigReloadHooks, 'publish'> {
   const { running, reloads, loadConfig, metrics, sdNotify, log } = context;
   const sources = { config: loadConfig, address: readMachineAddress, capacity: readCapacity };
-  const targets: ReloadTargets = {
+  const targets: ConfigReloadHooks = {
     listen: (config, address) => api.listen(config.api, address),
     apply: (config) => {
       log.setLevel(config.log.level);

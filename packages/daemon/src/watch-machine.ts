@@ -9,9 +9,9 @@ import {
 import type { MachineRecordUpdater } from '@muster/host';
 import type { MachineSelfReport } from '@muster/registry';
 import { fallbackAddress, watchForAddressLoss } from '@muster/setup';
-import { watchClock } from './presence/clock-watch.ts';
-import { watchDisks } from './presence/disk-watch.ts';
-import { watchFacts } from './presence/facts-watch.ts';
+import { watchClockSkew } from './presence/clock-watch.ts';
+import { watchDiskWritable } from './presence/disk-watch.ts';
+import { watchSystemChanges } from './presence/facts-watch.ts';
 import type { ApiComponents } from './create-api.ts';
 import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext } from './daemon-context.ts';
@@ -49,8 +49,8 @@ export async function watchMachineProblems(
     onSkew: (clockSkew: MachineSelfReport['clockSkew']) => updateMachine({ clockSkew }),
   };
   const watches = [
-    watchDisks({ ...disks, clock, log }, signal),
-    watchClock({ ...time, clock, log }, signal),
+    watchDiskWritable({ ...disks, clock, log }, signal),
+    watchClockSkew({ ...time, clock, log }, signal),
   ];
   const { membership } = running.config;
   if (membership !== undefined && membership.address !== null) {
@@ -73,7 +73,7 @@ export async function watchMachineProblems(
 }
 
 /** Publishes changes of this machine's address, host name and programs, until the signal aborts. */
-export function watchMachineFacts(
+export function publishMachineChanges(
   { config, running, clock, log }: DaemonContext,
   { api, publish }: { api: DaemonApi; publish: (machine: MachineSelfReport) => Promise<void> },
   signal: AbortSignal,
@@ -81,5 +81,5 @@ export function watchMachineFacts(
   const urlAt = (address: string | null): string | null => api.urlAt(address);
   const podman = podmanVersionReaders[config.agent.manager];
   const haproxy = readHaproxyVersion;
-  return watchFacts({ running, clock, log, urlAt, podman, haproxy, publish }, signal);
+  return watchSystemChanges({ running, clock, log, urlAt, podman, haproxy, publish }, signal);
 }

@@ -1,5 +1,5 @@
 export { checkCertificates } from './config/certificate-problems.ts';
-export type { CertificateReport } from './config/certificate-problems.ts';
+export type { CertificateProblems } from './config/certificate-problems.ts';
 export { configKeyNames } from './config/config-keys.ts';
 export type { ConfigKey } from './config/config-keys.ts';
 export type { Config } from './config/config-model.ts';
@@ -12,23 +12,23 @@ export {
   loadConfigWithoutMembership,
   loadSystemConfig,
 } from './config/config.ts';
-export { etcdTlsOf } from './config/member-config.ts';
+export { etcdTlsPathsOf } from './config/member-config.ts';
 export {
   bracketIpv6,
   machineIdMismatchMessage,
-  etcdConnectionOf,
+  etcdClientConfigOf,
   hostAndPort,
   isEtcdLocation,
   leaveInProgressMessage,
   ports,
   readMembership,
-  restoreMarkPath,
+  pendingRestorePath,
   restoreInterruptedMessage,
   roleMetadataKey,
   tlsPaths,
   serviceUrl,
 } from './config/membership.ts';
-export type { EtcdLocation, ExternalEtcd, Membership } from './config/membership.ts';
+export type { EtcdLocation, EtcdConnectionConfig, Membership } from './config/membership.ts';
 export {
   sourceAddressFor,
   isOwnAddress,
@@ -38,7 +38,7 @@ export {
 export type { DaemonFlags } from './config/resolve-config.ts';
 export type {
   ComponentContext,
-  RunningConfig,
+  LiveConfigAndMachine,
   MachineRecordUpdater,
 } from './config/running-config.ts';
 export { readApiTls, readEtcdTls } from './config/tls-files.ts';
@@ -47,10 +47,10 @@ export { readCapacity } from './machine/capacity.ts';
 export {
   podmanVersionReaders,
   readMachineAddress,
-  readSystemFacts,
+  detectMachineInfo,
   readMachineFeatures,
 } from './machine/facts.ts';
-export type { SystemFacts } from './machine/facts.ts';
+export type { DetectedMachineInfo } from './machine/facts.ts';
 export { readHaproxyVersion } from './machine/haproxy.ts';
 export { advertisedApiUrl, certificateHostOfUrl } from './machine/advertised-url.ts';
 export { readMissingSandboxFeatures, systemdVersionFromMaps } from './machine/sandbox-features.ts';
@@ -64,13 +64,13 @@ export {
   writeFileAtomically,
 } from './state-files/atomic-file.ts';
 export { prepareDirectories } from './state-files/directories.ts';
-export { DuplicateMachineFile } from './state-files/duplicate-machine-file.ts';
+export { DuplicateIdMarkerFile } from './state-files/duplicate-machine-file.ts';
 export { acquireInstanceLock, AlreadyRunningError } from './state-files/instance-lock.ts';
 export type { InstanceLock } from './state-files/instance-lock.ts';
 export { KeptUnitsFile } from './state-files/kept-units-file.ts';
-export { FileLeaseStore } from './state-files/lease-file.ts';
+export { MachineLeaseFile } from './state-files/lease-file.ts';
 export { writeMembership } from './state-files/membership-file.ts';
 export { isDiskFullError } from './state-files/disk-full.ts';
 export { AutoPortsFile } from './state-files/auto-ports-file.ts';
 export { isJsonObject, StateFile, StateFileDamagedError } from './state-files/state-file.ts';
-export { StoreIdentityFile } from './state-files/store-identity-file.ts';
+export { EtcdIdentityFile } from './state-files/store-identity-file.ts';

@@ -6,5 +6,5 @@ export type { HaproxyDriver, PersistedProxyState } from './proxy/haproxy-driver.
 export { ProxyController } from './proxy/proxy-controller.ts';
 export type { HaproxyCommand, HaproxyRuntimeState } from './haproxy/commands.ts';
 export { certificateFileName, renderHaproxyConfig } from './haproxy/config-file.ts';
-export type { ProxyStructure } from './haproxy/config-file.ts';
+export type { StaticProxyConfig } from './haproxy/config-file.ts';
 export { backendNameOf } from './haproxy/tables.ts';

@@ -45,7 +45,7 @@ export type {
   CredentialListBody,
   CredentialValueBody,
   CredentialWrittenBody,
-  HomesBody,
+  StickyHomesBody,
   DnsNamesBody,
   CredentialRestartsBody,
 } from './schemas/discovery-schemas.ts';
@@ -71,14 +71,14 @@ export type UnitsDryRunRequest = BodyOf<typeof requests.unitsDryRunRequest>;
 export type WaitRequest = BodyOf<typeof requests.waitRequest>;
 export type AwaitedUnitState = WaitRequest['until'];
 export type CordonRequest = BodyOf<typeof requests.cordonRequest>;
-export type PolicyPatch = BodyOf<typeof requests.policyPatch>;
+export type SchedulerPolicyPatch = BodyOf<typeof requests.schedulerPolicyPatch>;
 
 export type VersionBody = BodyOf<typeof cluster.versionResponse>;
 export type ClusterBody = BodyOf<typeof cluster.clusterResponse>;
 export type EtcdMaintenanceBody = BodyOf<typeof servers.etcdMaintenanceResponse>;
 export type ServersBody = BodyOf<typeof servers.serversResponse>;
-export type CausesBody = BodyOf<typeof cluster.causesResponse>;
-export type PolicyBody = BodyOf<typeof cluster.policyResponse>;
+export type ClusterProblemsBody = BodyOf<typeof cluster.clusterProblemsResponse>;
+export type SchedulerPolicyBody = BodyOf<typeof cluster.schedulerPolicyResponse>;
 
 export type MachineBody = BodyOf<typeof machines.machineResponse>;
 export type MachineNamesBody = BodyOf<typeof machines.machineNamesResponse>;
@@ -98,18 +98,18 @@ export type UnitBody = BodyOf<typeof units.unitResponse>;
 export type UnitsBody = BodyOf<typeof units.unitsResponse>;
 export type UnitDetailBody = BodyOf<typeof units.unitDetailResponse>;
 export type UnitStateBody = BodyOf<typeof units.unitStateResponse>;
-export type StatesBody = BodyOf<typeof units.unitStatesResponse>;
+export type UnitStatesBody = BodyOf<typeof units.unitStatesResponse>;
 export type RescheduleFailuresBody = NonNullable<UnitBody['failures']>;
 export type UnitWriteResultBody = BodyOf<typeof units.unitWriteResult>;
 export type UnitsWrittenBody = BodyOf<typeof units.unitsWrittenResponse>;
 export type DestroyResultBody = BodyOf<typeof units.destroyResult>;
 export type UnitsDestroyedBody = BodyOf<typeof units.unitsDestroyedResponse>;
-export type ExplanationBody = BodyOf<typeof units.explanationResponse>;
+export type PlacementExplainBody = BodyOf<typeof units.placementExplainResponse>;
 export type UnitsDryRunBody = BodyOf<typeof units.unitsDryRunResponse>;
 
 export type FailedChangeBody = BodyOf<typeof changes.failedChange>;
 export type FailedChangesBody = BodyOf<typeof changes.failedChangesResponse>;
-export type ChangeRetryBody = BodyOf<typeof changes.changeRetryResponse>;
+export type RolloutRetryBody = BodyOf<typeof changes.rolloutRetryResponse>;
 export type WaitProgressLine = BodyOf<typeof wait.waitProgressLine>;
 
 /** A machine that asks to join. */
@@ -134,26 +134,26 @@ export type PlannedUnitChangeBody = ProjectPlanBody['changes'][number];
 export type ProjectAppliedBody = BodyOf<typeof projects.projectAppliedResponse>;
 export type ProjectsBody = BodyOf<typeof projects.projectsResponse>;
 export type RolloutBody = BodyOf<typeof projects.rolloutResponse>;
-export type RevisionsBody = BodyOf<typeof projects.revisionsResponse>;
+export type ProjectRevisionsBody = BodyOf<typeof projects.projectRevisionsResponse>;
 
 export type RebalanceRequest = BodyOf<typeof requests.rebalanceRequest>;
-export type RebalanceBody = BodyOf<typeof cluster.rebalanceResponse>;
+export type RebalanceProgressBody = BodyOf<typeof cluster.rebalanceResponse>;
 export type RebalanceStatusBody = BodyOf<typeof cluster.rebalanceStatusResponse>;
 export type RebalanceBegunBody = BodyOf<typeof cluster.rebalanceBegunResponse>;
 export type RebalanceStoppedBody = BodyOf<typeof cluster.rebalanceStoppedResponse>;
 export type RebalancePlanBody = BodyOf<typeof cluster.rebalancePlanResponse>;
 
-export type RunTargetBody = BodyOf<typeof runs.runTargetResponse>;
-export type RunsStoppedBody = BodyOf<typeof runs.runsStoppedResponse>;
-export type LimitsBody = BodyOf<typeof limits.limitsResponse>;
+export type ExecTargetBody = BodyOf<typeof runs.execTargetResponse>;
+export type ExecsStoppedBody = BodyOf<typeof runs.execsStoppedResponse>;
+export type ProjectLimitsBody = BodyOf<typeof limits.projectLimitsResponse>;
 export type LimitsRequest = BodyOf<typeof limits.limitsRequest>;
 export type LimitsWrittenBody = BodyOf<typeof limits.limitsWrittenResponse>;
-export type NotifySettingsBody = BodyOf<typeof notify.notifySettingsResponse>;
-export type NotifySettingsPatch = BodyOf<typeof notify.notifySettingsPatch>;
-export type NotifyTestBody = BodyOf<typeof notify.notifyTestResponse>;
+export type AlertSettingsBody = BodyOf<typeof notify.alertSettingsResponse>;
+export type AlertSettingsPatch = BodyOf<typeof notify.alertSettingsPatch>;
+export type AlertTestResultBody = BodyOf<typeof notify.alertTestResponse>;
 
 export type RestoreStatusBody = BodyOf<typeof restores.restoreStatusResponse>;
 export type AcceptRestoreRequest = BodyOf<typeof restores.acceptRestoreRequest>;
 export type RestoreAcceptedBody = BodyOf<typeof restores.restoreAcceptedResponse>;
 export type KeptCopiesReleasedBody = BodyOf<typeof restores.keptCopiesReleasedResponse>;
-export type KeptFilesBody = BodyOf<typeof restores.keptFilesResponse>;
+export type KeptUnitFilesBody = BodyOf<typeof restores.keptUnitFilesResponse>;

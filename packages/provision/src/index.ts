@@ -2,12 +2,16 @@ export { createCredentialController, credentialFetcher } from './credentials/cre
 export { openCredentialFiles } from './credentials/credential-files.ts';
 export { createTreeService } from './files/create-tree-service.ts';
 export type { TreeService } from './files/create-tree-service.ts';
-export { MachineTrees } from './files/machine-trees.ts';
+export { LocalTreeManager } from './files/machine-trees.ts';
 export { removeTreeStore, treeStoreDirectory, listStoredTrees } from './files/store-files.ts';
-export type { TreeTimestampsByDigest, MachineTreesOptions, TreePeer } from './files/tree-parts.ts';
+export type {
+  TreeTimestampsByDigest,
+  MachineTreesOptions,
+  RemoteTreeReader,
+} from './files/tree-parts.ts';
 export { assignedTrees, treeDigestsInText } from './files/trees-in-use.ts';
 export { MachineEnvUpdater } from './machine-env-file.ts';
-export { createHostsController } from './names/hosts-controller.ts';
+export { createHostsFileController } from './names/hosts-controller.ts';
 export { removeNamesFromHostsFiles } from './names/write-names.ts';
-export { MachineProber } from './probes/machine-prober.ts';
-export { createHostClashCheck, openUnitHost } from './unit-host.ts';
+export { UnitHealthProber } from './probes/machine-prober.ts';
+export { createConfinementCheck, openTreeMountHost } from './unit-host.ts';

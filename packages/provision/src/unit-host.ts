@@ -1,4 +1,4 @@
-import type { HostConflictCheck } from '@muster/agent';
+import type { ConfinedHostClashCheck } from '@muster/agent';
 import { unitFactsOf, parseUnitFile } from '@muster/core';
 import { unitOwnedDirectories } from '@muster/core/confinement';
 import type { TreeMountHost } from '@muster/core/files';
@@ -13,7 +13,9 @@ import { openCredentialFiles } from './credentials/credential-files.ts';
 import { treeRootHostsPath } from './names/write-names.ts';
 
 /** Returns access to the parts of this machine that units with `Files=` depend on. */
-export function openUnitHost(context: Pick<ComponentContext, 'running' | 'env'>): TreeMountHost {
+export function openTreeMountHost(
+  context: Pick<ComponentContext, 'running' | 'env'>,
+): TreeMountHost {
   const { running, env } = context;
   const { config } = running;
   return createTreeMountHost({
@@ -29,7 +31,7 @@ export function openUnitHost(context: Pick<ComponentContext, 'running' | 'env'>)
  * Creates the check that precedes each start or run of a confined unit. It reports if this machine
  * cannot confine the unit, or has a credential, unit or directory that clashes with it.
  */
-export function createHostClashCheck({ config, env }: ComponentContext): HostConflictCheck {
+export function createConfinementCheck({ config, env }: ComponentContext): ConfinedHostClashCheck {
   return async (project, unit, text) => {
     if ((await readMissingSandboxFeatures(config.agent.manager)).cannotConfine)
       return "the systemd of this machine is a user's, or too old for confined units";

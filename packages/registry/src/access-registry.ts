@@ -8,7 +8,12 @@ import type {
   ParseResult,
   Unsubscribe,
 } from '@muster/core';
-import { encodeIdentity, parseCaRecord, parseHolder, parseToken } from './records/access-codec.ts';
+import {
+  encodeIdentity,
+  parseCaRecord,
+  parseHolder,
+  parseTokenRecord,
+} from './records/access-codec.ts';
 import { newNonce } from './store/nonce.ts';
 import { get, singleKeyRange, put, remove, unchanged } from './store/store.ts';
 import type { KeyRange, StoredKey } from './store/store.ts';
@@ -18,7 +23,7 @@ import type { WatchContext } from './view/informer.ts';
 
 type Parse<T> = (stored: StoredKey) => ParseResult<T>;
 
-export class StoreAccessRegistry implements AccessRegistry {
+export class EtcdAccessRegistry implements AccessRegistry {
   readonly #options: WatchContext;
   #view: StoreHolderView | null = null;
   #isClosed = false;
@@ -47,11 +52,11 @@ export class StoreAccessRegistry implements AccessRegistry {
   }
 
   token(hash: string): Promise<JoinToken | null> {
-    return this.#one(this.#options.keys.token(hash), parseToken);
+    return this.#one(this.#options.keys.token(hash), parseTokenRecord);
   }
 
   tokens(): Promise<readonly JoinToken[]> {
-    return this.#all(this.#options.keys.tokens, parseToken);
+    return this.#all(this.#options.keys.tokens, parseTokenRecord);
   }
 
   async putToken(token: JoinToken): Promise<void> {

@@ -35,7 +35,7 @@ const filesPerTxn = 50;
  * The agent's access to the store. It watches the assignments, settings, maintenance and releases
  * of this machine, and the record of a restore. It writes the states of the machine's units.
  */
-export class StoreAgentRegistry implements AgentRegistry {
+export class EtcdAgentRegistry implements AgentRegistry {
   readonly #options: AgentRegistryOptions;
   readonly #informer: Informer;
   readonly #states: UnitStateWriter;

@@ -2,13 +2,13 @@ import type {
   AssignmentDiskStore,
   CachedAssignments,
   Clock,
-  LeaseRecord,
-  LeaseStore,
+  SavedMachineLease,
+  LeaseDiskStore,
   Log,
   EtcdIdentityRecord,
   EtcdIdentityStore,
 } from '@muster/core';
-import type { KeptFile, KeptFileStore } from '@muster/core/recovery';
+import type { KeptUnitFile, KeptUnitFileStore } from '@muster/core/recovery';
 import type { MemoryStore } from './memory/memory-store.ts';
 import type { StoreMetricsObserver } from './store/observed-store.ts';
 import { realClock } from './store/real-clock.ts';
@@ -50,14 +50,14 @@ export class MemoryIdentityStore implements EtcdIdentityStore {
   }
 }
 
-export class MemoryLeaseStore implements LeaseStore {
-  record: LeaseRecord | null = null;
+export class MemoryLeaseStore implements LeaseDiskStore {
+  record: SavedMachineLease | null = null;
 
-  async load(): Promise<LeaseRecord | null> {
+  async load(): Promise<SavedMachineLease | null> {
     return this.record;
   }
 
-  async save(record: LeaseRecord): Promise<void> {
+  async save(record: SavedMachineLease): Promise<void> {
     this.record = record;
   }
 }
@@ -77,14 +77,14 @@ export class MemoryAssignmentStore implements AssignmentDiskStore {
   }
 }
 
-export class MemoryKeptFiles implements KeptFileStore {
-  files: ReadonlyMap<string, KeptFile> = new Map();
+export class MemoryKeptFiles implements KeptUnitFileStore {
+  files: ReadonlyMap<string, KeptUnitFile> = new Map();
 
-  async load(): Promise<ReadonlyMap<string, KeptFile>> {
+  async load(): Promise<ReadonlyMap<string, KeptUnitFile>> {
     return this.files;
   }
 
-  async save(files: ReadonlyMap<string, KeptFile>): Promise<void> {
+  async save(files: ReadonlyMap<string, KeptUnitFile>): Promise<void> {
     this.files = new Map(files);
   }
 }

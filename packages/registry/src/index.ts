@@ -11,7 +11,7 @@ export { openEtcdAdmin } from './members/etcd-admin.ts';
 export type { EtcdAdmin } from './members/etcd-admin.ts';
 export type { MemberStatus } from './members/etcd-maintenance.ts';
 export { parseServerHealth } from './members/roster.ts';
-export type { SurveyedMember } from './members/member-survey.ts';
+export type { PolledEtcdMember } from './members/member-survey.ts';
 export { hostOfEndpoint } from './etcd/member-probe.ts';
 export type { EtcdSnapshot, MemberDataReader } from './members/member-data.ts';
 export { isPermissionDenied, eventKey, MemberUnavailableError } from './store/store.ts';
@@ -36,8 +36,8 @@ export type {
   WatchListener,
   WatchRange,
 } from './store/store.ts';
-export { commitWholeRaftLog } from './members/commit-log.ts';
+export { markRaftLogCommitted } from './members/commit-log.ts';
 export { RestoredEtcdEditor } from './members/restored-data.ts';
 export type { BackupClusterInfo } from './members/restored-data.ts';
-export { peekAtStore } from './view/peek-at-store.ts';
+export { readEtcdUnverified } from './view/peek-at-store.ts';
 export type { UnverifiedStoreRead } from './view/peek-at-store.ts';

@@ -1,5 +1,5 @@
 import type { ProjectRegistry, UnitWriteResult } from '@muster/core';
-import { projectLimitsIn } from '@muster/core/confinement';
+import { allProjectLimits } from '@muster/core/confinement';
 import type { RouteClaimWrite } from '@muster/core/routes';
 import type { ConditionalWrite } from './records/conditional-writes.ts';
 import { parseLimits } from './records/project-codec.ts';
@@ -48,7 +48,7 @@ export function projectRegistry(
         await writes.ofUnits([activateRevisionWrite(keys, change)], claim, change.passesHold),
       ),
     limits: async () => {
-      if (view.isLoaded()) return projectLimitsIn((await view.open()).snapshot());
+      if (view.isLoaded()) return allProjectLimits((await view.open()).snapshot());
       const entries = (await read([keys.range('limits')])).map((stored) => {
         const project = stored.key.slice(keys.limits('').length);
         return [project, recordOrNull(parseLimits(project, stored))] as const;

@@ -9,7 +9,7 @@ import type {
   EtcdMemberProber,
   Leader,
   Log,
-  MachineLeases,
+  LeaseAgeReader,
   Maintenance,
   Revision,
   StoreConnectivity,
@@ -19,13 +19,13 @@ import type {
   Unsubscribe,
   WatchedRecords,
 } from '@muster/core';
-import type { TreeCopyRegistry } from '@muster/core/files';
+import type { TreeReplicaRegistry } from '@muster/core/files';
 import type { ProxyRegistry } from '@muster/core/routes';
-import { StoreAccessRegistry } from './access-registry.ts';
-import { StoreAgentRegistry } from './agent-registry.ts';
-import { StoreTreeCopyRegistry } from './discovery/copy-registry.ts';
+import { EtcdAccessRegistry } from './access-registry.ts';
+import { EtcdAgentRegistry } from './agent-registry.ts';
+import { EtcdTreeCopyRegistry } from './discovery/copy-registry.ts';
 import { DiscoveryView } from './discovery/discovery-view.ts';
-import { StoreProxyRegistry } from './discovery/proxy-registry.ts';
+import { EtcdProxyRegistry } from './discovery/proxy-registry.ts';
 import { readLeader, LeaderElector } from './leader/campaign.ts';
 import type { LeaderCandidate } from './leader/campaign.ts';
 import { EtcdStore } from './etcd/etcd-store.ts';
@@ -37,16 +37,16 @@ import {
   trackConnectivity,
 } from './store/connectivity.ts';
 import { StoreIdentityCheck } from './view/store-identity.ts';
-import { StoreHistory } from './history/history.ts';
+import { EtcdHistoryReader } from './history/history.ts';
 import { createKeyBuilder } from './records/keys.ts';
 import { readLeaseTimesLeft } from './presence/machine-leases.ts';
-import type { Store, StoreMembers } from './store/store.ts';
+import type { Store, EtcdMemberDirectory } from './store/store.ts';
 import { newNonce } from './store/nonce.ts';
-import { withObserver } from './store/observed-store.ts';
+import { storeWithMetrics } from './store/observed-store.ts';
 import type { StoreMetricsObserver } from './store/observed-store.ts';
 import { PresenceHeartbeat } from './presence/presence.ts';
-import { withRenewalRetries } from './store/renewal-retries.ts';
-import { StoreUnitRegistry } from './unit-registry.ts';
+import { storeWithLeaseRetries } from './store/renewal-retries.ts';
+import { EtcdUnitRegistry } from './unit-registry.ts';
 
 /** One machine's access to the data of the cluster. */
 export interface Registry {
@@ -57,14 +57,14 @@ export interface Registry {
   readonly addresses: WatchedRecords<Address>;
   /** The records of credentials without their values, which `units.credentials` reads. */
   readonly credentials: WatchedRecords<Credential>;
-  readonly copies: TreeCopyRegistry;
+  readonly copies: TreeReplicaRegistry;
   readonly proxy: ProxyRegistry;
   readonly contact: StoreConnectivity;
-  readonly leases: MachineLeases;
+  readonly leases: LeaseAgeReader;
   readonly presence: PresenceHeartbeat;
   readonly members: EtcdMemberProber &
-    Pick<StoreMembers, 'locate'> & {
-      /** See `StoreMembers.hostInUse`. Returns null if the store has no members. */
+    Pick<EtcdMemberDirectory, 'locate'> & {
+      /** See `EtcdMemberDirectory.hostInUse`. Returns null if the store has no members. */
       readonly hostInUse: () => string | null;
     };
   /**
@@ -130,10 +130,10 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
   const closing = new AbortController();
   // Each reader of the history adds a listener to this signal.
   setMaxListeners(0, closing.signal);
-  const seen = observer === undefined ? bare : withObserver(observer, bare);
+  const seen = observer === undefined ? bare : storeWithMetrics(observer, bare);
   // The leader's lease is always urgent: it is short, and there is only one in the cluster.
   const isUrgent = (lease: string): boolean => presence.isUrgent || lease !== presence.session();
-  const retrying = withRenewalRetries(clock, seen, closing.signal, isUrgent);
+  const retrying = storeWithLeaseRetries(clock, seen, closing.signal, isUrgent);
   const store = trackConnectivity(contact, retrying);
   const identity = new StoreIdentityCheck({
     ...options,
@@ -153,12 +153,12 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     probeMembers: probe,
     ...renewals,
   });
-  const agent = new StoreAgentRegistry({ ...common, machineId, presence, ...reads });
+  const agent = new EtcdAgentRegistry({ ...common, machineId, presence, ...reads });
   const view = new SharedClusterView({ ...common, ...reads });
   // The history uses the store without the connectivity tracker. Its readers must not affect
   // whether this machine counts as connected.
-  const history = new StoreHistory({ ...common, store: seen, closing: closing.signal });
-  const access = new StoreAccessRegistry(common);
+  const history = new EtcdHistoryReader({ ...common, store: seen, closing: closing.signal });
+  const access = new EtcdAccessRegistry(common);
   const discovery = new DiscoveryView(common);
   // These bypass the tracker too: etcd refuses a worker's keys until the leader grants them.
   const own = { ...common, store: seen, machineId, presence, watched: discovery };
@@ -168,9 +168,9 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     agent,
     addresses: discovery.addresses,
     credentials: discovery.credentials,
-    copies: new StoreTreeCopyRegistry(own),
-    proxy: new StoreProxyRegistry(own),
-    units: new StoreUnitRegistry({ ...common, view, history }),
+    copies: new EtcdTreeCopyRegistry(own),
+    proxy: new EtcdProxyRegistry(own),
+    units: new EtcdUnitRegistry({ ...common, view, history }),
     contact,
     leases: { ages: (machines) => readLeaseTimesLeft(store, keys, machines) },
     presence,

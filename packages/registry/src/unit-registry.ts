@@ -3,7 +3,7 @@ import type {
   RollingChange,
   ChangeWrite,
   ClusterView,
-  History,
+  RecordHistory,
   StickyHomeWrite,
   MachineLossWrite,
   Machine,
@@ -43,13 +43,13 @@ import {
   parseUnit,
 } from './records/codec.ts';
 import { encodeAudit } from './records/audit-codec.ts';
-import { StoreCredentialRegistry } from './discovery/credential-registry.ts';
-import { notifyRegistry } from './discovery/notify-registry.ts';
-import { StoreTreeRegistry } from './discovery/tree-registry.ts';
+import { EtcdCredentialRegistry } from './discovery/credential-registry.ts';
+import { createAlertRegistry } from './discovery/notify-registry.ts';
+import { EtcdTreeRegistry } from './discovery/tree-registry.ts';
 import { parseRouteCa } from './records/route-codec.ts';
 import { parseUnitState } from './records/state-codec.ts';
 import { encodeMaintenance } from './records/maintenance-codec.ts';
-import { encodeMoves, encodeRebalance } from './records/move-codec.ts';
+import { encodeRequestedMoves, encodeRebalance } from './records/move-codec.ts';
 import { projectRegistry } from './project-registry.ts';
 import { encodeRestore, keptCopyReleaseWrite } from './records/restore-codec.ts';
 import { homesWrite, machineLossWrite, unitRecordWrite } from './records/unit-writes.ts';
@@ -61,7 +61,7 @@ import type { StoreContext } from './view/store-context.ts';
 
 interface UnitRegistryOptions extends StoreContext {
   readonly view: SharedClusterView;
-  readonly history: History;
+  readonly history: RecordHistory;
 }
 
 const getsPerTxn = 100;
@@ -71,8 +71,8 @@ const homesPerTxn = 60;
 const maxDetailAttempts = 3;
 
 /** The API's access to the store. */
-export class StoreUnitRegistry implements UnitRegistry {
-  readonly history: History;
+export class EtcdUnitRegistry implements UnitRegistry {
+  readonly history: RecordHistory;
   readonly credentials: UnitRegistry['credentials'];
   readonly notify: UnitRegistry['notify'];
   readonly trees: UnitRegistry['trees'];
@@ -83,13 +83,13 @@ export class StoreUnitRegistry implements UnitRegistry {
   constructor(options: UnitRegistryOptions) {
     this.#options = options;
     this.#hold = new RestoreHoldGuard(options);
-    this.credentials = new StoreCredentialRegistry({ ...options, write: this.#one.bind(this) });
-    this.notify = notifyRegistry(options, (change) => this.#one(change));
+    this.credentials = new EtcdCredentialRegistry({ ...options, write: this.#one.bind(this) });
+    this.notify = createAlertRegistry(options, (change) => this.#one(change));
     this.projects = projectRegistry(options, {
       plain: async (changes) => (await this.#write(changes)).map(toResult),
       ofUnits: this.#changeUnits.bind(this),
     });
-    this.trees = new StoreTreeRegistry({
+    this.trees = new EtcdTreeRegistry({
       keys: options.keys,
       read: async (keys) => {
         await options.identity.ensure();
@@ -244,7 +244,10 @@ export class StoreUnitRegistry implements UnitRegistry {
 
   async writeMoves(moves: readonly RequestedMove[], expect: number): Promise<UnitWriteResult> {
     const record = moves.length === 0 ? null : moves;
-    return this.#one(recordWrite(this.#options.keys.moves, expect, record, encodeMoves), true);
+    return this.#one(
+      recordWrite(this.#options.keys.moves, expect, record, encodeRequestedMoves),
+      true,
+    );
   }
 
   async writeChange({ name, expect, record }: ChangeWrite): Promise<UnitWriteResult> {

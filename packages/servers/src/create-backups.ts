@@ -9,7 +9,7 @@ import { createBackupStreamer } from './backups/backup-maker.ts';
 import type { BackupDependencies } from './backups/backup-maker.ts';
 import { HourlyBackups } from './backups/hourly-backups.ts';
 import type { LocalServerHealth } from './health/local-server-health.ts';
-import type { MachineAdmission } from './notices/admission.ts';
+import type { ClusterAdmissionState } from './notices/admission.ts';
 
 /** The poll interval of the backup loop. A pass costs nothing unless a backup is due. */
 const pollMs = 5000;
@@ -46,7 +46,7 @@ export function backupApiOptions(
 
 /** Returns the loop that saves hourly backups, or null unless this machine runs muster's etcd. */
 export function createBackupLoop(
-  context: ComponentContext & StoreOptions & { readonly admission: MachineAdmission },
+  context: ComponentContext & StoreOptions & { readonly admission: ClusterAdmissionState },
   health: LocalServerHealth,
 ): ReconcileLoop | null {
   const { running, registry, admin, admission } = context;

@@ -10,7 +10,7 @@ import { readEtcdOptions } from './members/etcd-options.ts';
 import { createJoinAndRevokeHooks } from './members/machine-hooks.ts';
 import type { MemberContext } from './members/member-context.ts';
 import { renewCertificatesIfDue } from './members/renew-certificates.ts';
-import { ServerListController } from './members/server-list-controller.ts';
+import { RosterWatcher } from './members/server-list-controller.ts';
 import { RestoreNoticeService } from './notices/restore-notice-service.ts';
 import type { RestoreNoticeOptions } from './notices/restore-notice-service.ts';
 
@@ -79,7 +79,7 @@ export function createMembershipComponent(
     forbidOfflineStart(deniedReason);
     log.error({}, deniedReason);
   };
-  const roster = new ServerListController({ ...shared, onServers, onDenied, isLeading });
+  const roster = new RosterWatcher({ ...shared, onServers, onDenied, isLeading });
   const backups = createBackupLoop(context, health.own);
   return {
     apiOptions: {
@@ -112,7 +112,7 @@ function clusterAccess({ registry, admin }: Context, membership: Membership): Cl
     role: membership.role,
     registry: registry.access,
     hooks: createJoinAndRevokeHooks(membership, admin, registry.units),
-    // `ServerListController` keeps `lastRead` up to date.
+    // `RosterWatcher` keeps `lastRead` up to date.
     listedServers: () => {
       const roster = membership.etcd === null ? admin.roster.lastRead : null;
       return roster?.servers.map(({ machine }) => machine) ?? null;
@@ -134,7 +134,7 @@ function createMembershipLoops(
     admin.store.reconfigure(await readEtcdOptions(changed, state));
     membership = changed;
     log.info({ servers }, 'the servers have changed');
-    // A full disk must not block `ServerListController`, so another loop writes the file.
+    // A full disk must not block `RosterWatcher`, so another loop writes the file.
     saving.kick();
   };
   const save = async (): Promise<void> => {

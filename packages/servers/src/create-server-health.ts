@@ -14,8 +14,8 @@ import type { DirectServerRequests } from './health/survey-servers.ts';
 import { EtcdMaintainer } from './maintenance/maintainer.ts';
 import { installedEtcdVersion } from './members/etcd-version.ts';
 import { etcdService, LocalEtcd } from './members/local-etcd.ts';
-import type { MachineAdmission } from './notices/admission.ts';
-import { fetchStoreReports } from './notices/ask-machines.ts';
+import type { ClusterAdmissionState } from './notices/admission.ts';
+import { fetchEtcdReports } from './notices/ask-machines.ts';
 
 const checkEveryMs = 10_000;
 const directCallTimeoutMs = 2000;
@@ -33,7 +33,7 @@ export interface ServerHealthComponent {
 interface Context extends ComponentContext {
   readonly registry: Registry;
   readonly admin: EtcdAdmin;
-  readonly admission: MachineAdmission;
+  readonly admission: ClusterAdmissionState;
   readonly metrics: Pick<Metrics, 'setSources'>;
 }
 
@@ -86,7 +86,7 @@ function directCalls(state: string): DirectServerRequests {
     reports: async (addresses) => {
       const tls = await readApiTls(tlsPaths(state, 'api')).catch(() => null);
       const answers =
-        tls && (await fetchStoreReports({ addresses, tls, limitMs: directCallTimeoutMs }));
+        tls && (await fetchEtcdReports({ addresses, tls, limitMs: directCallTimeoutMs }));
       return [...(answers?.values() ?? [])].flatMap((answer) => answer?.health ?? []);
     },
     fetchEtcdVersion: (address) =>

@@ -23,16 +23,16 @@ export {
   saveCertificates,
 } from './members/own-certificates.ts';
 export { etcdEndpointAddresses, findEtcdMember, maxVoters } from './members/plan-members.ts';
-export { addServerToList } from './members/add-server.ts';
-export { acceptRestoredStore } from './notices/accept-restored-store.ts';
-export { MachineAdmission } from './notices/admission.ts';
+export { addServerToRoster } from './members/add-server.ts';
+export { trustRestoredEtcd } from './notices/accept-restored-store.ts';
+export { ClusterAdmissionState } from './notices/admission.ts';
 export {
-  fetchStoreReport,
-  fetchStoreReports,
+  fetchEtcdReport,
+  fetchEtcdReports,
   maxConcurrentCalls,
   sendRestoreNotice,
 } from './notices/ask-machines.ts';
 export { lastKnownAddresses, MachineAddressFile } from './notices/known-machines.ts';
 export { stepDownMarkerFile, steppedDownMessage } from './notices/notice-files.ts';
 export { createRestoreNotice } from './notices/server-rounds.ts';
-export { storeResponseTtlMs } from './notices/store-watch.ts';
+export { etcdLivenessWindowMs } from './notices/store-watch.ts';

@@ -1,7 +1,7 @@
 export type { BusObserver } from './dbus/bus.ts';
 export { CheckCommandRunner } from './commands/check-commands.ts';
 export type { CheckCommandOptions, CheckCommandResult } from './commands/check-commands.ts';
-export { MachineRunner, removeRuns } from './runs/machine-runner.ts';
+export { LocalExecRunner, removeAllExecs } from './runs/machine-runner.ts';
 export { FakeSystemd } from './fake/fake.ts';
 export { openInspector } from './manager/inspector.ts';
 export { defaultUnitDirectory } from './files/locations.ts';
@@ -15,7 +15,7 @@ export { findHostDirectoryConflict, findUnitWithProjectPrefix } from './files/ho
 export { matchesUnitFileHash } from './files/generated-text.ts';
 export { createTreeMountHost } from './host/local-unit-host.ts';
 export { podmanVersionReader } from './podman/generator.ts';
-export { ContainerHealth } from './podman/container-health.ts';
+export { ContainerHealthReader } from './podman/container-health.ts';
 export { Podman } from './podman/podman.ts';
 export { PodmanSecretLinks } from './podman/secret-links.ts';
 export { FakeContainers } from './fake/fake-containers.ts';

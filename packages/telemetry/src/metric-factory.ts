@@ -1,4 +1,4 @@
-import type { CallObserver } from '@muster/core';
+import type { CallMetricsObserver } from '@muster/core';
 import { Counter, Gauge, Histogram } from 'prom-client';
 import type { Registry } from 'prom-client';
 
@@ -86,7 +86,7 @@ export class MetricFactory {
   }
 
   /** Creates a counter and a histogram for calls. The label contains the name of the operation. */
-  calls(prefix: string, label: string, of: string): CallObserver {
+  calls(prefix: string, label: string, of: string): CallMetricsObserver {
     const durations = this.seconds(
       `${prefix}_duration_seconds`,
       `How long ${of} took, by ${label}.`,

@@ -4,7 +4,7 @@ import type { ApiMetricsObserver, PrometheusExporter } from '@muster/api';
 import type { Clock, JobEnd, StoreConnectivity } from '@muster/core';
 import { causeCodes, version } from '@muster/core';
 import type { StoreMetricsObserver } from '@muster/registry';
-import type { PlanCounts, SchedulerObserver } from '@muster/scheduler';
+import type { SchedulerGauges, SchedulerObserver } from '@muster/scheduler';
 import type { BusObserver } from '@muster/systemd';
 import { apiMetrics } from './api-metrics.ts';
 import { MetricFactory } from './metric-factory.ts';
@@ -13,7 +13,7 @@ import { addRouteMetrics } from './route-metrics.ts';
 import { addServerMetrics } from './server-metrics.ts';
 import type { ServerMetricSource } from './server-metrics.ts';
 import { treeMetrics } from './tree-metrics.ts';
-import type { TreeObserver } from './tree-metrics.ts';
+import type { TreeMetricsRecorder } from './tree-metrics.ts';
 import { unitMetrics } from './unit-metrics.ts';
 import type { UsageMetricSource } from './unit-metrics.ts';
 
@@ -50,7 +50,7 @@ export interface Metrics {
   readonly agent: AgentObserver;
   readonly scheduler: SchedulerObserver;
   readonly api: ApiMetricsObserver;
-  readonly trees: TreeObserver;
+  readonly trees: TreeMetricsRecorder;
   /** @param waiting - the number of changed keys that need a restart */
   readonly reloaded: (result: 'applied' | 'refused', waiting: number) => void;
   readonly setHostsProblem: (hasProblem: boolean) => void;
@@ -188,7 +188,7 @@ function schedulerMetrics(factory: MetricFactory, clock: Clock): Omit<SchedulerO
     'Plans that were compared with a plan computed from scratch, by result.',
     { result: ['same', 'different'] },
   );
-  let lastPlan: PlanCounts | null = null;
+  let lastPlan: SchedulerGauges | null = null;
   addPlanMetrics(factory, () => lastPlan);
   addRouteMetrics(factory, () => lastPlan?.snapshot, clock);
   return {
@@ -208,7 +208,7 @@ function schedulerMetrics(factory: MetricFactory, clock: Clock): Omit<SchedulerO
 }
 
 /** @param lastPlan - returns null on a machine that does not lead */
-function addPlanMetrics(factory: MetricFactory, lastPlan: () => PlanCounts | null): void {
+function addPlanMetrics(factory: MetricFactory, lastPlan: () => SchedulerGauges | null): void {
   const others = 'no value on other machines.';
   const followers = 'no value on machines that do not lead.';
   factory.gaugeTable('muster_scheduler', lastPlan, {

@@ -3,7 +3,7 @@ import type { MetricFactory } from './metric-factory.ts';
 const directions = ['fetched', 'sent'] as const;
 const reasons = ['holder', 'unavailable', 'no-space', 'damaged'] as const;
 
-export interface TreeObserver {
+export interface TreeMetricsRecorder {
   /** Counts the compressed bytes that were fetched from or sent to other machines. */
   readonly transferred: (direction: (typeof directions)[number], bytes: number) => void;
   readonly failed: (reason: (typeof reasons)[number]) => void;
@@ -12,7 +12,7 @@ export interface TreeObserver {
 }
 
 /** Creates the metrics of this machine's store of files. */
-export function treeMetrics(factory: MetricFactory): TreeObserver {
+export function treeMetrics(factory: MetricFactory): TreeMetricsRecorder {
   const transferred = factory.counterFor(
     'muster_files_transferred_bytes_total',
     'Compressed bytes of files that this machine has fetched or sent.',

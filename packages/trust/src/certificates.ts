@@ -1,5 +1,5 @@
 import { isMachineRole } from '@muster/core';
-import type { AccessRegistry, Authorities, Authority, Identity, Origin } from '@muster/core';
+import type { AccessRegistry, Authorities, CaKeyPair, Identity, Origin } from '@muster/core';
 import type { JoiningMachine, IssuedCertificates } from '@muster/protocol';
 import { createKey, publicKeyOf, sha256 } from './keys.ts';
 import {
@@ -61,7 +61,7 @@ export async function issueCertificates(
 
 /** Signs a certificate again so that it is already valid at `now`. All else stays, also its end. */
 export function backdateCertificate(
-  authority: Authority,
+  authority: CaKeyPair,
   cert: string,
   now: number,
 ): Promise<string> {
@@ -140,7 +140,7 @@ export function firstServerIdentity(
  */
 export async function issueTemporaryRootCertificate(
   now: number,
-): Promise<Authority & { readonly ca: string }> {
+): Promise<CaKeyPair & { readonly ca: string }> {
   const time = { from: now - backdateMs, until: now + certificateLifeMs };
   const authority = await createAuthority('muster throwaway CA', time);
   const key = createKey();

@@ -1,4 +1,4 @@
-import type { Authority } from '@muster/core';
+import type { CaKeyPair } from '@muster/core';
 import { createSerialNumber, nodeCrypto } from './keys.ts';
 import { ecdsaP256, importKeys, loadX509 } from './x509-library.ts';
 import { createAuthority } from './x509.ts';
@@ -11,7 +11,7 @@ const maxCommonNameLength = 64;
  * Creates the internal CA for routes. It cannot be renewed, so a wrong clock must not shorten it.
  * Its name is unique, so that a client can trust those of several clusters.
  */
-export function createRouteCa(now: number): Promise<Authority> {
+export function createRouteCa(now: number): Promise<CaKeyPair> {
   return createAuthority(`muster routes CA ${nodeCrypto().randomBytes(4).toString('hex')}`, {
     from: Date.UTC(2000, 0),
     until: Math.max(now, Date.UTC(2026, 0)) + 20 * 365 * dayMs,
@@ -20,7 +20,7 @@ export function createRouteCa(now: number): Promise<Authority> {
 
 /** Returns a web server's certificate as PEM. It is backdated a day, for clocks that are behind. */
 export async function issueDomainCertificate(
-  authority: Authority,
+  authority: CaKeyPair,
   { publicKey: spki, host }: { readonly publicKey: Buffer; readonly host: string },
   now: number,
 ): Promise<string> {

@@ -1,5 +1,5 @@
 import { generationFromSerial, InvalidInputError } from '@muster/core';
-import type { Authority } from '@muster/core';
+import type { CaKeyPair } from '@muster/core';
 import { createKey, createSerialNumber, nodeCrypto } from './keys.ts';
 import { ecdsaP256, importKeys, loadX509 } from './x509-library.ts';
 
@@ -20,7 +20,7 @@ export interface CertificateContent {
 export async function createAuthority(
   commonName: string,
   { from, until }: Pick<CertificateContent, 'from' | 'until'>,
-): Promise<Authority> {
+): Promise<CaKeyPair> {
   const x509 = loadX509();
   const key = createKey();
   const keys = await importKeys(key);
@@ -42,7 +42,7 @@ export async function createAuthority(
 
 /** Signs a certificate with this CA, and returns it as PEM. */
 export async function signCertificate(
-  authority: Authority,
+  authority: CaKeyPair,
   content: CertificateContent,
 ): Promise<string> {
   const x509 = loadX509();
@@ -75,7 +75,7 @@ export async function signCertificate(
 
 /** Returns a copy of a certificate of this CA that is valid from another time. */
 export async function reissueWithStartTime(
-  authority: Authority,
+  authority: CaKeyPair,
   pem: string,
   from: number,
 ): Promise<string> {

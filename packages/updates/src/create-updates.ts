@@ -4,7 +4,7 @@ import { untilAborted } from '@muster/core';
 import type { ComponentContext } from '@muster/host';
 import type { Registry } from '@muster/registry';
 import { BusOsRebootServices } from '@muster/systemd';
-import type { MachineRunner } from '@muster/systemd';
+import type { LocalExecRunner } from '@muster/systemd';
 import { openBootStateFile, OsStateReporter, readOsVersion } from './os-state-reporter.ts';
 import { localEtcdMemberIds } from './local-members.ts';
 import { rebootRequiredFile } from './reboot-need.ts';
@@ -16,7 +16,7 @@ import type { RebootControllerOptions } from './reboot-controller.ts';
 const commandTimeoutMs = { needed: 30_000, reboot: 10 * 60_000 };
 
 interface UpdatesOptions extends Pick<RebootControllerOptions, 'systemd' | 'clients'> {
-  readonly runner: MachineRunner;
+  readonly runner: LocalExecRunner;
 }
 
 /**

@@ -1,4 +1,4 @@
-export type { BootState } from './os-state-reporter.ts';
+export type { PerBootOsState } from './os-state-reporter.ts';
 export { createOsUpdates } from './create-updates.ts';
 export { etcdMemberIdsOn } from './local-members.ts';
 export { RebootController } from './reboot-controller.ts';

@@ -18,7 +18,7 @@ interface OsStateReporterOptions {
   readonly bootId: string;
   /** The release of the running kernel, as `uname -r` prints it. */
   readonly kernel: string;
-  readonly file: Pick<StateFile<BootState>, 'load' | 'save'>;
+  readonly file: Pick<StateFile<PerBootOsState>, 'load' | 'save'>;
   readonly readVersion: () => Promise<string | null>;
   readonly reporter: OsStatusPublisher;
   readonly log: Log;
@@ -27,7 +27,7 @@ interface OsStateReporterOptions {
 /** Holds the state of the operating system, and publishes each change in the machine's record. */
 export class OsStateReporter {
   readonly #options: OsStateReporterOptions;
-  #notes: BootState;
+  #notes: PerBootOsState;
   #findings: Findings = { bootedAt: null, staysUp: null, etcdMembers: null, failedUnits: null };
 
   constructor(options: OsStateReporterOptions) {
@@ -36,7 +36,7 @@ export class OsStateReporter {
     this.#notes = { bootId, version: null, need: null, neededSince: null, goesDown: false };
   }
 
-  get notes(): BootState {
+  get notes(): PerBootOsState {
     return this.#notes;
   }
 
@@ -64,7 +64,7 @@ export class OsStateReporter {
    * Saves and publishes a change. Never rejects: a full /run must not prevent the reboot that
    * empties it.
    */
-  async note(change: Partial<BootState>): Promise<void> {
+  async note(change: Partial<PerBootOsState>): Promise<void> {
     const { file, reporter, log } = this.#options;
     const notes = { ...this.#notes, ...change };
     if (isDeepStrictEqual(notes, this.#notes)) return;
@@ -109,7 +109,7 @@ export class OsStateReporter {
 }
 
 /** The state of the operating system that survives a restart of musterd, but not a reboot. */
-export interface BootState {
+export interface PerBootOsState {
   readonly bootId: string;
   /** The OS version that was booted. It is saved because an update may change os-release. */
   readonly version: string | null;
@@ -119,7 +119,7 @@ export interface BootState {
   readonly goesDown: boolean;
 }
 
-export function openBootStateFile(runtimeDirectory: string): StateFile<BootState> {
+export function openBootStateFile(runtimeDirectory: string): StateFile<PerBootOsState> {
   return new StateFile(join(runtimeDirectory, 'system.json'), (value) => {
     if (!isJsonObject(value)) return null;
     const { bootId, version, need, neededSince, goesDown } = value;

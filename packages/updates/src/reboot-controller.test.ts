@@ -3,7 +3,7 @@ import type { MachineOsStatus, RebootTask } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { MemoryLeaseStore, MemoryStore, openFakeRegistry } from '@muster/registry';
 import type { LogindInhibitor } from '@muster/systemd';
-import type { BootState } from './os-state-reporter.ts';
+import type { PerBootOsState } from './os-state-reporter.ts';
 import type { ShellCommandResult } from './shell-command.ts';
 import { RebootController } from './reboot-controller.ts';
 import { OsStateReporter } from './os-state-reporter.ts';
@@ -48,7 +48,7 @@ class TestMachine {
   /** The copies are kept out of their names. */
   isLeaving = false;
   stop = (): Promise<void> => Promise.resolve();
-  #notes: BootState | null = null;
+  #notes: PerBootOsState | null = null;
 
   get system(): MachineOsStatus | undefined {
     return this.written.at(-1);

@@ -33,7 +33,7 @@ export interface AwaitedJob {
 }
 
 /** The agent's mutable state, which the applier updates while it carries out tasks. */
-export interface ApplierState {
+export interface MutableAgentState {
   readonly checkpoints: CheckpointCache;
   /** The hash of each unit file that muster has on disk, by unit name. */
   readonly files: Map<string, string>;
@@ -158,7 +158,7 @@ export class Applier {
     return outdated.length + failed.length > 0;
   }
 
-  async apply(tasks: readonly UnitTask[], state: ApplierState): Promise<ApplyResult> {
+  async apply(tasks: readonly UnitTask[], state: MutableAgentState): Promise<ApplyResult> {
     const failed = new Set<string>();
     const attempt = async (task: UnitTask, step: () => Promise<void>): Promise<void> => {
       try {
@@ -204,7 +204,7 @@ export class Applier {
     return { doneWithoutJob, failed: failed.size, healed };
   }
 
-  async #write(task: UnitTask, state: ApplierState): Promise<void> {
+  async #write(task: UnitTask, state: MutableAgentState): Promise<void> {
     if (task.write === null) return;
     const { text } = task;
     if (text === undefined) throw new RefusedHere(`its unit file ${task.write} is missing in etcd`);
@@ -226,13 +226,13 @@ export class Applier {
     await systemd.setRunMark(unit, mark);
   }
 
-  async #remove(task: UnitTask, state: ApplierState): Promise<void> {
+  async #remove(task: UnitTask, state: MutableAgentState): Promise<void> {
     if (!task.remove) return;
     await this.#options.systemd.resetFailed(task.unit);
     await this.#forget(task.unit, state);
   }
 
-  async #forget(unit: string, state: ApplierState): Promise<void> {
+  async #forget(unit: string, state: MutableAgentState): Promise<void> {
     await this.#options.systemd.removeFile(unit);
     state.files.delete(unit);
     await state.checkpoints.remove(unit);
@@ -246,7 +246,7 @@ export class Applier {
    */
   async #reload(
     tasks: readonly UnitTask[],
-    state: ApplierState,
+    state: MutableAgentState,
     failed: ReadonlySet<string>,
     attempt: (task: UnitTask, step: () => Promise<void>) => Promise<void>,
   ): Promise<void> {
@@ -283,7 +283,7 @@ export class Applier {
 
   async #job(
     task: UnitTask,
-    state: ApplierState,
+    state: MutableAgentState,
     fenced: ReadonlyMap<string, number>,
     runBefore?: string,
   ): Promise<void> {
@@ -370,7 +370,7 @@ export class Applier {
  * Throws if the lease has ended since the task was decided, as after a suspend. Another machine may
  * have the unit by now.
  */
-function assertHeld({ isHealing, hasBegun }: UnitTask, { isHeld }: ApplierState): void {
+function assertHeld({ isHealing, hasBegun }: UnitTask, { isHeld }: MutableAgentState): void {
   if (isHealing || hasBegun === true || isHeld()) return;
   throw new StoreUnavailableError('the lease of this machine has ended since the task was decided');
 }

@@ -1,16 +1,16 @@
 import { isDeepStrictEqual } from 'node:util';
-import { unitFactsOf, StoreUnavailableError, waitsForRestart } from '@muster/core';
+import { unitFactsOf, StoreUnavailableError, isAutoRestartSubState } from '@muster/core';
 import type { Clock, LoadedUnit, Log, Prober, Systemd } from '@muster/core';
 import { formatPortSpan } from '@muster/core/confinement';
 import type { PortSpan } from '@muster/core/confinement';
 import { autoPort, autoPortRange } from '@muster/core/routes';
-import type { AutoPortStore } from '@muster/core/routes';
+import type { LastAutoPortStore } from '@muster/core/routes';
 import {
   chooseAutoPort,
   chooseProjectPort,
   fixedPortsInAutoRange,
   isPortInRanges,
-  portsToRemember,
+  autoPortsToPersist,
   projectPortRanges,
 } from '../decide/choose-port.ts';
 import { holdBackBlockedTasks } from '../decide/hold-back.ts';
@@ -22,7 +22,7 @@ import type { CheckpointCache } from './checkpoints.ts';
 export interface AutoPortOptions {
   readonly systemd: Pick<Systemd, 'ports' | 'findUnits' | 'runs'>;
   /** Remembers the ports across reboots. Without it, they are chosen anew after each boot. */
-  readonly portStore?: AutoPortStore | undefined;
+  readonly portStore?: LastAutoPortStore | undefined;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -189,7 +189,7 @@ export class AutoPortAllocator {
     if (choosing.length === 0) return;
     const texts = await assignedTexts(pass);
     const busy = new Set([...listening, ...fixedPorts(pass, texts)]);
-    const remembered = portsToRemember(await this.#load(), this.#given);
+    const remembered = autoPortsToPersist(await this.#load(), this.#given);
     for (const unit of choosing) {
       const spans = projectPortRanges(texts.get(unit) ?? '');
       const port =
@@ -212,7 +212,7 @@ export class AutoPortAllocator {
     const now = this.#options.clock.monotonic();
     if (now - this.#lookedAt < repeatMs) return [];
     const waiting = inputs.filter(
-      ({ unit, loaded }) => this.#given.has(unit) && waitsForRestart(loaded?.subState ?? ''),
+      ({ unit, loaded }) => this.#given.has(unit) && isAutoRestartSubState(loaded?.subState ?? ''),
     );
     if (waiting.length > 0) this.#lookedAt = now;
     return waiting.map(({ unit }) => unit);
@@ -270,7 +270,7 @@ export class AutoPortAllocator {
     const { portStore, clock, log } = this.#options;
     if (clock.monotonic() < this.#saveAt) return;
     try {
-      const next = portsToRemember(await this.#load(), this.#given);
+      const next = autoPortsToPersist(await this.#load(), this.#given);
       if (!isDeepStrictEqual(next, this.#stored)) await portStore?.save(next);
       this.#stored = next;
       this.#saveAt = Infinity;
@@ -283,7 +283,7 @@ export class AutoPortAllocator {
 }
 
 function mayListen(loaded: LoadedUnit): boolean {
-  return isRunningOrChanging(loaded) && !waitsForRestart(loaded.subState);
+  return isRunningOrChanging(loaded) && !isAutoRestartSubState(loaded.subState);
 }
 
 /** Returns whether the assigned file is on disk, and no process of an older file can be running. */

@@ -2,8 +2,8 @@ import { expandSpecifiers, unitFactsOf, reachablePorts } from '@muster/core';
 import type { Log } from '@muster/core';
 import { autoPort } from '@muster/core/routes';
 import type { Route } from '@muster/core/routes';
-import type { DrainSettings, StopDependency } from '../decide/drain.ts';
-import { readHealingOptions } from '../decide/unit-options.ts';
+import type { ClientDrainSettings, StopDependency } from '../decide/drain.ts';
+import { readRestartOptions } from '../decide/unit-options.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 
 /** The `DrainSec=` that is assumed for a unit whose assigned or running file cannot be read. */
@@ -13,7 +13,7 @@ const unknownDrainMs = 30_000;
 /** The longest drain of a proxy, in which a load balancer must notice that it is not ready. */
 const proxyDrainMs = 10_000;
 
-export interface DrainSettingsWithRoutes extends DrainSettings {
+export interface DrainSettingsWithRoutes extends ClientDrainSettings {
   /** The unit's routes, with automatic ports replaced by the actual ones. */
   readonly routes: readonly Route[];
 }
@@ -119,7 +119,7 @@ function hashesOf({ checkpoint, assignment }: UnitInput): string[] {
 
 function readFile(unit: string, text: string): Reading {
   const { requirements, stopping } = unitFactsOf(unit, text);
-  const { boundTo } = readHealingOptions(text);
+  const { boundTo } = readRestartOptions(text);
   const causes = [...stopping.stoppedBy, ...boundTo.map((name) => expandSpecifiers(name, unit))];
   return {
     hasName: reachablePorts(unit, requirements.resources).length > 0,

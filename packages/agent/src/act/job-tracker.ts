@@ -1,6 +1,6 @@
 import type { JobEnd, LoadedUnit } from '@muster/core';
 import type { JobType } from '../decide/unit-task.ts';
-import type { Applier, ApplierOptions, ApplierState, AwaitedJob } from './applier.ts';
+import type { Applier, ApplierOptions, MutableAgentState, AwaitedJob } from './applier.ts';
 import type { CheckpointCache } from './checkpoints.ts';
 
 /**
@@ -11,9 +11,9 @@ const lostEndMs = 3_000;
 
 /** Tracks the jobs that the agent has requested, and records their results in checkpoints. */
 export class JobTracker {
-  /** `ApplierState` describes this map and the next one. */
+  /** `MutableAgentState` describes this map and the next one. */
   readonly awaited = new Map<string, AwaitedJob>();
-  readonly marksAtRequest: ApplierState['marksAtRequest'] = new Map();
+  readonly marksAtRequest: MutableAgentState['marksAtRequest'] = new Map();
   readonly #options: ApplierOptions;
   readonly #applier: Pick<Applier, 'couldNotStop'>;
   /** Jobs that have ended since the last complete pass. */

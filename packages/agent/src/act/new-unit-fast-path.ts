@@ -1,11 +1,11 @@
 import type { AgentRegistry, AgentSnapshot, Assignment, JobEnd, Systemd } from '@muster/core';
 import { unitFactsOf } from '@muster/core';
 import { fixedPortsInAutoRange } from '../decide/choose-port.ts';
-import { planUnit } from '../decide/plan.ts';
-import { readHealingOptions } from '../decide/unit-options.ts';
+import { planUnitTask } from '../decide/plan.ts';
+import { readRestartOptions } from '../decide/unit-options.ts';
 import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { Provider } from '../prepare/provider.ts';
-import type { ApplierState } from './applier.ts';
+import type { MutableAgentState } from './applier.ts';
 import { indexUnitsByName } from './pass-inputs.ts';
 
 interface FastPathOptions {
@@ -14,7 +14,7 @@ interface FastPathOptions {
   readonly bootId: string;
 }
 
-export type FastPathContext = Pick<ApplierState, 'checkpoints' | 'files' | 'isHeld'>;
+export type FastPathContext = Pick<MutableAgentState, 'checkpoints' | 'files' | 'isHeld'>;
 
 /** With more new units than this, the fast path saves little compared to a complete pass. */
 const maxUnits = 10;
@@ -68,7 +68,7 @@ export class NewUnitFastPath {
     const fenced = new Set<string>();
     const facts = { bootId, isStopping, isHeld: known.isHeld(), fenced, mustStayUp: () => false };
     const tasks = inputs.filter(isUnknown).flatMap((input) => {
-      const task = planUnit(input, facts);
+      const task = planUnitTask(input, facts);
       const text = texts?.get(task?.write ?? '');
       if (task === null || text === undefined || unitFactsOf(task.unit, text).hasAutoPort)
         return [];
@@ -118,8 +118,8 @@ function isUnknown({ checkpoint, fileHash, loaded }: UnitInput): boolean {
 
 function needsCompletePass(text: string, providers: readonly Provider[]): boolean {
   if (providers.some((provider) => provider.mayBeNeeded(text))) return true;
-  // `HealingPolicy` has to see such a unit in one list with those that it is bound to.
-  const { restartsAlways, boundTo } = readHealingOptions(text);
+  // `AgentRestartPolicy` has to see such a unit in one list with those that it is bound to.
+  const { restartsAlways, boundTo } = readRestartOptions(text);
   return restartsAlways && boundTo.length > 0;
 }
 

@@ -8,7 +8,7 @@ import type { DnsVisibility } from '../decide/drain.ts';
 type Records = ReadonlyMap<string, Address>;
 
 /** Watches the `address/` records to tell whether cluster names resolve to this machine's units. */
-export class LocalAddressWatcher {
+export class AddressRecordWatcher {
   readonly #machine: string;
   readonly #watched: WatchedRecords<Address>;
   readonly #clock: Clock;

@@ -1,11 +1,11 @@
 import type { Clock, Log } from '@muster/core';
 import type { ProxyRegistry, Route } from '@muster/core/routes';
 import type { ProxyUsage } from '../decide/drain.ts';
-import type { LocalAddressWatcher } from './own-addresses.ts';
+import type { AddressRecordWatcher } from './own-addresses.ts';
 
 export interface ProxyUsagePollerOptions {
   /** Without the addresses, no stop waits for clients. */
-  readonly addresses?: LocalAddressWatcher;
+  readonly addresses?: AddressRecordWatcher;
   /** Without this registry, no proxy is assumed to use any port. */
   readonly proxies?: Pick<ProxyRegistry, 'portsInUse'>;
   readonly clock: Clock;

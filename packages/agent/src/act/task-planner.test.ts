@@ -1,6 +1,6 @@
 import type { Assignment, UnitCheckpoint } from '@muster/core';
 import fc from 'fast-check';
-import { planUnit } from '../decide/plan.ts';
+import { planUnitTask } from '../decide/plan.ts';
 import { indexUnitsByName, UnitInputCollector } from './pass-inputs.ts';
 import { TaskPlanner } from './task-planner.ts';
 
@@ -39,7 +39,7 @@ const pass = fc.record({
 
 test('skipping unchanged units never changes the tasks', () => {
   let skipped = 0;
-  const plan = jest.fn(planUnit);
+  const plan = jest.fn(planUnitTask);
   const property = fc.property(fc.array(pass, { minLength: 30 }), (passes) => {
     const inputs = new UnitInputCollector();
     const planner = new TaskPlanner({ isDelayed: () => false }, { compare: (input) => input });
@@ -55,7 +55,7 @@ test('skipping unchanged units never changes the tasks', () => {
         new Map([[unit, fileHash]]),
       );
       const [task = null] = planner.tasks(read, facts, plan.mockClear());
-      expect(task).toEqual(planUnit({ unit, assignment, checkpoint, fileHash, loaded }, facts));
+      expect(task).toEqual(planUnitTask({ unit, assignment, checkpoint, fileHash, loaded }, facts));
       if (plan.mock.calls.length === 0) skipped += 1;
     }
   });

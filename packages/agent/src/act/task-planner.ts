@@ -1,4 +1,4 @@
-import type { planUnit } from '../decide/plan.ts';
+import type { planUnitTask } from '../decide/plan.ts';
 import type { MachineFacts, UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { Applier } from './applier.ts';
 import type { UnitFileComparer } from './file-comparison.ts';
@@ -11,7 +11,7 @@ export class TaskPlanner {
   readonly #applier: Pick<Applier, 'isDelayed'>;
   readonly #comparison: Pick<UnitFileComparer, 'compare'>;
   /** The inputs of active units that needed no task, each with the planner that decided so. */
-  readonly #steady = new WeakMap<UnitInput, typeof planUnit>();
+  readonly #steady = new WeakMap<UnitInput, typeof planUnitTask>();
 
   constructor(applier: Pick<Applier, 'isDelayed'>, comparison: Pick<UnitFileComparer, 'compare'>) {
     this.#applier = applier;
@@ -19,7 +19,7 @@ export class TaskPlanner {
   }
 
   /** Units without an assignment come first, then the others in the order of their assignments. */
-  tasks(inputs: readonly UnitInput[], facts: MachineFacts, plan: typeof planUnit): UnitTask[] {
+  tasks(inputs: readonly UnitInput[], facts: MachineFacts, plan: typeof planUnitTask): UnitTask[] {
     const isOrdinary =
       facts.isHeld && !facts.isStopping && facts.isOnHold !== true && facts.fenced.size === 0;
     const found: { task: UnitTask; revision: number }[] = [];

@@ -4,14 +4,14 @@ import type {
   LoadedUnit,
   InvocationNote,
   InvocationTimes,
-  UnitInvocation,
+  InvocationResult,
 } from '@muster/core';
 
 /** What a pass has observed of a service that may have crashed. Times are ms on the boot clock. */
 export interface ServiceObservation {
   readonly loaded: LoadedUnit | null;
   /** The unit's current run. Null if systemd was not asked, because the unit has not changed. */
-  readonly run: UnitInvocation | null;
+  readonly run: InvocationResult | null;
   /** The result of a start job that has failed since the last observation, or null. */
   readonly failedStart: string | null;
   /** When muster last requested a start, or null if that is not known. */
@@ -32,7 +32,7 @@ export function hasActiveRunEnded(
 export function findNewlyEndedRun(
   note: InvocationNote,
   { loaded, run }: ServiceObservation,
-): UnitInvocation | null {
+): InvocationResult | null {
   if (loaded === null || run === null || run.invocationId === (note.ended ?? null)) return null;
   const activity = processActivityOf(loaded);
   // A service whose main process has ended is stopped without a job.
@@ -81,7 +81,7 @@ export function detectCrashes(
 }
 
 function crashOf(
-  { invocationId, result, exit }: UnitInvocation,
+  { invocationId, result, exit }: InvocationResult,
   { mainStartedAt, activeAt, activeUntil }: InvocationTimes,
   { requestedAt, now }: Pick<ServiceObservation, 'requestedAt' | 'now'>,
 ): Crash {

@@ -4,7 +4,7 @@ import { mayHaveTrees } from '@muster/core/files';
 import type { AssignmentProblem } from '../decide/states.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
 import { mountedPaths } from '../prepare/placed-unit.ts';
-import type { UnitFilesOptions } from '../prepare/placed-unit.ts';
+import type { TreeMountOptions } from '../prepare/placed-unit.ts';
 
 type Mounted = Pick<NonNullable<InvocationNote['active']>, 'mounted' | 'destinations'>;
 
@@ -15,12 +15,12 @@ type Mounted = Pick<NonNullable<InvocationNote['active']>, 'mounted' | 'destinat
  * `files-replaced`.
  */
 export class LostMountDetector {
-  readonly #options: UnitFilesOptions;
+  readonly #options: TreeMountOptions;
   readonly #onChange: () => void;
   #unsubscribe: Unsubscribe | undefined;
 
   /** @param onChange - called when `problemFromError` may have another answer */
-  constructor(options: UnitFilesOptions, onChange: () => void) {
+  constructor(options: TreeMountOptions, onChange: () => void) {
     this.#options = options;
     this.#onChange = onChange;
   }

@@ -11,7 +11,7 @@ import type { ProbeTally } from './probe-tally.ts';
 import { podmanHealthCheckKey } from './service-files.ts';
 import type { ServiceHealthCheck } from './service-files.ts';
 
-export interface ProbeOptions {
+export interface ProbeLoopsOptions {
   readonly prober: Prober;
   readonly clock: Clock;
   readonly log: Log;
@@ -36,7 +36,7 @@ const warnEveryMs = 10 * 60_000;
 
 /** Runs one probe loop for each checked service, independently of etcd and the agent's passes. */
 export class ProbeLoops {
-  readonly #options: ProbeOptions;
+  readonly #options: ProbeLoopsOptions;
   readonly #onChange: () => void;
   readonly #loops = new Map<string, { run: ProbedServiceRun; stop: AbortController }>();
   readonly #probes = new ConcurrencyLimiter(maxProbes);
@@ -45,7 +45,7 @@ export class ProbeLoops {
   #isClosed = false;
 
   /** @param onChange - called when the state of a check has changed */
-  constructor(options: ProbeOptions, onChange: () => void) {
+  constructor(options: ProbeLoopsOptions, onChange: () => void) {
     this.#options = options;
     this.#onChange = onChange;
   }

@@ -1,7 +1,12 @@
-import type { HealthCheck, ProbeFailure, CheckState, HealthCheckTally } from '@muster/core';
+import type {
+  HealthCheck,
+  ProbeFailure,
+  HealthCheckState,
+  SavedHealthCheckState,
+} from '@muster/core';
 
 /** The accumulated probe results for one run of a service. Times are ms on the boot clock. */
-export interface ProbeTally extends HealthCheckTally {
+export interface ProbeTally extends SavedHealthCheckState {
   /**
    * How many probes in a row have contradicted `status`, or have failed an outdated check. While
    * the check is pending, it counts the different faults that were published instead.
@@ -27,11 +32,11 @@ const longestHoldMs = 5 * 60_000;
 
 const noStreak = { streak: 0, streakSince: 0 };
 
-export function resumeProbeTally(tally: HealthCheckTally): ProbeTally {
+export function resumeProbeTally(tally: SavedHealthCheckState): ProbeTally {
   return { ...tally, ...noStreak };
 }
 
-function newTally(state: CheckState, since: number, holdMs = 0): ProbeTally {
+function newTally(state: HealthCheckState, since: number, holdMs = 0): ProbeTally {
   return { state, since, holdMs, ...noStreak };
 }
 
@@ -71,7 +76,7 @@ export function tallyAfterFailedProbe(
   now: number,
 ): ProbeTally {
   const { state, since } = count;
-  const failing: CheckState = { status: 'failing', hasPassed: state.hasPassed, fault };
+  const failing: HealthCheckState = { status: 'failing', hasPassed: state.hasPassed, fault };
   if (state.status === 'pending') {
     if (now - since >= check.startMs) return newTally(failing, now);
     if (state.fault?.code === fault.code || count.streak >= maxPendingFaults) return count;
@@ -140,6 +145,6 @@ export function probeTimeoutMs(
 }
 
 /** Returns the state to publish for podman's own health check. Only failures are published. */
-export function podmanCheckState(state: CheckState): CheckState | undefined {
+export function podmanCheckState(state: HealthCheckState): HealthCheckState | undefined {
   return state.status === 'failing' ? { ...state, isAdvisory: true } : undefined;
 }

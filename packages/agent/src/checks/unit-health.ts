@@ -1,16 +1,16 @@
 import { unitFactsOf, isActive } from '@muster/core';
 import type {
-  HealthCheckTally,
+  SavedHealthCheckState,
   Crash,
   InvocationNote,
   Systemd,
-  UnitInvocation,
+  InvocationResult,
 } from '@muster/core';
 import type { CheckpointCache } from '../act/checkpoints.ts';
 import type { AssignmentProblem, HealthStateFields } from '../decide/states.ts';
-import { readHealingOptions } from '../decide/unit-options.ts';
+import { readRestartOptions } from '../decide/unit-options.ts';
 import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
-import type { UnitFilesOptions } from '../prepare/placed-unit.ts';
+import type { TreeMountOptions } from '../prepare/placed-unit.ts';
 import {
   detectCrashes,
   findNewlyEndedRun,
@@ -21,7 +21,7 @@ import {
 import type { ServiceObservation } from './crashes.ts';
 import { LostMountDetector } from './lost-mounts.ts';
 import { ProbeLoops } from './probe-loops.ts';
-import type { ProbedServiceRun, ProbeOptions } from './probe-loops.ts';
+import type { ProbedServiceRun, ProbeLoopsOptions } from './probe-loops.ts';
 import {
   podmanCheckState,
   markTallyOutdated,
@@ -33,7 +33,7 @@ import type { ProbeTally } from './probe-tally.ts';
 import { podmanHealthCheckKey, ServiceFileCache } from './service-files.ts';
 import type { RunningServiceFile, ServiceHealthCheck } from './service-files.ts';
 
-export interface HealthOptions extends ProbeOptions, UnitFilesOptions {
+export interface HealthMonitorOptions extends ProbeLoopsOptions, TreeMountOptions {
   readonly systemd: Pick<Systemd, 'runTimes' | 'pastRun' | 'fenced' | 'isStopping'>;
 }
 
@@ -56,7 +56,7 @@ const crashStaysMs = 60_000;
  * are stored in the `InvocationNote` of each checkpoint, where the next musterd finds them.
  */
 export class UnitHealthMonitor {
-  readonly #options: HealthOptions;
+  readonly #options: HealthMonitorOptions;
   readonly #files: ServiceFileCache;
   readonly #loops: ProbeLoops;
   readonly #mounted: LostMountDetector;
@@ -66,7 +66,7 @@ export class UnitHealthMonitor {
   readonly #publishedAt = new WeakMap<Crash, number>();
 
   /** @param onChange - called when the state of a check or the mounted files have changed */
-  constructor(options: HealthOptions, onChange: () => void) {
+  constructor(options: HealthMonitorOptions, onChange: () => void) {
     this.#options = options;
     this.#files = new ServiceFileCache(options.log);
     this.#loops = new ProbeLoops(options, onChange);
@@ -132,7 +132,7 @@ export class UnitHealthMonitor {
    */
   async observe(
     input: UnitInput,
-    run: UnitInvocation | null,
+    run: InvocationResult | null,
     events: HealthMonitorInput,
   ): Promise<HealthStateFields> {
     const { unit, checkpoint, loaded } = input;
@@ -215,7 +215,7 @@ export class UnitHealthMonitor {
     if (!isLaunched || input.assignment?.isLeaving === true) return [];
     if (text === null || unitFactsOf(unit, text).isOneshot) return [];
     const times = loaded === null ? null : ((await systemd.runTimes([unit])).get(unit) ?? null);
-    const mayEndQuietly = !readHealingOptions(text).restartsAlways;
+    const mayEndQuietly = !readRestartOptions(text).restartsAlways;
     const crashes = detectCrashes(note, look, { times, mayEndQuietly });
     if (crashes.length === 0) return [];
     const wasStopped = (await systemd.fenced()).has(unit) || (await systemd.isStopping());
@@ -235,7 +235,7 @@ export class UnitHealthMonitor {
       file,
       run,
       wasSeen,
-    }: { file: RunningServiceFile; run: UnitInvocation | null; wasSeen: boolean },
+    }: { file: RunningServiceFile; run: InvocationResult | null; wasSeen: boolean },
   ): InvocationNote {
     const { checked } = file;
     if (checked === null) return this.#withoutCheck(unit, note);
@@ -258,7 +258,7 @@ export class UnitHealthMonitor {
 /** Returns a run's first tally. `noted` is the result from an earlier check or musterd process. */
 function firstCount(
   { key }: ServiceHealthCheck,
-  noted: (HealthCheckTally & { key: string }) | null,
+  noted: (SavedHealthCheckState & { key: string }) | null,
   wasSeen: boolean,
   now: number,
 ): ProbeTally {

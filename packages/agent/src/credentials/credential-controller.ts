@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
   CredentialNotSetError,
-  mayNameCredentials,
+  mayRequestCredentials,
   namedCredentials,
   parseUnitFile,
   ReconcileLoop,
@@ -13,14 +13,14 @@ import type {
   AgentRegistry,
   Credential,
   CredentialRegistry,
-  NamedCredential,
+  RequestedCredential,
   Revision,
   Unsubscribe,
   WatchedRecords,
 } from '@muster/core';
 import { lastRequestedState } from '../decide/kept.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
-import { LocalCredentials } from './local-credentials.ts';
+import { InstalledCredentials } from './local-credentials.ts';
 import type { LocalCredentialsOptions } from './local-credentials.ts';
 
 interface CredentialControllerOptions extends LocalCredentialsOptions {
@@ -41,9 +41,9 @@ const idleMs = 24 * 3_600_000;
  * ones. No file changes if a read fails or during the hold after a restore, nor those of kept
  * units.
  */
-export class CredentialController {
+export class CredentialInstaller {
   readonly #options: CredentialControllerOptions;
-  readonly #values: LocalCredentials;
+  readonly #values: InstalledCredentials;
   readonly #use = new CredentialUsage();
   readonly #loop: ReconcileLoop;
   /** Null until the agent has read its assignments from etcd. */
@@ -55,7 +55,7 @@ export class CredentialController {
 
   constructor(options: CredentialControllerOptions) {
     this.#options = options;
-    this.#values = new LocalCredentials(options);
+    this.#values = new InstalledCredentials(options);
     this.#loop = new ReconcileLoop({
       clock: options.clock,
       pass: () => this.#pass(),
@@ -115,7 +115,7 @@ export class CredentialController {
 
   /** Omits secrets that podman has from elsewhere, because they take precedence over muster's. */
   async #withoutSecretsOfPodman(named: CredentialNeeds): Promise<CredentialNeeds> {
-    const needs: NamedCredential[] = [];
+    const needs: RequestedCredential[] = [];
     for (const need of named) {
       const { isSecret, ...asFile } = need;
       if (!isSecret || !(await this.#options.files.podmanHas(need.name))) needs.push(need);
@@ -125,7 +125,12 @@ export class CredentialController {
   }
 
   /** Puts the local value where the unit looks for it. Returns whether the unit can start. */
-  async #isAvailable({ name, isOptional, isPath, isSecret }: NamedCredential): Promise<boolean> {
+  async #isAvailable({
+    name,
+    isOptional,
+    isPath,
+    isSecret,
+  }: RequestedCredential): Promise<boolean> {
     if (isSecret) return this.#values.linkSecret(name);
     if ((await this.#values.installed(name)) !== null || isOptional) return true;
     return !isPath && this.#options.files.hostHas(name);
@@ -154,7 +159,11 @@ export class CredentialController {
   }
 
   /** Updates the local value. Returns false if that fails but the old one is good enough. */
-  async #update(need: NamedCredential, record: Credential, required: Revision): Promise<boolean> {
+  async #update(
+    need: RequestedCredential,
+    record: Credential,
+    required: Revision,
+  ): Promise<boolean> {
     try {
       await this.#values.update(record);
       return true;
@@ -223,10 +232,10 @@ export class CredentialController {
   }
 }
 
-export type CredentialNeeds = readonly NamedCredential[];
+export type CredentialNeeds = readonly RequestedCredential[];
 
 export function credentialsNeededBy(unit: string, text: string): CredentialNeeds {
-  return mayNameCredentials(text) ? namedCredentials(parseUnitFile(text), unit) : [];
+  return mayRequestCredentials(text) ? namedCredentials(parseUnitFile(text), unit) : [];
 }
 
 /** Finds the credentials that the units of this machine name. It reads each unit file once. */

@@ -17,7 +17,7 @@ export function credentialFetcherForEtcd(
 }
 
 export interface LocalCredentialsOptions {
-  readonly files: CredentialFiles;
+  readonly files: CredentialDiskStore;
   readonly fetch: FetchCredentialValue;
   readonly clock: Clock;
   readonly log: Log;
@@ -32,7 +32,7 @@ const outageGraceMs = 10_000;
 const forgetMs = 90_000;
 
 /** Fetches values, and knows which revision of each is installed. No value stays in memory. */
-export class LocalCredentials {
+export class InstalledCredentials {
   readonly #options: LocalCredentialsOptions;
   /** The revision of each credential on disk, or null until the files have been listed. */
   #revisions: Map<string, Revision> | null = null;
@@ -128,7 +128,7 @@ export class LocalCredentials {
 }
 
 /** The credentials on this machine's disks. Each change is atomic. Calls must not overlap. */
-export interface CredentialFiles {
+export interface CredentialDiskStore {
   /** Returns each credential that musterd has written, with its saved copy's revision, or 0. */
   list(): Promise<ReadonlyMap<string, Revision>>;
   /** Installs a value for systemd. Returns false if a foreign file is in the way, which is kept. */

@@ -1,5 +1,5 @@
 import type { Assignment, UnitCheckpoint } from '@muster/core';
-import { planUnit } from './plan.ts';
+import { planUnitTask } from './plan.ts';
 import type { UnitInput, UnitTask } from './unit-task.ts';
 
 const unit = 'a.service';
@@ -23,7 +23,7 @@ const checkpoint: UnitCheckpoint = {
 
 function plan(over: Partial<UnitInput>, activeState = 'active'): UnitTask | null {
   const loaded = { name: unit, loadState: 'loaded', activeState, subState: '', job: null };
-  return planUnit(
+  return planUnitTask(
     { unit, assignment, checkpoint, fileHash: 'h', loaded, invocationId: 'run-1', ...over },
     { bootId: 'b', isStopping: false, isHeld: true, fenced: new Set(), mustStayUp: () => false },
   );

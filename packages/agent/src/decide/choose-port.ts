@@ -72,7 +72,7 @@ export function chooseAutoPort(
 }
 
 /** Returns the ports to store: those of recently departed units, followed by the current ones. */
-export function portsToRemember(
+export function autoPortsToPersist(
   before: ReadonlyMap<string, number>,
   given: ReadonlyMap<string, number>,
 ): Map<string, number> {

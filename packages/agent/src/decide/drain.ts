@@ -35,7 +35,7 @@ export interface ProxyUsage {
 }
 
 /** The settings in a unit's files that decide how long its stop waits for clients. */
-export interface DrainSettings {
+export interface ClientDrainSettings {
   readonly drainMs: number;
   /** Whether `drainMs` is a default, because the file has no `DrainSec=`. */
   readonly isDefault: boolean;
@@ -47,7 +47,7 @@ export interface DrainSettings {
 }
 
 /** A copy whose clients get time to leave before it is stopped. */
-export interface DrainingCopy extends DnsVisibility, DrainSettings {
+export interface DrainingCopy extends DnsVisibility, ClientDrainSettings {
   /** Null if the unit has no routes. */
   readonly proxies: ProxyUsage | null;
 }

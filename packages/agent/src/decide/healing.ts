@@ -1,8 +1,8 @@
 import { expandSpecifiers } from '@muster/core';
 import type { JobEnd, LoadedUnit, Log } from '@muster/core';
 import { isUnitStopping, isRunningOrChanging } from './predicates.ts';
-import { readHealingOptions } from './unit-options.ts';
-import type { HealingOptions } from './unit-options.ts';
+import { readRestartOptions } from './unit-options.ts';
+import type { AgentRestartOptions } from './unit-options.ts';
 import type { UnitFileReader, UnitInput } from './unit-task.ts';
 
 /** Results of a start job that say nothing about the unit itself. The agent starts it again. */
@@ -16,10 +16,10 @@ const transientEnds: ReadonlySet<string> = new Set(['dependency', 'timeout', 'ca
  * ended, and which other units were active at the same time. docs/reference/unit-options.md lists
  * the exceptions.
  */
-export class HealingPolicy {
+export class AgentRestartPolicy {
   readonly #log: Pick<Log, 'debug'>;
   /** The parsed options of the assigned unit files, by hash. */
-  readonly #contents = new Map<string, HealingOptions>();
+  readonly #contents = new Map<string, AgentRestartOptions>();
   /** Units that are down although their start job has ended: a `Condition…=` was not met. */
   readonly #declined = new Set<string>();
   /** For each unit that has gone down, the units that were active just before that. */
@@ -82,7 +82,7 @@ export class HealingPolicy {
     if (wanted.size === 0) return;
     try {
       for (const [hash, text] of await texts.unitFiles([...wanted])) {
-        this.#contents.set(hash, readHealingOptions(text));
+        this.#contents.set(hash, readRestartOptions(text));
       }
     } catch (err) {
       this.#log.debug(

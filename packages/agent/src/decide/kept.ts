@@ -12,7 +12,10 @@ import type { MachineFacts, UnitInput, UnitTask } from './unit-task.ts';
  */
 
 /** Returns whether the checkpoint was written before this machine accepted the restored store. */
-export function isFromBeforeRestore(checkpoint: UnitCheckpoint, snapshot: AgentSnapshot): boolean {
+export function isPreRestoreCheckpoint(
+  checkpoint: UnitCheckpoint,
+  snapshot: AgentSnapshot,
+): boolean {
   return snapshot.keepsUnits === true && checkpoint.acceptedAt !== snapshot.acceptedAt;
 }
 
@@ -36,7 +39,7 @@ export function markKeptOrAdopted(
   excerptOf: (hash: string) => string | undefined,
 ): UnitInput {
   const { unit, checkpoint } = input;
-  if (checkpoint === null || !isFromBeforeRestore(checkpoint, snapshot)) return input;
+  if (checkpoint === null || !isPreRestoreCheckpoint(checkpoint, snapshot)) return input;
   const { acceptedAt = 0, released, isOnHold } = snapshot;
   const isReleased = released?.has(unit) === true && isOnHold !== true;
   const next = { adopted: adopted(input.assignment, checkpoint, snapshot) };

@@ -26,7 +26,7 @@ function isLaunched(assignment: Assignment): boolean {
  * Whether a launched job waits for the leader: it has no permit yet, or its open run was withdrawn or
  * belongs to another machine or boot.
  */
-export function isAwaitingRunDecision(input: UnitInput, bootId: string): boolean {
+export function isAwaitingRunPermit(input: UnitInput, bootId: string): boolean {
   const { assignment } = input;
   if (assignment?.run === undefined || !isLaunched(assignment)) return false;
   if (assignment.run === null) return true;

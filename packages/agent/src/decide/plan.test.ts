@@ -1,6 +1,6 @@
 import type { Assignment, LoadedUnit, UnitCheckpoint } from '@muster/core';
 import fc from 'fast-check';
-import { checkpointBeforeJob, planUnit } from './plan.ts';
+import { checkpointBeforeJob, planUnitTask } from './plan.ts';
 import type { MachineFacts, UnitInput } from './unit-task.ts';
 
 const facts: MachineFacts = {
@@ -58,7 +58,7 @@ const input = (over: Partial<UnitInput> = {}): UnitInput => ({
 
 /** Summarises a task: `write`, `reload`, its job, `remove`, `save` (a checkpoint). null: there is no task. */
 function gist(over: Partial<UnitInput>, machine: Partial<MachineFacts> = {}): string | null {
-  const task = planUnit(input(over), { ...facts, ...machine });
+  const task = planUnitTask(input(over), { ...facts, ...machine });
   if (task === null) return null;
   return [
     task.write !== null ? 'write' : '',
@@ -226,7 +226,7 @@ describe('a unit that is assigned here', () => {
     const waiting = assignment({ desiredState: 'loaded', hash: 'h2', modRevision: 11 });
     const launched = assignment({ hash: 'h2', modRevision: 12 });
     const next = (over: Partial<UnitInput>): Partial<UnitInput> => {
-      const saved = planUnit(input(over), facts)?.checkpoint ?? null;
+      const saved = planUnitTask(input(over), facts)?.checkpoint ?? null;
       if (saved === null) throw new Error('no checkpoint is saved');
       return { checkpoint: saved, fileHash: 'h2' };
     };
@@ -301,7 +301,7 @@ describe('a unit with a requested start', () => {
   });
 
   test('is started even if musterd died before it could request the job', () => {
-    const task = planUnit(input({ ...again, loaded: loaded('failed') }), facts);
+    const task = planUnitTask(input({ ...again, loaded: loaded('failed') }), facts);
     if (task === null) throw new Error('no task was planned');
     const kept = checkpointBeforeJob(again.checkpoint, task);
     expect(kept).toMatchObject({ pending: 'start', starts: 1 });
@@ -313,7 +313,7 @@ describe('a unit with a requested start', () => {
   test('gets a new epoch if it has failed, but not if systemd is about to restart it', () => {
     const bound = { ...again, assignment: { ...again.assignment, onPartition: 'stop' as const } };
     const epochs = [loaded('failed'), waiting].map(
-      (state) => planUnit(input({ ...bound, loaded: state }), facts)?.epoch,
+      (state) => planUnitTask(input({ ...bound, loaded: state }), facts)?.epoch,
     );
     expect(epochs).toEqual([11, null]);
   });
@@ -322,7 +322,7 @@ describe('a unit with a requested start', () => {
 describe('musterd died between a request to systemd and the checkpoint after it', () => {
   const begun = (over: Partial<UnitInput>): UnitCheckpoint => {
     const before = input({ ...over });
-    const task = planUnit(before, facts);
+    const task = planUnitTask(before, facts);
     if (task === null) throw new Error('no task was planned');
     const kept = checkpointBeforeJob(before.checkpoint, task);
     if (kept === null) throw new Error('nothing was noted');
@@ -447,10 +447,10 @@ test('after a task was carried out, the same assignment needs no second job', ()
         fileHash: drawn.fileHash,
         loaded: drawn.active === null ? null : loaded(drawn.active),
       });
-      const task = planUnit(before, facts);
+      const task = planUnitTask(before, facts);
       if (task === null || before.assignment === null) return;
       const wantsUp = task.job === 'start' || task.job === 'restart';
-      const after = planUnit(
+      const after = planUnitTask(
         {
           ...before,
           checkpoint: task.checkpoint,
@@ -467,7 +467,7 @@ test('after a task was carried out, the same assignment needs no second job', ()
 test('no running unit is removed, and no released unit is started, nor any during a shutdown', () => {
   fc.assert(
     fc.property(anyInput, fc.boolean(), (drawn, isStopping) => {
-      const task = planUnit(
+      const task = planUnitTask(
         input({
           assignment: drawn.assignment === null ? null : assignment(drawn.assignment),
           checkpoint: drawn.checkpoint === null ? null : checkpoint(drawn.checkpoint),
@@ -567,8 +567,8 @@ describe('a unit with OnPartition=stop', () => {
   });
 
   test('its epoch is the revision of its assignment', () => {
-    expect(planUnit(input({ ...fresh, assignment: bound }), facts)?.epoch).toBe(11);
-    expect(planUnit(input(fresh), facts)?.epoch).toBeNull();
+    expect(planUnitTask(input({ ...fresh, assignment: bound }), facts)?.epoch).toBe(11);
+    expect(planUnitTask(input(fresh), facts)?.epoch).toBeNull();
   });
 });
 
@@ -633,8 +633,8 @@ describe('after a new credential, a unit', () => {
     ['that is released', false, { assignment: { ...raised, role: 'released' } }],
   ])('%s is restarted once: %s', (_, isRestarted, over) => {
     const before = input({ assignment: raised, ...over });
-    const task = planUnit(before, facts);
+    const task = planUnitTask(before, facts);
     expect(task?.job).toBe(isRestarted ? 'restart' : null);
-    expect(planUnit({ ...before, checkpoint: task?.checkpoint ?? null }, facts)).toBeNull();
+    expect(planUnitTask({ ...before, checkpoint: task?.checkpoint ?? null }, facts)).toBeNull();
   });
 });

@@ -1,5 +1,5 @@
 import type { Assignment, UnitCheckpoint } from '@muster/core';
-import { mustWithholdUnitFile, isTriggerUnit, waitsForRestart } from '@muster/core';
+import { mustWithholdUnitFile, isTriggerUnit, isAutoRestartSubState } from '@muster/core';
 import {
   isHealthRestartDue,
   isStartRequested,
@@ -8,7 +8,7 @@ import {
 } from './predicates.ts';
 import { fencingEpochOf, planAdoptionAfterRestore } from './kept.ts';
 import { credentialCheckpointFields, needsNewCredentials } from './new-credentials.ts';
-import { isAwaitingRunDecision, nextRunMark, systemdJobForOnceUnit } from './once.ts';
+import { isAwaitingRunPermit, nextRunMark, systemdJobForOnceUnit } from './once.ts';
 import { noOpTask } from './unit-task.ts';
 import type { JobType, MachineFacts, UnitInput, UnitTask } from './unit-task.ts';
 
@@ -17,9 +17,9 @@ import type { JobType, MachineFacts, UnitInput, UnitTask } from './unit-task.ts'
  *
  * Starts, stops and restarts follow from the difference between the assignment and the checkpoint,
  * so that each is requested only once. Only two things are repaired whenever they differ: unit
- * files, and launched units that must stay up (`HealingPolicy`).
+ * files, and launched units that must stay up (`AgentRestartPolicy`).
  */
-export function planUnit(input: UnitInput, facts: MachineFacts): UnitTask | null {
+export function planUnitTask(input: UnitInput, facts: MachineFacts): UnitTask | null {
   if (facts.isOnHold === true) return null;
   if (input.adopted !== undefined)
     return facts.isHeld ? planAdoptionAfterRestore(input, input.adopted) : null;
@@ -35,7 +35,7 @@ function withMark(task: UnitTask | null, input: UnitInput, facts: MachineFacts):
   const { unit, assignment } = input;
   if (assignment?.run === undefined) return task;
   const plain = noOpTask(unit, assignment, 'its run has changed');
-  if (isAwaitingRunDecision(input, facts.bootId)) return { ...plain, awaitsLeader: true };
+  if (isAwaitingRunPermit(input, facts.bootId)) return { ...plain, awaitsLeader: true };
   const mark = nextRunMark(input, facts.bootId);
   // Without a task, the file on disk may still be another version, which must not get the permit.
   if (mark === undefined || (task === null && mark?.stage === 'permitted')) return task;
@@ -119,7 +119,7 @@ function requestForLaunched(
   // shows whether systemd had accepted the job.
   const isRunning = isRunningOrChanging(loaded) && loaded?.activeState !== 'deactivating';
   const isStartDuringWait =
-    waitsForRestart(loaded?.subState ?? '') && isStartRequested(assignment, checkpoint);
+    isAutoRestartSubState(loaded?.subState ?? '') && isStartRequested(assignment, checkpoint);
   if (checkpoint.pending === 'start' && isRunning && !isStartDuringWait)
     return requestForAdopted(input, checkpoint, assignment);
   if (checkpoint.pending === 'restart') return requestAfterRestart(input, checkpoint, assignment);
@@ -319,7 +319,7 @@ function pendingRestart(input: UnitInput): 'due' | 'queued' | 'done' {
   if (loaded.job === 'restart' || (loaded.job === 'start' && !isRunningOrChanging(loaded)))
     return 'queued';
   const isEnding = loaded.job === 'stop' || loaded.activeState === 'deactivating';
-  const runs = isRunningOrChanging(loaded) && !isEnding && !waitsForRestart(loaded.subState);
+  const runs = isRunningOrChanging(loaded) && !isEnding && !isAutoRestartSubState(loaded.subState);
   return runs && invocationId != null && invocationId !== before ? 'done' : 'due';
 }
 

@@ -1,6 +1,6 @@
 import type { Assignment, LoadedUnit, UnitCheckpoint } from '@muster/core';
 import fc from 'fast-check';
-import { planUnit } from './plan.ts';
+import { planUnitTask } from './plan.ts';
 import type { JobType } from './unit-task.ts';
 
 // A new request has its effect whatever the checkpoint says, and in whatever state the unit is.
@@ -54,7 +54,7 @@ function jobFor(
       : { name: unit, loadState: 'loaded', activeState: active, subState: '', job };
   const facts = { bootId: 'b', isStopping: false, isHeld: true, fenced: new Set<string>() };
   const input = { unit, assignment, checkpoint, fileHash: 'h1', loaded };
-  return planUnit(input, { ...facts, mustStayUp: () => mustStayUp })?.job ?? null;
+  return planUnitTask(input, { ...facts, mustStayUp: () => mustStayUp })?.job ?? null;
 }
 
 const isUp = ({ active }: Drawn): boolean => active === 'active' || active === 'activating';

@@ -1,4 +1,4 @@
-import type { Assignment, LoadedUnit, UnitCheckpoint, UnitInvocation } from '@muster/core';
+import type { Assignment, LoadedUnit, UnitCheckpoint, InvocationResult } from '@muster/core';
 import { deriveUnitState } from './states.ts';
 
 const checkpoint = (unit: string): UnitCheckpoint => ({
@@ -20,14 +20,14 @@ const loaded = (name: string, activeState: string): LoadedUnit => ({
   subState: activeState,
   job: null,
 });
-const run = (result: string | null): UnitInvocation => ({
+const run = (result: string | null): InvocationResult => ({
   result,
   exit: null,
   invocationId: 'a'.repeat(32),
 });
 
 test.each<
-  [what: string, unit: string, activeState: string | null, UnitInvocation | null, string | null]
+  [what: string, unit: string, activeState: string | null, InvocationResult | null, string | null]
 >([
   ['a service that is up', 'a.service', 'active', run('success'), 'success'],
   ['a service that failed', 'a.service', 'failed', run('exit-code'), 'exit-code'],

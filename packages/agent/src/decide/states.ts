@@ -1,11 +1,11 @@
 import {
-  conditionNotMet,
+  skippedStartResult,
   CredentialNotSetError,
   messageOf,
   sameTimer,
-  waitsForRestart,
+  isAutoRestartSubState,
 } from '@muster/core';
-import type { ProblemDetails, ProcessExit, StateReport, UnitInvocation } from '@muster/core';
+import type { AgentProblemDetails, ProcessExit, StateReport, InvocationResult } from '@muster/core';
 import { FilesNoSpaceError, FilesUnavailableError, treeImageRepository } from '@muster/core/files';
 import type { PendingDownload } from '@muster/core/files';
 import { isRunningOrChanging } from './predicates.ts';
@@ -17,7 +17,7 @@ import type { UnitInput } from './unit-task.ts';
 export interface AssignmentProblem {
   /** One sentence for the user. */
   readonly text: string;
-  readonly details?: ProblemDetails | undefined;
+  readonly details?: AgentProblemDetails | undefined;
   /** The mod revision of the failed assignment. The problem does not apply to a later one. */
   readonly revision: number;
   /** systemd could not stop the unit. */
@@ -34,12 +34,12 @@ export function problemFromError(error: unknown, revision: number): AssignmentPr
 }
 
 /** Everything that a state is derived from, besides the unit's input. */
-export interface UnitStateInputs {
+export interface StateDerivationInputs {
   readonly bootId: string;
   /** The current time, in ms since the epoch. */
   readonly now: number;
   /** The unit's current run. Null if systemd was not asked, because the unit has not changed. */
-  readonly run: UnitInvocation | null;
+  readonly run: InvocationResult | null;
   /** Why the last task failed, or null if it succeeded. */
   readonly problem: AssignmentProblem | null;
   /** Why the unit's checkpoint could not be written after its task, or null if it was. */
@@ -54,7 +54,7 @@ export interface UnitStateInputs {
 }
 
 /** Derives the state to publish for one unit. Pure. */
-export function deriveUnitState(input: UnitInput, evidence: UnitStateInputs): StateReport {
+export function deriveUnitState(input: UnitInput, evidence: StateDerivationInputs): StateReport {
   const { unit, assignment, checkpoint, fileHash, loaded } = input;
   const { previous, run, download } = evidence;
   const activeState = loaded?.activeState ?? 'inactive';
@@ -96,7 +96,10 @@ export function deriveUnitState(input: UnitInput, evidence: UnitStateInputs): St
  * An unwritten checkpoint is reported only for a unit that had to end and has ended. For any other
  * unit the leader would take the problem for a failure, and might start the unit elsewhere.
  */
-function deriveProblem(input: UnitInput, { problem, unwritten }: UnitStateInputs): string | null {
+function deriveProblem(
+  input: UnitInput,
+  { problem, unwritten }: StateDerivationInputs,
+): string | null {
   const { checkpoint, loaded } = input;
   const hasEnded = checkpoint?.desiredState !== 'launched' && !isRunningOrChanging(loaded);
   if (problem !== null) return withShortDigests(problem.text);
@@ -118,7 +121,7 @@ function withShortDigests(text: string): string {
  * Returns `UnitState.answers`, the revision that the state acknowledges. An assignment is
  * acknowledged when its job has ended, or at once if the unit is starting, which can take long.
  */
-function deriveAnswers(input: UnitInput, evidence: UnitStateInputs): number {
+function deriveAnswers(input: UnitInput, evidence: StateDerivationInputs): number {
   const { assignment, checkpoint, loaded } = input;
   const { problem } = evidence;
   const before = evidence.previous?.answers ?? 0;
@@ -132,20 +135,23 @@ function deriveAnswers(input: UnitInput, evidence: UnitStateInputs): number {
   return checkpoint.answers;
 }
 
-function deriveExit({ loaded }: UnitInput, { run, previous }: UnitStateInputs): ProcessExit | null {
+function deriveExit(
+  { loaded }: UnitInput,
+  { run, previous }: StateDerivationInputs,
+): ProcessExit | null {
   const isSameState = previous?.activeState === (loaded?.activeState ?? 'inactive');
   const known = isSameState ? (previous.exit ?? null) : null;
   if (run === null) return known;
   // A reset of the start limit makes systemd forget the failure while the unit still waits.
   const isSameWait =
-    waitsForRestart(loaded?.subState ?? '') && run.invocationId === previous?.invocationId;
+    isAutoRestartSubState(loaded?.subState ?? '') && run.invocationId === previous?.invocationId;
   return run.exit ?? (isSameWait ? known : null);
 }
 
 /** Returns whether a condition skipped the unit's last start, and nobody has started it since. */
-function isSkipped({ checkpoint, loaded }: UnitInput, evidence: UnitStateInputs): boolean {
+function isSkipped({ checkpoint, loaded }: UnitInput, evidence: StateDerivationInputs): boolean {
   const { previous, awaitsJob } = evidence;
-  if (checkpoint?.jobResult !== conditionNotMet || awaitsJob || isRunningOrChanging(loaded))
+  if (checkpoint?.jobResult !== skippedStartResult || awaitsJob || isRunningOrChanging(loaded))
     return false;
   const isSameStart = previous?.answers === checkpoint.answers && previous.result !== null;
   return !isSameStart || previous.isSkipped === true;
@@ -154,7 +160,7 @@ function isSkipped({ checkpoint, loaded }: UnitInput, evidence: UnitStateInputs)
 /** Unit types for which systemd has no `Result`. */
 const resultless = /\.(?:target|slice)$/;
 
-function deriveResult(input: UnitInput, evidence: UnitStateInputs): string | null {
+function deriveResult(input: UnitInput, evidence: StateDerivationInputs): string | null {
   const { unit, checkpoint, loaded } = input;
   const { run, previous } = evidence;
   if (evidence.awaitsJob || loaded?.activeState === 'activating') return null;
@@ -166,7 +172,7 @@ function deriveResult(input: UnitInput, evidence: UnitStateInputs): string | nul
   if (isRunningOrChanging(loaded) && resultless.test(unit)) return null;
   const job = checkpoint.jobResult ?? 'done';
   const isDown = !isRunningOrChanging(loaded) && loaded?.activeState !== 'failed';
-  if (isDown && job !== 'done' && job !== conditionNotMet) return job;
+  if (isDown && job !== 'done' && job !== skippedStartResult) return job;
   if (run !== null) return run.result ?? 'success';
   // systemd has unloaded the unit. If the checkpoint has no result, the job ended while musterd was
   // down.

@@ -10,8 +10,8 @@ import {
 } from '@muster/core';
 import type { UnitFile } from '@muster/core';
 
-/** The options of a unit file that `HealingPolicy` needs. Specifiers are not expanded. */
-export interface HealingOptions {
+/** The options of a unit file that `AgentRestartPolicy` needs. Specifiers are not expanded. */
+export interface AgentRestartOptions {
   /** The unit has `Restart=always`, and no option that makes systemd leave it down. */
   readonly restartsAlways: boolean;
   /** Units that take this one down when they are stopped. */
@@ -20,7 +20,7 @@ export interface HealingOptions {
   readonly conflicts: readonly string[];
 }
 
-export function readHealingOptions(text: string): HealingOptions {
+export function readRestartOptions(text: string): AgentRestartOptions {
   const file = parseUnitFile(text);
   const slice = lastOption(file, 'Service', 'Slice');
   // With these options systemd may leave the unit down, depending on how it ended. That is no

@@ -49,7 +49,7 @@ export interface MachineFacts {
   readonly isOnHold?: true | undefined;
   /** Units that were stopped because the lease was lost. See `Systemd.fenced`. */
   readonly fenced: ReadonlySet<string>;
-  /** Returns whether a launched unit must be started whenever it is down. See `HealingPolicy`. */
+  /** Returns whether a launched unit must be started whenever it is down. See `AgentRestartPolicy`. */
   readonly mustStayUp: (unit: string, hash: string) => boolean;
 }
 

@@ -15,13 +15,13 @@ import type {
 } from '@muster/core';
 import type { TreeMountHost } from '@muster/core/files';
 import { keptUnitFileExcerpt } from '@muster/core/recovery';
-import type { KeptFile, KeptFileStore } from '@muster/core/recovery';
-import { isFromBeforeRestore, lastRequestedState } from '../decide/kept.ts';
+import type { KeptUnitFile, KeptUnitFileStore } from '@muster/core/recovery';
+import { isPreRestoreCheckpoint, lastRequestedState } from '../decide/kept.ts';
 import type { UnitFileReader } from '../decide/unit-task.ts';
 
-export interface KeptFilesOptions {
+export interface KeptFileCollectorOptions {
   readonly registry: UnitFileReader;
-  readonly store: KeptFileStore;
+  readonly store: KeptUnitFileStore;
   readonly assignments: Pick<AssignmentDiskStore, 'load'>;
   readonly log: Log;
 }
@@ -31,16 +31,16 @@ export interface KeptFilesOptions {
  * saves them. That store may lack them, and `AssignmentCache` is about to replace its own copies.
  */
 export class KeptUnitFileCollector {
-  readonly #options: KeptFilesOptions;
+  readonly #options: KeptFileCollectorOptions;
   readonly #listeners = new Listeners();
   /** The collected files, by hash. A file that was found nowhere has no entry. */
   readonly #files = new Map<string, { text: string; excerpt: string | undefined }>();
   #collectedFor: Revision | undefined;
   /** The files that still have to be saved, or null if all are on disk. */
-  #unsaved: ReadonlyMap<string, KeptFile> | null = null;
+  #unsaved: ReadonlyMap<string, KeptUnitFile> | null = null;
   #hasWarned = false;
 
-  constructor(options: KeptFilesOptions) {
+  constructor(options: KeptFileCollectorOptions) {
     this.#options = options;
   }
 
@@ -87,7 +87,7 @@ export class KeptUnitFileCollector {
     host?: Pick<TreeMountHost, 'writtenText'>,
   ): Promise<void> {
     if (!this.hasCollected(snapshot)) {
-      const earlier = checkpoints().filter((each) => isFromBeforeRestore(each, snapshot));
+      const earlier = checkpoints().filter((each) => isPreRestoreCheckpoint(each, snapshot));
       if (earlier.length > 0) await this.#read(earlier, host);
       this.#collectedFor = snapshot.acceptedAt;
       this.#listeners.call();
@@ -103,7 +103,7 @@ export class KeptUnitFileCollector {
     const stored = await store.load().catch((err: unknown) => {
       if (!(err instanceof MusterError && err.code === 'state-file-damaged')) throw err;
       log.warn({ err }, 'the saved files of kept units are ignored');
-      return new Map<string, KeptFile>();
+      return new Map<string, KeptUnitFile>();
     });
     const saved = new Map([...stored, ...(this.#unsaved ?? [])]);
     const texts = new Map((await assignments.load())?.files);
@@ -124,7 +124,7 @@ export class KeptUnitFileCollector {
     }
   }
 
-  async #save(files: ReadonlyMap<string, KeptFile>): Promise<void> {
+  async #save(files: ReadonlyMap<string, KeptUnitFile>): Promise<void> {
     try {
       await this.#options.store.save(files);
       this.#unsaved = null;

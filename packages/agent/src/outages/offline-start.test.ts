@@ -2,9 +2,14 @@ import { VirtualClock } from '@muster/core/testing';
 import { StoreUnavailableError } from '@muster/core';
 import type { Assignment, UnitCheckpoint } from '@muster/core';
 import fc from 'fast-check';
-import { planUnit } from '../decide/plan.ts';
+import { planUnitTask } from '../decide/plan.ts';
 import type { MachineFacts, UnitInput } from '../decide/unit-task.ts';
-import { OfflineStart, offlineStartBlocker, OutageTimer, planOffline } from './offline-start.ts';
+import {
+  OfflineStart,
+  offlineStartBlocker,
+  EtcdOutageStopwatch,
+  planOfflineUnitStart,
+} from './offline-start.ts';
 
 const facts: MachineFacts = {
   bootId: 'b',
@@ -111,7 +116,7 @@ test.each<[string, UnitInput, string | null]>([
     null,
   ],
 ])('%s', (_, input, job) => {
-  const task = planOffline(input, facts);
+  const task = planOfflineUnitStart(input, facts);
   expect(task === null ? null : (task.job ?? 'none')).toBe(job);
 });
 
@@ -140,7 +145,7 @@ test('no unit is ever stopped, restarted or removed', () => {
   const states = fc.option(fc.constantFrom('active', 'inactive', 'failed', 'deactivating'));
   fc.assert(
     fc.property(assignments, notes, states, (assigned, noted, activeState) => {
-      const task = planOffline(
+      const task = planOfflineUnitStart(
         {
           unit: 'a.service',
           assignment: assigned === null ? null : { ...assignment, ...assigned },
@@ -158,10 +163,10 @@ test('no unit is ever stopped, restarted or removed', () => {
 });
 
 test('when etcd is back with the same assignment, there is nothing to do', () => {
-  const task = planOffline(fresh, facts);
+  const task = planOfflineUnitStart(fresh, facts);
   if (task?.checkpoint == null) throw new Error('nothing is noted of the start');
   const after: UnitInput = { ...running, checkpoint: { ...task.checkpoint, jobResult: 'done' } };
-  expect(planUnit(after, facts)).toBeNull();
+  expect(planUnitTask(after, facts)).toBeNull();
 });
 
 const lease = { leaseId: '1', bootId: 'b', token: 't' };
@@ -190,12 +195,12 @@ test.each<[string, Parameters<typeof offlineStartBlocker>[0], RegExp]>([
 describe('the outage timer', () => {
   let clock: VirtualClock;
   let answeredAt: number | null;
-  let silence: OutageTimer;
+  let silence: EtcdOutageStopwatch;
   beforeEach(() => {
     clock = new VirtualClock();
     answeredAt = null;
     const contact = { unbrokenSince: () => null, answeredAt: () => answeredAt };
-    silence = new OutageTimer(contact, clock);
+    silence = new EtcdOutageStopwatch(contact, clock);
   });
 
   async function pass(seconds: number): Promise<number> {

@@ -5,13 +5,13 @@ import type {
   AssignmentDiskStore,
   CachedAssignments,
   Clock,
-  LeaseRecord,
+  SavedMachineLease,
   Log,
   StoreConnectivity,
   Unsubscribe,
 } from '@muster/core';
 import { Listeners, StoreUnavailableError, lastOption, parseUnitFile } from '@muster/core';
-import { planUnit } from '../decide/plan.ts';
+import { planUnitTask } from '../decide/plan.ts';
 import type { MachineFacts, UnitInput, UnitTask } from '../decide/unit-task.ts';
 
 /** A source of assignments: etcd, or the copy on disk. */
@@ -31,7 +31,7 @@ export interface OfflineStartOptions {
 /** What the files of this machine say about the present boot. */
 export interface LocalBootRecords {
   readonly bootId: string;
-  readonly lease: LeaseRecord | null;
+  readonly lease: SavedMachineLease | null;
   /** The boot in which this machine was refused for having a duplicate machine-id, or null. */
   readonly refusedIn: string | null;
 }
@@ -49,17 +49,17 @@ export function offlineStartBlocker({ bootId, lease, refusedIn }: LocalBootRecor
 }
 
 /**
- * Like `planUnit`, for a boot in which etcd has never answered. It only starts units. Stops and
+ * Like `planUnitTask`, for a boot in which etcd has never answered. It only starts units. Stops and
  * restarts wait until the machine has read its present assignments from etcd. Pure.
  */
-export function planOffline(input: UnitInput, facts: MachineFacts): UnitTask | null {
+export function planOfflineUnitStart(input: UnitInput, facts: MachineFacts): UnitTask | null {
   const { assignment, checkpoint } = input;
   if (assignment === null || !mayStartOffline(assignment)) return null;
   const answers = checkpoint?.answers ?? 0;
   const isOfAnother = answers !== 0 && answers !== assignment.modRevision;
   if (isOfAnother) return null;
   // `mayStartOffline` excludes units with `OnPartition=stop`, so the missing lease does not matter.
-  const task = planUnit(input, { ...facts, isHeld: true });
+  const task = planUnitTask(input, { ...facts, isHeld: true });
   return task === null || task.job === null || task.job === 'start' ? task : null;
 }
 
@@ -80,7 +80,7 @@ const checkEveryMs = 1_000;
  */
 export class OfflineStart {
   readonly #options: OfflineStartOptions;
-  readonly #outage: OutageTimer;
+  readonly #outage: EtcdOutageStopwatch;
   #afterMs: number | null;
   #barrier: string | null;
   /** Undefined until the cache file has been read. Null if it has no usable assignments. */
@@ -91,7 +91,7 @@ export class OfflineStart {
 
   constructor(options: OfflineStartOptions) {
     this.#options = options;
-    this.#outage = new OutageTimer(options.connectivity, options.clock);
+    this.#outage = new EtcdOutageStopwatch(options.connectivity, options.clock);
     this.#afterMs = options.afterMs;
     this.#barrier = options.barrier;
   }
@@ -202,7 +202,7 @@ const longestGapMs = 10_000;
  * Measures how long etcd has not answered. `ms` has to be called every few seconds. After a longer
  * gap the outage is timed from zero again, because etcd may have been reachable meanwhile.
  */
-export class OutageTimer {
+export class EtcdOutageStopwatch {
   readonly #connectivity: StoreConnectivity;
   readonly #clock: Clock;
   #since: number;

@@ -3,7 +3,7 @@ import { verifyConfinedText, readConfinedMark } from '@muster/core/confinement';
 import type { Provider } from './provider.ts';
 
 /** Returns a sentence if a confined unit would get something that belongs to the host, or null. */
-export type HostConflictCheck = (
+export type ConfinedHostClashCheck = (
   project: string,
   unit: string,
   text: string,
@@ -13,7 +13,7 @@ export type HostConflictCheck = (
 export async function checkConfinedUnit(
   unit: string,
   text: string,
-  hostClash: HostConflictCheck | undefined,
+  hostClash: ConfinedHostClashCheck | undefined,
 ): Promise<string | null> {
   const [refusal] = verifyConfinedText(unit, text);
   if (refusal !== undefined) return refusal.message;
@@ -21,7 +21,7 @@ export async function checkConfinedUnit(
 }
 
 /** Checks a confined unit again, because an older API stores any text, with or without a mark. */
-export function confinementProvider(hostClash: HostConflictCheck | undefined): Provider {
+export function confinementCheckProvider(hostClash: ConfinedHostClashCheck | undefined): Provider {
   return {
     mayBeNeeded: (text) => readConfinedMark(text) !== null,
     need:

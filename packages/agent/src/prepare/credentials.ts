@@ -1,16 +1,16 @@
-import { mayNameCredentials } from '@muster/core';
+import { mayRequestCredentials } from '@muster/core';
 import { credentialsNeededBy } from '../credentials/credential-controller.ts';
-import type { CredentialController } from '../credentials/credential-controller.ts';
+import type { CredentialInstaller } from '../credentials/credential-controller.ts';
 import { credentialsCreatedAtStart } from '../credentials/made-at-start.ts';
 import type { Provider } from './provider.ts';
 
 /** Installs the present values of the credentials that a unit names. */
-export function credentialProvider(controller: CredentialController): Provider {
+export function credentialProvider(controller: CredentialInstaller): Provider {
   return {
     controller,
     onChange: (listener) => controller.onChange(listener),
     expires: true,
-    mayBeNeeded: mayNameCredentials,
+    mayBeNeeded: mayRequestCredentials,
     need: ({ unit, job, checkpoint, isHealing }, { text, isRunning }) => {
       // A launched unit that keeps running, or is healed, already has its credentials.
       const runsOn = isRunning && job !== 'restart';

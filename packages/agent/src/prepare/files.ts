@@ -10,15 +10,17 @@ import {
 } from '@muster/core/files';
 import type { Digest, Manifest, TreeProvider } from '@muster/core/files';
 import { checkFileMounts } from './check-file-mounts.ts';
-import { resolveUnitFiles } from './placed-unit.ts';
-import type { UnitWithLocalPaths, UnitFilesOptions } from './placed-unit.ts';
+import { resolveUnitTreePaths } from './placed-unit.ts';
+import type { UnitWithLocalPaths, TreeMountOptions } from './placed-unit.ts';
 import type { PreparationAttempt, Provider } from './provider.ts';
 
 /** The minimum interval between progress reports, each of which is a write to etcd. */
 const reportEveryMs = 3_000;
 
 /** Fetches the trees of a unit's `Files=`, and rewrites its text to use their local paths. */
-export function fileProvider(options: UnitFilesOptions & { readonly clock: Clock }): Provider {
+export function fileBundleProvider(
+  options: TreeMountOptions & { readonly clock: Clock },
+): Provider {
   const { trees, unitHost: host, clock } = options;
   return {
     expires: true,
@@ -27,7 +29,7 @@ export function fileProvider(options: UnitFilesOptions & { readonly clock: Clock
     need: ({ unit }, { text, assignment }) => {
       if (treesNamedIn(text).length === 0) return null;
       return async (attempt) => {
-        const placed = resolveUnitFiles(unit, text, options);
+        const placed = resolveUnitTreePaths(unit, text, options);
         const manifests = await fetchAll(placed.digests, attempt, { trees, clock });
         await checkFileMounts(placed, manifests, host);
         if (needsHostsFile(placed.layout)) host?.provideHostsFile();
@@ -54,7 +56,7 @@ export function fileProvider(options: UnitFilesOptions & { readonly clock: Clock
 }
 
 /** Returns the trees that the unit's file on disk uses, each with the name of its source. */
-function writtenTrees(unit: string, { trees, unitHost }: UnitFilesOptions): [string, Digest][] {
+function writtenTrees(unit: string, { trees, unitHost }: TreeMountOptions): [string, Digest][] {
   const text = unitHost?.writtenText(unit) ?? '';
   // Skip trees that the file names but does not mount: those of other architectures or an image.
   return treeDigestsBySource(text).filter(
@@ -71,7 +73,7 @@ async function readyForUse(
   unit: string,
   { digests, file }: UnitWithLocalPaths,
   wasUp: boolean,
-  options: UnitFilesOptions,
+  options: TreeMountOptions,
 ): Promise<void> {
   const { trees, unitHost } = options;
   if (trees === undefined) return;

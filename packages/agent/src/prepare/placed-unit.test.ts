@@ -2,7 +2,7 @@ import { parseUnitFile, serializeUnitFile } from '@muster/core';
 import { makeManifest, fileSourceName, readFileSources, treeLineFor } from '@muster/core/files';
 import type { TreeProvider, TreeMountHost } from '@muster/core/files';
 import { checkFileMounts } from './check-file-mounts.ts';
-import { resolveUnitFiles } from './placed-unit.ts';
+import { resolveUnitTreePaths } from './placed-unit.ts';
 
 const manifest = makeManifest([
   { type: 'folder', path: '' },
@@ -41,7 +41,7 @@ function place(text: string, changes: Partial<TreeMountHost> = {}, unit = 'web@s
     treeLineFor({ ...source, digest: String(i).repeat(64) }),
   );
   const stored = serializeUnitFile({ options: [...file.options, ...lines] });
-  return resolveUnitFiles(unit, stored, { trees, unitHost: { ...host, ...changes } });
+  return resolveUnitTreePaths(unit, stored, { trees, unitHost: { ...host, ...changes } });
 }
 
 const shop = '\n[X-Fleet]\nFiles=dist:/opt/shop';

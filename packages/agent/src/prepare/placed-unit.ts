@@ -30,7 +30,7 @@ import type {
   TreeMountHost,
 } from '@muster/core/files';
 
-export interface UnitFilesOptions {
+export interface TreeMountOptions {
   /** Without a tree store, units with `Files=` are reported as failed and are not started. */
   readonly trees?: TreeProvider | undefined;
   /** Without this, destinations are not checked, and the system's service manager is assumed. */
@@ -50,10 +50,10 @@ export interface UnitWithLocalPaths {
 }
 
 /** Resolves a unit's `Files=` to local paths, without reading trees. Errors are for the user. */
-export function resolveUnitFiles(
+export function resolveUnitTreePaths(
   unit: string,
   text: string,
-  { trees, unitHost }: UnitFilesOptions,
+  { trees, unitHost }: TreeMountOptions,
 ): UnitWithLocalPaths {
   if (trees === undefined) throw new FilesUnavailableError('this musterd has no store for files');
   const file = parseUnitFile(text);
@@ -98,10 +98,10 @@ export function mountDestinationsOnHost({
 export function mountedPaths(
   unit: string,
   text: string,
-  options: UnitFilesOptions,
+  options: TreeMountOptions,
 ): { readonly sources: readonly string[]; readonly destinations: readonly string[] } {
   try {
-    const placed = resolveUnitFiles(unit, text, options);
+    const placed = resolveUnitTreePaths(unit, text, options);
     const sources = placed.layout.mounts.flatMap(({ what }) => {
       if (typeof what !== 'object') return [];
       const top = options.trees?.pathOf(placed.digests.get(what.place) ?? '') ?? '';
@@ -133,7 +133,7 @@ function plainPath(path: string): string {
 }
 
 /** Wraps `options.prober` so that check commands see the `Files=` of the checked version. */
-export function withFileAwareProber<T extends UnitFilesOptions & { readonly prober: Prober }>(
+export function withTreeAwareProber<T extends TreeMountOptions & { readonly prober: Prober }>(
   options: T,
 ): T {
   const { prober } = options;
@@ -146,7 +146,7 @@ export function withFileAwareProber<T extends UnitFilesOptions & { readonly prob
       let known = texts.get(signal);
       try {
         if (known?.stored !== stored)
-          known = { stored, placed: resolveUnitFiles(unit, stored, options).text };
+          known = { stored, placed: resolveUnitTreePaths(unit, stored, options).text };
       } catch (error) {
         return { type: 'void', reason: messageOf(error) };
       }

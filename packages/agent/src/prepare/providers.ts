@@ -1,38 +1,38 @@
 import type { Clock, ContainerRuntime } from '@muster/core';
-import type { CredentialController } from '../credentials/credential-controller.ts';
-import { confinementProvider } from './confinement.ts';
-import type { HostConflictCheck } from './confinement.ts';
+import type { CredentialInstaller } from '../credentials/credential-controller.ts';
+import { confinementCheckProvider } from './confinement.ts';
+import type { ConfinedHostClashCheck } from './confinement.ts';
 import { credentialProvider } from './credentials.ts';
-import { fileProvider } from './files.ts';
+import { fileBundleProvider } from './files.ts';
 import { imageProvider } from './images.ts';
-import type { UnitFilesOptions } from './placed-unit.ts';
+import type { TreeMountOptions } from './placed-unit.ts';
 import type { Provider } from './provider.ts';
 import { proxyProvider } from './proxy.ts';
-import type { LocalProxy, ProxyOptions } from './proxy.ts';
+import type { ProxyConfigUpdater, ProxyProviderOptions } from './proxy.ts';
 import { timerStampProvider } from './stamps.ts';
 import type { TimerStampOptions } from './stamps.ts';
 
-export interface ProviderOptions extends UnitFilesOptions {
+export interface ProviderOptions extends TreeMountOptions {
   readonly clock: Clock;
   /** Checks a confined unit against the host. Without it, only the unit's text is checked. */
-  readonly hostClash?: HostConflictCheck | undefined;
+  readonly hostClash?: ConfinedHostClashCheck | undefined;
   /** Required if the agent can be assigned units from Quadlet files. */
   readonly containers?: ContainerRuntime | undefined;
   /** Without this, finding credentials is left to systemd. */
-  readonly credentials?: CredentialController | undefined;
+  readonly credentials?: CredentialInstaller | undefined;
   /** Required if the agent can be assigned a unit with `Proxy=`. */
-  readonly proxy?: LocalProxy | undefined;
+  readonly proxy?: ProxyConfigUpdater | undefined;
 }
 
 /** Lists the providers in the order in which they work. A pull may need a credential, or files. */
 export function createProviders(
-  options: ProviderOptions & ProxyOptions & TimerStampOptions,
+  options: ProviderOptions & ProxyProviderOptions & TimerStampOptions,
 ): readonly Provider[] {
   const { credentials, containers } = options;
   return [
-    confinementProvider(options.hostClash),
+    confinementCheckProvider(options.hostClash),
     credentials && credentialProvider(credentials),
-    fileProvider(options),
+    fileBundleProvider(options),
     options.proxy && proxyProvider(options.proxy, options),
     containers && imageProvider(containers),
     timerStampProvider(options),

@@ -13,7 +13,7 @@ export interface LocalProxyUnitState {
 }
 
 /** The part of musterd that keeps this machine's proxy current. */
-export interface LocalProxy {
+export interface ProxyConfigUpdater {
   run(signal: AbortSignal): Promise<void>;
   /** Returns whether the machine has a proxy, or files of one. */
   isPresent(): Promise<boolean>;
@@ -23,14 +23,14 @@ export interface LocalProxy {
   provide(start: { readonly isOffline: boolean }, signal: AbortSignal): Promise<void>;
 }
 
-export interface ProxyOptions {
+export interface ProxyProviderOptions {
   readonly registry: Pick<AgentRegistry, 'unitFiles' | 'snapshot'>;
   readonly keptFiles?: { textOf(hash: string): string | undefined } | undefined;
   readonly log: Log;
 }
 
 /** Has the proxy's files written before it starts, and tells `proxy` the state of its unit. */
-export function proxyProvider(proxy: LocalProxy, options: ProxyOptions): Provider {
+export function proxyProvider(proxy: ProxyConfigUpdater, options: ProxyProviderOptions): Provider {
   const finder = new UnitFinder(proxy, options);
   return {
     controller: {
@@ -60,8 +60,8 @@ function hashesOf({ assignment, checkpoint }: UnitInput): string[] {
 
 /** Finds the proxy among this machine's units. On a machine without a proxy it reads no files. */
 class UnitFinder {
-  readonly #proxy: LocalProxy;
-  readonly #options: ProxyOptions;
+  readonly #proxy: ProxyConfigUpdater;
+  readonly #options: ProxyProviderOptions;
   /** Whether a unit file has `Proxy=`, by its hash. */
   readonly #isProxy = new Map<string, boolean>();
   #units: readonly UnitInput[] | null = null;
@@ -69,7 +69,7 @@ class UnitFinder {
   #offlineFiles: UnitFileReader | null = null;
   #isReading = false;
 
-  constructor(proxy: LocalProxy, options: ProxyOptions) {
+  constructor(proxy: ProxyConfigUpdater, options: ProxyProviderOptions) {
     this.#proxy = proxy;
     this.#options = options;
   }

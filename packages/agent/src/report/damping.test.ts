@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import type { StateReport } from '@muster/core';
 import { rateLimitStateWrite } from './damping.ts';
-import type { PublishedState } from './damping.ts';
+import type { RateLimitedUnitState } from './damping.ts';
 
 const up: StateReport = {
   unit: 'a.service',
@@ -21,7 +21,7 @@ const flaps = { ...up, flapping: 5 };
 /** Returns the times of the writes for a unit that changes with each report, in boot-clock ms. */
 function written(reports: readonly { at: number; report: StateReport }[]): number[] {
   const times: number[] = [];
-  let told: PublishedState | undefined;
+  let told: RateLimitedUnitState | undefined;
   for (const { at, report } of reports) {
     const next = rateLimitStateWrite(told, report, { now: at, unchangedSince: at });
     if (next === null) continue;
@@ -54,7 +54,7 @@ test('a unit that flaps for a day is published once in five minutes', () => {
 });
 
 /** A flapping unit that has used up its long-term limit. */
-const spent: PublishedState = { report: flaps, credit: { short: 3, long: 0, at: 0 } };
+const spent: RateLimitedUnitState = { report: flaps, credit: { short: 3, long: 0, at: 0 } };
 
 test.each<[what: string, report: Partial<StateReport>, unchangedSince: number]>([
   ['it answers another assignment', { answers: 8 }, 0],

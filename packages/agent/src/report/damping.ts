@@ -3,7 +3,7 @@ import type { StateReport } from '@muster/core';
 import { isSameDownload } from '../decide/states.ts';
 
 /** The state of a unit that etcd has, and how many more writes the unit may cause. */
-export interface PublishedState {
+export interface RateLimitedUnitState {
   readonly report: StateReport;
   readonly credit: Credit;
 }
@@ -34,10 +34,10 @@ const lastingMs = 60_000;
  * @returns what to remember after the write, or null if the write has to wait
  */
 export function rateLimitStateWrite(
-  published: PublishedState | undefined,
+  published: RateLimitedUnitState | undefined,
   report: StateReport,
   { now, unchangedSince }: { readonly now: number; readonly unchangedSince: number },
-): PublishedState | null {
+): RateLimitedUnitState | null {
   const { short: shortCredit, long: longCredit } = creditAt(published, now);
   const isExempt = published === undefined || isAwaited(published.report, report);
   const isWithinLongLimit = isExempt || longCredit >= 1 || now - unchangedSince >= lastingMs;
@@ -54,7 +54,7 @@ function endsPass(published: StateReport | undefined, report: StateReport): bool
   return published?.check !== undefined && isServing(published) && !isServing(report);
 }
 
-function creditAt(published: PublishedState | undefined, now: number): Omit<Credit, 'at'> {
+function creditAt(published: RateLimitedUnitState | undefined, now: number): Omit<Credit, 'at'> {
   if (published === undefined) return { short: short.max, long: long.max };
   const { credit, report } = published;
   const passed = now - credit.at;

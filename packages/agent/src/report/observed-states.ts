@@ -1,5 +1,5 @@
-import { isActive, sameTimer, waitsForRestart } from '@muster/core';
-import type { Clock, Log, StateReport, Systemd, UnitInvocation } from '@muster/core';
+import { isActive, sameTimer, isAutoRestartSubState } from '@muster/core';
+import type { Clock, Log, StateReport, Systemd, InvocationResult } from '@muster/core';
 import type { PendingDownload } from '@muster/core/files';
 import type { AwaitedJob } from '../act/applier.ts';
 import type { HealthMonitorInput, UnitHealthMonitor } from '../checks/unit-health.ts';
@@ -14,10 +14,10 @@ import {
   shouldReadRestartCounter,
 } from './flaps.ts';
 import type { RestartHistory } from './flaps.ts';
-import { TimerStates } from './timer-states.ts';
+import { TimerTriggerTracker } from './timer-states.ts';
 
 /** The events since the last pass that are not in the inputs. */
-export interface PassEvents extends HealthMonitorInput {
+export interface EventsSinceLastPass extends HealthMonitorInput {
   /** The units that the agent started again because it found them down. */
   readonly healed: ReadonlySet<string>;
   /** Whether the pass has new assignments. The search for restarted services is then postponed. */
@@ -53,17 +53,17 @@ interface Options {
 const lookEveryMs = 500;
 
 /** The current states of this machine's units. `Publisher` decides when to write them to etcd. */
-export class ObservedStates {
+export class UnitStateTracker {
   readonly #options: Options;
   readonly #flaps = new Map<string, RestartHistory>();
   readonly #health: UnitHealthMonitor;
-  readonly #timers: TimerStates;
+  readonly #timers: TimerTriggerTracker;
   #states = new Map<string, ObservedUnitState>();
   #lookedAt = -Infinity;
 
   constructor(options: Options, health: UnitHealthMonitor) {
     this.#health = health;
-    this.#timers = new TimerStates(options);
+    this.#timers = new TimerTriggerTracker(options);
     this.#options = options;
   }
 
@@ -89,7 +89,7 @@ export class ObservedStates {
   }
 
   /** Updates the states. If a call to systemd fails, all of them stay as they were. */
-  async update(inputs: readonly UnitInput[], events: PassEvents): Promise<void> {
+  async update(inputs: readonly UnitInput[], events: EventsSinceLastPass): Promise<void> {
     const now = this.#options.clock.monotonic();
     this.#forgetReplaced(inputs, events);
     await this.#health.readFiles(inputs, events);
@@ -159,7 +159,7 @@ export class ObservedStates {
   }
 
   /** Resets the flapping history of units that were restarted with a new file or credential. */
-  #forgetReplaced(inputs: readonly UnitInput[], { awaited, ended }: PassEvents): void {
+  #forgetReplaced(inputs: readonly UnitInput[], { awaited, ended }: EventsSinceLastPass): void {
     for (const { unit, checkpoint } of inputs) {
       const hasJob = awaited.has(unit) || ended.has(unit);
       const before = this.#states.get(unit);
@@ -173,8 +173,8 @@ export class ObservedStates {
   /** Reads the runs of changed units only, because each call costs PID 1 time. */
   async #runs(
     inputs: readonly UnitInput[],
-    { ended, awaited, isBusy, isPartial }: PassEvents,
-  ): Promise<ReadonlyMap<string, UnitInvocation>> {
+    { ended, awaited, isBusy, isPartial }: EventsSinceLastPass,
+  ): Promise<ReadonlyMap<string, InvocationResult>> {
     const now = this.#options.clock.monotonic();
     const isQuiet = ended.size === 0 && awaited.size === 0;
     const looksAtAll = !isBusy && (isQuiet || now - this.#lookedAt >= lookEveryMs);
@@ -182,7 +182,7 @@ export class ObservedStates {
     const changed = inputs.filter((input) => {
       const { unit, loaded } = input;
       if (loaded === null) return false;
-      const isWaiting = waitsForRestart(loaded.subState);
+      const isWaiting = isAutoRestartSubState(loaded.subState);
       if (isWaiting && shouldReadRestartCounter(this.#flaps.get(unit), now)) return true;
       if (loaded.activeState === 'activating') return false;
       if (isActive(loaded) && this.#health.hasCheck(input)) return true;
@@ -200,15 +200,16 @@ export class ObservedStates {
 
   async #countRestarts(
     inputs: readonly UnitInput[],
-    runs: ReadonlyMap<string, UnitInvocation>,
-    events: PassEvents,
+    runs: ReadonlyMap<string, InvocationResult>,
+    events: EventsSinceLastPass,
     now: number,
   ): Promise<void> {
     const candidates = inputs.filter(({ unit, loaded }) => {
-      if (loaded === null || !(runs.has(unit) || waitsForRestart(loaded.subState))) return false;
+      if (loaded === null || !(runs.has(unit) || isAutoRestartSubState(loaded.subState)))
+        return false;
       if (!unit.endsWith('.service') || events.ended.has(unit)) return false;
       if (!shouldReadRestartCounter(this.#flaps.get(unit), now)) return false;
-      if (waitsForRestart(loaded.subState)) return true;
+      if (isAutoRestartSubState(loaded.subState)) return true;
       const previousId = this.#states.get(unit)?.report.invocationId ?? null;
       const presentId = runs.get(unit)?.invocationId ?? null;
       return previousId !== null && presentId !== null && previousId !== presentId;

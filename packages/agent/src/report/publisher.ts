@@ -1,18 +1,22 @@
 import { drainingSubState, isActive, withTimeout } from '@muster/core';
 import type { AgentRegistry, Clock, Log, StateReport } from '@muster/core';
-import type { LocalAddressWatcher } from '../act/own-addresses.ts';
+import type { AddressRecordWatcher } from '../act/own-addresses.ts';
 import type { UnitHealthMonitor } from '../checks/unit-health.ts';
 import { isSameReport } from '../decide/states.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
 import { rateLimitStateWrite } from './damping.ts';
-import type { PublishedState } from './damping.ts';
-import type { ObservedStates, ObservedUnitState, PassEvents } from './observed-states.ts';
+import type { RateLimitedUnitState } from './damping.ts';
+import type {
+  UnitStateTracker,
+  ObservedUnitState,
+  EventsSinceLastPass,
+} from './observed-states.ts';
 
 export interface PublisherOptions {
   readonly registry: AgentRegistry;
   readonly clock: Clock;
   readonly log: Log;
-  readonly addresses?: Pick<LocalAddressWatcher, 'isListed'>;
+  readonly addresses?: Pick<AddressRecordWatcher, 'isListed'>;
 }
 
 /** A unit's state is not published while its job is younger than this, since most jobs end soon. */
@@ -25,18 +29,18 @@ const announceMs = 1_000;
  * Publishes the states of this machine's units to etcd. It writes only changes, and limits those of
  * flapping units (damping.ts). When the machine gets a new lease, it writes all states again.
  */
-export class Publisher {
+export class UnitStatePublisher {
   readonly #options: PublisherOptions;
   /** The lease session in which the states were published. Null if all must be published again. */
   #session: string | null = null;
   /** The states in etcd. */
-  #published = new Map<string, PublishedState>();
+  #published = new Map<string, RateLimitedUnitState>();
   /** Units with a state in etcd from an earlier musterd. They may have left this machine. */
   #leftover = new Set<string>();
-  readonly #observed: ObservedStates;
+  readonly #observed: UnitStateTracker;
   readonly #health: UnitHealthMonitor;
 
-  constructor(options: PublisherOptions, observed: ObservedStates, health: UnitHealthMonitor) {
+  constructor(options: PublisherOptions, observed: UnitStateTracker, health: UnitHealthMonitor) {
     this.#options = options;
     this.#health = health;
     this.#observed = observed;
@@ -46,7 +50,7 @@ export class Publisher {
    * Writes what has changed. If etcd does not answer, the next call tries again.
    * @returns false if there is more to publish, now or later
    */
-  async publish(inputs: readonly UnitInput[], events: PassEvents): Promise<boolean> {
+  async publish(inputs: readonly UnitInput[], events: EventsSinceLastPass): Promise<boolean> {
     const { registry, clock, log } = this.#options;
     await this.#observed.update(inputs, events);
     const session = registry.session();
@@ -109,10 +113,10 @@ export class Publisher {
   /** Returns the states to write now, and the number of units whose change has to wait. */
   #changes(
     inputs: readonly UnitInput[],
-    events: PassEvents,
+    events: EventsSinceLastPass,
     now: number,
-  ): { changes: Map<string, PublishedState | null>; delayed: number } {
-    const changes = new Map<string, PublishedState | null>();
+  ): { changes: Map<string, RateLimitedUnitState | null>; delayed: number } {
+    const changes = new Map<string, RateLimitedUnitState | null>();
     let delayed = 0;
     for (const { unit } of inputs) {
       const observed = this.#observed.states.get(unit);
@@ -151,7 +155,7 @@ export class Publisher {
     return { ...rest, activeState: 'deactivating', subState: drainingSubState, since };
   }
 
-  #remember(changes: ReadonlyMap<string, PublishedState | null>): void {
+  #remember(changes: ReadonlyMap<string, RateLimitedUnitState | null>): void {
     this.#leftover.clear();
     for (const [unit, published] of changes) {
       if (published === null) this.#published.delete(unit);

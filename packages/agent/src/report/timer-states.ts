@@ -16,7 +16,7 @@ interface Known {
 }
 
 /** Tracks the triggers of this machine's timers. It asks systemd only after a sign of a change. */
-export class TimerStates {
+export class TimerTriggerTracker {
   readonly #options: Options;
   readonly #known = new Map<string, Known>();
 

@@ -1,6 +1,6 @@
 import { NotFoundError } from '@muster/core';
 import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
-import { isProjectOwnedName, projectPrefix } from '@muster/core/confinement';
+import { isProjectOwnedName, projectNamePrefix } from '@muster/core/confinement';
 import { projectApplyRequest } from '@muster/protocol/schemas/project-schemas';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import type { ApiContext } from '../http/context.ts';
@@ -150,7 +150,7 @@ function onlyStops(body: unknown): boolean {
 function checkCredential({ project, params: { credential = '' } }: Asked): void {
   if (isProjectOwnedName(project, credential)) return;
   forbid(
-    `${quoted(credential)} is no credential of ${project}: begin the name with ${projectPrefix(project)}, and use a-z, 0-9, "-" and "."`,
+    `${quoted(credential)} is no credential of ${project}: begin the name with ${projectNamePrefix(project)}, and use a-z, 0-9, "-" and "."`,
   );
 }
 

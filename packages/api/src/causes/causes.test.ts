@@ -1,7 +1,7 @@
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { StateReport } from '@muster/core';
-import type { CausesBody } from '@muster/protocol';
+import type { ClusterProblemsBody } from '@muster/protocol';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { idOf, MadeUpCluster } from '../../../web/src/testing/made-up-cluster.ts';
 
@@ -20,12 +20,12 @@ beforeEach(async () => {
 afterEach(() => made.api.close());
 
 /** The fixture compares each answer with the OpenAPI document. */
-async function read<Body = CausesBody>(path = '/v1/causes'): Promise<Body> {
+async function read<Body = ClusterProblemsBody>(path = '/v1/causes'): Promise<Body> {
   const { revision } = made.api.cluster.store;
   return JSON.parse((await made.api.request('GET', `${path}?afterRevision=${revision}`)).text);
 }
 
-const causes = async (): Promise<CausesBody['causes']> => (await read()).causes;
+const causes = async (): Promise<ClusterProblemsBody['causes']> => (await read()).causes;
 const titles = async (): Promise<string[]> => (await causes()).map(({ title }) => title);
 
 describe('machines', () => {

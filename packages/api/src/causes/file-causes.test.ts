@@ -1,4 +1,4 @@
-import type { CausesBody } from '@muster/protocol';
+import type { ClusterProblemsBody } from '@muster/protocol';
 import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import { encodeKeepers, encodeTree } from '../../../registry/src/records/tree-codec.ts';
 import { until } from '../../../registry/src/testing/fixture.ts';
@@ -24,7 +24,7 @@ function deploy(at: number, holders: readonly number[]): void {
   for (const holder of holders) made.api.cluster.store.put(keys.copy(idOf(holder), shop), '{}');
 }
 
-async function causes(): Promise<CausesBody['causes']> {
+async function causes(): Promise<ClusterProblemsBody['causes']> {
   const path = `/v1/causes?afterRevision=${made.api.cluster.store.revision}`;
   return JSON.parse((await made.api.request('GET', path)).text).causes;
 }

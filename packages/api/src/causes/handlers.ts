@@ -1,7 +1,7 @@
 import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
 import { quorumStatusOf, rebootsAsPlanned } from '@muster/core/recovery';
 import type { ServerSurvey } from '@muster/core/recovery';
-import type { CausesBody } from '@muster/protocol';
+import type { ClusterProblemsBody } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
 import { toJsonBuffer } from '../http/response-cache.ts';
 import type { HandlersOf } from '../http/router.ts';
@@ -91,7 +91,7 @@ export function causeHandlers(context: ApiContext): HandlersOf<typeof causeOpera
 function renderCauses(
   { snapshot, now, silentSince, survey, judged: { stuck } }: Omit<Rendered, 'text'>,
   explainer: PlacementExplainer,
-): CausesBody {
+): ClusterProblemsBody {
   const all = findCauses({ snapshot, now, silentSince, survey }, explainer, stuck);
   const causes = all.slice(0, maxCauses).map(({ units = [], machines = [], ...cause }) => ({
     ...cause,

@@ -1,4 +1,4 @@
-import { causesResponse } from '@muster/protocol/schemas/cluster-responses';
+import { clusterProblemsResponse } from '@muster/protocol/schemas/cluster-responses';
 import { snapshotGetOperation } from '../v1/openapi.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 
@@ -6,7 +6,7 @@ export const causeOperations = {
   '/v1/causes': {
     GET: snapshotGetOperation(
       'What is wrong in the cluster, why, and what can be done.',
-      causesResponse,
+      clusterProblemsResponse,
     ),
   },
 } as const satisfies OperationsByPath;

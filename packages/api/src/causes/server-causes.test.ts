@@ -1,5 +1,5 @@
 import type { SurveyedServer, ServerHealth } from '@muster/core/recovery';
-import type { CausesBody } from '@muster/protocol';
+import type { ClusterProblemsBody } from '@muster/protocol';
 import {
   healthOf,
   mebi,
@@ -31,7 +31,7 @@ beforeEach(async () => {
 afterEach(() => api.close());
 
 /** Reads the causes while two servers are well. The fixture checks the answer against its schema. */
-async function beside(server: SurveyedServer): Promise<CausesBody> {
+async function beside(server: SurveyedServer): Promise<ClusterProblemsBody> {
   servers = [seenServer(1), seenServer(2), server];
   const path = `/v1/causes?afterRevision=${api.cluster.store.revision}`;
   return JSON.parse((await api.request('GET', path)).text);

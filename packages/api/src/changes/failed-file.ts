@@ -2,7 +2,7 @@ import {
   rollingChangeOf,
   changeFailureOfFile,
   failureBlockingNewFile,
-  fileForUnplacedUnit,
+  haltedChangeFileToPlace,
   fileDuringHaltedChange,
   blockingFailure,
   knowsFeature,
@@ -40,7 +40,7 @@ export function getsLastGoodFile(
     const copy = { stored, present: stored.hash, isRestarted: true };
     return fileDuringHaltedChange(snapshot, { unit, failure }, copy);
   });
-  if (files.length === 0) return fileForUnplacedUnit(snapshot, unit) !== unit.hash;
+  if (files.length === 0) return haltedChangeFileToPlace(snapshot, unit) !== unit.hash;
   return files.some((hash) => hash !== unit.hash);
 }
 

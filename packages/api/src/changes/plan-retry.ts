@@ -1,6 +1,6 @@
 import {
   rollingChangeOf,
-  bumpMachineCounters,
+  bumpRestartsOnMachines,
   templateOrName,
   hasCurrentCounters,
   blockingFailure,
@@ -117,7 +117,7 @@ function restartOf(snapshot: ClusterSnapshot, unit: Unit, origin: Origin): UnitW
     throw new HttpError(409, 'content-missing', message);
   }
   const kept = new Set(holders.map(({ machine }) => machine));
-  const counts = bumpMachineCounters('restarts', unit, { machines, kept });
+  const counts = bumpRestartsOnMachines('restarts', unit, { machines, kept });
   const rerun = unitFactsIn(snapshot, name, hash).isOnce ? { rerun: modRevision } : {};
   return { name, expect: modRevision, set: { ...unit, file, ...counts, ...rerun, origin } };
 }

@@ -1,5 +1,5 @@
 import type { ClusterSnapshot, Revision, UnitRegistry, UnitWriteResult } from '@muster/core';
-import type { ChangeRetryBody } from '@muster/protocol';
+import type { RolloutRetryBody } from '@muster/protocol';
 import type { WriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { conflictPauseMs, retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
@@ -16,7 +16,7 @@ const maxAttempts = 10;
 export async function retryFailedChange(
   writer: WriteContext,
   target: ChangeRetryTarget,
-): Promise<ChangeRetryBody> {
+): Promise<RolloutRetryBody> {
   const { units: registry, origin, clock, signal } = writer;
   const view = await registry.cluster();
   const known = await latestRevision(registry, target);
@@ -24,7 +24,7 @@ export async function retryFailedChange(
   const lifted = new Set<string>();
   const units = new Set<string>();
   let written = 0;
-  const body = await retryOnConflict<ChangeRetryBody>(async () => {
+  const body = await retryOnConflict<RolloutRetryBody>(async () => {
     const snapshot = await view.atLeast(Math.max(known, written), viewCatchUpTimeoutMs);
     const plan = planChangeRetry(snapshot, target, origin);
     for (const name of plan.units) units.add(name);

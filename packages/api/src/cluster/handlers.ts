@@ -1,7 +1,7 @@
 import { StoreUnavailableError } from '@muster/core';
 import { quorumStatusOf, lacksMajority, describeQuorum } from '@muster/core/recovery';
 import type { RebalancePlanBody, RebalanceStatusBody } from '@muster/protocol';
-import { policyPatch, rebalanceRequest } from '@muster/protocol/schemas/requests';
+import { schedulerPolicyPatch, rebalanceRequest } from '@muster/protocol/schemas/requests';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
@@ -27,7 +27,7 @@ export function clusterHandlers(context: ApiContext): HandlersOf<typeof clusterO
         await summary(exchange);
       },
       PATCH: async (exchange) => {
-        const patch = await readValidJson(exchange, policyPatch);
+        const patch = await readValidJson(exchange, schedulerPolicyPatch);
         sendJson(
           exchange.res,
           200,

@@ -8,8 +8,8 @@ export const clusterOperations = {
     GET: snapshotGetOperation('Leader, counts, settings and problems.', cluster.clusterResponse),
     PATCH: {
       summary: 'Changes the settings that are named.',
-      body: requests.policyPatch,
-      responses: { 200: cluster.policyResponse },
+      body: requests.schedulerPolicyPatch,
+      responses: { 200: cluster.schedulerPolicyResponse },
       errors: ['conflict', 'store-full'],
     },
   },

@@ -1,4 +1,4 @@
-import type { PolicyBody, PolicyPatch } from '@muster/protocol';
+import type { SchedulerPolicyBody, SchedulerPolicyPatch } from '@muster/protocol';
 import type { WriteContext } from '../http/context.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
 import { renderPolicy } from '../render/render.ts';
@@ -9,8 +9,8 @@ import { renderPolicy } from '../render/render.ts';
  */
 export async function writeSchedulerPolicy(
   writer: WriteContext,
-  patch: PolicyPatch,
-): Promise<PolicyBody> {
+  patch: SchedulerPolicyPatch,
+): Promise<SchedulerPolicyBody> {
   const { units, origin } = writer;
   const message = 'the policy is being changed by others, try again';
   return retryWithSnapshot(writer, message, async (snapshot) => {

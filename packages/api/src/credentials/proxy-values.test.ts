@@ -1,7 +1,7 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync } from 'node:crypto';
 import { createApiClient } from '@muster/client';
 import { recordVersion } from '@muster/core';
-import type { Authority } from '@muster/core';
+import type { CaKeyPair } from '@muster/core';
 import { createKey } from '@muster/trust';
 import { createAuthority, signCertificate } from '../../../trust/src/x509.ts';
 import type { CertificateContent } from '../../../trust/src/x509.ts';
@@ -12,7 +12,7 @@ import { normalizeProxyCredential } from './proxy-values.ts';
 const now = Math.floor(Date.now() / 1000) * 1000;
 const [from, until] = [now - 60_000, now + 3_600_000];
 const key = createKey();
-let authority: Authority;
+let authority: CaKeyPair;
 let leaf: string;
 
 beforeAll(async () => {

@@ -21,7 +21,7 @@ import type {
   UnitFacts,
   UnitState,
 } from '@muster/core';
-import { findProxy, isProxyCredential } from '@muster/core/routes';
+import { findProxyUnit, isProxyCredential } from '@muster/core/routes';
 import type { CredentialListBody, CredentialRestartsBody } from '@muster/protocol';
 import { isStateUpToDate } from '../render/current-state.ts';
 import { copiesUsingCredential, unitsByCredential } from './credential-uses.ts';
@@ -31,7 +31,7 @@ type Progress = Pick<CredentialRestartsBody['copies'][number], 'state' | 'reason
 export function renderCredentials(snapshot: ClusterSnapshot): CredentialListBody {
   const users = unitsByCredential(snapshot);
   const proxy = [...snapshot.credentials.keys()].some(isProxyCredential)
-    ? findProxy(snapshot)
+    ? findProxyUnit(snapshot)
     : null;
   const credentials = [...snapshot.credentials.values()]
     .map(({ name, size, origin }) => ({

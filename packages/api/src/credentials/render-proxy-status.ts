@@ -1,7 +1,7 @@
 import { shortList } from '@muster/core';
 import type { ClusterSnapshot, Credential, Revision } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
-import { certificateFinder, findProxy } from '@muster/core/routes';
+import { certificateFinder, findProxyUnit } from '@muster/core/routes';
 import type { RouteHost } from '@muster/core/routes';
 import type { CredentialRestartsBody } from '@muster/protocol';
 import { domainOfHaproxyCredential } from './proxy-values.ts';
@@ -21,7 +21,7 @@ export function renderProxyCredentialStatus(
   const valueRevision = credential.modRevision;
   const unused = (reason: string): Loading => ({ valueRevision, unused: reason, machines: [] });
   if (isRestorePending(snapshot.restore)) return unused('the cluster is on hold after a restore');
-  const proxy = findProxy(snapshot);
+  const proxy = findProxyUnit(snapshot);
   if (proxy?.unit.desiredState !== 'launched') return unused('no unit with Proxy= is launched');
   if (proxy.entryMachines.length === 0) return unused(`no machine has ${proxy.unit.name}`);
   const hosts = hostsThatUse(snapshot, credential, now);

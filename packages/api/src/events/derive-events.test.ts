@@ -3,7 +3,7 @@ import path from 'node:path';
 import type {
   Assignment,
   RemovalAuditEntry,
-  CheckState,
+  HealthCheckState,
   Leader,
   Machine,
   OperatorMetadata,
@@ -127,7 +127,7 @@ function summarize(...changes: RecordChange[]): string | null {
 }
 
 test('a check has an event for each verdict, and none for another answer', () => {
-  const checked = (status: CheckState['status'], answer = '500'): UnitState =>
+  const checked = (status: HealthCheckState['status'], answer = '500'): UnitState =>
     state({
       check: { status, hasPassed: false, fault: { code: 'status', question: 'GET /up', answer } },
     });

@@ -3,7 +3,7 @@ import type { ClusterSnapshot, UnitFile, UnitRegistry, UnitWrite } from '@muster
 import {
   sourcesWithDigests,
   checkFilesOption,
-  filesSection,
+  xFilesSectionName,
   hostPathsInUnitFile,
   optionLineAt,
   mayHaveTrees,
@@ -36,7 +36,7 @@ export function checkUnitFileLeniently(
 ): ReturnType<typeof checkUnitFile> {
   const check = checkUnitFile(file, name);
   if (check.problems.length === 0) return check;
-  if (file.options.some(({ section }) => section === filesSection)) return check;
+  if (file.options.some(({ section }) => section === xFilesSectionName)) return check;
   const ofSources = checkFilesOption(file, name).problems;
   const problems = check.problems.filter((each) => !ofSources.includes(each));
   return { ...check, problems, warnings: [...check.warnings, ...ofSources] };
@@ -118,7 +118,7 @@ function whyUnbound(name: string, text: string): string | null {
   if (file === null) return null;
   if (mayHaveTrees(text)) {
     if (sourcesWithDigests(file) !== null) return null;
-    return `[${filesSection}] does not have one Tree= for each source of files: remove that section, and let musterctl send the files`;
+    return `[${xFilesSectionName}] does not have one Tree= for each source of files: remove that section, and let musterctl send the files`;
   }
   // A relative path in [Service] is no source: older clients leave it to systemd.
   const counts = ({ index }: { index: number }): boolean =>

@@ -10,7 +10,7 @@ import { messageOf, NotFoundError } from '@muster/core';
 import type { Machine } from '@muster/core';
 import { selectedFiles, selectFiles, treeLimits } from '@muster/core/files';
 import type { Digest, Manifest, TreeStore } from '@muster/core/files';
-import { treeDigest, treeQuery, treeUploadQuery } from '@muster/protocol/schemas/tree-schemas';
+import { treeDigest, localTreeQuery, treeUploadQuery } from '@muster/protocol/schemas/tree-schemas';
 import { addAuditFields } from '../http/audit.ts';
 import type { Caller } from '../http/caller.ts';
 import type { ApiContext } from '../http/context.ts';
@@ -55,7 +55,7 @@ export function fileHandlers(context: ApiContext): HandlersOf<typeof fileOperati
       BinaryTransfer.run(exchange, context.clock, (transfer) => {
         const { caller, query, signal } = exchange;
         const isMachine = caller.role === 'server' || caller.role === 'worker';
-        const asksLocal = validateQuery(treeQuery, query).local === 'true';
+        const asksLocal = validateQuery(localTreeQuery, query).local === 'true';
         const isLocal = isMachine || (asksLocal && caller.role !== 'deployer');
         const digest = readDigest(exchange);
         return answer({ ...context, exchange, signal, transfer, digest, isLocal });

@@ -1,4 +1,4 @@
-import { listQuery } from '@muster/protocol/schemas/queries';
+import { listFreshnessQuery } from '@muster/protocol/schemas/queries';
 import * as schemas from '@muster/protocol/schemas/tree-schemas';
 import { binaryContentType } from '../http/transfer.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
@@ -12,7 +12,7 @@ export const fileOperations = {
       roles: machines,
       deployers: 'caller',
       summary: 'The trees of files, their keepers, and the units that use them.',
-      query: listQuery,
+      query: listFreshnessQuery,
       responses: { 200: schemas.treesResponse },
     },
   },
@@ -20,7 +20,7 @@ export const fileOperations = {
     GET: {
       roles: machines,
       summary: 'One tree, and the machines that have it.',
-      query: listQuery,
+      query: listFreshnessQuery,
       responses: { 200: schemas.treeResponse },
       errors: ['not-found'],
     },
@@ -50,7 +50,7 @@ export const fileOperations = {
       roles: machines,
       deployers: 'tree',
       summary: 'The list of the files, folders and links of a tree.',
-      query: schemas.treeQuery,
+      query: schemas.localTreeQuery,
       contentType: binaryContentType,
       responses: { 200: schemas.gzippedManifestBody },
       errors: ['machine-unreachable', 'not-found'],
@@ -62,7 +62,7 @@ export const fileOperations = {
       isReadOnly: true,
       deployers: 'caller',
       summary: 'The files of a manifest that an upload has to bring. Nothing is stored.',
-      query: schemas.treeQuery,
+      query: schemas.localTreeQuery,
       body: schemas.gzippedManifestBody,
       bodyType: binaryContentType,
       contentType: binaryContentType,
@@ -76,7 +76,7 @@ export const fileOperations = {
       isReadOnly: true,
       deployers: 'tree',
       summary: 'The contents of selected files. A machine sends only a few such streams at once.',
-      query: schemas.treeQuery,
+      query: schemas.localTreeQuery,
       body: schemas.fileSelectionBitmap,
       bodyType: binaryContentType,
       contentType: binaryContentType,

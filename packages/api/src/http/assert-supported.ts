@@ -1,11 +1,11 @@
 import { unitFactsOf, machinesTooOldFor } from '@muster/core';
-import type { ClusterSnapshot, Feature, UnitRegistry, UnitWrite } from '@muster/core';
+import type { ClusterSnapshot, VersionedFeature, UnitRegistry, UnitWrite } from '@muster/core';
 import { HttpError } from './http-error.ts';
 
 /** @throws {HttpError} 409 when a musterd that may become the leader would ignore the request */
 export function assertFeatureSupported(
   snapshot: ClusterSnapshot,
-  feature: Feature = 'moves',
+  feature: VersionedFeature = 'moves',
 ): void {
   const problem = olderVersionProblem(snapshot, feature);
   if (problem !== null) throw new HttpError(409, 'older-version', problem);
@@ -15,14 +15,14 @@ type NewFile = readonly [unit: string, text: string | undefined];
 
 /** A unit file option that an older musterd would silently ignore. */
 interface NewerOption {
-  readonly feature: Feature;
+  readonly feature: VersionedFeature;
   /** Names the option in a message, for example `web.service has Sticky=yes`. */
   readonly phrase: string;
 }
 
 /** Returns one option for each feature that the files need. */
 function newerOptions(files: readonly NewFile[]): NewerOption[] {
-  const phrases = new Map<Feature, string>();
+  const phrases = new Map<VersionedFeature, string>();
   for (const [name, text] of files) {
     const facts = unitFactsOf(name, text);
     if (!phrases.has('sticky') && facts.isSticky) phrases.set('sticky', `${name} has Sticky=yes`);
@@ -63,7 +63,10 @@ export async function assertOptionsSupported(
 }
 
 /** Returns a message that names a musterd too old for the feature, or null if there is none. */
-export function olderVersionProblem(snapshot: ClusterSnapshot, feature: Feature): string | null {
+export function olderVersionProblem(
+  snapshot: ClusterSnapshot,
+  feature: VersionedFeature,
+): string | null {
   const [id] = machinesTooOldFor(snapshot, feature);
   if (id === undefined) return null;
   const machine = snapshot.machines.get(id);

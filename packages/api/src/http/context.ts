@@ -11,7 +11,11 @@ import type {
   UsageSample,
 } from '@muster/core';
 import type { TreeStore } from '@muster/core/files';
-import type { KeptFileStore, ServerSurvey, MaintenanceTurnPlan } from '@muster/core/recovery';
+import type {
+  KeptUnitFileStore,
+  ServerSurvey,
+  EtcdMaintenanceDecision,
+} from '@muster/core/recovery';
 import { requestOrigin } from './caller.ts';
 import type { HttpExchange } from './exchange.ts';
 import type { PeerContext } from './peers.ts';
@@ -34,9 +38,9 @@ export interface ServerHealthSource {
 
 /** The maintenance of the etcd that muster runs. */
 interface EtcdMaintenance {
-  plan(): Promise<MaintenanceTurnPlan>;
+  plan(): Promise<EtcdMaintenanceDecision>;
   /** Begins the next restart or defragmentation, even if units with `OnPartition=stop` stop. */
-  confirm(): Promise<MaintenanceTurnPlan>;
+  confirm(): Promise<EtcdMaintenanceDecision>;
 }
 
 /** The parts of musterd that the handlers of all features use. */
@@ -68,7 +72,7 @@ export interface ApiContext extends PeerContext {
   /** The trees on this machine's disk. Absent if it stores none. */
   readonly trees?: TreeStore;
   /** The files of the units that this machine has kept since a restore, if any. */
-  readonly keptFiles?: Pick<KeptFileStore, 'load'>;
+  readonly keptFiles?: Pick<KeptUnitFileStore, 'load'>;
 
   /** Returns the status of this musterd in one line. */
   readonly standing?: () => string;

@@ -9,7 +9,7 @@ import type { Server as HttpsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
-import { RunChannel, runUpgradeProtocol } from '@muster/client';
+import { ExecFrameChannel, execUpgradeHeader } from '@muster/client';
 import { InvalidInputError } from '@muster/core';
 import type { HttpExchange } from './exchange.ts';
 import { splitPathAndQuery } from './request-target.ts';
@@ -20,7 +20,7 @@ const upgrades = new WeakSet<IncomingMessage>();
 export const httpUpgradeOptions = { shouldUpgradeCallback: asksForRun };
 
 function asksForRun({ method, url = '', headers }: IncomingMessage): boolean {
-  if (method !== 'POST' || headers.upgrade !== runUpgradeProtocol) return false;
+  if (method !== 'POST' || headers.upgrade !== execUpgradeHeader) return false;
   return /^\/v1\/(?:local|units\/[^/]+)\/runs$/.test(splitPathAndQuery(url).path);
 }
 
@@ -71,14 +71,14 @@ export function isHttpUpgrade(req: IncomingMessage): boolean {
 export function assertHttpUpgrade(req: IncomingMessage): void {
   if (isHttpUpgrade(req)) return;
   throw new InvalidInputError(
-    `a run needs the headers "Connection: Upgrade" and "Upgrade: ${runUpgradeProtocol}", which a proxy has to pass on`,
+    `a run needs the headers "Connection: Upgrade" and "Upgrade: ${execUpgradeHeader}", which a proxy has to pass on`,
   );
 }
 
 /** Completes the upgrade. The response stays open, so that a closing server cuts the connection. */
-export function upgradeToRunChannel({ req, res }: HttpExchange): RunChannel {
-  res.writeHead(101, { Connection: 'Upgrade', Upgrade: runUpgradeProtocol }).flushHeaders();
-  return new RunChannel(req.socket);
+export function upgradeToRunChannel({ req, res }: HttpExchange): ExecFrameChannel {
+  res.writeHead(101, { Connection: 'Upgrade', Upgrade: execUpgradeHeader }).flushHeaders();
+  return new ExecFrameChannel(req.socket);
 }
 
 function headWithoutUpgrade({ method, url, httpVersion, rawHeaders }: IncomingMessage): Buffer {

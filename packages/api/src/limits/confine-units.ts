@@ -1,7 +1,7 @@
 import { parseUnitName, templateOf } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { confineUnit } from '@muster/core/confinement';
-import type { ProjectLimits, RuleRefusal } from '@muster/core/confinement';
+import type { ProjectLimits, ConfinementRefusal } from '@muster/core/confinement';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { assertNoUnitRefusals, HttpError, unitRefusal } from '../http/http-error.ts';
 import type { UnitRefusal } from '../http/http-error.ts';
@@ -48,6 +48,6 @@ export function addSandboxOptions(
   return confined;
 }
 
-function problemOf({ code: rule, unit, line, message }: RuleRefusal): UnitRefusal {
+function problemOf({ code: rule, unit, line, message }: ConfinementRefusal): UnitRefusal {
   return { ...unitRefusal(unit, 'unit-file', message, { line }), rule };
 }

@@ -3,9 +3,9 @@ import type { ClusterSnapshot, Machine } from '@muster/core';
 import {
   confineUnit,
   hasProjectPrefix,
-  projectLimitsIn,
+  allProjectLimits,
   projectMachineMismatch,
-  projectPrefix,
+  projectNamePrefix,
   readConfinedMark,
   readSandboxLimits,
 } from '@muster/core/confinement';
@@ -37,7 +37,7 @@ export function decideProjectLimits(
       `project ${project} exists, and its units are not confined: run "musterctl destroy --project ${project}", set the limits, and apply it again`,
     );
   }
-  for (const name of projectLimitsIn(snapshot).keys()) {
+  for (const name of allProjectLimits(snapshot).keys()) {
     const other = name === project ? null : projectLimitsOf(snapshot, name);
     if (other !== null) assertApart(limits, other);
   }
@@ -58,7 +58,7 @@ export function assertLimitsRemovable(snapshot: ClusterSnapshot, project: string
   if (!hasUnits && !snapshot.projects.has(project)) return;
   const verb = snapshot.projects.has(project)
     ? `--project ${project}`
-    : `'${projectPrefix(project)}*'`;
+    : `'${projectNamePrefix(project)}*'`;
   const message = `project ${project} has units: first run "musterctl destroy ${verb}"`;
   throw new HttpError(409, 'in-use', message);
 }
@@ -70,7 +70,7 @@ function refuse(message: string): never {
 function assertApart({ project, ports, hosts }: ProjectLimits, other: ProjectLimits): void {
   if (hasProjectPrefix(project, other.project) || hasProjectPrefix(other.project, project))
     refuse(
-      `the prefix ${projectPrefix(project)} overlaps with that of project ${other.project}: choose another name`,
+      `the prefix ${projectNamePrefix(project)} overlaps with that of project ${other.project}: choose another name`,
     );
   const shared =
     overlappingPorts(ports, other.ports) ?? hosts.find((host) => other.hosts.includes(host));
@@ -167,7 +167,7 @@ function warningsOf(
 
 /** Returns null for a project that is not confined. @throws {HttpError} 409 if the record is damaged */
 export function projectLimitsOf(snapshot: ClusterSnapshot, project: string): StoredLimits | null {
-  const limits = projectLimitsIn(snapshot).get(project);
+  const limits = allProjectLimits(snapshot).get(project);
   if (limits !== null) return limits ?? null;
   const message = `the record limits/${project} does not parse: mend it with etcdctl`;
   throw new HttpError(409, 'refused', message);

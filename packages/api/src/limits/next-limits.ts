@@ -5,8 +5,8 @@ import {
   isConfinableProjectName,
   isValidDenyAddress,
   isProjectUnitName,
-  projectPrefix,
-  readMetadataOption,
+  projectNamePrefix,
+  readMetadataConditions,
   unprivilegedPorts,
 } from '@muster/core/confinement';
 import type { PortSpan, ProjectLimits } from '@muster/core/confinement';
@@ -60,9 +60,9 @@ export function overlappingPorts(
 function nameProblem(project: string): string | null {
   if (!isConfinableProjectName(project))
     return `project ${project} cannot be confined: choose a name with single dashes between its words`;
-  const hasUsablePrefix = isProjectUnitName(project, `${projectPrefix(project)}a.service`);
+  const hasUsablePrefix = isProjectUnitName(project, `${projectNamePrefix(project)}a.service`);
   if (hasUsablePrefix && !reservedProjects.test(project)) return null;
-  return `names that begin with ${projectPrefix(project)} belong to systemd or muster: choose another name for the project`;
+  return `names that begin with ${projectNamePrefix(project)} belong to systemd or muster: choose another name for the project`;
 }
 
 function requestProblem(request: LimitsRequest): string | null {
@@ -81,7 +81,7 @@ function requestProblem(request: LimitsRequest): string | null {
   const address = denyAddresses.find((word) => !isValidDenyAddress(word));
   if (address !== undefined)
     return `${JSON.stringify(address)} in --deny-addresses is no address: write it like 10.0.0.0/8, link-local or multicast`;
-  const { problems, warnings } = readMetadataOption('--machines', machines);
+  const { problems, warnings } = readMetadataConditions('--machines', machines);
   return problems[0] ?? warnings[0] ?? null;
 }
 

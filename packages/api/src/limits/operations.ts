@@ -6,7 +6,7 @@ export const limitsOperations = {
   '/v1/limits': {
     GET: snapshotGetOperation(
       'The limits of all confined projects, and what these use.',
-      schemas.limitsResponse,
+      schemas.projectLimitsResponse,
     ),
   },
   '/v1/limits/{project}': {

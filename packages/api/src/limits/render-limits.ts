@@ -2,12 +2,12 @@ import { knowsFeature } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { projectMachineMismatch } from '@muster/core/confinement';
 import type { StoredLimits } from '@muster/core/confinement';
-import type { LimitsBody } from '@muster/protocol';
+import type { ProjectLimitsBody } from '@muster/protocol';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import { unitFilesInUse } from './live-files.ts';
 import { quotaUsageOfFiles } from './quota.ts';
 
-export function renderAllLimits(snapshot: ClusterSnapshot): LimitsBody {
+export function renderAllLimits(snapshot: ClusterSnapshot): ProjectLimitsBody {
   const limits = [...snapshot.limits.values()]
     .sort((a, b) => (a.project < b.project ? -1 : 1))
     .map(({ modRevision: _modRevision, ...each }) => renderLimits(snapshot, each));
@@ -17,7 +17,7 @@ export function renderAllLimits(snapshot: ClusterSnapshot): LimitsBody {
 export function renderLimits(
   snapshot: ClusterSnapshot,
   limits: Omit<StoredLimits, 'modRevision'>,
-): LimitsBody['limits'][number] {
+): ProjectLimitsBody['limits'][number] {
   const eligible = [...snapshot.machines.values()].filter(
     (machine) =>
       knowsFeature(machine, 'limits') &&

@@ -3,7 +3,7 @@ import type { UnitFacts, UnitRegistry, UnitWrite } from '@muster/core';
 import {
   unitOwnedDirectories,
   owningProjectOf,
-  projectPrefix,
+  projectNamePrefix,
   readConfinedMark,
 } from '@muster/core/confinement';
 import type { ProjectLimits } from '@muster/core/confinement';
@@ -29,7 +29,7 @@ export function findConfinementViolation(
 ): Violation | null {
   if (owners.size === 0) return null;
   const owner = owningProjectOf(name, owners.keys());
-  if (owner !== null) return { project: owner, kind: 'prefix', what: projectPrefix(owner) };
+  if (owner !== null) return { project: owner, kind: 'prefix', what: projectNamePrefix(owner) };
   const facts = unitFactsOf(name, text);
   for (const { name: what } of facts.credentials) {
     const project = owningProjectOf(what, owners.keys());

@@ -1,6 +1,6 @@
 import { ConflictError, shortList } from '@muster/core';
 import type { AccessRegistry, ClusterSnapshot, UnitRegistry } from '@muster/core';
-import type { LimitsWrite } from '@muster/core/confinement';
+import type { ProjectLimitsWrite } from '@muster/core/confinement';
 import type { LimitsRequest, LimitsWrittenBody } from '@muster/protocol';
 import { shortTokenId } from '@muster/trust';
 import type { WriteContext } from '../http/context.ts';
@@ -52,7 +52,9 @@ export async function removeLimits(
 async function write(
   units: UnitRegistry,
   project: string,
-  decide: (snapshot: ClusterSnapshot) => Pick<LimitsWrite, 'limits'> & { warnings: string[] },
+  decide: (
+    snapshot: ClusterSnapshot,
+  ) => Pick<ProjectLimitsWrite, 'limits'> & { warnings: string[] },
 ): Promise<LimitsWrittenBody> {
   const view = await units.cluster();
   // No single key shows the last submit or a removal, so only a full refresh is sure to see them.

@@ -1,7 +1,7 @@
 import type { ClusterSnapshot, StickyHome } from '@muster/core';
-import type { HomesBody } from '@muster/protocol';
+import type { StickyHomesBody } from '@muster/protocol';
 
-export function renderHomes({ revision, homes }: ClusterSnapshot): HomesBody {
+export function renderHomes({ revision, homes }: ClusterSnapshot): StickyHomesBody {
   const rows = [...homes.values()].map(({ unit, machine, hostname = null }) => ({
     unit,
     machine,

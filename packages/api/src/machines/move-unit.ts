@@ -1,4 +1,10 @@
-import { unitFactsOf, maxMoves, movesUnderWay, NotFoundError, parseUnitName } from '@muster/core';
+import {
+  unitFactsOf,
+  maxParallelMoves,
+  movesUnderWay,
+  NotFoundError,
+  parseUnitName,
+} from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import type { MoveBegunBody, MoveRequest } from '@muster/protocol';
 import { unitsRolledBackByMove } from '../changes/failed-file.ts';
@@ -48,7 +54,7 @@ async function writeMove(
   const move = explainer.move(snapshot, name, machine);
   if (typeof move === 'string') throw notNow(name, move);
   const underWay = movesUnderWay(stored).length;
-  if (underWay >= maxMoves) throw notNow(name, `${underWay} moves are under way`);
+  if (underWay >= maxParallelMoves) throw notNow(name, `${underWay} moves are under way`);
   const sticky = move.units.filter((unit) => keepsData(snapshot, unit));
   if (sticky.length > 0) {
     assertFeatureSupported(snapshot, 'sticky');

@@ -1,8 +1,12 @@
 import * as Type from '@sinclair/typebox';
-import { homesResponse } from '@muster/protocol/schemas/discovery-schemas';
+import { stickyHomesResponse } from '@muster/protocol/schemas/discovery-schemas';
 import * as machines from '@muster/protocol/schemas/machine-responses';
 import * as moves from '@muster/protocol/schemas/move-responses';
-import { drainQuery, listQuery, incrementalListQuery } from '@muster/protocol/schemas/queries';
+import {
+  drainQuery,
+  listFreshnessQuery,
+  incrementalListQuery,
+} from '@muster/protocol/schemas/queries';
 import * as requests from '@muster/protocol/schemas/requests';
 import { snapshotGetOperation } from '../v1/openapi.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
@@ -55,7 +59,7 @@ export const machineOperations = {
     GET: {
       roles: ['reader'],
       summary: 'How far the drain of the machine is, or what it would do.',
-      query: Type.Object({ ...listQuery.properties, ...drainQuery.properties }),
+      query: Type.Object({ ...listFreshnessQuery.properties, ...drainQuery.properties }),
       responses: { 200: moves.drainProgressResponse },
     },
     PUT: {
@@ -78,7 +82,7 @@ export const machineOperations = {
   '/v1/homes': {
     GET: snapshotGetOperation(
       'The machines with the data of sticky units, also of destroyed ones.',
-      homesResponse,
+      stickyHomesResponse,
     ),
   },
   '/v1/brake': {

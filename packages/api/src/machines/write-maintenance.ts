@@ -1,5 +1,5 @@
 import type { ClusterSnapshot, DrainTask, Maintenance } from '@muster/core';
-import { isHolder, rebootFactsOf } from '@muster/core';
+import { isHolder, machineRebootInfo } from '@muster/core';
 import type { CordonBody, CordonRequest, DrainBegunBody, DrainRequest } from '@muster/protocol';
 import type { WriteContext } from '../http/context.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
@@ -73,7 +73,7 @@ function acceptedNeed(snapshot: ClusterSnapshot, id: string): Maintenance['accep
   const machine = snapshot.machines.get(id);
   const isChecked = snapshot.maintenance.get(id)?.task?.state === 'checking';
   if (!isChecked || machine?.system?.rebootNeed !== 'yes') return undefined;
-  const { bootId, nextVersion } = rebootFactsOf(snapshot, machine);
+  const { bootId, nextVersion } = machineRebootInfo(snapshot, machine);
   return nextVersion === undefined ? { bootId } : { bootId, nextVersion };
 }
 

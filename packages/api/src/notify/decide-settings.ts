@@ -1,8 +1,8 @@
 import { checkUnitName, InvalidInputError } from '@muster/core';
-import type { ClusterSnapshot, NotifyRegistry, Origin } from '@muster/core';
-import type { NotifySettingsPatch } from '@muster/protocol';
+import type { ClusterSnapshot, AlertSettingsRegistry, Origin } from '@muster/core';
+import type { AlertSettingsPatch } from '@muster/protocol';
 
-type Stored = NonNullable<Awaited<ReturnType<NotifyRegistry['read']>>>;
+type Stored = NonNullable<Awaited<ReturnType<AlertSettingsRegistry['read']>>>;
 
 const defaultAfterMs = 60_000;
 const maxUrlLength = 4000;
@@ -12,7 +12,7 @@ const maxUrlLength = 4000;
  * @throws {InvalidInputError} whose message never quotes a URL, which may be a secret
  */
 export function decideNotifySettings(
-  request: NotifySettingsPatch,
+  request: AlertSettingsPatch,
   stored: Stored | null,
   { units, origin }: { readonly units: ClusterSnapshot['units']; readonly origin: Origin },
 ): Stored {

@@ -1,7 +1,7 @@
 import { ConflictError, InvalidInputError } from '@muster/core';
 import type { ClusterSnapshot, Revision } from '@muster/core';
-import type { NotifySettingsBody, NotifySettingsPatch, NotifyTestBody } from '@muster/protocol';
-import { notifySettingsPatch } from '@muster/protocol/schemas/notify-schemas';
+import type { AlertSettingsBody, AlertSettingsPatch, AlertTestResultBody } from '@muster/protocol';
+import { alertSettingsPatch } from '@muster/protocol/schemas/notify-schemas';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
@@ -15,7 +15,7 @@ import { decideNotifySettings } from './decide-settings.ts';
 import type { notifyOperations } from './operations.ts';
 
 /** Sends a test message to each target. Returns an empty list if notifications are off. */
-export type TestWebhookSender = (signal: AbortSignal) => Promise<NotifyTestBody['calls']>;
+export type TestWebhookSender = (signal: AbortSignal) => Promise<AlertTestResultBody['calls']>;
 
 const maxBodyBytes = 64 * 1024;
 
@@ -61,7 +61,7 @@ export function notifyHandlers(
   };
 }
 
-function render({ revision, notify, notified }: ClusterSnapshot): NotifySettingsBody {
+function render({ revision, notify, notified }: ClusterSnapshot): AlertSettingsBody {
   const { open = [], unsent = [], dropped = 0, failure = null } = notified ?? {};
   const progress = { open, unsent: unsent.length + dropped, failure };
   if (notify === null) return { revision, settings: null, ...progress };
@@ -69,8 +69,8 @@ function render({ revision, notify, notified }: ClusterSnapshot): NotifySettings
   return { revision, settings, ...progress };
 }
 
-async function readRequest(exchange: HttpExchange): Promise<NotifySettingsPatch> {
-  const body = await readSecretBody(exchange, notifySettingsPatch, maxBodyBytes);
+async function readRequest(exchange: HttpExchange): Promise<AlertSettingsPatch> {
+  const body = await readSecretBody(exchange, alertSettingsPatch, maxBodyBytes);
   if (body !== null) return body;
   throw new InvalidInputError(
     'the body must be JSON, and may have the texts "webhook", "unit" and "heartbeat", a "format" of json or text, and "afterMs" of up to a day',

@@ -6,24 +6,24 @@ export const notifyOperations = {
   '/v1/notify': {
     GET: snapshotGetOperation(
       'The settings of notifications without their URLs, and what is not delivered.',
-      schemas.notifySettingsResponse,
+      schemas.alertSettingsResponse,
     ),
     PATCH: {
       summary: 'Turns notifications on, or changes their settings.',
-      body: schemas.notifySettingsPatch,
-      responses: { 200: schemas.notifySettingsResponse },
+      body: schemas.alertSettingsPatch,
+      responses: { 200: schemas.alertSettingsResponse },
       errors: ['conflict', 'older-version', 'store-full'],
     },
     DELETE: {
       summary: 'Turns notifications off, and forgets the URLs and all unsent changes.',
-      responses: { 200: schemas.notifySettingsResponse },
+      responses: { 200: schemas.alertSettingsResponse },
       errors: ['conflict'],
     },
   },
   '/v1/notify/test': {
     POST: {
       summary: 'Sends a message without changes from this machine, and calls the heartbeat.',
-      responses: { 200: schemas.notifyTestResponse },
+      responses: { 200: schemas.alertTestResponse },
       errors: ['conflict'],
     },
   },

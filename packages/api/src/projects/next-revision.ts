@@ -3,7 +3,7 @@ import type {
   ClusterSnapshot,
   Project,
   ProjectRevision,
-  ProjectUnit,
+  RevisionUnitEntry,
   RemovalPolicy,
   Revision,
   RevisionContent,
@@ -58,7 +58,7 @@ export function nextRevision(
       .filter(({ desiredState }) => desiredState === 'launched')
       .map(({ name }) => templateOf(name)),
   );
-  const units = new Map<string, ProjectUnit>();
+  const units = new Map<string, RevisionUnitEntry>();
   for (const [name, unit] of wanted) {
     const before = last?.units.get(name);
     const current = snapshot.units.get(name);

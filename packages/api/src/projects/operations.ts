@@ -37,7 +37,9 @@ export const projectOperations = {
     },
   },
   '/v1/projects/{project}/revisions': {
-    GET: snapshotGetOperation('The stored revisions.', projects.revisionsResponse, ['not-found']),
+    GET: snapshotGetOperation('The stored revisions.', projects.projectRevisionsResponse, [
+      'not-found',
+    ]),
     POST: {
       deployers: 'revision',
       summary: 'Applies: stores a revision that the leader rolls out (202), if anything differs.',

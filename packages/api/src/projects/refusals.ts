@@ -6,13 +6,13 @@ import {
   handoverStepBudget,
   makeInstanceCounter,
   machinesTooOldFor,
-  misspeltOptions,
+  misspeltOptionWarnings,
   parseUnitName,
   templateOf,
   tryParseUnitFile,
 } from '@muster/core';
 import type { PlacementPreview } from '@muster/core';
-import { confineUnit, projectLimitsIn } from '@muster/core/confinement';
+import { confineUnit, allProjectLimits } from '@muster/core/confinement';
 import { olderVersionProblem, unsupportedOptionProblem } from '../http/assert-supported.ts';
 import { decideRouteHostClaim } from '../routes/decide-claim.ts';
 import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
@@ -77,7 +77,7 @@ function newTypos({ snapshot, due, wanted, request }: RevisionDraft): string[] {
 }
 
 function typosIn(text: string | undefined): string[] {
-  return misspeltOptions(tryParseUnitFile(text) ?? { options: [] });
+  return misspeltOptionWarnings(tryParseUnitFile(text) ?? { options: [] });
 }
 
 function ignoredHeir({ snapshot, predecessors: [predecessor] }: RevisionDraft): string | null {
@@ -212,7 +212,7 @@ function limitRefusals(draft: RevisionDraft): string[] {
   const units = limits === null ? due : [...due, ...lateInstances(draft)];
   const written = units.map(({ name, hash }) => ({ name, text: wanted.files.get(hash) ?? '' }));
   if (limits === null) {
-    const owners = projectLimitsIn(snapshot);
+    const owners = allProjectLimits(snapshot);
     const problems = written.flatMap((unit) => confinedResourceConflict(owners, unit) ?? []);
     return firstFewSentences(problems, String);
   }

@@ -15,7 +15,7 @@ import type {
   ProjectRevision,
   Unit,
 } from '@muster/core';
-import type { ProjectsBody, RevisionsBody, RolloutBody } from '@muster/protocol';
+import type { ProjectsBody, ProjectRevisionsBody, RolloutBody } from '@muster/protocol';
 import { progressOfChangedUnits, rolloutProgressByUnit } from './rollout-units.ts';
 import type { RolloutUnitProgress } from './rollout-units.ts';
 import { noSuchProjectError } from './wanted-units.ts';
@@ -103,7 +103,7 @@ export function renderRevisions(
   snapshot: ClusterSnapshot,
   explainer: PlacementExplainer,
   name: string,
-): RevisionsBody {
+): ProjectRevisionsBody {
   const present = renderRollout(snapshot, explainer, name);
   const stored = [...(snapshot.projectRevisions.get(name)?.values() ?? [])];
   const revisions = stored

@@ -11,7 +11,7 @@ import {
   parseRequirements,
   templateOf,
   UnitFileSyntaxError,
-  unitsThatMayBeDown,
+  maxUnavailableCount,
 } from '@muster/core';
 import type { DueUnitWrite, Unit, UnitFile } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
@@ -124,7 +124,7 @@ function written(
   if (restarting === undefined || !staysLaunched) return { ...common, action: 'update', options };
   const { maxUnavailable } = parseRequirements(after, name).requirements.availability;
   const size = isGlobal ? snapshot.assignments.get(name)?.size : sizes.get(templateOf(name) ?? '');
-  const atOnce = unitsThatMayBeDown(maxUnavailable, size ?? 1);
+  const atOnce = maxUnavailableCount(maxUnavailable, size ?? 1);
   const check = lacksHealthCheck(after, name) ? { lacksCheck: true as const } : {};
   return { ...common, action: 'update', options, isRestarted: true, ...check, atOnce };
 }

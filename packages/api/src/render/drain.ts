@@ -3,7 +3,7 @@ import type {
   ClusterSnapshot,
   PlacementExplainer,
   MaintenanceTask,
-  DrainDeparture,
+  UnitDrainOutcome,
 } from '@muster/core';
 import type { DrainProgressBody, MachineBody, MovesBody } from '@muster/protocol';
 
@@ -45,7 +45,7 @@ export function machineDrainBlocker(
   return machine.awaySince === null ? null : 'musterd was stopped there';
 }
 
-function unitDrainBlocker(units: readonly DrainDeparture[]): string | null {
+function unitDrainBlocker(units: readonly UnitDrainOutcome[]): string | null {
   const waiting = units.find(({ type }) => type === 'waits');
   return waiting === undefined ? null : `${waiting.unit}: ${waiting.reason ?? ''}`;
 }

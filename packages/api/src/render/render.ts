@@ -1,6 +1,6 @@
 import {
   processActivityOf,
-  amountOnMachine,
+  resourceNeedOnMachine,
   capacityOf,
   conditionOf,
   formatProcessExit,
@@ -16,7 +16,7 @@ import type {
   Assignment,
   ClusterSnapshot,
   DesiredState,
-  Feature,
+  VersionedFeature,
   Leader,
   Unit,
   StoredUnitDetail,
@@ -26,8 +26,8 @@ import type {
 import type {
   ClusterBody,
   MachineBody,
-  PolicyBody,
-  RebalanceBody,
+  SchedulerPolicyBody,
+  RebalanceProgressBody,
   RescheduleFailuresBody,
   UnitBody,
   UnitDetailBody,
@@ -326,7 +326,7 @@ function renderOlder(
 }
 
 /** Returns the newest of the features that the cluster uses. */
-function newestFeature(snapshot: ClusterSnapshot): Feature | null {
+function newestFeature(snapshot: ClusterSnapshot): VersionedFeature | null {
   const { updateGroups, maintenance, projects, moves, homes, credentials, runs, units } = snapshot;
   const hasChecks = ({ name, hash }: Unit): boolean =>
     unitFactsIn(snapshot, name, hash).checksOption !== undefined;
@@ -362,7 +362,7 @@ function allocatedByMachine(
       const entry = allocated.get(machine);
       if (entry === undefined) continue;
       for (const need of unitFactsIn({ files }, name, hash).needs)
-        entry.sum[need.kind] += amountOnMachine(entry.total, need);
+        entry.sum[need.kind] += resourceNeedOnMachine(entry.total, need);
     }
   }
   return new Map(
@@ -374,7 +374,7 @@ function allocatedByMachine(
 }
 
 /** The policy of the cluster, with defaults for what no operator has set. */
-export function renderPolicy({ policy }: ClusterSnapshot): PolicyBody {
+export function renderPolicy({ policy }: ClusterSnapshot): SchedulerPolicyBody {
   return {
     placement: policy?.placement ?? 'spread',
     rebalance: policy?.rebalance ?? 'manual',
@@ -382,7 +382,7 @@ export function renderPolicy({ policy }: ClusterSnapshot): PolicyBody {
   };
 }
 
-export function renderRebalance({ rebalance }: ClusterSnapshot): RebalanceBody | null {
+export function renderRebalance({ rebalance }: ClusterSnapshot): RebalanceProgressBody | null {
   if (rebalance === null) return null;
   const { origin, limit, atOnce, moved, moves, end = null } = rebalance;
   const shown = moves.map(({ units, from, to, order, reason }) => {

@@ -1,5 +1,5 @@
 import { unitFactsOf } from '@muster/core';
-import type { PlacementFailures, Unit } from '@muster/core';
+import type { RescheduleHistory, Unit } from '@muster/core';
 import type { RescheduleFailuresBody } from '@muster/protocol';
 
 /**
@@ -9,7 +9,7 @@ import type { RescheduleFailuresBody } from '@muster/protocol';
 export function renderRescheduleFailures(
   unit: Unit,
   text: string | null,
-  failures: PlacementFailures | null,
+  failures: RescheduleHistory | null,
 ): RescheduleFailuresBody | null {
   if (failures === null || failures.unitRevision !== unit.modRevision) return null;
   const { attempts, machines } = failures;

@@ -3,7 +3,7 @@ import { isKeptCopyReleased, keptCopiesOf, startsAfterAcceptance } from '@muster
 import type {
   AcceptRestoreRequest,
   KeptCopiesReleasedBody,
-  KeptFilesBody,
+  KeptUnitFilesBody,
   RestoreAcceptedBody,
   RestoreStatusBody,
 } from '@muster/protocol';
@@ -74,7 +74,7 @@ async function getKeptFiles(exchange: HttpExchange, context: ApiContext): Promis
 
 async function getOwnKeptFiles({ res }: HttpExchange, { keptFiles }: ApiContext): Promise<void> {
   const files = [...((await keptFiles?.load()) ?? [])];
-  const body: KeptFilesBody = {
+  const body: KeptUnitFilesBody = {
     files: files.map(([unit, { hash, text }]) => ({ unit, hash, text })),
   };
   sendJson(res, 200, body);

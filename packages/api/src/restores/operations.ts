@@ -28,7 +28,7 @@ export const restoreOperations = {
   '/v1/machines/{id}/kept-files': {
     GET: {
       summary: 'The unit files that a machine has kept. That machine answers.',
-      responses: { 200: schemas.keptFilesResponse },
+      responses: { 200: schemas.keptUnitFilesResponse },
       errors: ['machine-absent', 'machine-unreachable'],
     },
   },
@@ -36,7 +36,7 @@ export const restoreOperations = {
     GET: {
       roles: ['server'],
       summary: 'The unit files that this machine has kept. For other daemons.',
-      responses: { 200: schemas.keptFilesResponse },
+      responses: { 200: schemas.keptUnitFilesResponse },
       isLocal: true,
     },
   },

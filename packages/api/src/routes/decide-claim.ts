@@ -8,7 +8,7 @@ import {
 } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
-import { findProxy, haproxyMismatch, routeHostRefs, routeKey } from '@muster/core/routes';
+import { findProxyUnit, haproxyMismatch, routeHostRefs, routeKey } from '@muster/core/routes';
 import type { RouteClaimWrite, RouteHostRef } from '@muster/core/routes';
 import { machinesForGlobalUnit } from '../render/global-machines.ts';
 import { hasRouteOrProxyUnit, routeCheckInputOfRevision } from './routing-change.ts';
@@ -136,7 +136,7 @@ function secondProxy(
       .filter(({ name, facts }) => facts.routing.proxy && !parseUnitName(name).isTemplate)
       .map(({ name }) => name);
   const wanted = proxiesIn(change.units);
-  const added = wanted.findLast((name) => findProxy(snapshot, [name]) === null);
+  const added = wanted.findLast((name) => findProxyUnit(snapshot, [name]) === null);
   if (added === undefined) return null;
   const stored = [...snapshot.units.values()].map(({ name, hash }) => {
     return { name, facts: unitFactsIn(snapshot, name, hash) };
@@ -171,7 +171,7 @@ function tooManyEntries(snapshot: ClusterSnapshot, unit: PendingUnitWrite): stri
   const { length } = [...machinesForGlobalUnit(facts.requirements, snapshot)].filter(
     ({ haproxy }) => haproxyMismatch(facts.routing, haproxy) === null,
   );
-  const present = findProxy(snapshot, [name])?.entryMachines.length ?? 0;
+  const present = findProxyUnit(snapshot, [name])?.entryMachines.length ?? 0;
   if (length <= Math.max(maxEntryMachines, present)) return null;
   return `${name} would run on ${length} machines, and a proxy can have ${maxEntryMachines}: choose its entry machines with MachineMetadata=`;
 }

@@ -2,7 +2,7 @@ import { shortList, unitFactsIn } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import {
   certificateFinder,
-  findProxy,
+  findProxyUnit,
   proxyCredentialPrefixes,
   routeKey,
 } from '@muster/core/routes';
@@ -42,7 +42,7 @@ export function routeWarnings(
 function missingProxy(snapshot: ClusterSnapshot, change: RouteCheckInput): string | null {
   const replaced = replacedUnitNames(change);
   const names = [...snapshot.units.keys()].filter((name) => !replaced.has(name));
-  const staying = findProxy(snapshot, names);
+  const staying = findProxyUnit(snapshot, names);
   const proxies = [...change.units.filter(({ facts }) => facts.routing.proxy), staying?.unit];
   if (proxies.some((proxy) => proxy?.desiredState === 'launched')) return null;
   const remedy =

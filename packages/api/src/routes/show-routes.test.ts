@@ -1,4 +1,4 @@
-import type { CausesBody, RoutesBody } from '@muster/protocol';
+import type { ClusterProblemsBody, RoutesBody } from '@muster/protocol';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { idOf, MadeUpCluster } from '../../../web/src/testing/made-up-cluster.ts';
 import { RoutedCluster, shop } from '../testing/routed-cluster.ts';
@@ -20,7 +20,9 @@ async function get<T>(path: string): Promise<T> {
 }
 const route = async () => (await get<RoutesBody>('/v1/routes')).routes[0];
 const causes = async () =>
-  (await get<CausesBody>('/v1/causes')).causes.filter(({ code }) => /^(?:proxy|route)-/.test(code));
+  (await get<ClusterProblemsBody>('/v1/causes')).causes.filter(({ code }) =>
+    /^(?:proxy|route)-/.test(code),
+  );
 
 test('a proxy counts once it has loaded the host and its certificate', async () => {
   routed.serveShop();

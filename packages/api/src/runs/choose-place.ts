@@ -1,6 +1,6 @@
 import { NotFoundError, parseUnitName, templateOf } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
-import type { RunTargetBody } from '@muster/protocol';
+import type { ExecTargetBody } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
 import { holderAssignmentsOf } from '../render/current-state.ts';
 
@@ -31,7 +31,7 @@ export function chooseCopyForRun(
   snapshot: ClusterSnapshot,
   given: string,
   only?: string,
-): RunTargetBody {
+): ExecTargetBody {
   const found = resolveRunTarget(snapshot, given);
   if (found === null) throw new NotFoundError(`unit "${given}" does not exist`);
   const { name, units } = found;

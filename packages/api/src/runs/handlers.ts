@@ -1,8 +1,8 @@
 import { setMaxListeners } from 'node:events';
 import { forEachLimited, InvalidInputError, messageOf, NotFoundError } from '@muster/core';
 import type { ExecRequest } from '@muster/core';
-import type { RunsStoppedBody } from '@muster/protocol';
-import { localRunsQuery, runQuery } from '@muster/protocol/schemas/run-schemas';
+import type { ExecsStoppedBody } from '@muster/protocol';
+import { localExecsQuery, execMachineQuery } from '@muster/protocol/schemas/run-schemas';
 import { addAuditFields, addAuditUnits } from '../http/audit.ts';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
@@ -44,7 +44,7 @@ export function runHandlers(context: ApiContext): HandlersOf<typeof runOperation
         await serve(exchange, open);
       },
       DELETE: async ({ req, res, query }) => {
-        const { unit } = validateQuery(localRunsQuery, query);
+        const { unit } = validateQuery(localExecsQuery, query);
         addAuditUnits(req, [unit]);
         sendJson(res, 200, { units: (await context.runner?.stop(unit)) ?? [] });
       },
@@ -55,7 +55,7 @@ export function runHandlers(context: ApiContext): HandlersOf<typeof runOperation
 function targetOf({ params, query }: HttpExchange): { name: string; only: string | undefined } {
   return {
     name: validateUnitName(params['name'] ?? ''),
-    only: validateQuery(runQuery, query).machine,
+    only: validateQuery(execMachineQuery, query).machine,
   };
 }
 
@@ -113,15 +113,15 @@ async function stopRuns(
   context: RemoteRunContext,
   { name, only }: { readonly name: string; readonly only: string | undefined },
   signal: AbortSignal,
-): Promise<RunsStoppedBody> {
+): Promise<ExecsStoppedBody> {
   const snapshot = (await context.units.cluster()).snapshot();
   const found = resolveRunTarget(snapshot, name);
   const holders = (found?.units ?? []).flatMap((unit) => [
     ...(snapshot.assignments.get(unit)?.keys() ?? []),
   ]);
   const machines = new Set(only === undefined ? [...holders, ...snapshot.machines.keys()] : [only]);
-  const stopped: RunsStoppedBody['stopped'][number][] = [];
-  const failed: RunsStoppedBody['failed'][number][] = [];
+  const stopped: ExecsStoppedBody['stopped'][number][] = [];
+  const failed: ExecsStoppedBody['failed'][number][] = [];
   // Node would warn about more than ten listeners of one signal.
   setMaxListeners(0, signal);
   await forEachLimited([...machines], machinesAtOnce, async (machine) => {

@@ -1,10 +1,10 @@
 import * as Type from '@sinclair/typebox';
 import {
-  localRunsQuery,
-  localRunsStoppedResponse,
-  runQuery,
-  runsStoppedResponse,
-  runTargetResponse,
+  localExecsQuery,
+  localExecsStoppedResponse,
+  execMachineQuery,
+  execsStoppedResponse,
+  execTargetResponse,
 } from '@muster/protocol/schemas/run-schemas';
 import type { OperationsByPath } from '../v1/openapi.ts';
 
@@ -20,8 +20,8 @@ export const runOperations = {
     GET: {
       deployers: 'unit',
       summary: 'The unit, machine and boot for a run.',
-      query: runQuery,
-      responses: { 200: runTargetResponse },
+      query: execMachineQuery,
+      responses: { 200: execTargetResponse },
       errors: ['not-found', 'not-placed', 'not-on-machine', 'machine-absent'],
     },
   },
@@ -30,14 +30,14 @@ export const runOperations = {
       ...frames,
       deployers: 'run',
       summary: 'Starts a run on `machine`, or attaches to it.',
-      query: runQuery,
+      query: execMachineQuery,
       errors: ['machine-absent', 'machine-unreachable', 'older-version', 'systemd-unavailable'],
     },
     DELETE: {
       deployers: 'unit',
       summary: 'Stops the runs of a unit or template on all machines.',
-      query: runQuery,
-      responses: { 200: runsStoppedResponse },
+      query: execMachineQuery,
+      responses: { 200: execsStoppedResponse },
       errors: ['not-found'],
     },
   },
@@ -51,8 +51,8 @@ export const runOperations = {
     DELETE: {
       ...local,
       summary: 'Stops the runs of `unit` on this machine. For other daemons.',
-      query: localRunsQuery,
-      responses: { 200: localRunsStoppedResponse },
+      query: localExecsQuery,
+      responses: { 200: localExecsStoppedResponse },
       errors: ['systemd-unavailable', 'systemd-refused'],
     },
   },

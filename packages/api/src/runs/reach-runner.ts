@@ -1,4 +1,4 @@
-import { ApiError, isTooOld, openRemoteRun } from '@muster/client';
+import { ApiError, isTooOld, startRemoteExec } from '@muster/client';
 import type { ApiClient, RemoteRun } from '@muster/client';
 import { messageOf } from '@muster/core';
 import type { ExecRequest } from '@muster/core';
@@ -54,5 +54,5 @@ export async function connectToRunner(
   });
   if (signal.aborted) channel.close();
   signal.addEventListener('abort', () => channel.close(), { once: true });
-  return (request) => openRemoteRun(channel, request);
+  return (request) => startRemoteExec(channel, request);
 }

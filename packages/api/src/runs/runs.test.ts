@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { createApiClient, openRemoteRun } from '@muster/client';
+import { createApiClient, startRemoteExec } from '@muster/client';
 import type { ApiClient, RemoteRun } from '@muster/client';
 import { requestAt } from '../testing/fixture.ts';
 import { until } from '../testing/process-runner.ts';
@@ -24,7 +24,7 @@ afterEach(() => cluster.close());
 
 async function start(words: string[], more = {}, client = kim): Promise<RemoteRun> {
   const request = { id: 'abcd1234', bootId: 'boot', unit: place.unit, ...more };
-  return openRemoteRun(await client.connectRun(place), {
+  return startRemoteExec(await client.connectRun(place), {
     ...request,
     work: { type: 'command', words },
   });
@@ -102,7 +102,7 @@ test('the time limit for connecting does not end a run', async () => {
   const channel = await kim.connectRun(place, limit.signal);
   limit.abort();
   const work = { type: 'command', words: ['true'] } as const;
-  const run = await openRemoteRun(channel, {
+  const run = await startRemoteExec(channel, {
     id: 'abcd1234',
     bootId: 'boot',
     unit: place.unit,

@@ -1,14 +1,17 @@
 import { ApiError } from '@muster/client';
-import type { RemoteRun, RunChannel } from '@muster/client';
+import type { RemoteRun, ExecFrameChannel } from '@muster/client';
 import { InvalidInputError, messageOf, ExecRefusedError } from '@muster/core';
-import { runRequest, terminalSize } from '@muster/protocol/schemas/run-schemas';
+import { execStartRequest, terminalSize } from '@muster/protocol/schemas/run-schemas';
 import { httpStatusOfError } from '../http/exchange.ts';
 import { parseJson } from '../http/request-body.ts';
 import { validateBody } from '../v1/check-body.ts';
 import type { RemoteRunStarter } from './reach-runner.ts';
 
 /** Serves the one run of a channel, until the channel is closed. It never rejects. */
-export async function serveRunChannel(channel: RunChannel, open: RemoteRunStarter): Promise<void> {
+export async function serveRunChannel(
+  channel: ExecFrameChannel,
+  open: RemoteRunStarter,
+): Promise<void> {
   let opening: Promise<RemoteRun | null> | undefined;
   let isStopped = false;
   const withRun = async (act: (run: RemoteRun) => unknown): Promise<void> => {
@@ -48,12 +51,12 @@ export async function serveRunChannel(channel: RunChannel, open: RemoteRunStarte
 }
 
 async function answerOpen(
-  channel: RunChannel,
+  channel: ExecFrameChannel,
   json: string,
   open: RemoteRunStarter,
 ): Promise<RemoteRun | null> {
   try {
-    const run = await open(validateBody(runRequest, parse(json)));
+    const run = await open(validateBody(execStartRequest, parse(json)));
     channel.send('opened', { unit: run.unit, isNew: run.isNew });
     return run;
   } catch (error) {

@@ -1,5 +1,5 @@
 import { quorumStatusOf } from '@muster/core/recovery';
-import type { MaintenanceTurnPlan } from '@muster/core/recovery';
+import type { EtcdMaintenanceDecision } from '@muster/core/recovery';
 import type { EtcdMaintenanceBody } from '@muster/protocol';
 import { addAuditFields } from '../http/audit.ts';
 import type { ApiContext } from '../http/context.ts';
@@ -43,7 +43,7 @@ export function etcdServerHandlers(context: ApiContext): HandlersOf<typeof etcdS
 
 const states = { give: 'due', end: 'due', busy: 'working' } as const;
 
-function renderPlan(plan: MaintenanceTurnPlan): EtcdMaintenanceBody {
+function renderPlan(plan: EtcdMaintenanceDecision): EtcdMaintenanceBody {
   if (plan.type === 'rest') return { next: null };
   const { machine, work } = plan;
   if ('why' in plan) return { next: { machine, work, state: plan.type, why: plan.why } };

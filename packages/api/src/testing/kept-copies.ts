@@ -1,5 +1,5 @@
 import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
-import type { KeptFile } from '@muster/core/recovery';
+import type { KeptUnitFile } from '@muster/core/recovery';
 import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import type { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 
@@ -8,14 +8,14 @@ const keys = createKeyBuilder('/muster');
 /** Plays the agents of machines that keep units since a restore. */
 export class KeptCopies {
   /** The content of `kept.json`. */
-  readonly files = new Map<string, KeptFile>();
+  readonly files = new Map<string, KeptUnitFile>();
   readonly #cluster: PlacedCluster;
 
   constructor(cluster: PlacedCluster) {
     this.#cluster = cluster;
   }
 
-  readonly load = async (): Promise<ReadonlyMap<string, KeptFile>> => this.files;
+  readonly load = async (): Promise<ReadonlyMap<string, KeptUnitFile>> => this.files;
 
   /** Reports that a machine runs a unit with this file, and keeps it. */
   async keep(unit: string, machine: string, file: string): Promise<void> {

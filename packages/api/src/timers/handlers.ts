@@ -3,9 +3,9 @@ import {
   hasTimerRunFailed,
   parseUnitName,
   unitFactsIn,
-  timerHistory,
+  mergeTimerHistory,
 } from '@muster/core';
-import type { ClusterSnapshot, TimerRun, Unit } from '@muster/core';
+import type { ClusterSnapshot, TimerJobRun, Unit } from '@muster/core';
 import type { TimersBody } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
 import type { HandlersOf } from '../http/router.ts';
@@ -27,7 +27,7 @@ export function timerHandlers(context: ApiContext): HandlersOf<typeof timerOpera
 }
 
 function rowsOf(snapshot: ClusterSnapshot, { name, hash }: Unit, now: number): Row[] {
-  const history = timerHistory(snapshot, name, now);
+  const history = mergeTimerHistory(snapshot, name, now);
   const holders = holderAssignmentsOf(snapshot, name);
   const machines = holders.length === 0 ? [null] : holders.map(({ machine }) => machine).sort();
   return machines.map((machine) => {
@@ -45,7 +45,7 @@ function rowsOf(snapshot: ClusterSnapshot, { name, hash }: Unit, now: number): R
   });
 }
 
-function renderRun(unit: string, run: TimerRun & { readonly machine: string }): Row['run'] {
+function renderRun(unit: string, run: TimerJobRun & { readonly machine: string }): Row['run'] {
   const { at, machine, result, exit = null } = run;
   const failure = hasTimerRunFailed(run) ? formatUnitFailure(unit, result, exit) : null;
   return { at, machine, result, failure };

@@ -1,4 +1,4 @@
-import { unitFactsOf, mayNameCredentials } from '@muster/core';
+import { unitFactsOf, mayRequestCredentials } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
 import type { UnitWriteResultBody } from '@muster/protocol';
 import { unitCredentialWarnings } from '../credentials/credential-uses.ts';
@@ -81,7 +81,7 @@ async function fileWarnings(
   const starting = writing.filter(({ isNewContent, write: { set } }) => {
     const mayStart =
       set.desiredState === 'launched' || (isNewContent && set.desiredState === 'loaded');
-    return mayStart && mayNameCredentials(set.file);
+    return mayStart && mayRequestCredentials(set.file);
   });
   const replacing = writing.filter(({ isNewContent, write: { name, set } }) => {
     const before = isNewContent ? stored.get(name) : undefined;

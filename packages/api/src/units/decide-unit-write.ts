@@ -1,5 +1,5 @@
 import {
-  bumpMachineCounters,
+  bumpRestartsOnMachines,
   bumpRestartCounter,
   isInactiveWhenDone,
   unitFactsOf,
@@ -272,7 +272,10 @@ function nextTarget(
   if (typeof restart !== 'boolean') {
     const refused = refuseOnMachines(request, unit, placements);
     if (refused !== null) return refused;
-    return target('launched', bumpMachineCounters('restarts', unit, { machines: restart, kept }));
+    return target(
+      'launched',
+      bumpRestartsOnMachines('restarts', unit, { machines: restart, kept }),
+    );
   }
   if (restart) {
     // A loaded unit may run, because a timer or another unit started it. An inactive unit does not.
@@ -284,7 +287,7 @@ function nextTarget(
   const isStart = startFailed && unit.desiredState === 'launched';
   const machines = isStart ? machinesToStart(placements, file) : new Set<string>();
   if (machines.size === 0) return target(desiredState, unit);
-  return target(desiredState, bumpMachineCounters('starts', unit, { machines, kept }));
+  return target(desiredState, bumpRestartsOnMachines('starts', unit, { machines, kept }));
 }
 
 /** Whether the request stops the unit. A stop increments `Unit.restarts`; see there. */

@@ -1,7 +1,7 @@
 import { closestWordWithin, NotFoundError, shortList } from '@muster/core';
 import type { ClusterSnapshot, UnitExplanation } from '@muster/core';
 import { isRestorePending, keptCopiesOf, keptCopyDifference } from '@muster/core/recovery';
-import type { ExplanationBody, UnitsDryRunBody } from '@muster/protocol';
+import type { PlacementExplainBody, UnitsDryRunBody } from '@muster/protocol';
 import type { ApiContext, PlanningWriteContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
@@ -17,7 +17,7 @@ export async function serveExplanation(exchange: HttpExchange, context: ApiConte
   const snapshot = await snapshotForRequest(exchange, context);
   const explanation = withRestoreNotes(snapshot, name, context.explainer.explain(snapshot, name));
   if (explanation === null) throw new NotFoundError(notFoundMessage(name, snapshot));
-  const body: ExplanationBody = { revision: snapshot.revision, ...explanation };
+  const body: PlacementExplainBody = { revision: snapshot.revision, ...explanation };
   sendJson(exchange.res, 200, { ...body, ...(await etcdOutageField(context)) });
 }
 

@@ -1,7 +1,7 @@
 import { NotFoundError } from '@muster/core';
 import { listRowKeyFunctions } from '@muster/protocol';
 import type {
-  StatesBody,
+  UnitStatesBody,
   UnitWriteRequest,
   UnitWriteResultBody,
   UnitsBody,
@@ -54,7 +54,7 @@ export function unitHandlers(context: ApiContext): HandlersOf<typeof unitOperati
         context,
         'states',
         listRowKeyFunctions.states,
-        (s): StatesBody => {
+        (s): UnitStatesBody => {
           const pending = context.explainer.pending(s);
           return { revision: s.revision, states: renderStates(s), pending };
         },

@@ -1,6 +1,6 @@
 import { buffer } from 'node:stream/consumers';
 import { realTimer, withTimeout } from '@muster/core';
-import type { UnitInspector, SystemdState, UnitRegistry, UnitState } from '@muster/core';
+import type { UnitInspector, ActiveAndSubState, UnitRegistry, UnitState } from '@muster/core';
 import { findPeerApiUrl, getFromPeer } from '../http/peers.ts';
 import type { PeerContext } from '../http/peers.ts';
 
@@ -27,21 +27,24 @@ const timeoutMs = 1000;
 export async function queryLiveUnitStates(
   copies: readonly UnitCopy[],
   options: LiveStateOptions,
-): Promise<ReadonlyMap<string, ReadonlyMap<string, SystemdState>>> {
-  const found = new Map<string, Map<string, SystemdState>>();
+): Promise<ReadonlyMap<string, ReadonlyMap<string, ActiveAndSubState>>> {
+  const found = new Map<string, Map<string, ActiveAndSubState>>();
   if (copies.length > maxLiveStateCopies) return found;
   await Promise.all(
     copies.map(async (copy) => {
       const state = await readState(copy, options);
       if (state === null) return;
-      const ofUnit = found.get(copy.unit) ?? new Map<string, SystemdState>();
+      const ofUnit = found.get(copy.unit) ?? new Map<string, ActiveAndSubState>();
       found.set(copy.unit, ofUnit.set(copy.machine, state));
     }),
   );
   return found;
 }
 
-async function readState(copy: UnitCopy, options: LiveStateOptions): Promise<SystemdState | null> {
+async function readState(
+  copy: UnitCopy,
+  options: LiveStateOptions,
+): Promise<ActiveAndSubState | null> {
   const status = readStatus(copy, options).catch(() => null);
   const text = await withTimeout(status, timeoutMs, realTimer);
   // The API of another machine offers the live state only as the text of `systemctl status`. A

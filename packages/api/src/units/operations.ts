@@ -71,7 +71,7 @@ export const unitOperations = {
   '/v1/units/{name}/explanation': {
     GET: snapshotGetOperation(
       'Why the unit is on its machines, or why it is on none.',
-      units.explanationResponse,
+      units.placementExplainResponse,
       ['not-found'],
     ),
   },

@@ -1,5 +1,5 @@
 import { unitFailureReason } from '@muster/core';
-import type { Assignment, SystemdState, Unit, UnitState } from '@muster/core';
+import type { Assignment, ActiveAndSubState, Unit, UnitState } from '@muster/core';
 import { state as up } from '../testing/active-unit.ts';
 import { placementsOf } from './unit-placements.ts';
 
@@ -30,7 +30,7 @@ const state: UnitState = { ...up, activeState: 'failed', subState: 'failed', res
 interface Row {
   assignment?: Partial<Assignment>;
   state?: Partial<UnitState> | null;
-  live?: SystemdState;
+  live?: ActiveAndSubState;
 }
 
 function summarize(row: Row): string {

@@ -4,7 +4,7 @@ import {
   hasCurrentCounters,
   waitsForTurn,
 } from '@muster/core';
-import type { SystemdState, Unit, UnitRegistry, UnitState } from '@muster/core';
+import type { ActiveAndSubState, Unit, UnitRegistry, UnitState } from '@muster/core';
 import { viewCatchUpTimeoutMs } from '../http/retry.ts';
 import {
   currentHolderAssignments,
@@ -58,7 +58,7 @@ interface Holder {
  */
 export function placementsOf(
   records: UnitWithCopies,
-  live: ReadonlyMap<string, SystemdState> = none,
+  live: ReadonlyMap<string, ActiveAndSubState> = none,
 ): UnitPlacements {
   const down = { failed: new Set<string>(), ended: new Set<string>() };
   for (const { machine, report } of upToDateHolders(records)) {
@@ -91,7 +91,7 @@ function upToDateHolders(records: UnitWithCopies): Holder[] {
 }
 
 /** Returns null if the unit is up or starting on the machine, or if nothing is known. */
-function howDown(report: UnitState | null, live?: SystemdState): 'failed' | 'ended' | null {
+function howDown(report: UnitState | null, live?: ActiveAndSubState): 'failed' | 'ended' | null {
   const now = live && processActivityOf(live);
   // The failure may predate the assignment, whose start is then still to come. A oneshot must not
   // be started twice, so this does not count as `failed`.

@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { drainProgressResponse } from '@muster/protocol/schemas/move-responses';
-import { listQuery, rebootQuery } from '@muster/protocol/schemas/queries';
+import { listFreshnessQuery, rebootQuery } from '@muster/protocol/schemas/queries';
 import { drainRequest } from '@muster/protocol/schemas/requests';
 import * as updates from '@muster/protocol/schemas/update-schemas';
 import { snapshotGetOperation } from '../v1/openapi.ts';
@@ -11,7 +11,7 @@ export const osUpdateOperations = {
     GET: {
       roles: ['reader'],
       summary: 'What a reboot of the machine would do, and what would keep it from beginning.',
-      query: Type.Object({ ...listQuery.properties, ...rebootQuery.properties }),
+      query: Type.Object({ ...listFreshnessQuery.properties, ...rebootQuery.properties }),
       responses: { 200: drainProgressResponse },
     },
     PUT: {

@@ -2,7 +2,7 @@ import {
   unknownNextOsVersion,
   updateGroupMetadataKey,
   updateGroupOf,
-  windowState,
+  rebootWindowState,
 } from '@muster/core';
 import type {
   ClusterSnapshot,
@@ -73,7 +73,7 @@ export function renderAbsentUpdateRows(
 
 export function renderUpdateGroup(group: UpdateGroup, at: number): OsUpdatesBody['groups'][number] {
   const { name, slots, zone = null, window = null, settleMs, paused = null, origin } = group;
-  const { isOpen, text } = windowState(group, at);
+  const { isOpen, text } = rebootWindowState(group, at);
   return { name, slots, zone, window, settleMs, isOpen, windowState: text, paused, origin };
 }
 

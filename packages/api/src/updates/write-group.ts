@@ -1,5 +1,5 @@
 import {
-  defaultUpdateSettings,
+  defaultRebootPolicy,
   InvalidInputError,
   NotFoundError,
   parseUpdateWindow,
@@ -50,7 +50,7 @@ function patched(
   patch: UpdateGroupPatch,
   origin: Origin,
 ): Omit<UpdateGroup, 'name' | 'modRevision'> {
-  const settings = { ...defaultUpdateSettings, ...stored, ...patch };
+  const settings = { ...defaultRebootPolicy, ...stored, ...patch };
   const { slots, settleMs, zone = null, window = null } = settings;
   const isPaused = patch.isPaused ?? stored?.paused !== undefined;
   return {

@@ -1,4 +1,4 @@
-import { rebootFactsOf } from '@muster/core';
+import { machineRebootInfo } from '@muster/core';
 import type {
   ClusterSnapshot,
   Machine,
@@ -60,7 +60,7 @@ function withRebootRequested(
     state: 'waiting',
     since: clock.now(),
     units: 0,
-    ...rebootFactsOf(snapshot, machine),
+    ...machineRebootInfo(snapshot, machine),
   } as const;
   const task = { ...nextTask(before, fresh), ...(isForced ? { isForced: true as const } : {}) };
   // A user who has drained the machine does not want it to get units.

@@ -4,7 +4,7 @@ import { credentialName } from '@muster/protocol/schemas/discovery-schemas';
 import { errorCodes, errorResponse } from '@muster/protocol/schemas/error-codes';
 import type { ErrorCode } from '@muster/protocol/schemas/error-codes';
 import { projectName } from '@muster/protocol/schemas/project-schemas';
-import { listQuery } from '@muster/protocol/schemas/queries';
+import { listFreshnessQuery } from '@muster/protocol/schemas/queries';
 import { machineId, unitName } from '@muster/protocol/schemas/requests';
 import { treeDigest } from '@muster/protocol/schemas/tree-schemas';
 import { updateGroupName } from '@muster/protocol/schemas/update-schemas';
@@ -186,5 +186,11 @@ export function snapshotGetOperation(
   response: TSchema,
   errors: readonly ErrorCode[] = [],
 ): Operation {
-  return { roles: ['reader'], summary, query: listQuery, responses: { 200: response }, errors };
+  return {
+    roles: ['reader'],
+    summary,
+    query: listFreshnessQuery,
+    responses: { 200: response },
+    errors,
+  };
 }

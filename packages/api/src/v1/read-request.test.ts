@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { InvalidInputError } from '@muster/core';
-import { policyPatch, rebalanceRequest } from '@muster/protocol/schemas/requests';
+import { schedulerPolicyPatch, rebalanceRequest } from '@muster/protocol/schemas/requests';
 import { validateBody } from './check-body.ts';
 import {
   readDestroyRequest,
@@ -12,7 +12,7 @@ import {
   readWaitRequest,
 } from './read-request.ts';
 
-const readPolicyRequest = (body: unknown) => validateBody(policyPatch, body);
+const readPolicyRequest = (body: unknown) => validateBody(schedulerPolicyPatch, body);
 const readRebalanceRequest = (body: unknown) => validateBody(rebalanceRequest, body);
 
 const machine = 'a'.repeat(32);

@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
-import { CredentialController, LocalAddressWatcher } from '@muster/agent';
+import { CredentialInstaller, AddressRecordWatcher } from '@muster/agent';
 import { createApiClient } from '@muster/client';
 import type { Clock, Log } from '@muster/core';
 import { makeManifest } from '@muster/core/files';
 import { MemoryTreeStore } from '@muster/files';
 import type { IssuedCertificates } from '@muster/protocol';
-import { assignedTrees, MachineTrees, treeDigestsInText } from '@muster/provision';
-import type { TreePeer } from '@muster/provision';
+import { assignedTrees, LocalTreeManager, treeDigestsInText } from '@muster/provision';
+import type { RemoteTreeReader } from '@muster/provision';
 import type { MemoryAssignmentStore, Registry } from '@muster/registry';
 import { MemoryCredentialFiles } from '@muster/sim/in-memory/credential-files';
 import { memoryUnitHost } from '@muster/sim/in-memory/unit-host';
@@ -46,7 +46,7 @@ export function etcdTlsOf({ id, key, issued }: Member): Record<'ca' | 'cert' | '
 }
 
 /** A worker that holds the tree gives it from memory, because simulated machines have no API. */
-const otherWorker: TreePeer = {
+const otherWorker: RemoteTreeReader = {
   treeManifest: async () => programTree,
   async *readTree(_, selection) {
     yield* MemoryTreeStore.stream(programTree, selection).chunks;
@@ -69,7 +69,7 @@ export function memberParts(
 ) {
   const target = { endpoint: serverUrl, tls: { ca, cert, key, servername: serverName } };
   const server = () => createApiClient({ ...target, isPeer: true });
-  const peer: TreePeer = {
+  const peer: RemoteTreeReader = {
     treeManifest: (...call) => server().treeManifest(...call),
     async *readTree(digest, selection, signal) {
       await buffer(server().readTree(digest, selection, signal));
@@ -80,10 +80,10 @@ export function memberParts(
   const installed = async () => [...systemd.texts.values()].flatMap(treeDigestsInText);
   const assigned = () => assignedTrees(registry.agent, assignments);
   return {
-    addresses: new LocalAddressWatcher(id, registry.addresses, clock),
+    addresses: new AddressRecordWatcher(id, registry.addresses, clock),
     proxies: registry.proxy,
     unitHost: memoryUnitHost(() => systemd),
-    credentials: new CredentialController({
+    credentials: new CredentialInstaller({
       files: new MemoryCredentialFiles(),
       fetch: (name) => server().credentialValue(name),
       registry: registry.agent,
@@ -92,7 +92,7 @@ export function memberParts(
       clock,
       log,
     }),
-    trees: new MachineTrees({
+    trees: new LocalTreeManager({
       machine: id,
       architecture,
       store,

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { PolicyBody } from '@muster/protocol';
+import type { SchedulerPolicyBody } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
 import { assertFreshResponse } from '../connection/api-errors.ts';
 import type { CommandContext } from '../connection/context.ts';
@@ -33,7 +33,7 @@ export function addClusterCommand(program: Command, context: CommandContext): vo
 async function printPolicy(
   { terminal }: CommandContext,
   output: OutputOptions['output'],
-  policy: PolicyBody,
+  policy: SchedulerPolicyBody,
 ): Promise<void> {
   if (output !== 'text') return printData(terminal, output, policy);
   const { placement, rebalance, origin } = policy;
@@ -41,7 +41,7 @@ async function printPolicy(
   terminal.print(`placement=${placement} rebalance=${rebalance} (${how})`);
 }
 
-type Setting = Partial<Pick<PolicyBody, 'placement' | 'rebalance'>>;
+type Setting = Partial<Pick<SchedulerPolicyBody, 'placement' | 'rebalance'>>;
 
 /** The valid settings are listed here, because importing core's parser would slow the start. */
 const settings = new Map<string, Setting>([

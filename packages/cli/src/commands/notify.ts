@@ -8,7 +8,7 @@ import {
   parseTimeSpan,
   withDefaultSuffix,
 } from '@muster/core';
-import type { NotifySettingsBody, NotifySettingsPatch } from '@muster/protocol';
+import type { AlertSettingsBody, AlertSettingsPatch } from '@muster/protocol';
 import { CommandFailedError, UsageError } from '../args/errors.ts';
 import { readSecret } from '../args/read-secret.ts';
 import { assertFreshResponse, throwUpgradeHint } from '../connection/api-errors.ts';
@@ -19,7 +19,7 @@ import type { OutputOptions } from '../output/print-data.ts';
 import { formatLocalDateTime } from '../output/time-text.ts';
 
 interface SetOptions
-  extends OutputOptions, Pick<NotifySettingsPatch, 'webhook' | 'unit' | 'format'> {
+  extends OutputOptions, Pick<AlertSettingsPatch, 'webhook' | 'unit' | 'format'> {
   readonly heartbeat?: string | false;
   readonly after?: number;
 }
@@ -27,7 +27,7 @@ interface SetOptions
 export function addNotifyCommand(program: Command, context: CommandContext): void {
   const { terminal, connect } = context;
   const show = async (
-    answer: Promise<NotifySettingsBody>,
+    answer: Promise<AlertSettingsBody>,
     { output }: OutputOptions,
   ): Promise<void> => {
     const body = await answer.catch(throwUpgradeHint);
@@ -74,7 +74,7 @@ function parseAfter(text: string): number {
   throw new InvalidArgumentError('Give a time of up to a day, such as 30s or 5min.');
 }
 
-async function requestOf(options: SetOptions): Promise<NotifySettingsPatch> {
+async function requestOf(options: SetOptions): Promise<AlertSettingsPatch> {
   const { webhook, unit, heartbeat, format, after } = options;
   if (webhook === '-' && heartbeat === '-' && !process.stdin.isTTY)
     throw new UsageError('only one URL can come from standard input: set one after the other');
@@ -108,7 +108,7 @@ async function sendTest(
   if (failures.length > 0) throw new CommandFailedError(escapeControls(failures.join('; ')));
 }
 
-function linesOf({ settings, open, unsent, failure }: NotifySettingsBody): string[] {
+function linesOf({ settings, open, unsent, failure }: AlertSettingsBody): string[] {
   if (settings === null) return ['Notifications are off.'];
   const { hasWebhook, unit, hasHeartbeat, format, afterMs } = settings;
   const target = hasWebhook ? 'a webhook' : unit;

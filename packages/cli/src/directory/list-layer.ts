@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { isUnitType, quadletTypeOf, templateOf, unsupportedQuadlet } from '@muster/core';
+import { isUnitType, quadletTypeOf, templateOf, unsupportedQuadletReason } from '@muster/core';
 import { maxFileBytes } from '../args/read-file.ts';
 import {
   compareByCodeUnit,
@@ -62,7 +62,7 @@ export function listDirectoryLayer(
   for (const entry of entries ?? []) {
     const { name, path } = entry;
     if (isOfOtherProgram(entry, reading)) continue;
-    const unsupported = unsupportedQuadlet(name);
+    const unsupported = unsupportedQuadletReason(name);
     if (name === musterYamlFileName) {
       if (fileOf(entry, reading).type === 'file') settings = path;
     } else if (unsupported !== null) {
@@ -103,7 +103,8 @@ export function listDirectoryLayer(
 
 /** Detects unrelated files with a Quadlet extension, such as `meson.build` or `manual.pod`. */
 function isOfOtherProgram({ name, type, path }: Entry, { tree }: DirectoryReadContext): boolean {
-  if (quadletTypeOf(name.toLowerCase()) === null && unsupportedQuadlet(name) === null) return false;
+  if (quadletTypeOf(name.toLowerCase()) === null && unsupportedQuadletReason(name) === null)
+    return false;
   if (type !== 'file' || name.endsWith('.container')) return type === 'directory';
   try {
     // NUL bytes are stripped, so that a section header is also recognized in UTF-16.

@@ -4,7 +4,7 @@ import {
   isSystemdTrue,
   lastOption,
   OptionSizeLimiter,
-  optionsToEmbed,
+  embeddedQuadletOptions,
   optionsWithLineNumbers,
   optionValues,
   parseRequirements,
@@ -188,7 +188,7 @@ function embedNamedFiles(files: readonly MergedUnit[]): MergedUnit[] {
     .map((unit) => {
       if (quadletTypeIn(unit) === null) return unit;
       // Embedded options count against the limit again, because each unit gets its own copy.
-      const embedded = optionsToEmbed(unit, find);
+      const embedded = embeddedQuadletOptions(unit, find);
       count(total, unit.path, embedded);
       return { ...unit, options: [...unit.options, ...embedded] };
     });

@@ -1,4 +1,4 @@
-import type { StatesBody, UnitBody } from '@muster/protocol';
+import type { UnitStatesBody, UnitBody } from '@muster/protocol';
 import { groupUnitsByTemplate, templateSummaryLine } from './unit-groups.ts';
 
 const unit = (name: string, desiredState: UnitBody['desiredState'] = 'launched'): UnitBody => ({
@@ -21,7 +21,7 @@ const state = (
   machine: string,
   activeState = 'active',
   isCurrent = true,
-): StatesBody['states'][number] => ({
+): UnitStatesBody['states'][number] => ({
   unit: name,
   machine,
   loadState: 'loaded',
@@ -39,8 +39,8 @@ const state = (
 
 const line = (
   units: readonly UnitBody[],
-  states: StatesBody['states'],
-  pending: StatesBody['pending'] = [],
+  states: UnitStatesBody['states'],
+  pending: UnitStatesBody['pending'] = [],
 ): string => templateSummaryLine('web@.service', units, { states, pending }).text;
 
 test('all instances are active', () => {

@@ -1,5 +1,5 @@
 import { processActivityOf, parseUnitName, templateOf } from '@muster/core';
-import type { StatesBody, UnitBody } from '@muster/protocol';
+import type { UnitStatesBody, UnitBody } from '@muster/protocol';
 import { pluralize } from '../output/plain-text.ts';
 import type { TableCell } from '../output/table.ts';
 import type { Columns } from './list.ts';
@@ -34,7 +34,7 @@ export interface TemplateSummary {
   readonly failure: string | null;
 }
 
-type UnitStates = Pick<StatesBody, 'states' | 'pending'>;
+type UnitStates = Pick<UnitStatesBody, 'states' | 'pending'>;
 
 /** The units of one group, with their states. */
 interface Members {

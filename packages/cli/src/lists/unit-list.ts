@@ -1,5 +1,5 @@
 import type { ApiClient } from '@muster/client';
-import type { StatesBody, UnitBody } from '@muster/protocol';
+import type { UnitStatesBody, UnitBody } from '@muster/protocol';
 import type { CommandContext } from '../connection/context.ts';
 import { machineLabeler } from '../output/machine-label.ts';
 import { filterByUnit } from '../units/select-units.ts';
@@ -47,7 +47,7 @@ async function fetchMachinesAndUnits(
 export interface UnitListSpec<T> extends Pick<ListWatchSpec<T>, 'keyOf' | 'goneOf'> {
   readonly others: (client: ApiClient) => Promise<MachinesAndUnits>;
   readonly select: (
-    states: StatesBody,
+    states: UnitStatesBody,
     others: MachinesAndUnits,
   ) => { readonly columns: Columns<T>; readonly items: readonly T[] };
 }

@@ -1,6 +1,6 @@
 import { processActivityOf, healthCheckNote, isDown, isServing } from '@muster/core';
 import { keptCopyNote } from '@muster/core/recovery';
-import type { StatesBody, UnitBody, UnitStateBody } from '@muster/protocol';
+import type { UnitStatesBody, UnitBody, UnitStateBody } from '@muster/protocol';
 import { compareByCodeUnit } from '../directory/file-names.ts';
 import type { TableCell } from '../output/table.ts';
 import { filterByUnit } from '../units/select-units.ts';
@@ -19,7 +19,7 @@ export type UnitRow = {
   readonly pending?: string;
 };
 
-type Pending = StatesBody['pending'];
+type Pending = UnitStatesBody['pending'];
 
 /** The filters of list-units. */
 interface UnitRowFilter {

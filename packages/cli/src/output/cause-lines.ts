@@ -1,8 +1,8 @@
-import type { CausesBody } from '@muster/protocol';
+import type { ClusterProblemsBody } from '@muster/protocol';
 import { machineLabeler, withMachineLabels } from './machine-label.ts';
 import { escapeControls } from './plain-text.ts';
 
-type Cause = CausesBody['causes'][number];
+type Cause = ClusterProblemsBody['causes'][number];
 
 /** Causes whose reason is omitted here, because `musterctl status` prints it further up. */
 const explainedAbove = new Set([
@@ -14,7 +14,7 @@ const explainedAbove = new Set([
 ]);
 
 /** Formats the problems at the end of `musterctl status`, which the web page also shows. */
-export function clusterProblemLines({ causes, total }: CausesBody): string[] {
+export function clusterProblemLines({ causes, total }: ClusterProblemsBody): string[] {
   if (total === 0) return [];
   const lines = causes.flatMap(linesOf);
   const more = total === causes.length ? [] : [`    and ${total - causes.length} more`];

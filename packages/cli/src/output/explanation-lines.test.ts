@@ -1,21 +1,21 @@
-import type { MachineVerdict } from '@muster/core';
-import type { ExplanationBody } from '@muster/protocol';
+import type { PlacementVerdict } from '@muster/core';
+import type { PlacementExplainBody } from '@muster/protocol';
 import { explanationLines } from './explanation-lines.ts';
 import { machineLabeler } from './machine-label.ts';
 
 const id = (n: number): string => n.toString(16).padStart(8, '0').padEnd(32, '0');
 const many = (
   count: number,
-  verdict: MachineVerdict['verdict'],
+  verdict: PlacementVerdict['verdict'],
   reason: (n: number) => string,
   from = 0,
-): MachineVerdict[] =>
+): PlacementVerdict[] =>
   Array.from({ length: count }, (_, i) => {
     return { machine: id(from + i), verdict, reason: reason(i) };
   });
 
-function lines(more: Partial<ExplanationBody>, full = false): string[] {
-  const explanation: ExplanationBody = {
+function lines(more: Partial<PlacementExplainBody>, full = false): string[] {
+  const explanation: PlacementExplainBody = {
     revision: 1,
     unit: 'web.service',
     status: 'pending',

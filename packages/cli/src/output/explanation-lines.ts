@@ -1,5 +1,5 @@
 import { groupByReason, representativeReason, machineVerdicts } from '@muster/core';
-import type { ExplanationBody } from '@muster/protocol';
+import type { PlacementExplainBody } from '@muster/protocol';
 import { withMachineLabels } from './machine-label.ts';
 import { formatTable } from './table.ts';
 import type { TableCell } from './table.ts';
@@ -18,7 +18,7 @@ interface ExplanationStyle {
 
 /** Formats the output of `musterctl explain`: a summary, notes, and a table of machines. */
 export function explanationLines(
-  { unit, status, reason, notes, machines }: ExplanationBody,
+  { unit, status, reason, notes, machines }: PlacementExplainBody,
   { machineOf, full, hasColour }: ExplanationStyle,
 ): string[] {
   const state = status === 'template' ? 'a template' : status;

@@ -1,4 +1,4 @@
-import type { RebalanceBody, RebalancePlanBody } from '@muster/protocol';
+import type { RebalanceProgressBody, RebalancePlanBody } from '@muster/protocol';
 import { machineLabeler } from './machine-label.ts';
 import { formatTable } from './table.ts';
 
@@ -25,7 +25,7 @@ export function moveStartedLine(move: Move, machineOf: MachineOf): string {
 }
 
 /** The part of `musterctl status` about a rebalance. */
-export function rebalanceStatusLines(rebalance: RebalanceBody | null): string[] {
+export function rebalanceStatusLines(rebalance: RebalanceProgressBody | null): string[] {
   if (rebalance === null) return [];
   const { origin, limit, moved, moves, end } = rebalance;
   if (end?.type === 'failed' && moves.length === 0) {

@@ -1,5 +1,5 @@
 import { tryParseUnitFile, templateOf } from '@muster/core';
-import { filesSection, mayHaveTrees, readTreeLine } from '@muster/core/files';
+import { xFilesSectionName, mayHaveTrees, readTreeLine } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import type { TreeDigestPair } from '../file-changes/compare-trees.ts';
@@ -71,7 +71,7 @@ interface OptionValues {
 
 /** Extracts the old and new tree of each destination from the changed options of a unit. */
 export function changedTreePairs(options: readonly OptionValues[]): TreeDigestPair[] {
-  const lines = options.filter(({ section }) => section === filesSection);
+  const lines = options.filter(({ section }) => section === xFilesSectionName);
   const olds = byPlace(lines.flatMap(({ before }) => before));
   const news = byPlace(lines.flatMap(({ after }) => after));
   return [...new Set([...news.keys(), ...olds.keys()])]

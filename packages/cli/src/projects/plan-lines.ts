@@ -1,5 +1,5 @@
 import { parseUnitName, templateOf } from '@muster/core';
-import { filesSection } from '@muster/core/files';
+import { xFilesSectionName } from '@muster/core/files';
 import { treeChangeLines } from '../file-changes/change-lines.ts';
 import { treePairKey } from '../file-changes/compare-trees.ts';
 import type { TreeChange } from '../file-changes/compare-trees.ts';
@@ -163,7 +163,7 @@ function sharedOptions(entry: Entry): OptionChangeWithLine[] {
     );
   return entry[0].options
     .map((option, i) => (isShared(option, i) ? option : { ...option, ...unknownLocation }))
-    .filter(({ section }) => section !== filesSection)
+    .filter(({ section }) => section !== xFilesSectionName)
     .sort((a, b) => Number(b.needsRestart) - Number(a.needsRestart));
 }
 

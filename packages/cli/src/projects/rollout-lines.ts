@@ -1,4 +1,4 @@
-import type { ProjectsBody, RevisionsBody, RolloutBody } from '@muster/protocol';
+import type { ProjectsBody, ProjectRevisionsBody, RolloutBody } from '@muster/protocol';
 import { groupInOrder, shortNameList } from '../output/fold-names.ts';
 import { labelAndEscape, machineLabeler } from '../output/machine-label.ts';
 import { escapeControls, shorten } from '../output/plain-text.ts';
@@ -49,7 +49,7 @@ export function projectTableLines(
 }
 
 export function revisionHistoryLines(
-  { revisions }: RevisionsBody,
+  { revisions }: ProjectRevisionsBody,
   style: RolloutFormatOptions,
 ): string[] {
   const rows = revisions.map((each) => [

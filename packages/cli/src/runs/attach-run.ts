@@ -1,8 +1,8 @@
-import { ApiError, openRemoteRun, UnreachableError } from '@muster/client';
-import type { RemoteRunResult, RemoteRun, RunChannel } from '@muster/client';
+import { ApiError, startRemoteExec, UnreachableError } from '@muster/client';
+import type { RemoteExecResult, RemoteRun, ExecFrameChannel } from '@muster/client';
 import { messageOf, escapeControls } from '@muster/core';
 import type { ExecRequest } from '@muster/core';
-import type { RunTargetBody } from '@muster/protocol';
+import type { ExecTargetBody } from '@muster/protocol';
 import { exitStatus } from '../args/errors.ts';
 import { describeFsError } from '../args/file-problem.ts';
 import type { CommandContext } from '../connection/context.ts';
@@ -20,7 +20,7 @@ const brokenPipeStatus = 141;
  */
 export async function startAndAttachRun(
   context: CommandContext,
-  place: RunTargetBody,
+  place: ExecTargetBody,
   request: ExecRequest,
 ): Promise<RunExitStatus> {
   const channel = await context.connect().connectRun(place);
@@ -29,7 +29,7 @@ export async function startAndAttachRun(
 
 class Attendant {
   readonly #context: CommandContext;
-  readonly #place: RunTargetBody;
+  readonly #place: ExecTargetBody;
   readonly #request: ExecRequest;
   /** Whether the run continues after the connection is lost, as jobs and --nohup do. */
   readonly #outlives: boolean;
@@ -38,14 +38,14 @@ class Attendant {
   /** Whether somebody else started the job, in which case Ctrl-C does not stop it. */
   #isGuest = false;
 
-  constructor(context: CommandContext, place: RunTargetBody, request: ExecRequest) {
+  constructor(context: CommandContext, place: ExecTargetBody, request: ExecRequest) {
     this.#context = context;
     this.#place = place;
     this.#request = request;
     this.#outlives = request.nohup === true || request.work.type === 'job';
   }
 
-  async attend(channel: RunChannel): Promise<RunExitStatus> {
+  async attend(channel: ExecFrameChannel): Promise<RunExitStatus> {
     const signals = this.#outlives ? ['SIGINT'] : ['SIGINT', 'SIGTERM'];
     for (const signal of signals) process.on(signal, this.#onSignal);
     process.stdout.prependListener('error', this.#onOutputError);
@@ -64,10 +64,10 @@ class Attendant {
     }
   }
 
-  async #begin(channel: RunChannel): Promise<RemoteRunResult> {
+  async #begin(channel: ExecFrameChannel): Promise<RemoteExecResult> {
     let run: RemoteRun;
     try {
-      run = await openRemoteRun(channel, this.#request);
+      run = await startRemoteExec(channel, this.#request);
     } catch (error) {
       const isRefused =
         error instanceof ApiError && error.code !== 'run-lost' && error.status !== 500;
@@ -94,7 +94,7 @@ class Attendant {
     }
   }
 
-  async #follow(run: RemoteRun): Promise<RemoteRunResult> {
+  async #follow(run: RemoteRun): Promise<RemoteExecResult> {
     this.#run = run;
     if (this.#wantsStop && this.#isGuest) this.#leave();
     if (this.#wantsStop) run.stop();
@@ -103,7 +103,7 @@ class Attendant {
     return run.result;
   }
 
-  async #attachAgain(): Promise<RemoteRunResult> {
+  async #attachAgain(): Promise<RemoteExecResult> {
     const signal = AbortSignal.timeout(attachMs);
     let why = 'there was no answer';
     while (!signal.aborted) {
@@ -111,7 +111,7 @@ class Attendant {
       try {
         const channel = await this.#context.connect().connectRun(this.#place, signal);
         return await this.#follow(
-          await openRemoteRun(channel, { ...this.#request, attachOnly: true }),
+          await startRemoteExec(channel, { ...this.#request, attachOnly: true }),
         );
       } catch (error) {
         if (!signal.aborted) why = messageOf(error);

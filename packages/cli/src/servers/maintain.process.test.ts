@@ -1,4 +1,4 @@
-import type { MaintenanceTurnPlan } from '@muster/core/recovery';
+import type { EtcdMaintenanceDecision } from '@muster/core/recovery';
 import { ApiFixture } from '../../../api/src/testing/fixture.ts';
 import { useCliCluster } from '../testing/cli-cluster.ts';
 import type { Ended } from '../testing/cli-cluster.ts';
@@ -11,10 +11,10 @@ afterEach(() => api.close());
 
 /** Runs the verb against a musterd that gives these answers to its POSTs and GETs. */
 async function maintain(
-  posts: MaintenanceTurnPlan[] | null,
-  gets: MaintenanceTurnPlan[] = [],
+  posts: EtcdMaintenanceDecision[] | null,
+  gets: EtcdMaintenanceDecision[] = [],
 ): Promise<Ended> {
-  const from = (plans: MaintenanceTurnPlan[]) => (): Promise<MaintenanceTurnPlan> =>
+  const from = (plans: EtcdMaintenanceDecision[]) => (): Promise<EtcdMaintenanceDecision> =>
     Promise.resolve(plans.shift() ?? { type: 'rest' });
   const maintenance = posts === null ? undefined : { confirm: from(posts), plan: from(gets) };
   api = await ApiFixture.open({ maintenance });
@@ -41,7 +41,7 @@ test('it says when nothing is due', async () => {
   expect(await maintain([])).toMatchObject({ status: 0, out: 'No maintenance is due.\n' });
 });
 
-test.each<[string, MaintenanceTurnPlan[] | null, MaintenanceTurnPlan[]]>([
+test.each<[string, EtcdMaintenanceDecision[] | null, EtcdMaintenanceDecision[]]>([
   [
     'm1 has failed: it hung',
     [{ type: 'give', ...m1 }],

@@ -1,6 +1,6 @@
 import { formatBytes } from '@muster/core';
 import {
-  hasStoppedMember,
+  isLocalEtcdStopped,
   isCertificateExpiring,
   isDatabaseFull,
   isDiskLow,
@@ -86,7 +86,7 @@ export function serverTableNotes({ isManaged, votes, servers }: ServersBody): st
     .map(({ name }) => `${escapeControls(name)} has lost its address. ${lostAddressRemedy}`);
   const needsHelp = isManaged && lacksMajority(votes) && moved.length === 0;
   const stopped = servers
-    .filter(hasStoppedMember)
+    .filter(isLocalEtcdStopped)
     .map(
       ({ name }) =>
         `${escapeControls(name)} runs, but its etcd does not answer. ${stoppedMemberRemedy}`,

@@ -1,5 +1,5 @@
 import { templateOf } from '@muster/core';
-import type { FailedChangeBody, HomesBody, UnitWriteResultBody } from '@muster/protocol';
+import type { FailedChangeBody, StickyHomesBody, UnitWriteResultBody } from '@muster/protocol';
 import type { CommandContext } from '../connection/context.ts';
 import { foldInstanceNames, groupInOrder, shortNameList } from '../output/fold-names.ts';
 import { escapeControls } from '../output/plain-text.ts';
@@ -101,7 +101,7 @@ export function printUnitWarnings(
  */
 export function printLeftoverDataNotice(
   { terminal }: Pick<CommandContext, 'terminal'>,
-  homes: HomesBody['homes'] | null,
+  homes: StickyHomesBody['homes'] | null,
   units: readonly string[],
 ): void {
   const names = new Set(units);

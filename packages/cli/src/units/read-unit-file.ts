@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 import {
   decodeText,
-  optionsToEmbed,
+  embeddedQuadletOptions,
   mayBeQuadlet,
   parseUnitFile,
   quadletTypeOf,
@@ -29,7 +29,7 @@ export function readUnitFile(file: string): string {
   if (own instanceof UnitFileSyntaxError) return text;
   const options = [
     ...quadletPlaceholderOptions(file, text, own.options),
-    ...optionsToEmbed(own, (name) => readNamed(path.join(path.dirname(file), name))),
+    ...embeddedQuadletOptions(own, (name) => readNamed(path.join(path.dirname(file), name))),
   ];
   return `${text}\n\n${serializeUnitFile({ options })}`;
 }

@@ -6,7 +6,7 @@ import {
   quadletFileName,
   quadletUnitTypes,
   templateOf,
-  unsupportedQuadlet,
+  unsupportedQuadletReason,
 } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
 import { expandBraces } from '../args/expand-braces.ts';
@@ -142,7 +142,7 @@ function refuseTwoFiles(known: UnitArgumentSource, { name, path: file }: UnitArg
 /** Drops Quadlet volume and network files, which a shell glob such as `shop/*` also matches. */
 function withoutParts(args: readonly string[]): string[] {
   for (const argument of args) {
-    const unsupported = unsupportedQuadlet(argument);
+    const unsupported = unsupportedQuadletReason(argument);
     if (unsupported !== null && isFile(argument))
       throw new UsageError(`${argument}: ${unsupported}`);
   }

@@ -8,7 +8,7 @@ import {
   parseUnitFile,
   reservedNameProblem,
   UnitFileSyntaxError,
-  unknownFleetOptions,
+  unknownOptionWarnings,
 } from '@muster/core';
 import type { CompanionUnit, SystemdFinding, UnitOption } from '@muster/core';
 
@@ -51,7 +51,7 @@ export function verifyUnit(name: string, text: string, others: KnownOthers = {})
     const located = [...optionsWithLineNumbers(text)];
     const file = parseUnitFile(text);
     const { problems, warnings, systemdRefusals } = checkUnitFile(file, name);
-    const unknown = new Set(unknownFleetOptions(file));
+    const unknown = new Set(unknownOptionWarnings(file));
     const lineFor = (message: string): number | null => findLineOfMessage(message, located);
     const misuses = onceJobMisuses(file, name, (unit) => {
       const known = findUnit(unit);

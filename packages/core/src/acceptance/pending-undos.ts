@@ -7,7 +7,7 @@ import { rolloutScope } from '../projects/rollout-scope.ts';
 import { isRestorePending, wasWrittenDuringHold } from '../recovery/restore.ts';
 
 /** What the project undos that were requested during the hold will do once the hold ends. */
-export interface PendingUndos {
+export interface PendingProjectUndos {
   /** The names of the undone projects, sorted. */
   readonly projects: readonly string[];
   /** The units that get another file or state, by name. */
@@ -17,7 +17,7 @@ export interface PendingUndos {
 }
 
 /** Finds the undos that wait for the end of the hold. The result is empty outside of a hold. */
-export function undosPendingInHold(snapshot: ClusterSnapshot): PendingUndos {
+export function undosPendingInHold(snapshot: ClusterSnapshot): PendingProjectUndos {
   const projects: string[] = [];
   const changed = new Map<string, DueUnitWrite>();
   const pruned = new Set<string>();

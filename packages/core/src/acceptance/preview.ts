@@ -15,7 +15,7 @@ import { isKeptCopyReleased, keptCopiesOf, keptCopyDifference } from '../status/
 import { jobRunContentHash } from '../unit-facts/run-content.ts';
 import { unitFactsOf, unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { undosPendingInHold } from './pending-undos.ts';
-import type { PendingUndos } from './pending-undos.ts';
+import type { PendingProjectUndos } from './pending-undos.ts';
 
 /**
  * What the end of the hold does with a unit on one machine.
@@ -40,7 +40,7 @@ export const restoreAcceptanceOutcomes = [
   'stops',
 ] as const;
 
-export interface CopyAfterAcceptance {
+export interface CopyOutcomeAfterHold {
   readonly unit: string;
   /** The copy's machine. Null if the unit will start, and the leader has yet to place it. */
   readonly machine: string | null;
@@ -56,7 +56,7 @@ export interface CopyAfterAcceptance {
 }
 
 /** Whether the unit will be started, now or when its machine returns or is forgotten. */
-export function startsAfterAcceptance({ outcome }: Pick<CopyAfterAcceptance, 'outcome'>): boolean {
+export function startsAfterAcceptance({ outcome }: Pick<CopyOutcomeAfterHold, 'outcome'>): boolean {
   return outcome === 'starts' || outcome === 'starts-elsewhere' || outcome === 'waits';
 }
 
@@ -72,7 +72,7 @@ export interface KeptUnitRelocation {
 
 export interface RestoreAcceptancePreview {
   /** The affected copies, sorted by unit. Units that match the backup are omitted. */
-  readonly copies: readonly CopyAfterAcceptance[];
+  readonly copies: readonly CopyOutcomeAfterHold[];
   readonly relocations: readonly KeptUnitRelocation[];
   /** The ids of the machines that are not back, sorted. They will count as lost. */
   readonly missing: readonly string[];
@@ -89,7 +89,7 @@ export interface RestoreAcceptancePreview {
 /** Predicts what `musterctl accept`, which ends the hold after a restore, does to each unit. */
 export function previewRestoreAcceptance(snapshot: ClusterSnapshot): RestoreAcceptancePreview {
   const { units, states, assignments, machines, restore, maintenance, projects } = snapshot;
-  const copies: CopyAfterAcceptance[] = [];
+  const copies: CopyOutcomeAfterHold[] = [];
   const relocations: KeptUnitRelocation[] = [];
   const underWay = [...projects.values()].filter((project) => !isRolledOut(project));
   const undos = undosPendingInHold(snapshot);
@@ -171,7 +171,7 @@ function goesBack(
   });
 }
 
-function stops(snapshot: ClusterSnapshot, state: UnitState, undos: PendingUndos): boolean {
+function stops(snapshot: ClusterSnapshot, state: UnitState, undos: PendingProjectUndos): boolean {
   const { units, releases, machines, restore } = snapshot;
   const { unit, machine } = state;
   if (restore === null || state.bootId !== machines.get(machine)?.bootId) return false;
@@ -235,7 +235,7 @@ function keptOutcome(
   snapshot: ClusterSnapshot,
   copy: KeptCopy,
   isLast: boolean,
-): CopyAfterAcceptance {
+): CopyOutcomeAfterHold {
   const { unit, machine } = copy;
   const difference = keptCopyDifference(snapshot, copy);
   if (difference === null && isLast) {
@@ -276,7 +276,7 @@ function starts(
   unit: string,
   kept: readonly KeptCopy[],
   hash = snapshot.units.get(unit)?.hash ?? '',
-): CopyAfterAcceptance[] {
+): CopyOutcomeAfterHold[] {
   const record = snapshot.units.get(unit);
   if (record?.desiredState !== 'launched' || isFinished(snapshot, unit, hash)) return [];
   const holders = holdersOf(snapshot, unit);
@@ -317,8 +317,8 @@ function starting(
   snapshot: ClusterSnapshot,
   unit: string,
   machine: string | null,
-  outcome: CopyAfterAcceptance['outcome'],
-): CopyAfterAcceptance {
+  outcome: CopyOutcomeAfterHold['outcome'],
+): CopyOutcomeAfterHold {
   const { isOnce, isSticky } = unitFactsIn(snapshot, unit, snapshot.units.get(unit)?.hash ?? '');
   const state = snapshot.states.get(unit)?.get(machine ?? '');
   const isThere = state !== undefined && (state.answers > 0 || state.kept !== undefined);

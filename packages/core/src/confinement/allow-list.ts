@@ -15,9 +15,9 @@ import {
   hasProjectPrefix,
   isProjectOwnedName,
   isProjectUnitName,
-  projectPrefix,
+  projectNamePrefix,
 } from './ownership.ts';
-import type { RuleViolation } from './refusal.ts';
+import type { ConfinementViolation } from './refusal.ts';
 import {
   formatPortSpan,
   unitOwnedDirectories,
@@ -36,7 +36,7 @@ export interface PerUnitLimits extends SandboxLimits {
 export type RevisionUnitNames = Pick<ReadonlySet<string>, 'has'> | null;
 
 /** Returns the information about the unit and its project that the rules need for each line. */
-export function ruleContextOf(
+export function allowListContextOf(
   name: string,
   file: UnitFile,
   limits: PerUnitLimits,
@@ -51,7 +51,7 @@ export function ruleContextOf(
   );
   return {
     ...limits,
-    prefix: projectPrefix(limits.project),
+    prefix: projectNamePrefix(limits.project),
     revision: units,
     instance,
     expand,
@@ -63,10 +63,10 @@ export function ruleContextOf(
   };
 }
 
-export type RuleContext = ReturnType<typeof ruleContextOf>;
+export type AllowListContext = ReturnType<typeof allowListContextOf>;
 
 /** Validates a non-empty value without line breaks. Returns the violation, or null if it passes. */
-type Rule = (value: string, context: RuleContext) => RuleViolation | null;
+type Rule = (value: string, context: AllowListContext) => ConfinementViolation | null;
 
 const any: Rule = () => null;
 
@@ -143,11 +143,11 @@ const workingDirectory: Rule = (value, context) => {
   ];
 };
 
-function expandPath(path: string, { expand }: RuleContext): string {
+function expandPath(path: string, { expand }: AllowListContext): string {
   return expand(path.replace(/^%[CLSt](?=\/)/, (top) => directorySpecifiers[top] ?? top));
 }
 
-function isOwnCredentialPath(path: string, context: RuleContext): boolean {
+function isOwnCredentialPath(path: string, context: AllowListContext): boolean {
   const name = pathBelow('/run/credstore', expandPath(path, context));
   return name !== null && isProjectOwnedName(context.project, name);
 }
@@ -190,7 +190,7 @@ const openFiles = amount((value) => {
 /** Only local addresses pass, as health probes run outside the sandbox and could reach any host. */
 const localPort = /^(?:(?:0\.0\.0\.0|127\.0\.0\.1|\[::1?\]):)?[1-9]\d*(?:-\d+)?(?:\/(?:tcp|udp))?$/;
 
-function isOwnPort(word: string, context: RuleContext): boolean {
+function isOwnPort(word: string, context: AllowListContext): boolean {
   const text = context.expand(word);
   if (!localPort.test(text)) return false;
   if (context.isOpen(word)) return true;
@@ -198,7 +198,7 @@ function isOwnPort(word: string, context: RuleContext): boolean {
   return range !== null && spansCoverPorts(context.ports, range.port, range.last);
 }
 
-function portFault({ project, ports: spans }: RuleContext): RuleViolation {
+function portFault({ project, ports: spans }: AllowListContext): ConfinementViolation {
   const remedy =
     spans.length === 0
       ? `ask an admin for some, with musterctl limits set ${project} --ports`
@@ -258,8 +258,8 @@ const route: Rule = (value, { project, hosts, expand, isOpen }) => {
 /** Destinations must be in the sandbox's private /srv, or systemd would create them on the host. */
 function destinationFault(
   written: string,
-  { project, expand, destinations }: RuleContext,
-): RuleViolation | null {
+  { project, expand, destinations }: AllowListContext,
+): ConfinementViolation | null {
   const path = expand(written);
   if (path.length > 255 || !/^\/srv(?:\/\.?\w[\w.@-]*)+$/.test(path)) {
     return [

@@ -14,18 +14,18 @@ import {
   confinedSections,
   confinementAllowList,
   remedyForOption,
-  ruleContextOf,
+  allowListContextOf,
 } from './allow-list.ts';
-import type { RevisionUnitNames, RuleContext, PerUnitLimits } from './allow-list.ts';
+import type { RevisionUnitNames, AllowListContext, PerUnitLimits } from './allow-list.ts';
 import { confinementMarkOption, confinementVersion, readConfinedMark } from './mark.ts';
 import {
   isConfinableProjectName,
   isProjectOwnedName,
   isProjectUnitName,
-  projectPrefix,
+  projectNamePrefix,
 } from './ownership.ts';
-import { refusalForLine, refusalForUnit } from './refusal.ts';
-import type { RuleRefusal, RuleViolation } from './refusal.ts';
+import { confinementLineRefusal, confinementUnitRefusal } from './refusal.ts';
+import type { ConfinementRefusal, ConfinementViolation } from './refusal.ts';
 import {
   defaultLimitOptions,
   impliedByDynamicUser,
@@ -36,7 +36,7 @@ import {
 interface ConfinedUnit {
   /** The normalised text with the sandbox and the `Confined=` line. Null if there are refusals. */
   readonly text: string | null;
-  readonly refusals: readonly RuleRefusal[];
+  readonly refusals: readonly ConfinementRefusal[];
 }
 
 const maxRefusals = 50;
@@ -56,11 +56,14 @@ export function confineUnit(
     return confineLines(name, [...optionsWithLineNumbers(text)], limits, units);
   } catch (error) {
     if (!(error instanceof UnitFileSyntaxError)) throw error;
-    return refused({ ...refusalForUnit(name, 'confined-syntax', error.reason), line: error.line });
+    return refused({
+      ...confinementUnitRefusal(name, 'confined-syntax', error.reason),
+      line: error.line,
+    });
   }
 }
 
-function refused(...refusals: readonly RuleRefusal[]): ConfinedUnit {
+function refused(...refusals: readonly ConfinementRefusal[]): ConfinedUnit {
   return { text: null, refusals };
 }
 
@@ -76,11 +79,11 @@ function confineLines(
   if (sections === undefined || quadletTypeIn(file) !== null) {
     const message =
       'a confined project has only services, timers and sockets, and no containers: write a .service, and bring its program with Files=';
-    return refused(refusalForUnit(name, 'confined-type', message));
+    return refused(confinementUnitRefusal(name, 'confined-type', message));
   }
   const forced = [...sandboxOptions(type, file, limits), confinementMarkOption(limits.project)];
   const repeated = new Set([...forced, ...tolerated(type, file, limits.project)].map(keyOf));
-  const context = ruleContextOf(name, file, limits, units);
+  const context = allowListContextOf(name, file, limits, units);
   const refusals = nameRefusals(name, limits.project);
   const own: UnitOption[] = [];
   for (const line of lines) {
@@ -88,7 +91,7 @@ function confineLines(
     if (option.section === 'Install' || repeated.has(keyOf(option))) continue;
     const fault = faultOf(option, sections, forced, context);
     if (fault === null) own.push(option);
-    else if (refusals.push(refusalForLine(name, line, fault)) >= maxRefusals) break;
+    else if (refusals.push(confinementLineRefusal(name, line, fault)) >= maxRefusals) break;
   }
   if (type === 'service') {
     refusals.push(...missingAmounts(name, file));
@@ -98,7 +101,7 @@ function confineLines(
   const text = serializeUnitFile({ options: [...own, ...forced] });
   if (Buffer.byteLength(text) <= maxUnitFileBytes) return { text, refusals };
   const message = `with its sandbox the unit file has more than ${maxUnitFileBytes} bytes: move scripts and data to Files=`;
-  return refused(refusalForUnit(name, 'confined-syntax', message));
+  return refused(confinementUnitRefusal(name, 'confined-syntax', message));
 }
 
 /** Joins continuation lines, so that systemd and muster cannot disagree on where a line ends. */
@@ -122,8 +125,8 @@ function faultOf(
   option: UnitOption,
   sections: readonly string[],
   forced: readonly UnitOption[],
-  context: RuleContext,
-): RuleViolation | null {
+  context: AllowListContext,
+): ConfinementViolation | null {
   const { section, name, value } = option;
   const rule = sections.includes(section)
     ? confinementAllowList.get(section)?.get(name)
@@ -146,8 +149,8 @@ function faultOf(
 /** A path below /run/credstore in any option makes muster bring that credential to the machine. */
 function foreignCredential(
   option: UnitOption,
-  { project, prefix, instance }: RuleContext,
-): RuleViolation | null {
+  { project, prefix, instance }: AllowListContext,
+): ConfinementViolation | null {
   const named = namedCredentials({ options: [option] }, instance);
   if (named.every(({ name }) => isProjectOwnedName(project, name))) return null;
   return [
@@ -156,23 +159,23 @@ function foreignCredential(
   ];
 }
 
-function nameRefusals(name: string, project: string): RuleRefusal[] {
-  const prefix = projectPrefix(project);
+function nameRefusals(name: string, project: string): ConfinementRefusal[] {
+  const prefix = projectNamePrefix(project);
   if (!isConfinableProjectName(project) || !isProjectUnitName(project, `${prefix}a.service`)) {
     const message = `a project named ${project} cannot be confined: choose a name that neither systemd nor muster uses, with single dashes between its words`;
-    return [refusalForUnit(name, 'confined-name', message)];
+    return [confinementUnitRefusal(name, 'confined-name', message)];
   }
   if (isProjectUnitName(project, name)) return [];
   const message = `the names of a confined project begin with ${prefix}, and have only a-z, 0-9, and "-" or "." inside, also in the instance: rename the unit`;
-  return [refusalForUnit(name, 'confined-name', message)];
+  return [confinementUnitRefusal(name, 'confined-name', message)];
 }
 
-function missingAmounts(name: string, file: UnitFile): RuleRefusal[] {
+function missingAmounts(name: string, file: UnitFile): ConfinementRefusal[] {
   return Object.entries({ MemoryMax: '256M', CPUQuota: '50%' })
     .filter(([option]) => lastOption(file, 'Service', option) === null)
     .map(([option, example]) => {
       const message = `a service of a confined project needs ${option}= for the quota: add a line such as ${option}=${example} to [Service]`;
-      return refusalForUnit(name, 'confined-amount', message);
+      return confinementUnitRefusal(name, 'confined-amount', message);
     });
 }
 
@@ -180,11 +183,11 @@ function missingAmounts(name: string, file: UnitFile): RuleRefusal[] {
  * Verifies a stored confined text without the project's limits record. The text passes only if
  * confining it again gives the same bytes. An unmarked text is refused, so call `readConfinedMark` first.
  */
-export function verifyConfinedText(name: string, text: string): readonly RuleRefusal[] {
+export function verifyConfinedText(name: string, text: string): readonly ConfinementRefusal[] {
   const mark = readConfinedMark(text);
   if (mark !== null && mark.version > confinementVersion) {
     const message = `its sandbox has version ${mark.version}, and this musterd knows ${confinementVersion}: upgrade muster on this machine`;
-    return [refusalForUnit(name, 'confined-mark', message)];
+    return [confinementUnitRefusal(name, 'confined-mark', message)];
   }
   if (mark?.version === confinementVersion) {
     const limits = readSandboxLimits(mark.project, tryParseUnitFile(text) ?? { options: [] });
@@ -192,5 +195,5 @@ export function verifyConfinedText(name: string, text: string): readonly RuleRef
     if (again.text === null || again.text === text) return again.refusals;
   }
   const message = 'its sandbox or its mark is not as muster writes it: apply the project again';
-  return [refusalForUnit(name, 'confined-mark', message)];
+  return [confinementUnitRefusal(name, 'confined-mark', message)];
 }

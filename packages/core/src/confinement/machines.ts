@@ -1,9 +1,12 @@
 import type { ProjectLimits } from '../model/limits.ts';
 import type { Metadata } from '../model/machine.ts';
 import { metadataMismatch } from '../options/metadata-expression.ts';
-import { readMetadataOption } from '../options/metadata.ts';
+import { readMetadataConditions } from '../options/metadata.ts';
 
-const readings = new WeakMap<ProjectLimits['machines'], ReturnType<typeof readMetadataOption>>();
+const readings = new WeakMap<
+  ProjectLimits['machines'],
+  ReturnType<typeof readMetadataConditions>
+>();
 
 /**
  * Returns why a project may not use a machine, or null. The conditions are not merged with the
@@ -13,7 +16,7 @@ export function projectMachineMismatch(
   { project, machines }: ProjectLimits,
   metadata: Metadata,
 ): string | null {
-  const read = readings.get(machines) ?? readMetadataOption('--machines', machines);
+  const read = readings.get(machines) ?? readMetadataConditions('--machines', machines);
   readings.set(machines, read);
   return read.problems[0] ?? metadataMismatch(read, metadata, `--machines of ${project}`);
 }

@@ -2,13 +2,13 @@ import { isProxyCredential } from '../model/credential.ts';
 import { reservedNameProblem } from '../unit-file/reserved-names.ts';
 import { checkUnitName } from '../unit-file/unit-name.ts';
 
-export function projectPrefix(project: string): string {
+export function projectNamePrefix(project: string): string {
   return `${project}-`;
 }
 
 /** Whether the name is reserved for the project. It may still be invalid; see `isProjectOwnedName`. */
 export function hasProjectPrefix(project: string, name: string): boolean {
-  return name.startsWith(projectPrefix(project));
+  return name.startsWith(projectNamePrefix(project));
 }
 
 /** Returns the confined project that owns the name of a unit, directory or credential, or null. */

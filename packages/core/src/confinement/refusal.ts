@@ -20,7 +20,7 @@ export const confinementErrorCodes = [
   'confined-mark',
 ] as const;
 
-export interface RuleRefusal {
+export interface ConfinementRefusal {
   readonly code: (typeof confinementErrorCodes)[number];
   readonly unit: string;
   /** The line number, from 1. Null if the refusal is about the unit's name or a missing line. */
@@ -32,22 +32,22 @@ export interface RuleRefusal {
 }
 
 /** A violated rule: its code, and a phrase that follows the offending line in the message. */
-export type RuleViolation = readonly [code: RuleRefusal['code'], phrase: string];
+export type ConfinementViolation = readonly [code: ConfinementRefusal['code'], phrase: string];
 
-export function refusalForLine(
+export function confinementLineRefusal(
   unit: string,
   { line, ...option }: UnitOption & { readonly line: number },
-  [code, phrase]: RuleViolation,
-): RuleRefusal {
+  [code, phrase]: ConfinementViolation,
+): ConfinementRefusal {
   const written = `${option.name}=${option.value.replaceAll('\\\n', ' ')}`;
   const shown = written.length > 200 ? `${written.slice(0, 197)}...` : written;
   return { code, unit, line, option, message: escapeControls(`${shown} ${phrase}`) };
 }
 
-export function refusalForUnit(
+export function confinementUnitRefusal(
   unit: string,
-  code: RuleRefusal['code'],
+  code: ConfinementRefusal['code'],
   message: string,
-): RuleRefusal {
+): ConfinementRefusal {
   return { code, unit, line: null, option: null, message: escapeControls(message) };
 }

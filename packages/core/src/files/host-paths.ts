@@ -4,7 +4,7 @@ import type { UnitFile } from '../unit-file/parser.ts';
  * A path that systemd or podman resolves on the host, where the unit's `Files=` are not mounted.
  * `start` and `end` locate the path within the option's value.
  */
-export interface HostPath {
+export interface HostResolvedPath {
   /** The position of the option in `UnitFile.options`. */
   readonly index: number;
   readonly option: string;
@@ -43,8 +43,8 @@ const rules: ReadonlyMap<string, Rule> = new Map([
 ]);
 
 /** Returns the host paths in a unit file, in order, without those of overridden lines. */
-export function hostPathsInUnitFile(file: UnitFile): HostPath[] {
-  let found: { readonly key: string; readonly path: HostPath }[] = [];
+export function hostPathsInUnitFile(file: UnitFile): HostResolvedPath[] {
+  let found: { readonly key: string; readonly path: HostResolvedPath }[] = [];
   for (const [index, { section, name, value }] of file.options.entries()) {
     const key = `${section} ${name}`;
     const rule = rules.get(key);

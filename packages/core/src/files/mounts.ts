@@ -3,7 +3,7 @@ import { quadletTypeIn, unquote } from '../quadlet/stored-text.ts';
 import { lastOption, optionValues, parseSystemdBoolean } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { hostPathsInUnitFile } from './host-paths.ts';
-import type { HostPath } from './host-paths.ts';
+import type { HostResolvedPath } from './host-paths.ts';
 import { pathBelow } from './paths.ts';
 import type { ExpandPath } from './paths.ts';
 import { fileSourceName, readFileSources } from './sources.ts';
@@ -37,9 +37,9 @@ export interface UnitMount {
 export interface MountLayout {
   readonly mounts: readonly UnitMount[];
   /** The host paths that lead into trees. */
-  readonly paths: readonly (HostPath & TreePath)[];
+  readonly paths: readonly (HostResolvedPath & TreePath)[];
   /** The entry of `paths` that is the unit's `RootDirectory=` or `RootImage=`, if any. */
-  readonly root: (HostPath & TreePath) | null;
+  readonly root: (HostResolvedPath & TreePath) | null;
   /** Finds the tree that contains an absolute path, as the unit sees it. */
   readonly locate: (path: string) => TreePath | null;
   readonly expand: ExpandPath;

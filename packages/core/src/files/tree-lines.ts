@@ -7,11 +7,11 @@ import type { FileSource } from './sources.ts';
  * musterctl adds this section to the stored text, with one `Tree=` line for each source. Changed
  * files thus change the text, so plans, rollouts and undo need no special handling for them.
  */
-export const filesSection = 'X-Files';
+export const xFilesSectionName = 'X-Files';
 
 /** Whether a normalised unit file may name trees. This quick test avoids parsing it. */
 export function mayHaveTrees(text: string): boolean {
-  return text.includes(`[${filesSection}]\n`);
+  return text.includes(`[${xFilesSectionName}]\n`);
 }
 
 export interface SourceWithDigest extends FileSource {
@@ -23,7 +23,7 @@ export function treeLineFor(bound: SourceWithDigest): UnitOption {
   const { digest, destination, source, architecture } = bound;
   const only = architecture === null ? '' : `:arch=${architecture}`;
   const value = `sha256:${digest}:${destination ?? source}${only}`;
-  return { section: filesSection, name: 'Tree', value };
+  return { section: xFilesSectionName, name: 'Tree', value };
 }
 
 /** Parses the value of a `Tree=` line. `place` is everything after the digest. */
@@ -37,7 +37,7 @@ export function readTreeLine(value: string): { digest: Digest; place: string } |
  * order. A text that an older version stored may lack these lines, and then ships no files.
  */
 export function sourcesWithDigests(file: UnitFile): SourceWithDigest[] | null {
-  const lines = file.options.filter(({ section }) => section === filesSection);
+  const lines = file.options.filter(({ section }) => section === xFilesSectionName);
   const bound = readFileSources(file).sources.flatMap((source, i) => {
     const line = lines[i];
     const digest = readTreeLine(line?.name === 'Tree' ? line.value : '')?.digest;
@@ -48,7 +48,7 @@ export function sourcesWithDigests(file: UnitFile): SourceWithDigest[] | null {
 }
 
 export function isTreeOption({ section, name }: UnitOption): boolean {
-  return section === filesSection && name === 'Tree';
+  return section === xFilesSectionName && name === 'Tree';
 }
 
 /** Returns the digest that a `Tree=` line anywhere in the file gives for this source, or null. */

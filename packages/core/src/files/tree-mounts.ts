@@ -19,7 +19,7 @@ export interface ImageInTree {
 export const treeImageRepository = 'localhost/muster-files';
 
 /** The machine-specific values that are needed to mount `Files=` into a unit. */
-export interface MountContext {
+export interface TreeMountSettings {
   readonly unit: string;
   /** Returns the digest of a source's tree, and the tree's path in the local store. */
   readonly treeAt: (place: string) => { readonly digest: Digest; readonly path: string };
@@ -34,7 +34,7 @@ export interface MountContext {
 export function addTreeMounts(
   file: UnitFile,
   layout: MountLayout,
-  placement: MountContext,
+  placement: TreeMountSettings,
 ): { file: UnitFile; image: ImageInTree | null } {
   const options = [...file.options];
   let image: ImageInTree | null = null;
@@ -62,7 +62,7 @@ export function addTreeMounts(
 
 type Line = readonly [option: string, value: string];
 
-function storePath({ place, inside }: TreePath, { treeAt }: MountContext): string {
+function storePath({ place, inside }: TreePath, { treeAt }: TreeMountSettings): string {
   return joinPaths(treeAt(place).path.replaceAll('%', '%%'), inside);
 }
 
@@ -78,7 +78,7 @@ function storedImage(
   transport: string,
   { place, inside }: TreePath,
   reference: string,
-  { treeAt }: MountContext,
+  { treeAt }: TreeMountSettings,
 ): ImageInTree {
   const { digest, path } = treeAt(place);
   // One tree can contain several images, so the tag also identifies the image within the tree.
@@ -91,7 +91,7 @@ function storedImage(
 
 function destinationsOf(
   { mounts }: MountLayout,
-  placement: MountContext,
+  placement: TreeMountSettings,
 ): { from: string; to: string }[] {
   return mounts.flatMap(({ what, destination }) =>
     typeof what === 'object' && destination !== undefined
@@ -100,7 +100,11 @@ function destinationsOf(
   );
 }
 
-function containerLines(layout: MountLayout, placement: MountContext, hasImage: boolean): Line[] {
+function containerLines(
+  layout: MountLayout,
+  placement: TreeMountSettings,
+  hasImage: boolean,
+): Line[] {
   const flags = placement.isNoexec ? 'ro,z,exec' : 'ro,z';
   const destinations = destinationsOf(layout, placement);
   const lines = destinations.map(({ from, to }): Line => ['Volume', `${from}:${to}:${flags}`]);
@@ -109,7 +113,7 @@ function containerLines(layout: MountLayout, placement: MountContext, hasImage: 
   return lines;
 }
 
-function serviceLines(file: UnitFile, layout: MountLayout, placement: MountContext): Line[] {
+function serviceLines(file: UnitFile, layout: MountLayout, placement: TreeMountSettings): Line[] {
   const destinations = destinationsOf(layout, placement);
   const lines = destinations.map(({ from, to }): Line => ['BindReadOnlyPaths', `${from}:${to}`]);
   lines.push(...rootLines(file, layout, placement));
@@ -123,7 +127,7 @@ function serviceLines(file: UnitFile, layout: MountLayout, placement: MountConte
   return lines;
 }
 
-function rootLines(file: UnitFile, layout: MountLayout, { hostsFile }: MountContext): Line[] {
+function rootLines(file: UnitFile, layout: MountLayout, { hostsFile }: TreeMountSettings): Line[] {
   const { root, mounts } = layout;
   if (root === null) return [];
   // `ProtectSystem=strict` would leave /root and /home writable, in spite of `ReadOnlyPaths=+/`.

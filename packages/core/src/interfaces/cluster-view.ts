@@ -13,13 +13,13 @@ import type { AlertState, NotifySettings } from '../model/notify.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { AcmeAccount, ProxyReport, RouteHost } from '../model/route.ts';
 import type { TimerRecord } from '../model/timer.ts';
-import type { Digest, Keepers, Tree, TreeCopy } from '../model/tree.ts';
+import type { Digest, Keepers, Tree, TreeReplicaRecord } from '../model/tree.ts';
 import type { Revision, Unit } from '../model/unit.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import type { UpdateGroup } from '../model/update.ts';
 import type { KeptCopyRelease } from '../recovery/kept.ts';
 import type { Restore } from '../recovery/restore.ts';
-import type { MaintenanceTurn } from '../recovery/server-health.ts';
+import type { EtcdMaintenanceLock } from '../recovery/server-health.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
 import { MusterError } from '../runtime/errors.ts';
 
@@ -68,14 +68,14 @@ export interface ClusterSnapshot {
   readonly notified: AlertState | null;
   readonly trees: ReadonlyMap<Digest, Tree>;
   /** The trees that each machine has on disk, by machine id and then by digest. */
-  readonly treeCopies: ReadonlyMap<string, ReadonlyMap<Digest, TreeCopy>>;
+  readonly treeCopies: ReadonlyMap<string, ReadonlyMap<Digest, TreeReplicaRecord>>;
   /** Null if no leader has chosen keepers yet. */
   readonly keepers: Keepers | null;
   /** Null if muster has never restored this cluster. */
   readonly restore: Restore | null;
   readonly releases: ByUnitAndMachine<KeptCopyRelease>;
   /** Null if no server has the turn to maintain its member of etcd. */
-  readonly serverTurn: MaintenanceTurn | null;
+  readonly serverTurn: EtcdMaintenanceLock | null;
   readonly leader: Leader | null;
   /** Null if the brake has never stopped failover in this cluster. */
   readonly brake: Brake | null;
@@ -93,7 +93,7 @@ export interface ClusterSnapshot {
   readonly lastCordon: Revision;
   readonly updateGroups: ReadonlyMap<string, UpdateGroup>;
   readonly projects: ReadonlyMap<string, Project>;
-  /** The limits, by project. `projectLimitsIn` adds the projects whose record is corrupt. */
+  /** The limits, by project. `allProjectLimits` adds the projects whose record is corrupt. */
   readonly limits: ReadonlyMap<string, StoredLimits>;
   /** The stored revisions, by project and then by revision number. */
   readonly projectRevisions: ReadonlyMap<string, ReadonlyMap<number, ProjectRevision>>;

@@ -22,7 +22,7 @@ export interface TreeSourceMachine {
  * copies of other machines only on request. All methods but `onChange` and `isRegistered` throw
  * {StoreUnavailableError} and {StoreUntrustedError}.
  */
-export interface TreeCopyRegistry {
+export interface TreeReplicaRegistry {
   /** Returns the cached records, even during an outage of etcd. */
   snapshot(): ClusterTreeRecords;
   /** Calls back when the snapshot, the trust in etcd or this machine's lease has changed. */

@@ -39,7 +39,7 @@ export interface PlacementRefusal {
   readonly scarce?: string;
 }
 
-export interface MachineVerdict extends PlacementRefusal {
+export interface PlacementVerdict extends PlacementRefusal {
   readonly machine: string;
   readonly verdict: Verdict;
 }
@@ -62,7 +62,7 @@ export interface UnitExplanation {
   /** Further remarks, one sentence each. */
   readonly notes: readonly string[];
   /** All present machines, and absent ones that the unit is assigned to. Sorted by id. */
-  readonly machines: readonly MachineVerdict[];
+  readonly machines: readonly PlacementVerdict[];
 }
 
 /**
@@ -110,11 +110,11 @@ export interface PlacementSideEffect {
  * - `successor-first`: the old copy runs until the new one is up on another machine.
  * - `in-place`: the unit is down while it is restarted.
  */
-export const restartOrders = ['successor-first', 'in-place'] as const;
+export const rollingRestartOrders = ['successor-first', 'in-place'] as const;
 
 /** How a rolling change restarts a unit with a health check while no other instance is up. */
-export interface RestartStrategy {
-  readonly order: (typeof restartOrders)[number];
+export interface LoneInstanceRestart {
+  readonly order: (typeof rollingRestartOrders)[number];
   /** A human-readable explanation, which refers to the unit as "it". */
   readonly reason: string;
 }
@@ -128,7 +128,7 @@ export interface PlacementPreview {
   /** The other units that would move as a result, sorted by name. */
   readonly others: readonly PlacementSideEffect[];
   /** The restart strategy of each unit that needs one. Absent if none does. */
-  readonly ways?: ReadonlyMap<string, RestartStrategy>;
+  readonly ways?: ReadonlyMap<string, LoneInstanceRestart>;
 }
 
 /**
@@ -140,11 +140,11 @@ export interface PlacementPreview {
  * - `held`: it could go, but must not be stopped, as with `MaxUnavailable=0`.
  * - `failed`: it did not run on the other machines that were tried.
  */
-export const drainDepartureTypes = ['moves', 'goes', 'waits', 'stays', 'held', 'failed'] as const;
+export const unitDrainOutcomeTypes = ['moves', 'goes', 'waits', 'stays', 'held', 'failed'] as const;
 
-export interface DrainDeparture {
+export interface UnitDrainOutcome {
   readonly unit: string;
-  readonly type: (typeof drainDepartureTypes)[number];
+  readonly type: (typeof unitDrainOutcomeTypes)[number];
   /** The target machine. Null if it is not known yet, or the unit does not move. */
   readonly to: string | null;
   readonly order: MoveOrder | null;
@@ -214,7 +214,7 @@ export interface PlacementExplainer {
   /** Returns the moves that a rebalance would make now. */
   rebalance(snapshot: ClusterSnapshot): RebalancePlan;
   /** Returns what a drain does, or would do, with each unit of the machine, sorted by unit. */
-  drain(snapshot: ClusterSnapshot, machine: string, isForced: boolean): readonly DrainDeparture[];
+  drain(snapshot: ClusterSnapshot, machine: string, isForced: boolean): readonly UnitDrainOutcome[];
   /**
    * Plans the move of a unit, and of the units tied to it, to a machine. Returns the reason as a
    * string if they cannot be moved there now.

@@ -99,7 +99,7 @@ export interface HistoryQuery {
   readonly signal: AbortSignal;
 }
 
-export interface HistoryReader {
+export interface RecordChangeStream {
   /** The revision to which `HistoryQuery.after` was resolved. */
   readonly after: Revision;
   /**
@@ -114,7 +114,7 @@ export interface HistoryReader {
 /**
  * Reads past changes of the cluster's records. etcd keeps them for the time set as `etcd.compact`.
  */
-export interface History {
+export interface RecordHistory {
   /**
    * Opens a stream of changes.
    * @throws {HistoryCompactedError}
@@ -122,7 +122,7 @@ export interface History {
    * @throws {StoreUnavailableError}
    * @throws {StoreUntrustedError}
    */
-  open(query: HistoryQuery): Promise<HistoryReader>;
+  open(query: HistoryQuery): Promise<RecordChangeStream>;
 }
 
 /** etcd no longer keeps all changes after the requested revision. */

@@ -15,7 +15,7 @@ import type { Digest } from '../model/tree.ts';
 import type { Revision } from '../model/unit.ts';
 import type { KeptCopyRelease, KeptReleaseWrite } from '../recovery/kept.ts';
 import type { Restore } from '../recovery/restore.ts';
-import type { CertificateStore } from './certificate-store.ts';
+import type { RouteCertificateStore } from './certificate-store.ts';
 import type { CredentialRegistry } from './discovery.ts';
 import type { StickyHomeWrite, UnitWrite } from './unit-registry.ts';
 
@@ -61,7 +61,7 @@ export interface PlacementChange {
 }
 
 /** New addresses of one unit. Up to 64 of them change in one transaction. */
-export interface AddressChange {
+export interface UnitAddressesWrite {
   readonly unit: string;
   readonly put: readonly Omit<Address, 'modRevision'>[];
   /** Machines whose address of this unit is removed. */
@@ -69,7 +69,7 @@ export interface AddressChange {
 }
 
 /** A step of a reboot. It is written only if the records that it was based on are unchanged. */
-export interface RebootTaskChange {
+export interface RebootTaskWrite {
   /** The new record, with the expected mod revision. Without cordon and task, it is deleted. */
   readonly record: Maintenance;
   /** Mod revision of `machine/<id>`, which changes when the machine says that it goes down. */
@@ -80,7 +80,7 @@ export interface RebootTaskChange {
 }
 
 /** One write of a rollout. It succeeds only if the project still has `project.modRevision`. */
-export type RolloutStep = { readonly project: Project } & (
+export type RolloutWrite = { readonly project: Project } & (
   | { readonly type: 'units'; readonly writes: readonly UnitWrite[] }
   | { readonly type: 'homes'; readonly writes: readonly StickyHomeWrite[] }
   /** Stores the rollout's progress in the project record. */
@@ -104,7 +104,7 @@ export interface Leadership {
   readonly fence: Revision;
   /** Aborts when leadership ends. This process decides that by its own clock, also without etcd. */
   readonly signal: AbortSignal;
-  readonly certificates: CertificateStore;
+  readonly certificates: RouteCertificateStore;
   readonly credentials: CredentialRegistry;
   /**
    * Writes changes in the given order, in as few transactions as possible. If a transaction fails,
@@ -119,7 +119,7 @@ export interface Leadership {
    * @returns the revision of the last write, 0 without any, or null if leadership was lost
    * @throws {StoreUnavailableError} when it is not known what was written
    */
-  writeAddresses(changes: readonly AddressChange[]): Promise<Revision | null>;
+  writeAddresses(changes: readonly UnitAddressesWrite[]): Promise<Revision | null>;
   /** Writes the brake. `expect` is the record's current mod revision, or 0 if there is none. */
   writeBrake(brake: Omit<Brake, 'modRevision'>, expect: Revision): Promise<CommitResult>;
   /** Writes the rebalance, or removes it if null. `expect` is as in `writeBrake`. */
@@ -151,9 +151,9 @@ export interface Leadership {
   writeChanges(writes: readonly ChangeWrite[]): Promise<CommitResult>;
   /** Not atomic: after a `conflict`, the records without a conflict have still been written. */
   writeTimers(writes: readonly TimerWrite[]): Promise<CommitResult>;
-  writeTask(change: RebootTaskChange): Promise<CommitResult>;
+  writeTask(change: RebootTaskWrite): Promise<CommitResult>;
   /** Not atomic: after a `conflict`, the units without a conflict have still been written. */
-  writeRollout(step: RolloutStep): Promise<CommitResult>;
+  writeRollout(step: RolloutWrite): Promise<CommitResult>;
   /**
    * Removes these records unless they have changed. For a forgotten machine that is still absent,
    * its `OperatorMetadata` are removed as well.

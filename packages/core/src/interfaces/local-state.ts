@@ -1,6 +1,6 @@
 import type { DesiredState, Revision } from '../model/unit.ts';
 import type { Assignment } from '../model/assignment.ts';
-import type { CheckState, Crash } from '../model/check-state.ts';
+import type { HealthCheckState, Crash } from '../model/check-state.ts';
 
 /**
  * Keeps on disk which etcd this machine belongs to. With it musterd recognises an etcd that was
@@ -46,14 +46,14 @@ export interface RaftLogIdentity {
 }
 
 /** Keeps this machine's lease on disk, so that a restarted musterd continues with it. */
-export interface LeaseStore {
+export interface LeaseDiskStore {
   /** Returns null if no lease is saved, or the file cannot be parsed. */
-  load(): Promise<LeaseRecord | null>;
+  load(): Promise<SavedMachineLease | null>;
   /** Rejects if the next musterd would not find the record. */
-  save(record: LeaseRecord): Promise<void>;
+  save(record: SavedMachineLease): Promise<void>;
 }
 
-export interface LeaseRecord {
+export interface SavedMachineLease {
   readonly leaseId: string;
   /** musterd continues with a lease only in the boot in which it was granted. */
   readonly bootId: string;
@@ -184,11 +184,11 @@ export interface InvocationNote {
   readonly crash?: Crash | undefined;
   /** The health check results of a run. `key` identifies the definition of the check. */
   readonly check?:
-    (HealthCheckTally & { readonly invocationId: string; readonly key: string }) | undefined;
+    (SavedHealthCheckState & { readonly invocationId: string; readonly key: string }) | undefined;
 }
 
-export interface HealthCheckTally {
-  readonly state: CheckState;
+export interface SavedHealthCheckState {
+  readonly state: HealthCheckState;
   /** When the current status began, in boot-clock ms. */
   readonly since: number;
   /** How long a copy that is failing, or soon fails again, has to pass before it counts as up. */

@@ -11,7 +11,7 @@ export interface LeaseAge {
  * Reads how long ago machines renewed their leases. A machine that has just failed still has a
  * lease, but an old one.
  */
-export interface MachineLeases {
+export interface LeaseAgeReader {
   /**
    * Sends one request to etcd for each machine. A machine without a lease is missing from the
    * result.

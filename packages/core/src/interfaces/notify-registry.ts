@@ -1,15 +1,15 @@
-import type { NotifySettings, NotifyUrls } from '../model/notify.ts';
+import type { NotifySettings, AlertWebhookUrls } from '../model/notify.ts';
 import type { Revision } from '../model/unit.ts';
 
 /** The settings of notifications. All methods throw {StoreUnavailableError}. */
-export interface NotifyRegistry {
+export interface AlertSettingsRegistry {
   /**
    * Returns null if notifications are off.
    * @throws {ConflictError} if the settings are damaged
    */
-  read(): Promise<{ readonly settings: NotifySettings; readonly urls: NotifyUrls } | null>;
+  read(): Promise<{ readonly settings: NotifySettings; readonly urls: AlertWebhookUrls } | null>;
   /** Returns null if the stored settings are not at `settings.modRevision` (0: there are none). */
-  write(settings: NotifySettings, urls: NotifyUrls): Promise<Revision | null>;
+  write(settings: NotifySettings, urls: AlertWebhookUrls): Promise<Revision | null>;
   /** Removes the settings, the URLs and the delivery state, even if they are corrupt. */
   remove(): Promise<Revision | null>;
 }

@@ -18,7 +18,7 @@ export interface ProjectRevisionSwitch {
 }
 
 /** Sets or removes the limits of a project. Like a host claim, the write bumps `last-claim`. */
-export interface LimitsWrite {
+export interface ProjectLimitsWrite {
   readonly project: string;
   /** Null removes the record. */
   readonly limits: Omit<StoredLimits, 'modRevision'> | null;
@@ -44,5 +44,5 @@ export interface ProjectRegistry {
   /** Returns all projects' limits, from the cached cluster view if there is one, else from etcd. */
   limits(): Promise<LimitsByProject>;
   /** Returns the revision of the transaction. Null if an expected record has changed. */
-  writeLimits(write: LimitsWrite): Promise<Revision | null>;
+  writeLimits(write: ProjectLimitsWrite): Promise<Revision | null>;
 }

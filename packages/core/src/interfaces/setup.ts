@@ -49,7 +49,7 @@ export interface RestoreRequest extends Omit<RecoverRequest, 'verb'> {
 }
 
 /** Makes this machine's musterd trust a restored or replaced etcd, while keeping its units. */
-export interface AcceptStoreRequest {
+export interface TrustRestoredEtcdRequest {
   readonly verb: 'accept';
   readonly isDryRun: boolean;
 }
@@ -62,7 +62,7 @@ export type SetupRequest =
   | RestoreRequest
   | RecoverRequest
   | SetAddressRequest
-  | AcceptStoreRequest;
+  | TrustRestoredEtcdRequest;
 
 /** A message of `musterd setup`. The last three types are errors, named after exit statuses. */
 export interface SetupMessage {

@@ -17,7 +17,7 @@ export interface LoadedUnit {
 }
 
 /** The result of a unit's current or last invocation. */
-export interface UnitInvocation {
+export interface InvocationResult {
   /**
    * systemd's `Result`. Null for unit types that have none, like targets. If a service has reached
    * its start limit this is `start-limit-hit`, even where systemd keeps the result of the last run.
@@ -40,7 +40,7 @@ export interface InvocationTimes {
   readonly activeUntil: number | null;
 }
 
-export interface UnitDetails extends UnitInvocation {
+export interface SystemdUnitDetails extends InvocationResult {
   /** Path of the unit file. '' if there is none. */
   readonly fragmentPath: string;
   readonly needDaemonReload: boolean;
@@ -50,7 +50,7 @@ export interface UnitDetails extends UnitInvocation {
 
 /**
  * The end of a systemd job. `result` is as in JobRemoved: `done`, `canceled`, `timeout`,
- * `dependency`, … or `conditionNotMet`.
+ * `dependency`, … or `skippedStartResult`.
  */
 export interface JobEnd {
   readonly unit: string;
@@ -59,7 +59,7 @@ export interface JobEnd {
 }
 
 /** The result of a start that an unmet condition has skipped. systemd itself says `done`. */
-export const conditionNotMet = 'condition';
+export const skippedStartResult = 'condition';
 
 /** The result of writing a unit file. It is `refused` if the host has its own unit of that name. */
 export type UnitFileWriteResult =
@@ -87,7 +87,7 @@ export interface Systemd {
    * active units. A unit that is no longer loaded is missing from the result, or its `invocationId`
    * is null.
    */
-  runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitInvocation>>;
+  runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, InvocationResult>>;
   /**
    * Returns how often systemd has restarted each service by itself (`NRestarts`). The count begins
    * at 0 when the service is started. A service that is not loaded is missing from the result, or
@@ -101,9 +101,9 @@ export interface Systemd {
    * @param invocationId - null for the last invocation that has ended
    * @returns null if the journal has no record of it
    */
-  pastRun(name: string, invocationId: string | null): Promise<UnitInvocation | null>;
+  pastRun(name: string, invocationId: string | null): Promise<InvocationResult | null>;
   /** Reads the details of loaded units. A unit that is no longer loaded is omitted. */
-  details(names: readonly string[]): Promise<ReadonlyMap<string, UnitDetails>>;
+  details(names: readonly string[]): Promise<ReadonlyMap<string, SystemdUnitDetails>>;
   /**
    * Queues a job in mode `replace`, and resolves when systemd has accepted it. `onJobEnd` reports
    * its end, sometimes before this resolves. With too many unfinished jobs, the call waits.

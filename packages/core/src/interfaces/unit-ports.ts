@@ -9,7 +9,7 @@ export interface AutoPortFiles {
 }
 
 /** Keeps on disk which port each unit had last, because proxies may still use it after a boot. */
-export interface AutoPortStore {
+export interface LastAutoPortStore {
   /** Returns each unit's port, in the order of saving. A corrupt file counts as empty. */
   load(): Promise<ReadonlyMap<string, number>>;
   /** Replaces all entries atomically. */

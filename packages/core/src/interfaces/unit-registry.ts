@@ -1,10 +1,10 @@
 import type { CredentialRegistry } from './discovery.ts';
-import type { RemovalAuditEntry, History } from './history.ts';
-import type { NotifyRegistry } from './notify-registry.ts';
+import type { RemovalAuditEntry, RecordHistory } from './history.ts';
+import type { AlertSettingsRegistry } from './notify-registry.ts';
 import type { ProjectRegistry } from './projects.ts';
 import type { TreeRegistry } from './tree-registry.ts';
 import type { Rebalance, RequestedMove } from '../model/move.ts';
-import type { Assignment, PlacementFailures } from '../model/assignment.ts';
+import type { Assignment, RescheduleHistory } from '../model/assignment.ts';
 import type { RollingChange, ChangeWrite } from '../model/change.ts';
 import type { StickyHomeFields } from '../model/home.ts';
 import type { MachineLoss, Machine, OperatorMetadata } from '../model/machine.ts';
@@ -25,7 +25,7 @@ export interface StoredUnitDetail {
   /** Normalised text of the unit file. Null if `file/<hash>` is missing in etcd. */
   readonly file: string | null;
   /** The unit's failures, as in `Placement`, or null if there are none. */
-  readonly failures: PlacementFailures | null;
+  readonly failures: RescheduleHistory | null;
   /** The rolling change of the unit or of its template, or null if there is none. */
   readonly change: RollingChange | null;
   readonly assignments: readonly Assignment[];
@@ -155,8 +155,8 @@ export interface UnitRegistry {
    */
   routeCaCertificate(): Promise<string | null>;
   readonly credentials: CredentialRegistry;
-  readonly history: History;
-  readonly notify: NotifyRegistry;
+  readonly history: RecordHistory;
+  readonly notify: AlertSettingsRegistry;
   readonly projects: ProjectRegistry;
   readonly trees: TreeRegistry;
 }

@@ -2,7 +2,11 @@ import { hostPathsInUnitFile } from '../files/host-paths.ts';
 import { mountLayoutOf } from '../files/mounts.ts';
 import { pathExpander } from '../files/paths.ts';
 import type { Requirements } from '../options/requirements.ts';
-import { quadletFileName, quadletSections, unsupportedQuadlet } from '../quadlet/file-names.ts';
+import {
+  quadletFileName,
+  quadletSections,
+  unsupportedQuadletReason,
+} from '../quadlet/file-names.ts';
 import type { QuadletUnitType } from '../quadlet/file-names.ts';
 import { splitArguments } from '../quadlet/images.ts';
 import {
@@ -106,7 +110,7 @@ function fileProblems(file: UnitFile, fileName: string): string[] {
   ];
   return [
     ...firstFewSentences(missing, (name) => {
-      const unsupported = unsupportedQuadlet(name);
+      const unsupported = unsupportedQuadletReason(name);
       const why = unsupported === null ? 'which is not beside it' : `but ${unsupported}`;
       return `${fileName.replace(/@.*\./, '@.')} names ${name}, ${why}`;
     }),

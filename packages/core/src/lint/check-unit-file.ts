@@ -4,8 +4,8 @@ import { parseRequirements } from '../options/requirements.ts';
 import {
   isOneshot,
   remainsAfterExit,
-  timerDelays,
-  timerRepetitions,
+  oneShotTimerOptions,
+  repeatingTimerOptions,
 } from '../options/service-type.ts';
 import { localDataWarnings } from '../options/sticky.ts';
 import { quadletSections } from '../quadlet/file-names.ts';
@@ -107,7 +107,7 @@ function missingSettings(file: UnitFile, name: string): string[] {
     options.every((option) => lastOption(file, sectionOfType(type) ?? '', option) === null);
   if (type === 'socket' && lacks(listenOptions))
     return ['systemd refuses a socket without a Listen… option'];
-  if (type === 'timer' && lacks([...timerDelays, ...timerRepetitions]))
+  if (type === 'timer' && lacks([...oneShotTimerOptions, ...repeatingTimerOptions]))
     return ['systemd refuses a timer without an On… option'];
   if (type === 'path' && lacks(pathOptions))
     return ['systemd refuses a path unit that watches no path'];

@@ -10,7 +10,7 @@ export function isMachineRole(role: AccessRole): role is MachineRole {
 }
 
 /** A certificate authority (CA), as PEM texts. */
-export interface Authority {
+export interface CaKeyPair {
   readonly cert: string;
   readonly key: string;
 }
@@ -19,8 +19,8 @@ export interface Authority {
 export interface Authorities {
   /** The display name of the cluster. */
   readonly cluster: string;
-  readonly api: Authority;
-  readonly etcd: Authority;
+  readonly api: CaKeyPair;
+  readonly etcd: CaKeyPair;
 }
 
 /** A join token. A caller who presents its secret gets a certificate with the token's role. */

@@ -91,7 +91,7 @@ export interface Placement {
   /** Sorted by machine. An empty list is stored only together with `failures`, `hash` or `left`. */
   readonly machines: readonly { readonly machine: string; readonly role: AssignmentRole }[];
   /** Absent if the leader never moved the unit because it had failed (`Reschedule=on-failure`). */
-  readonly failures?: PlacementFailures;
+  readonly failures?: RescheduleHistory;
   /**
    * The hash of the unit file that the unit had on its last machine. Stored while the unit is
    * unplaced, if its turn in a rolling change has not come or that change is incomplete.
@@ -106,7 +106,7 @@ export interface Placement {
 }
 
 /** Counts how often the leader took a unit off a machine because it had failed there. */
-export interface PlacementFailures {
+export interface RescheduleHistory {
   readonly attempts: number;
   /** The machines where the unit failed, without duplicates. The latest is last. At most 64. */
   readonly machines: readonly string[];

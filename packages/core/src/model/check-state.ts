@@ -12,7 +12,7 @@ import type { ProcessExit } from './exit-status.ts';
 export const checkStatuses = ['pending', 'passing', 'failing'] as const;
 
 /** The health check state of one run. Readers and workers see it, so it has no body or output. */
-export interface CheckState {
+export interface HealthCheckState {
   readonly status: (typeof checkStatuses)[number];
   /** The health check has passed at least once during this run. */
   readonly hasPassed: boolean;
@@ -54,7 +54,7 @@ export interface Crash {
 }
 
 /** Parses a check state. Its texts come from the unit, so they are escaped for terminals. */
-export function parseCheckState(f: JsonFields): CheckState {
+export function parseCheckState(f: JsonFields): HealthCheckState {
   return {
     status: f.oneOf('status', checkStatuses),
     hasPassed: f.flag('hasPassed'),

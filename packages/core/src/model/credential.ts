@@ -31,7 +31,7 @@ export interface Credential {
 /**
  * Returns the `restartRevision` that applies to one unit. An upgrade of muster must not restart a
  * unit for an imported credential that was set before muster supplied imports.
- * @param isImported - as in `NamedCredential`
+ * @param isImported - as in `RequestedCredential`
  */
 export function credentialRestartRevision(
   credential: Credential | undefined,

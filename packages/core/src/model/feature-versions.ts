@@ -23,12 +23,12 @@ const firstVersions = {
   chat: 13,
 } as const;
 
-export type Feature = keyof typeof firstVersions;
+export type VersionedFeature = keyof typeof firstVersions;
 
 /** Whether the musterd of a machine, or of the leader, is new enough to support a feature. */
 export function knowsFeature(
   { recordVersion = 0 }: { readonly recordVersion?: number },
-  feature: Feature,
+  feature: VersionedFeature,
 ): boolean {
   return recordVersion >= firstVersions[feature];
 }
@@ -39,7 +39,7 @@ export function knowsFeature(
  */
 export function machinesTooOldFor(
   cluster: { readonly machines: ReadonlyMap<string, Machine>; readonly leader: Leader | null },
-  feature: Feature,
+  feature: VersionedFeature,
 ): readonly string[] {
   const { machines, leader } = cluster;
   const old = [...machines.values()]

@@ -69,7 +69,7 @@ export function movesUnderWay(requested: RequestedMoves | null): readonly Reques
 }
 
 /** How many moves may start their new copies at once, including those of a rebalance. */
-export const maxMoves = 50;
+export const maxParallelMoves = 50;
 
 /** `stopped`: a user ended the rebalance. `failed`: a unit failed or ended on its new machine. */
 export const rebalanceEndReasons = ['stopped', 'failed'] as const;

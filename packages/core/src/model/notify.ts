@@ -17,7 +17,7 @@ export interface NotifySettings {
 }
 
 /** The URLs are secrets. They are stored beside the values of credentials. */
-export interface NotifyUrls {
+export interface AlertWebhookUrls {
   readonly webhook: string | null;
   readonly heartbeat: string | null;
 }

@@ -35,7 +35,7 @@ export interface WantedUnit {
   readonly isCounted?: true;
 }
 
-export interface ProjectUnit extends WantedUnit {
+export interface RevisionUnitEntry extends WantedUnit {
   /** The revision that last changed this unit, or asked for it to be reset. */
   readonly since: number;
   /**
@@ -74,7 +74,7 @@ export interface Handover {
 /** The units of a revision. */
 export interface RevisionContent {
   /** All units of the directory. An empty map means that the project is being destroyed. */
-  readonly units: ReadonlyMap<string, ProjectUnit>;
+  readonly units: ReadonlyMap<string, RevisionUnitEntry>;
   /** The project's units that are no longer in the directory, each with its removal policy. */
   readonly dropped: ReadonlyMap<string, RemovalPolicy>;
   /** The existing units that the project takes over from other owners, with their incarnations. */

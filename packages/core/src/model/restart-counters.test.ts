@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import type { Assignment } from './assignment.ts';
 import {
   restartCountersFor,
-  bumpMachineCounters,
+  bumpRestartsOnMachines,
   bumpRestartCounter,
   hasCurrentCounters,
 } from './restart-counters.ts';
@@ -20,9 +20,9 @@ function shown(counts: RestartCounters): string {
 }
 
 const fresh: RestartCounters = { restarts: 2 };
-const uneven = bumpMachineCounters(
+const uneven = bumpRestartsOnMachines(
   'restarts',
-  bumpMachineCounters('restarts', fresh, on('m1')),
+  bumpRestartsOnMachines('restarts', fresh, on('m1')),
   on('m1', 'm3'),
 );
 
@@ -31,20 +31,24 @@ test.each<[string, RestartCounters, string]>([
   ['a restart everywhere', bumpRestartCounter(fresh), '3/0 3/0 3/0'],
   ['restarts of single machines', uneven, '4/0 2/0 3/0'],
   ['a restart everywhere after them', bumpRestartCounter(uneven), '5/0 5/0 5/0'],
-  ['a start of one machine', bumpMachineCounters('starts', uneven, on('m3')), '4/0 2/0 3/1'],
+  ['a start of one machine', bumpRestartsOnMachines('starts', uneven, on('m3')), '4/0 2/0 3/1'],
   [
     'a restart on one machine includes the start',
-    bumpMachineCounters('restarts', bumpMachineCounters('starts', uneven, on('m3')), on('m3')),
+    bumpRestartsOnMachines(
+      'restarts',
+      bumpRestartsOnMachines('starts', uneven, on('m3')),
+      on('m3'),
+    ),
     '4/0 2/0 4/0',
   ],
   [
     'the counters of a machine without the unit are dropped',
-    bumpMachineCounters('restarts', uneven, { machines: ['m3'], kept: new Set(['m2', 'm3']) }),
+    bumpRestartsOnMachines('restarts', uneven, { machines: ['m3'], kept: new Set(['m2', 'm3']) }),
     '2/0 2/0 4/0',
   ],
   [
     'no machine has counters of its own any more',
-    bumpMachineCounters('starts', uneven, { machines: [], kept: new Set() }),
+    bumpRestartsOnMachines('starts', uneven, { machines: [], kept: new Set() }),
     '2/0 2/0 2/0',
   ],
 ])('%s', (_, counts, expected) => {
@@ -74,7 +78,7 @@ test('no counter shrinks while the machine has the unit, and each request makes 
         const next =
           each.type === 'all'
             ? bumpRestartCounter(counts)
-            : bumpMachineCounters(each.type, counts, on(...each.machines));
+            : bumpRestartsOnMachines(each.type, counts, on(...each.machines));
         for (const id of machines) {
           const [before, after] = [restartCountersFor(counts, id), restartCountersFor(next, id)];
           const isAsked = each.type === 'all' || each.machines.includes(id);
@@ -114,7 +118,7 @@ test.each<[string, Partial<Assignment>, boolean]>([
     modRevision: 1,
     ...more,
   };
-  expect(hasCurrentCounters(bumpMachineCounters('starts', uneven, on('m3')), assignment)).toBe(
+  expect(hasCurrentCounters(bumpRestartsOnMachines('starts', uneven, on('m3')), assignment)).toBe(
     expected,
   );
 });

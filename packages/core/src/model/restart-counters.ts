@@ -1,5 +1,5 @@
 import type { Assignment } from './assignment.ts';
-import type { PerMachineCounters, Unit } from './unit.ts';
+import type { MachineRestartCounters, Unit } from './unit.ts';
 
 /**
  * The counters of a unit. They carry requests that no desired state can express: "restart it" and
@@ -8,13 +8,13 @@ import type { PerMachineCounters, Unit } from './unit.ts';
  */
 export type RestartCounters = Pick<Unit, 'restarts' | 'perMachine'>;
 
-const none: PerMachineCounters = { restarts: 0, starts: 0 };
+const none: MachineRestartCounters = { restarts: 0, starts: 0 };
 
 /** Returns the counters for the unit's assignment to one machine. */
 export function restartCountersFor(
   { restarts, perMachine }: RestartCounters,
   machine: string,
-): PerMachineCounters {
+): MachineRestartCounters {
   const own = ownCounts(perMachine, machine);
   return { restarts: restarts + own.restarts, starts: own.starts };
 }
@@ -40,8 +40,8 @@ export function bumpRestartCounter({ restarts, perMachine }: RestartCounters): R
  * Returns the counters after a restart or start on the given machines.
  * @param kept - the machines that have the unit; the counters of all others are dropped
  */
-export function bumpMachineCounters(
-  counter: keyof PerMachineCounters,
+export function bumpRestartsOnMachines(
+  counter: keyof MachineRestartCounters,
   { restarts, perMachine }: RestartCounters,
   { machines, kept }: { readonly machines: Iterable<string>; readonly kept: ReadonlySet<string> },
 ): RestartCounters {
@@ -56,7 +56,10 @@ export function bumpMachineCounters(
   return { restarts, perMachine: Object.fromEntries(sorted) };
 }
 
-function ownCounts(perMachine: RestartCounters['perMachine'], machine: string): PerMachineCounters {
+function ownCounts(
+  perMachine: RestartCounters['perMachine'],
+  machine: string,
+): MachineRestartCounters {
   if (perMachine === undefined || !Object.hasOwn(perMachine, machine)) return none;
   return perMachine[machine] ?? none;
 }

@@ -33,7 +33,7 @@ export interface RouteHost {
   /** The routed paths, sorted. If empty, no unit names the host, and proxies do not serve it. */
   readonly paths: readonly RoutePath[];
   /** The pending certificate order. Absent if none was made since the last certificate. */
-  readonly order?: CertificateOrder | undefined;
+  readonly order?: AcmeOrderRetryState | undefined;
   readonly modRevision: Revision;
 }
 
@@ -45,7 +45,7 @@ export interface RouteClaimWrite {
   readonly owners: ReadonlyMap<string, string | null>;
 }
 
-export interface CertificateOrder {
+export interface AcmeOrderRetryState {
   /** The earliest time of the next request to the CA, in ms since the epoch. */
   readonly nextAt: number;
   readonly attempts: number;

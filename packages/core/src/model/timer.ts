@@ -2,7 +2,7 @@ import type { ProcessExit } from './exit-status.ts';
 import type { Revision } from './unit.ts';
 
 /** The latest run of a timer's job, whether the timer or someone else started it. */
-export interface TimerRun {
+export interface TimerJobRun {
   /** When the run began, in ms since the epoch. */
   readonly at: number;
   /** systemd's `Result`, or `running`, `dependency`, `condition` or `unknown`. */
@@ -16,14 +16,14 @@ export interface TimerState {
   readonly stamp?: number | undefined;
   readonly last?: number | undefined;
   readonly next?: number | undefined;
-  readonly run?: TimerRun | undefined;
+  readonly run?: TimerJobRun | undefined;
 }
 
 /** The latest trigger and run of a timer, merged from the reports of all machines. */
 export interface TimerHistory extends Pick<TimerState, 'stamp' | 'last'> {
   /** The create revision of `unit/<name>`. */
   readonly incarnation: Revision;
-  readonly run?: (TimerRun & { readonly machine: string; readonly bootId: string }) | undefined;
+  readonly run?: (TimerJobRun & { readonly machine: string; readonly bootId: string }) | undefined;
 }
 
 /** The record `timer/<unit>`, kept until the unit is destroyed. Global timers have none. */
@@ -42,7 +42,7 @@ export interface TimerWrite {
 /** A timer's timestamp that lies further in the future is ignored as coming from a wrong clock. */
 export const maxTimerSkewMs = 5 * 60_000;
 
-export function hasTimerRunFailed({ result }: Pick<TimerRun, 'result'>): boolean {
+export function hasTimerRunFailed({ result }: Pick<TimerJobRun, 'result'>): boolean {
   return !['running', 'success', 'condition', 'exec-condition'].includes(result);
 }
 

@@ -34,7 +34,7 @@ export interface Keepers {
  * Says that a machine has a whole tree on its disk, stored under `copy/<machine>/<digest>`. The
  * machine writes it on its lease.
  */
-export interface TreeCopy {
+export interface TreeReplicaRecord {
   readonly machine: string;
   readonly digest: Digest;
   readonly modRevision: Revision;

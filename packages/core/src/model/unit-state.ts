@@ -1,5 +1,5 @@
 import { formatBytes } from '../text/quantities.ts';
-import type { CheckState, Crash } from './check-state.ts';
+import type { HealthCheckState, Crash } from './check-state.ts';
 import type { ProcessExit } from './exit-status.ts';
 import type { JobRunMark } from './job-run.ts';
 import type { TimerState } from './timer.ts';
@@ -39,7 +39,7 @@ export interface UnitState {
    */
   readonly flapping?: number;
   /** Only while a unit with a check is active. Older agents never set it. */
-  readonly check?: CheckState;
+  readonly check?: HealthCheckState;
   /**
    * The last run that has crashed since muster started the unit with this file. Older agents never
    * set it.
@@ -69,7 +69,7 @@ export interface UnitState {
   /** Why the agent refused or failed to carry out the assignment, as one sentence, or null. */
   readonly problem: string | null;
   /** The machine-readable form of `problem`. Absent if there is no problem, or it has no code. */
-  readonly problemDetails?: ProblemDetails;
+  readonly problemDetails?: AgentProblemDetails;
   /** When the agent first saw the present active state, in ms since the epoch. */
   readonly since: number;
   readonly bootId: string;
@@ -107,7 +107,7 @@ export interface KeptUnitInfo {
  * - `files-unavailable`, `files-no-space`: no machine sent its files, or they do not fit.
  * - `files-replaced`: the current run has mounted files that were deleted. A restart fixes that.
  */
-export type ProblemDetails =
+export type AgentProblemDetails =
   | { readonly code: 'credential-not-set'; readonly credential: string }
   | { readonly code: 'files-unavailable' | 'files-no-space' | 'files-replaced' };
 
@@ -129,6 +129,6 @@ export function describeDownload(state: PendingDownload | null | undefined): str
 export const drainingSubState = 'draining';
 
 /** Whether a service in this sub-state has ended, and waits for systemd to restart it. */
-export function waitsForRestart(subState: string): boolean {
+export function isAutoRestartSubState(subState: string): boolean {
   return subState.startsWith('auto-restart');
 }

@@ -25,7 +25,7 @@ export interface Origin {
 }
 
 /** Counts the restarts and starts that users requested for a unit on one machine only. */
-export interface PerMachineCounters {
+export interface MachineRestartCounters {
   /** Restarts in addition to `Unit.restarts`, which counts for all machines. */
   readonly restarts: number;
   /** Counts requests to start the unit while it was down on this machine. A restart resets it. */
@@ -54,7 +54,7 @@ export interface Unit {
    */
   readonly rerun?: Revision;
   /** Additional counters by machine id. Absent if no request named single machines. */
-  readonly perMachine?: Readonly<Record<string, PerMachineCounters>>;
+  readonly perMachine?: Readonly<Record<string, MachineRestartCounters>>;
   /**
    * Present if the latest change is a rolling change, in which each copy stays as it is until the
    * leader gives it its turn. Units that were changed in one request share the id. If absent, the

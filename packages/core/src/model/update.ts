@@ -53,7 +53,7 @@ export interface UpdateGroup {
   readonly modRevision: Revision;
 }
 
-export const defaultUpdateSettings = { slots: 1, settleMs: 60_000 } as const;
+export const defaultRebootPolicy = { slots: 1, settleMs: 60_000 } as const;
 
 /** A time interval that includes `start` and excludes `end`, in ms since the epoch. */
 export interface TimeInterval {

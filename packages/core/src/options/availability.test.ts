@@ -1,5 +1,5 @@
 import { parseUnitFile } from '../unit-file/parser.ts';
-import { unitsThatMayBeDown } from './availability.ts';
+import { maxUnavailableCount } from './availability.ts';
 import { parseRequirements } from './requirements.ts';
 
 const read = (fleet: string, name = 'a@1.service') =>
@@ -15,7 +15,7 @@ test.each([
 ])('%s of %i units lets %i be down', (option, units, most) => {
   const { requirements, problems } = read(option);
   expect(problems).toEqual([]);
-  expect(unitsThatMayBeDown(requirements.availability.maxUnavailable, units)).toBe(most);
+  expect(maxUnavailableCount(requirements.availability.maxUnavailable, units)).toBe(most);
 });
 
 test('MinReadySec= is a time span', () => {

@@ -80,7 +80,7 @@ export function availabilityWarnings(
 }
 
 /** Returns how many of `units` may be down at once. A nonzero percentage allows at least one. */
-export function unitsThatMayBeDown({ amount, isPercent }: MaxUnavailable, units: number): number {
+export function maxUnavailableCount({ amount, isPercent }: MaxUnavailable, units: number): number {
   if (!isPercent || amount === 0) return amount;
   return Math.max(1, Math.floor((units * amount) / 100));
 }

@@ -33,7 +33,10 @@ export function allocatableOf(capacity: Capacity): ResourceAmounts {
  * Returns how much a unit needs on one machine, where a percentage depends on the machine's size.
  * @param total - the machine's capacity; if it is not known, the need counts as 0
  */
-export function amountOnMachine(total: ResourceAmounts, { kind, amount }: ResourceNeed): number {
+export function resourceNeedOnMachine(
+  total: ResourceAmounts,
+  { kind, amount }: ResourceNeed,
+): number {
   if (total[kind] === Infinity) return 0;
   if (amount.type === 'count') return amount.count;
   return Math.floor((total[kind] * amount.permyriad) / 10_000);

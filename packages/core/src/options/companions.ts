@@ -8,7 +8,7 @@ import {
   parseUnitName,
   templateOf,
 } from '../unit-file/unit-name.ts';
-import { namesUnit } from './machine-of.ts';
+import { isNamedByMachineOf } from './machine-of.ts';
 import { readUnitListOption, unique } from './option-values.ts';
 import { parseRequirements } from './requirements.ts';
 
@@ -61,10 +61,10 @@ export function companionWarnings(
     // MachineID= can be the whole machine-id, or only its first 8 digits.
     const isPinnedAlike =
       machineId !== null && other.machineId?.slice(0, 8) === machineId.slice(0, 8);
-    return other.isGlobal || isPinnedAlike || namesUnit(other.machineOf, name);
+    return other.isGlobal || isPinnedAlike || isNamedByMachineOf(other.machineOf, name);
   };
   const missing = companions.filter(({ unit, template }) => {
-    const isFollowed = unit !== null && namesUnit(machineOf, unit);
+    const isFollowed = unit !== null && isNamedByMachineOf(machineOf, unit);
     return !isFollowed && !isBeside(unit) && !isBeside(template);
   });
   return firstFewSentences(missing, ({ unit, template, kind, option }) => {

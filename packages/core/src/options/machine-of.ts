@@ -18,6 +18,6 @@ export function matchesMachineOf(pattern: MachineOfPattern, unit: string): boole
 }
 
 /** Whether one of the words of `MachineOf=` matches the unit. */
-export function namesUnit(machineOf: readonly string[], unit: string): boolean {
+export function isNamedByMachineOf(machineOf: readonly string[], unit: string): boolean {
   return machineOf.some((word) => matchesMachineOf(parseMachineOf(word), unit));
 }

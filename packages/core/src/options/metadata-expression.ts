@@ -1,7 +1,7 @@
 import type { Metadata } from '../model/machine.ts';
 
 /** A condition for one key of a machine's metadata, as in `MachineMetadata=cpus>=8`. */
-export type MetadataTest =
+export type MetadataCondition =
   | { readonly type: 'in' | 'not-in'; readonly key: string; readonly values: readonly string[] }
   | { readonly type: 'present' | 'absent'; readonly key: string }
   | { readonly type: Comparison; readonly key: string; readonly limit: number };
@@ -23,7 +23,7 @@ const presenceForm = new RegExp(`^(!?)(${keyForm})$`);
 const numberForm = /^[+-]?\d+(?:\.\d+)?$/;
 
 /** Parses `key!=value`, `key<8`, `key<=8`, `key>8` and `key>=8`, or returns null. */
-export function parseMetadataComparison(text: string): MetadataTest | null {
+export function parseMetadataComparison(text: string): MetadataCondition | null {
   const [, key = '', operator = '', operand = ''] = operatorForm.exec(text) ?? [];
   if (operand === '' || /["=]/.test(operand)) return null;
   if (operator === '!=') return { type: 'not-in', key, values: [operand] };
@@ -32,7 +32,7 @@ export function parseMetadataComparison(text: string): MetadataTest | null {
 }
 
 /** Parses `key in (a, b)` and `key not in (a, b)`, or returns null. */
-export function parseMetadataMembership(text: string): MetadataTest | null {
+export function parseMetadataMembership(text: string): MetadataCondition | null {
   const [, key = '', not, list = ''] = listForm.exec(text) ?? [];
   const values = list.split(',').map((value) => value.trim());
   if (key === '' || values.some((value) => value === '' || value.includes('"'))) return null;
@@ -40,7 +40,7 @@ export function parseMetadataMembership(text: string): MetadataTest | null {
 }
 
 /** Parses `key` and `!key`, or returns null. */
-export function parseMetadataPresence(text: string): MetadataTest | null {
+export function parseMetadataPresence(text: string): MetadataCondition | null {
   const [, not, key = ''] = presenceForm.exec(text) ?? [];
   if (key === '') return null;
   return { type: not === '!' ? 'absent' : 'present', key };
@@ -58,7 +58,7 @@ function isComparison(operator: string): operator is Comparison {
  * Returns whether the metadata meets the condition. A missing key meets only `!=`, `not in` and
  * `!key`.
  */
-export function meetsMetadataTest(test: MetadataTest, metadata: Metadata): boolean {
+export function meetsMetadataTest(test: MetadataCondition, metadata: Metadata): boolean {
   const value = metadataValue(metadata, test.key);
   switch (test.type) {
     case 'in':
@@ -78,7 +78,7 @@ export function meetsMetadataTest(test: MetadataTest, metadata: Metadata): boole
 }
 
 /** Returns the condition as it is written in a unit file. */
-export function formatMetadataTest(test: MetadataTest): string {
+export function formatMetadataTest(test: MetadataCondition): string {
   const { key } = test;
   switch (test.type) {
     case 'in':
@@ -104,7 +104,7 @@ export interface MetadataConditions {
   /** The allowed values of each key, from plain `key=value` conditions. */
   readonly metadata: ReadonlyMap<string, readonly string[]>;
   /** Conditions with an operator. */
-  readonly metadataTests: readonly MetadataTest[];
+  readonly metadataTests: readonly MetadataCondition[];
 }
 
 /**

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { formatMetadataTest, meetsMetadataTest, metadataMismatch } from './metadata-expression.ts';
-import type { MetadataTest } from './metadata-expression.ts';
-import { readMetadataOption } from './metadata.ts';
+import type { MetadataCondition } from './metadata-expression.ts';
+import { readMetadataConditions } from './metadata.ts';
 
-const read = (...values: string[]) => readMetadataOption('MachineMetadata', values);
+const read = (...values: string[]) => readMetadataConditions('MachineMetadata', values);
 
-test.each<[value: string, expected: MetadataTest]>([
+test.each<[value: string, expected: MetadataCondition]>([
   ['disk!=hdd', { type: 'not-in', key: 'disk', values: ['hdd'] }],
   ['disk != slow disk', { type: 'not-in', key: 'disk', values: ['slow disk'] }],
   ['disk in (ssd, nvme,ssd)', { type: 'in', key: 'disk', values: ['ssd', 'nvme'] }],
@@ -131,7 +131,7 @@ test('values of one key are alternatives, and all other conditions have to be me
 });
 
 const word = fc.stringMatching(/^[a-z0-9_.-]{1,5}$/);
-const anyTest: fc.Arbitrary<MetadataTest> = fc.oneof(
+const anyTest: fc.Arbitrary<MetadataCondition> = fc.oneof(
   fc.record({
     type: fc.constantFrom('in' as const, 'not-in' as const),
     key: word,
@@ -168,7 +168,7 @@ test('a key=value for fleet still is one, unless its key ends in an operator', (
   );
 });
 
-test.each<[MetadataTest, boolean]>([
+test.each<[MetadataCondition, boolean]>([
   [{ type: 'in', key: 'a', values: ['1'] }, true],
   [{ type: 'absent', key: 'a' }, false],
 ])('%p of a=1', (asked, expected) => {

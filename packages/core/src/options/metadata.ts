@@ -6,21 +6,21 @@ import {
   parseMetadataMembership,
   parseMetadataPresence,
 } from './metadata-expression.ts';
-import type { MetadataConditions, MetadataTest } from './metadata-expression.ts';
+import type { MetadataConditions, MetadataCondition } from './metadata-expression.ts';
 import { splitWords } from './option-values.ts';
 
-type Condition = { readonly key: string; readonly value: string } | MetadataTest;
+type Condition = { readonly key: string; readonly value: string } | MetadataCondition;
 
 /**
  * Reads the values of `MachineMetadata=`, or of another option with the same syntax. Everything
  * that was a `key=value` for fleet still is one, even if the value contains spaces or parentheses.
  */
-export function readMetadataOption(
+export function readMetadataConditions(
   option: string,
   values: readonly string[],
 ): MetadataConditions & UnitFileFindings {
   const allowed = new Map<string, Set<string>>();
-  const metadataTests = new Map<string, MetadataTest>();
+  const metadataTests = new Map<string, MetadataCondition>();
   const malformed: string[] = [];
   const impossible: string[] = [];
   for (const { text, condition } of values.flatMap(readConditions)) {

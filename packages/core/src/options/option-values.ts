@@ -30,7 +30,7 @@ export function lastFleetLine(file: UnitFile, option: string): string | null {
 }
 
 /** Like `lastFleetValue`, but a time span in quotes, such as `"1min 30s"`, stays one value. */
-export function singleFleetValue(file: UnitFile, name: string, option: string): string | null {
+export function lastUnsplitFleetValue(file: UnitFile, name: string, option: string): string | null {
   const line = option.endsWith('Sec') ? lastFleetLine(file, option) : null;
   return line === null || line.includes('"')
     ? lastFleetValue(file, name, option)
@@ -91,7 +91,7 @@ export function isMisspeltFleetSection(section: string): boolean {
 }
 
 /** Warns of `[X-Fleet]` options in other sections, where an appended line easily ends up. */
-export function misplacedOptions({ options }: UnitFile): string[] {
+export function misplacedOptionWarnings({ options }: UnitFile): string[] {
   const misplaced = options.filter(
     ({ section, name, value }) =>
       (/^(?:Check|Route|Proxy|Certificates)$/.test(name) ||

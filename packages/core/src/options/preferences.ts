@@ -3,9 +3,9 @@ import { hasAutoPort } from '../unit-file/auto-port.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
-import { readMetadataOption } from './metadata.ts';
+import { readMetadataConditions } from './metadata.ts';
 import { isValidMetadataKey } from './metadata-expression.ts';
-import type { MetadataConditions, MetadataTest } from './metadata-expression.ts';
+import type { MetadataConditions, MetadataCondition } from './metadata-expression.ts';
 import {
   fleetSection,
   fleetOptionValues,
@@ -20,9 +20,9 @@ import {
  */
 export interface Preferences {
   /** Metadata that the machine should have. */
-  readonly prefer: readonly MetadataTest[];
+  readonly prefer: readonly MetadataCondition[];
   /** Metadata that the machine should not have. */
-  readonly avoid: readonly MetadataTest[];
+  readonly avoid: readonly MetadataCondition[];
   /** Globs of units that should not be on the machine. Each matching unit there counts. */
   readonly avoidUnits: readonly string[];
   readonly spread: SpreadPreference | null;
@@ -55,11 +55,14 @@ export function readPreferences(file: UnitFile, name: string, isFixed: boolean):
   );
   const implied = impliedAvoidance(file, name);
   if (given.length + implied.length === 0) return { preferences: null, problems: [], warnings: [] };
-  const prefer = readMetadataOption(
+  const prefer = readMetadataConditions(
     'PreferMetadata',
     fleetOptionValues(file, name, 'PreferMetadata'),
   );
-  const avoid = readMetadataOption('AvoidMetadata', fleetOptionValues(file, name, 'AvoidMetadata'));
+  const avoid = readMetadataConditions(
+    'AvoidMetadata',
+    fleetOptionValues(file, name, 'AvoidMetadata'),
+  );
   const avoidUnits = readUnitListOption(file, name, fleetSection, ['AvoidUnits']);
   const spreadUnits = readUnitListOption(file, name, fleetSection, ['SpreadUnits']);
   const key = lastFleetValue(file, name, 'Spread');
@@ -97,7 +100,7 @@ function impliedAvoidance(file: UnitFile, name: string): string[] {
 /**
  * Several plain values of one key are one preference: `disk=ssd` and `disk=nvme` are equally good.
  */
-function testsOf(read: MetadataConditions): MetadataTest[] {
+function testsOf(read: MetadataConditions): MetadataCondition[] {
   const pairs = [...read.metadata].map(([key, values]) => ({ type: 'in' as const, key, values }));
   return [...pairs, ...read.metadataTests];
 }

@@ -1,5 +1,5 @@
-import { readFileRequirements } from '../files/file-needs.ts';
-import type { FileRequirements } from '../files/file-needs.ts';
+import { readBundleRequirements } from '../files/file-needs.ts';
+import type { FileBundleRequirements } from '../files/file-needs.ts';
 import type { OnPartition } from '../model/assignment.ts';
 import { newestQuadletTypeUsed } from '../quadlet/podman-version.ts';
 import type { PodmanRequirements } from '../quadlet/podman-version.ts';
@@ -16,7 +16,7 @@ import type { AvailabilityPolicy } from './availability.ts';
 import { healthCheckOptions, portsDependOnInstance, readHealthCheck } from './health-check.ts';
 import type { HealthCheck } from './health-check.ts';
 import { matchesMachineOf, parseMachineOf } from './machine-of.ts';
-import { readMetadataOption } from './metadata.ts';
+import { readMetadataConditions } from './metadata.ts';
 import type { MetadataConditions } from './metadata-expression.ts';
 import { reachablePorts } from './network-name.ts';
 import { readOnPartition } from './on-partition.ts';
@@ -25,10 +25,10 @@ import {
   fleetOptionValues,
   isMisspeltFleetSection,
   lastFleetValue,
-  misplacedOptions,
+  misplacedOptionWarnings,
   misspeltFleetSections,
   readUnitListOption,
-  singleFleetValue,
+  lastUnsplitFleetValue,
   unique,
 } from './option-values.ts';
 import { malformedPatternWarnings, preferenceOptions, readPreferences } from './preferences.ts';
@@ -46,7 +46,7 @@ import { readStickyOption } from './sticky.ts';
 
 /** What a unit file says about the machines that can run the unit. Specifiers are expanded. */
 export interface Requirements
-  extends MetadataConditions, PodmanRequirements, FileRequirements, UnitRouting {
+  extends MetadataConditions, PodmanRequirements, FileBundleRequirements, UnitRouting {
   /** `MachineID=`: a machine-id, or its first 8 digits. Null allows any machine. */
   readonly machineId: string | null;
   /**
@@ -91,7 +91,7 @@ interface ParsedRequirements extends UnitFileFindings {
  * Reads the requirements of the unit `name` from `[X-Fleet]` and from the dependencies in `[Unit]`.
  */
 export function parseRequirements(file: UnitFile, name: string): ParsedRequirements {
-  const metadata = readMetadataOption(
+  const metadata = readMetadataConditions(
     'MachineMetadata',
     ['X-ConditionMachineMetadata', 'MachineMetadata'].flatMap((o) =>
       fleetOptionValues(file, name, o),
@@ -101,7 +101,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   // Most units do not have these options. This lookup is faster than searching the file for each.
   const given = new Set(file.options.map((option) => option.name));
   const valueOf = (option: string): string | null =>
-    given.has(option) ? singleFleetValue(file, name, option) : null;
+    given.has(option) ? lastUnsplitFleetValue(file, name, option) : null;
   const { reschedule, ...rescheduleFindings } = readReschedule(valueOf);
   const { resources, ...reserving } = readResources(file, name);
   const hasNetworkName = reachablePorts(name, resources).length > 0;
@@ -165,7 +165,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
     replacement,
     preferences,
     resources,
-    ...(given.has('Tree') ? readFileRequirements(file) : {}),
+    ...(given.has('Tree') ? readBundleRequirements(file) : {}),
     ...routing,
     needsQuadlet,
     ...(laterType === undefined ? {} : { laterQuadletType: laterType }),
@@ -184,7 +184,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
     ],
     disregarded,
     warnings: [
-      ...unknownFleetOptions(file),
+      ...unknownOptionWarnings(file),
       ...machineIdWarnings(machineIds, name),
       ...globalWarnings(lastFleetValue(file, name, 'Global')),
       ...metadata.warnings,
@@ -299,14 +299,14 @@ const exclusive = [
 ] as const;
 
 /** Warns of unknown options in `[X-Fleet]`, a misspelt section name, and misplaced options. */
-export function unknownFleetOptions(file: UnitFile): string[] {
+export function unknownOptionWarnings(file: UnitFile): string[] {
   const names = file.options.filter((o) => o.section === fleetSection).map((o) => o.name);
   const unknown = unique(names)
     .filter((option) => !fleetOptions.some((known) => known === option))
     .filter((option) => !legacyOptions.includes(option));
   return [
     ...misspeltFleetSections(file),
-    ...misplacedOptions(file),
+    ...misplacedOptionWarnings(file),
     ...firstFewSentences(
       unknown,
       (option) =>
@@ -315,14 +315,14 @@ export function unknownFleetOptions(file: UnitFile): string[] {
   ];
 }
 
-/** Returns those warnings of `unknownFleetOptions` that are evidently about a typing error. */
-export function misspeltOptions(file: UnitFile): string[] {
+/** Returns those warnings of `unknownOptionWarnings` that are evidently about a typing error. */
+export function misspeltOptionWarnings(file: UnitFile): string[] {
   const isTypo = ({ section, name }: UnitOption): boolean =>
     section === fleetSection
       ? !name.startsWith('X-') &&
         closestWordWithin(name, fleetOptions, name.length > 4 ? 2 : 1) !== null
       : isMisspeltFleetSection(section);
-  return unknownFleetOptions({ options: file.options.filter(isTypo) });
+  return unknownOptionWarnings({ options: file.options.filter(isTypo) });
 }
 
 function machineIdWarnings(ids: readonly string[], name: string): string[] {

@@ -4,8 +4,8 @@ import type { UnitFile } from '../unit-file/parser.ts';
 import { fleetSection } from './option-values.ts';
 
 /** The options that make a timer fire once, and those that make it fire repeatedly. */
-export const timerDelays = ['OnBootSec', 'OnStartupSec', 'OnActiveSec'];
-export const timerRepetitions = [
+export const oneShotTimerOptions = ['OnBootSec', 'OnStartupSec', 'OnActiveSec'];
+export const repeatingTimerOptions = [
   'OnCalendar',
   'OnUnitActiveSec',
   'OnUnitInactiveSec',

@@ -1,6 +1,6 @@
 import { directorySpecifiers } from '../files/paths.ts';
 import { splitArguments } from '../quadlet/images.ts';
-import { containerRunMounts, quadletMounts } from '../quadlet/mounts.ts';
+import { dockerRunWritableMounts, writableQuadletMounts } from '../quadlet/mounts.ts';
 import type { WritableMount } from '../quadlet/mounts.ts';
 import { shortList } from '../text/first-few.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
@@ -47,8 +47,8 @@ export function localDataMounts(file: UnitFile, name: string): WritableMount[] {
   );
   return [
     ...serviceDirectories(file),
-    ...commands.flatMap(containerRunMounts),
-    ...quadletMounts(file),
+    ...commands.flatMap(dockerRunWritableMounts),
+    ...writableQuadletMounts(file),
   ]
     .map(({ option, source }) => ({ option, source: normalised(source, name) }))
     .filter(({ source }) => !withoutData.some((pattern) => pattern.test(source)));

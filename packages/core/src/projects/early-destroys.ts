@@ -5,7 +5,7 @@ import type { Unit } from '../model/unit.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { isServing } from '../status/condition.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
-import type { NamedCredential } from '../unit-file/named-credentials.ts';
+import type { RequestedCredential } from '../unit-file/named-credentials.ts';
 import { templateOrName, templateOf } from '../unit-file/unit-name.ts';
 import {
   describeBudgetExcess,
@@ -173,7 +173,7 @@ class Decision implements EarlyDestroyPlan {
   /** Reports a credential that a new unit lacks, unless an old unit already runs without it. */
   #unsetCredential({ ends, starts }: HandoverStep): string | null {
     const { credentials, units } = this.#snapshot;
-    const namedBy = (unit: string): readonly NamedCredential[] =>
+    const namedBy = (unit: string): readonly RequestedCredential[] =>
       unitFactsIn(this.#snapshot, unit, units.get(unit)?.hash ?? '').credentials;
     const inUse = new Set(ends.flatMap(namedBy).map(({ name }) => name));
     for (const unit of starts) {

@@ -1,6 +1,6 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Handover, HandoverStep, ProjectRevision } from '../model/project.ts';
-import { unitsThatMayBeDown } from '../options/availability.ts';
+import { maxUnavailableCount } from '../options/availability.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { isServing } from '../status/condition.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
@@ -59,12 +59,12 @@ export function handoverStepBudget(
     const facts = unitFactsIn(wanted, name, unit?.hash ?? '');
     if (facts.isOneshot && starts.length > 1) return [];
     const { maxUnavailable } = facts.requirements.availability;
-    return unitsThatMayBeDown(maxUnavailable, Math.max(cost, sizeOf(name)));
+    return maxUnavailableCount(maxUnavailable, Math.max(cost, sizeOf(name)));
   });
   const allowed = Math.min(...limits);
   const mayEndAtOnce = (name: string): boolean => {
     const facts = unitFactsIn(snapshot, name, snapshot.units.get(name)?.hash ?? '');
-    return unitsThatMayBeDown(facts.requirements.availability.maxUnavailable, cost) >= cost;
+    return maxUnavailableCount(facts.requirements.availability.maxUnavailable, cost) >= cost;
   };
   // An undo cannot edit the files that it restores, so the outgoing files may allow the step too.
   const isAllowed = allowed > 0 && allowed < cost && ends.every(mayEndAtOnce);

@@ -2,7 +2,7 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { LimitsByProject, StoredLimits } from '../model/limits.ts';
 
 /** Returns the limits of all confined projects. A damaged record does not end the confinement. */
-export function projectLimitsIn({
+export function allProjectLimits({
   limits,
   corrupt,
 }: Pick<ClusterSnapshot, 'limits' | 'corrupt'>): LimitsByProject {

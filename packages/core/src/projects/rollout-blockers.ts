@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { ChangeFailure } from '../model/change.ts';
 import { formatUnitFailure } from '../model/exit-status.ts';
-import type { Project, ProjectRevision, ProjectUnit } from '../model/project.ts';
+import type { Project, ProjectRevision, RevisionUnitEntry } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { rollingChangeOf, changeFailureOfFile, blockingFailure } from '../status/failed-change.ts';
@@ -26,9 +26,9 @@ interface Context {
   readonly revision: ProjectRevision;
   readonly scope: RolloutScope;
   /** The units of the last completed revision. */
-  readonly known: ReadonlyMap<string, ProjectUnit>;
+  readonly known: ReadonlyMap<string, RevisionUnitEntry>;
   /** The units that this rollout has written, and that have to run. */
-  readonly written: readonly (readonly [string, ProjectUnit])[];
+  readonly written: readonly (readonly [string, RevisionUnitEntry])[];
 }
 
 type Entry = readonly [unit: string, blocker: RolloutBlocker];
@@ -69,7 +69,7 @@ function untestedFiles({ snapshot, project, scope, known, written }: Context): E
       .map(([name, { hash }]) => keyOf(name, hash)),
   );
   // An uncounted template may have got its instances after the last completed revision.
-  const isBack = (name: string, { hash, hasInstances }: ProjectUnit): boolean =>
+  const isBack = (name: string, { hash, hasInstances }: RevisionUnitEntry): boolean =>
     hasInstances === true && known.get(name)?.hash === hash;
   const open = written.filter(
     ([name, unit]) => !tested.has(keyOf(name, unit.hash)) && !isBack(name, unit),

@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
-import { namesUnit } from '../options/machine-of.ts';
+import { isNamedByMachineOf } from '../options/machine-of.ts';
 import { stronglyConnectedComponents } from '../runtime/strongly-connected.ts';
 import { globMatches } from '../text/glob.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
@@ -41,11 +41,11 @@ export function unitsWaitingForOrder(
       const [own, first] = [facts.get(name), facts.get(other)];
       if (own === undefined || first === undefined) continue;
       // A migration with `MachineOf=web` has no machine until a new `web` has one.
-      const isFollowed = namesUnit(first.requirements.machineOf, name);
+      const isFollowed = isNamedByMachineOf(first.requirements.machineOf, name);
       const needsPlace = isFollowed && (unit.current?.desiredState ?? 'inactive') === 'inactive';
       // A sidecar that `MachineOf=` ties to a service is restarted together with that service.
       const isTied =
-        !first.isOneshot && (isFollowed || namesUnit(own.requirements.machineOf, other));
+        !first.isOneshot && (isFollowed || isNamedByMachineOf(own.requirements.machineOf, other));
       const isOpen =
         changing.has(other) || rollout.blocked.has(other) || rollout.unproven.has(other);
       if (changing.has(other) && (needsPlace || isTied)) {

@@ -52,7 +52,7 @@ const replacements: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Returns an error message if muster does not support this type of Quadlet file, else null. */
-export function unsupportedQuadlet(fileName: string): string | null {
+export function unsupportedQuadletReason(fileName: string): string | null {
   const { type } = parseUnitName(fileName);
   const advice = replacements.get(type);
   return advice === undefined ? null : `.${type} files are not supported: ${advice}`;

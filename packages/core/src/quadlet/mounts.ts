@@ -18,7 +18,7 @@ const notLocal = /^(?:tmpfs|ramfs|nfs4?|cifs|smb3|ceph|glusterfs)$/;
  * Returns the writable mounts of a Quadlet file. Anonymous volumes do not count, because podman
  * removes them with the container. The volumes of a pod belong to the pod's own unit.
  */
-export function quadletMounts(file: UnitFile): WritableMount[] {
+export function writableQuadletMounts(file: UnitFile): WritableMount[] {
   const { own, embedded } = splitEmbedded(file);
   const values = (option: string): string[] =>
     ['Container', 'Pod'].flatMap((section) => optionValues(own, section, option));
@@ -38,7 +38,7 @@ export function quadletMounts(file: UnitFile): WritableMount[] {
 }
 
 /** Returns the writable mounts of a command line that runs docker or podman itself. */
-export function containerRunMounts(command: string): WritableMount[] {
+export function dockerRunWritableMounts(command: string): WritableMount[] {
   const start = /\b(docker|podman)\s(?:[^;&|]{0,200}?\s)?(?:run|create)\s/.exec(command);
   if (start === null) return [];
   return argumentMounts(splitArguments(command.slice(start.index)), `${start[1]} `);

@@ -5,7 +5,7 @@ import {
   quadletTypeOf,
   quadletUnitName,
   quadletUnitTypes,
-  unsupportedQuadlet,
+  unsupportedQuadletReason,
 } from './file-names.ts';
 import type { QuadletType, QuadletUnitType } from './file-names.ts';
 
@@ -123,7 +123,7 @@ export function followQuadletRefs<T extends UnitFile>(
   const found = new Map<string, T | undefined>();
   const names = new Set(referencedQuadlets(file));
   for (const name of names) {
-    const named = unsupportedQuadlet(name) === null ? read(name) : undefined;
+    const named = unsupportedQuadletReason(name) === null ? read(name) : undefined;
     found.set(name, named);
     for (const next of named === undefined ? [] : referencedQuadlets(named)) names.add(next);
   }
@@ -134,7 +134,7 @@ export function followQuadletRefs<T extends UnitFile>(
  * Returns the options to append to a file for the files that it names and does not contain yet.
  * @param read - returns undefined for a missing file; `checkUnitFile` then refuses the unit
  */
-export function optionsToEmbed<T extends UnitOption>(
+export function embeddedQuadletOptions<T extends UnitOption>(
   file: UnitFile,
   read: (name: string) => { readonly options: readonly T[] } | undefined,
 ): T[] {

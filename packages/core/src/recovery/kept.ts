@@ -21,18 +21,18 @@ export type KeptReleaseWrite = Omit<KeptCopyRelease, 'modRevision'>;
 export type KeptCopy = UnitState & { readonly kept: KeptUnitInfo };
 
 /** The unit file of a unit that this machine keeps from before a restore. */
-export interface KeptFile {
+export interface KeptUnitFile {
   readonly hash: string;
   /** The normalised text, as it was stored in etcd. */
   readonly text: string;
 }
 
 /** Saves the files of kept units on disk, because the restored etcd may lack them. */
-export interface KeptFileStore {
+export interface KeptUnitFileStore {
   /** Returns the files by unit. An entry outlives its unit, as it may be the text's only copy. */
-  load(): Promise<ReadonlyMap<string, KeptFile>>;
+  load(): Promise<ReadonlyMap<string, KeptUnitFile>>;
   /** Replaces all entries atomically. */
-  save(files: ReadonlyMap<string, KeptFile>): Promise<void>;
+  save(files: ReadonlyMap<string, KeptUnitFile>): Promise<void>;
 }
 
 const reserving =

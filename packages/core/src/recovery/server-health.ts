@@ -95,7 +95,7 @@ export function isCertificateExpiring(health: ServerHealth, now: number): boolea
  * `roster/turn`. It has no lease, because the member may stay down while its server is
  * unresponsive.
  */
-export interface MaintenanceTurn {
+export interface EtcdMaintenanceLock {
   readonly machine: string;
   readonly work: DueEtcdMaintenance['work'];
   /** An operator has accepted that units with `OnPartition=stop` may stop. */
@@ -109,6 +109,6 @@ export interface MaintenanceTurn {
 }
 
 /** Returns the server that may be maintaining its etcd member now, or null. */
-export function serverInMaintenance(turn: MaintenanceTurn | null | undefined): string | null {
+export function serverInMaintenance(turn: EtcdMaintenanceLock | null | undefined): string | null {
   return turn == null || turn.problem !== undefined ? null : turn.machine;
 }

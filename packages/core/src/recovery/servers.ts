@@ -51,7 +51,7 @@ export const noMajorityRemedy =
 export const stoppedMemberRemedy = 'Read its log there: journalctl -u muster-etcd';
 
 /** Whether the server runs and has its address, but not even its own musterd reaches its etcd. */
-export function hasStoppedMember({ member, health }: SurveyedServer): boolean {
+export function isLocalEtcdStopped({ member, health }: SurveyedServer): boolean {
   return member?.answers === false && health?.member === null && health.lacksAddress !== true;
 }
 

@@ -4,7 +4,7 @@ import type { Unit } from '../model/unit.ts';
 import type { UnitRouting } from '../options/routing.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 
-export interface ProxyUnit {
+export interface IngressProxyUnit {
   readonly unit: Unit;
   /** The certificate issuer: `internal`, or the URL of an ACME directory. */
   readonly certificates: string;
@@ -16,10 +16,10 @@ export interface ProxyUnit {
  * Finds the unit with `Proxy=`. Of several, a launched one wins, and then the oldest.
  * @param names - the units to look at; all by default
  */
-export function findProxy(
+export function findProxyUnit(
   snapshot: Pick<ClusterSnapshot, 'units' | 'files' | 'assignments'>,
   names: Iterable<string> = snapshot.units.keys(),
-): ProxyUnit | null {
+): IngressProxyUnit | null {
   const found = [...names].flatMap((name) => {
     const unit = snapshot.units.get(name);
     const proxy = unit && unitFactsIn(snapshot, name, unit.hash).routing.proxy;

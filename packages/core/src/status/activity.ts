@@ -1,4 +1,4 @@
-import { waitsForRestart } from '../model/unit-state.ts';
+import { isAutoRestartSubState } from '../model/unit-state.ts';
 import type { UnitState } from '../model/unit-state.ts';
 
 /**
@@ -15,10 +15,10 @@ import type { UnitState } from '../model/unit-state.ts';
 type Activity =
   'running' | 'exited' | 'starting' | 'restarting' | 'stopping' | 'stopped' | 'failed';
 
-export type SystemdState = Pick<UnitState, 'activeState' | 'subState'>;
+export type ActiveAndSubState = Pick<UnitState, 'activeState' | 'subState'>;
 
 /** Maps systemd's `ActiveState` (see org.freedesktop.systemd1(5)) to an `Activity`. */
-export function processActivityOf({ activeState, subState }: SystemdState): Activity {
+export function processActivityOf({ activeState, subState }: ActiveAndSubState): Activity {
   switch (activeState) {
     case 'active':
       return subState === 'exited' ? 'exited' : 'running';
@@ -26,7 +26,7 @@ export function processActivityOf({ activeState, subState }: SystemdState): Acti
     case 'refreshing':
       return 'running';
     case 'activating':
-      return waitsForRestart(subState) ? 'restarting' : 'starting';
+      return isAutoRestartSubState(subState) ? 'restarting' : 'starting';
     case 'inactive':
       return 'stopped';
     case 'failed':
@@ -37,13 +37,13 @@ export function processActivityOf({ activeState, subState }: SystemdState): Acti
 }
 
 /** Whether `systemctl is-active` would succeed for the unit. False if there is no state. */
-export function isActive(state: SystemdState | null | undefined): boolean {
+export function isActive(state: ActiveAndSubState | null | undefined): boolean {
   const activity = state && processActivityOf(state);
   return activity === 'running' || activity === 'exited';
 }
 
 /** Whether the unit has no processes and will not restart by itself. False without a state. */
-export function isDown(state: SystemdState | null | undefined): boolean {
+export function isDown(state: ActiveAndSubState | null | undefined): boolean {
   const activity = state && processActivityOf(state);
   return activity === 'stopped' || activity === 'failed';
 }

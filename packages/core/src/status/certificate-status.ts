@@ -1,4 +1,4 @@
-import type { CertificateOrder, RouteCertificate, RouteHost } from '../model/route.ts';
+import type { AcmeOrderRetryState, RouteCertificate, RouteHost } from '../model/route.ts';
 import type { CertificateCredential } from '../routes/proxy-credentials.ts';
 
 /** `expiring` means that under a sixth of the lifetime is left. The leader renews at a third. */
@@ -13,7 +13,7 @@ export interface CertificateStatus {
   readonly notAfter: number | null;
   /** The pending order, or null if the leader is not trying to get a certificate. */
   readonly order:
-    (Pick<CertificateOrder, 'attempts' | 'nextAt'> & { readonly problem: string | null }) | null;
+    (Pick<AcmeOrderRetryState, 'attempts' | 'nextAt'> & { readonly problem: string | null }) | null;
   /** A short text for display, like `acme, 89 days left`. */
   readonly summary: string;
   /** Explains why the certificate is missing or not being renewed. Null if there is no problem. */
@@ -66,7 +66,7 @@ function stateOf(
   return notAfter - now < (notAfter - notBefore) / 6 ? 'expiring' : 'valid';
 }
 
-function orderNote({ problem, nextAt }: CertificateOrder, now: number): string {
+function orderNote({ problem, nextAt }: AcmeOrderRetryState, now: number): string {
   const next = nextAt > now ? `in ${roughSpan(nextAt - now)}` : 'due';
   if (problem === undefined) return `The CA was asked. If that fails, the next attempt is ${next}.`;
   return `The next attempt is ${next}. The last one has failed: ${problem}`;

@@ -1,9 +1,9 @@
 import type { Assignment } from '../model/assignment.ts';
-import type { CheckState } from '../model/check-state.ts';
+import type { HealthCheckState } from '../model/check-state.ts';
 import { execFailedExitStatus } from '../model/exit-status.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import { processActivityOf, isActive } from './activity.ts';
-import type { SystemdState } from './activity.ts';
+import type { ActiveAndSubState } from './activity.ts';
 
 /**
  * How a copy fares, compared with what is asked of it:
@@ -21,7 +21,7 @@ import type { SystemdState } from './activity.ts';
  * - `skipped`: systemd did not run it, because a condition of its unit file is not met.
  * - `idle`: it is only loaded, and does not run.
  */
-export const conditions = [
+export const copyConditions = [
   'failed',
   'flapping',
   'unhealthy',
@@ -36,14 +36,14 @@ export const conditions = [
   'idle',
 ] as const;
 
-export type Condition = (typeof conditions)[number];
+export type Condition = (typeof copyConditions)[number];
 
 /** The fields that states in etcd, in the API and in events have in common. */
 export interface ReportedUnitState
-  extends SystemdState, Pick<UnitState, 'loadState' | 'result' | 'problem' | 'isSkipped'> {
+  extends ActiveAndSubState, Pick<UnitState, 'loadState' | 'result' | 'problem' | 'isSkipped'> {
   readonly exit?: UnitState['exit'] | null;
   readonly flapping?: number | null;
-  readonly check?: Pick<CheckState, 'status' | 'isOutdated' | 'isAdvisory'> | null;
+  readonly check?: Pick<HealthCheckState, 'status' | 'isOutdated' | 'isAdvisory'> | null;
 }
 
 interface Ending {
@@ -94,7 +94,7 @@ export function conditionOf(
  * this also holds for one that flaps, or runs on after a refused change.
  */
 export function isServing(
-  state: (SystemdState & Pick<ReportedUnitState, 'check'>) | null | undefined,
+  state: (ActiveAndSubState & Pick<ReportedUnitState, 'check'>) | null | undefined,
 ): boolean {
   const check = state?.check;
   return (
@@ -120,9 +120,9 @@ export function unitRefusalReason({ problem, loadState }: ReportedUnitState): st
 }
 
 /** The outcome of changing a copy. `open` means that it is still in progress. */
-export type ChangeOutcome = 'done' | 'open' | 'failed';
+export type CopyChangeOutcome = 'done' | 'open' | 'failed';
 
-const outcomes: Readonly<Record<Condition, ChangeOutcome>> = {
+const outcomes: Readonly<Record<Condition, CopyChangeOutcome>> = {
   failed: 'failed',
   flapping: 'failed',
   unhealthy: 'failed',
@@ -145,7 +145,7 @@ export function outcomeOf(
   state: ReportedUnitState,
   { desiredState, wasUp }: Pick<Assignment, 'desiredState' | 'wasUp'>,
   facts?: Ending,
-): ChangeOutcome {
+): CopyChangeOutcome {
   if (desiredState === 'loaded') {
     // A timer or socket may run a loaded unit, but those runs do not affect the outcome.
     if (unitRefusalReason(state) !== null) return 'failed';

@@ -5,7 +5,7 @@ import type { Assignment } from '../model/assignment.ts';
 import { waitsForTurn } from '../model/change.ts';
 import type { RollingChange, ChangeFailure } from '../model/change.ts';
 import type { Unit } from '../model/unit.ts';
-import { unitsThatMayBeDown } from '../options/availability.ts';
+import { maxUnavailableCount } from '../options/availability.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { templateOrName, templateOf } from '../unit-file/unit-name.ts';
 import { isServing } from './condition.ts';
@@ -140,7 +140,7 @@ export function fileDuringHaltedChange(
 }
 
 /** Chooses the file for an unplaced unit while its rolling change is halted by a failure. */
-export function fileForUnplacedUnit(snapshot: ClusterSnapshot, unit: DesiredUnit): string {
+export function haltedChangeFileToPlace(snapshot: ClusterSnapshot, unit: DesiredUnit): string {
   const { name, hash } = unit;
   const change = rollingChangeOf(snapshot, name);
   const mayHaveRun =
@@ -180,7 +180,7 @@ export function instancesUnblockedByStop(
     })),
   );
   const up = copies.filter(({ state }) => isServing(state));
-  const atOnce = Math.max(1, unitsThatMayBeDown(availability.maxUnavailable, others.length));
+  const atOnce = Math.max(1, maxUnavailableCount(availability.maxUnavailable, others.length));
   const hasWorked = up.some(({ state }) => state?.hash === failure.hash);
   if (!hasWorked && up.length > 0 && up.length <= atOnce) return null;
   return copies.flatMap(({ name, waits }) => (waits ? name : [])).sort();

@@ -2,8 +2,8 @@ import type { Assignment } from '../model/assignment.ts';
 import type { DueEtcdMaintenance, ServerHealth } from '../recovery/server-health.ts';
 import type { SurveyedServer } from '../recovery/servers.ts';
 import type { CauseEvidence } from './finding.ts';
-import { planMaintenanceTurn } from './maintenance-turn.ts';
-import type { MaintenanceTurnInput } from './maintenance-turn.ts';
+import { planEtcdMaintenance } from './maintenance-turn.ts';
+import type { EtcdMaintenanceInput } from './maintenance-turn.ts';
 import { findStuckEtcdMaintenance } from './server-causes.ts';
 
 interface Traits {
@@ -22,7 +22,7 @@ const leaseBound = {
 };
 const onM3 = (record: object): Map<string, object> => new Map([['m3', { id: 'm3', ...record }]]);
 
-function factsOf(traits: readonly Traits[], records: object = {}): MaintenanceTurnInput {
+function factsOf(traits: readonly Traits[], records: object = {}): EtcdMaintenanceInput {
   const servers = traits.map((each, i): SurveyedServer => {
     const { due, usedBytes = 0, isLearner = false, answers = true, reports = true } = each;
     const name = `m${i + 1}`;
@@ -43,13 +43,13 @@ function factsOf(traits: readonly Traits[], records: object = {}): MaintenanceTu
   return { snapshot, servers, leaving: none };
 }
 
-function said(facts: MaintenanceTurnInput, isConfirmed = false): string {
-  const plan = planMaintenanceTurn(facts, isConfirmed);
+function said(facts: EtcdMaintenanceInput, isConfirmed = false): string {
+  const plan = planEtcdMaintenance(facts, isConfirmed);
   if (plan.type === 'rest') return 'rest';
   return `${plan.type} ${plan.machine}${'why' in plan ? `: ${plan.why}` : ''}`;
 }
 
-function titles({ snapshot, servers }: MaintenanceTurnInput): string[] {
+function titles({ snapshot, servers }: EtcdMaintenanceInput): string[] {
   return findStuckEtcdMaintenance({ snapshot, survey: { servers } } as CauseEvidence).map(
     ({ title }) => title,
   );

@@ -2,7 +2,7 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Assignment } from '../model/assignment.ts';
 import { machinesTooOldFor } from '../model/feature-versions.ts';
 import { isRestorePending } from '../recovery/restore.ts';
-import type { DueEtcdMaintenance, MaintenanceTurn } from '../recovery/server-health.ts';
+import type { DueEtcdMaintenance, EtcdMaintenanceLock } from '../recovery/server-health.ts';
 import { quorumStatusOf, isMemberDown } from '../recovery/servers.ts';
 import type { SurveyedServer } from '../recovery/servers.ts';
 import { isDown } from './activity.ts';
@@ -10,7 +10,7 @@ import { isDown } from './activity.ts';
 /** Defragmenting blocks an etcd member for up to 22 ms per MB in use, so this size takes 1 s. */
 const briefDefragmentationBytes = 50e6;
 
-export interface MaintenanceTurnInput {
+export interface EtcdMaintenanceInput {
   readonly snapshot: Pick<
     ClusterSnapshot,
     'machines' | 'leader' | 'maintenance' | 'restore' | 'serverTurn' | 'assignments' | 'states'
@@ -20,9 +20,9 @@ export interface MaintenanceTurnInput {
   readonly leaving: ReadonlyMap<string, 'drain' | 'stop' | 'remove'>;
 }
 
-type Work = Pick<MaintenanceTurn, 'machine' | 'work'>;
+type Work = Pick<EtcdMaintenanceLock, 'machine' | 'work'>;
 
-export type MaintenanceTurnPlan =
+export type EtcdMaintenanceDecision =
   | { readonly type: 'rest' }
   /** `give` grants this server the turn, `busy` leaves it there, and `end` revokes a stale one. */
   | ({ readonly type: 'give' | 'busy' | 'end' } & Work)
@@ -33,10 +33,10 @@ export type MaintenanceTurnPlan =
  * Decides which server restarts or defragments its etcd member next.
  * @param isConfirmed - an operator has asked for it, which also retries a failed turn
  */
-export function planMaintenanceTurn(
-  facts: MaintenanceTurnInput,
+export function planEtcdMaintenance(
+  facts: EtcdMaintenanceInput,
   isConfirmed: boolean,
-): MaintenanceTurnPlan {
+): EtcdMaintenanceDecision {
   const { snapshot, servers, leaving } = facts;
   const turn = snapshot.serverTurn;
   if (turn !== null) {
@@ -59,7 +59,7 @@ export function planMaintenanceTurn(
   // Learners go first, because an upgraded etcd that fails to start costs no vote there.
   const plans = servers
     .toSorted((a, b) => Number(isVoter(a)) - Number(isVoter(b)))
-    .flatMap(({ machine, health }): MaintenanceTurnPlan[] => {
+    .flatMap(({ machine, health }): EtcdMaintenanceDecision[] => {
       if (machine === null || health?.due === undefined || health.due.isForAlarm) return [];
       const { work, problem } = health.due;
       if (problem !== undefined) return [{ type: 'blocked', machine, work, why: problem }];
@@ -70,10 +70,10 @@ export function planMaintenanceTurn(
 
 /** Decides whether a server may maintain its etcd now. The server rechecks before it begins. */
 export function evaluateMaintenanceTurn(
-  facts: MaintenanceTurnInput,
+  facts: EtcdMaintenanceInput,
   { machine, work }: Work,
   isConfirmed: boolean,
-): MaintenanceTurnPlan {
+): EtcdMaintenanceDecision {
   const blocker = turnBlocker(facts, machine);
   if (blocker !== null) return { type: 'blocked', machine, work, why: blocker };
   const voters = facts.servers.filter(isVoter);
@@ -116,7 +116,7 @@ function isVoter({ member }: SurveyedServer): boolean {
 }
 
 function turnBlocker(
-  { snapshot, servers, leaving }: MaintenanceTurnInput,
+  { snapshot, servers, leaving }: EtcdMaintenanceInput,
   next: string,
 ): string | null {
   if (isRestorePending(snapshot.restore)) return 'a restore waits for "musterctl accept"';

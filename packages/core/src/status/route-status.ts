@@ -7,8 +7,8 @@ import type { RouteBackend } from '../routes/backends.ts';
 import { routeHostRefsOf } from '../routes/host-references.ts';
 import { certificateFinder } from '../routes/proxy-credentials.ts';
 import type { CertificateCredential } from '../routes/proxy-credentials.ts';
-import { findProxy } from '../routes/proxy-unit.ts';
-import type { ProxyUnit } from '../routes/proxy-unit.ts';
+import { findProxyUnit } from '../routes/proxy-unit.ts';
+import type { IngressProxyUnit } from '../routes/proxy-unit.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { shortList } from '../text/first-few.ts';
 import { templateOrName } from '../unit-file/unit-name.ts';
@@ -53,7 +53,7 @@ export interface RoutesStatus {
  */
 export function routesStatus(snapshot: ClusterSnapshot, now: number): RoutesStatus {
   const names = candidatesIn(snapshot);
-  const proxy = findProxy(snapshot, names);
+  const proxy = findProxyUnit(snapshot, names);
   const proxies =
     proxy?.entryMachines.map((id) => proxyStatus(snapshot, proxy.unit.name, id)) ?? [];
   const refs = names.flatMap((name) => routeHostRefsOf(snapshot, name));
@@ -151,7 +151,7 @@ function withLag(proxy: ProxyStatus, routes: readonly RouteStatus[]): ProxyStatu
   return { ...proxy, notes: [note] };
 }
 
-function whyNoEntry(proxy: ProxyUnit | null): string {
+function whyNoEntry(proxy: IngressProxyUnit | null): string {
   if (proxy === null)
     return 'The cluster has no proxy. Start a unit with Proxy=haproxy, such as /usr/share/muster/proxy.service.';
   const { name, desiredState } = proxy.unit;

@@ -3,7 +3,7 @@ import { isCertificateExpiring, isDatabaseFull, isDiskLow } from '../recovery/se
 import type { ServerHealth } from '../recovery/server-health.ts';
 import {
   quorumStatusOf,
-  hasStoppedMember,
+  isLocalEtcdStopped,
   isMemberDown,
   lostAddressRemedy,
   noMajorityRemedy,
@@ -13,7 +13,7 @@ import {
 import type { SurveyedServer } from '../recovery/servers.ts';
 import { formatBytes } from '../text/quantities.ts';
 import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
-import { planMaintenanceTurn } from './maintenance-turn.ts';
+import { planEtcdMaintenance } from './maintenance-turn.ts';
 
 /** Whether a machine may be down because it reboots as planned. */
 export function rebootsAsPlanned({ maintenance }: ClusterSnapshot, machine: string): boolean {
@@ -57,7 +57,7 @@ function runs({ machine, health }: SurveyedServer, { machines }: ClusterSnapshot
 
 function remedyOf(server: SurveyedServer, snapshot: ClusterSnapshot, hasLeader: boolean): string {
   const { machine, member, health } = server;
-  if (!hasLeader && !hasStoppedMember(server)) return noMajorityRemedy;
+  if (!hasLeader && !isLocalEtcdStopped(server)) return noMajorityRemedy;
   if (health?.member === null) return stoppedMemberRemedy;
   // A health report does not prove that the server runs, as it outlasts it by up to 30 s.
   if (member?.answers === true || snapshot.machines.has(machine ?? '')) {
@@ -138,7 +138,7 @@ const nouns = { restart: 'restart', defragment: 'defragmentation' } as const;
 export function findStuckEtcdMaintenance({ snapshot, survey }: CauseEvidence): CauseFinding[] {
   if (survey === undefined) return [];
   const { servers } = survey;
-  const plan = planMaintenanceTurn({ snapshot, servers, leaving: new Map() }, false);
+  const plan = planEtcdMaintenance({ snapshot, servers, leaving: new Map() }, false);
   return servers.flatMap(({ machine, name, health }): CauseFinding[] => {
     if (machine === null) return [];
     const about = { subject: machine, machines: [machine] };

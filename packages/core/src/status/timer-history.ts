@@ -8,7 +8,7 @@ import { unitFactsIn } from '../unit-facts/unit-facts.ts';
  * Merges the machines' reports of a timer into its stored history. Null if there is none.
  * @param now - in ms since the epoch
  */
-export function timerHistory(
+export function mergeTimerHistory(
   snapshot: ClusterSnapshot,
   name: string,
   now: number,

@@ -9,7 +9,7 @@ import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { templateOrName, templateOf } from '../unit-file/unit-name.ts';
 import { explainFailure, describeFailedOutcome, needsAttention } from './failure-phrases.ts';
 import type { CauseFinder, CopyStateWithCondition } from './finding.ts';
-import { timerHistory } from './timer-history.ts';
+import { mergeTimerHistory } from './timer-history.ts';
 
 /** The verb in the title of each condition's finding. */
 const verbs = {
@@ -25,7 +25,7 @@ const verbs = {
  * Creates a finder for the copies in one condition. Instances that fail alike share a finding.
  * @param isRefused - whether to take the copies that muster refuses, instead of all others
  */
-export function finderForCondition(
+export function conditionCauseFinder(
   condition: keyof typeof verbs,
   { isRefused = false } = {},
 ): CauseFinder {
@@ -116,7 +116,7 @@ export const findFailedTimerJobs: CauseFinder = ({ snapshot, copies, now }) => {
   const shown = new Set(copies.filter(needsAttention).map(({ unit }) => unit));
   const failed = [...snapshot.timers.keys()].sort().flatMap((timer) => {
     const unit = snapshot.units.get(timer);
-    const run = timerHistory(snapshot, timer, now)?.run;
+    const run = mergeTimerHistory(snapshot, timer, now)?.run;
     if (unit?.desiredState !== 'launched' || run === undefined || !hasTimerRunFailed(run))
       return [];
     const { triggered, isDelay } = unitFactsIn(snapshot, timer, unit.hash);

@@ -1,6 +1,6 @@
 import { readConfinedMark } from '../confinement/mark.ts';
 import { withoutSandbox } from '../confinement/sandbox.ts';
-import { sourcesWithDigests, filesSection, mayHaveTrees } from '../files/tree-lines.ts';
+import { sourcesWithDigests, xFilesSectionName, mayHaveTrees } from '../files/tree-lines.ts';
 import type { SourceWithDigest } from '../files/tree-lines.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { triggeredCompanion } from '../options/companions.ts';
@@ -12,13 +12,13 @@ import type { UnitRouting } from '../options/routing.ts';
 import {
   isOneshot,
   mayEndNormally,
-  timerDelays,
-  timerRepetitions,
+  oneShotTimerOptions,
+  repeatingTimerOptions,
 } from '../options/service-type.ts';
 import { localDataMounts } from '../options/sticky.ts';
 import { runtimeOptionsHash } from '../unit-file/compare.ts';
-import { mayNameCredentials, namedCredentials } from '../unit-file/named-credentials.ts';
-import type { NamedCredential } from '../unit-file/named-credentials.ts';
+import { mayRequestCredentials, namedCredentials } from '../unit-file/named-credentials.ts';
+import type { RequestedCredential } from '../unit-file/named-credentials.ts';
 import { optionValues, tryParseUnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
 
@@ -153,8 +153,8 @@ export class UnitFacts {
     return this.#read(name).requirements.resources?.needs ?? [];
   }
 
-  get credentials(): readonly NamedCredential[] {
-    return mayNameCredentials(this.#source.text) ? this.#read().credentials : [];
+  get credentials(): readonly RequestedCredential[] {
+    return mayRequestCredentials(this.#source.text) ? this.#read().credentials : [];
   }
 
   /** The unit's `Files=` sources with their trees, for all architectures. */
@@ -217,7 +217,7 @@ function read(name: string, text: string) {
     );
   const isInTimer = (option: string): boolean => optionValues(file, 'Timer', option).length > 0;
   const isJob = name.endsWith('.service') && isOneshot(file);
-  const hasTrees = file.options.some(({ section }) => section === filesSection);
+  const hasTrees = file.options.some(({ section }) => section === xFilesSectionName);
   const options = isJob ? file.options.filter(({ section }) => section !== 'X-Fleet') : null;
   const mark = options && readConfinedMark(text);
   return {
@@ -234,6 +234,6 @@ function read(name: string, text: string) {
     stoppedBy: readUnitListOption(file, name, 'Unit', bindings),
     stops: readUnitListOption(file, name, 'Unit', ['PropagatesStopTo']),
     boundTo: readUnitListOption(file, name, 'Unit', ['BindsTo']),
-    isDelay: timerDelays.some(isInTimer) && !timerRepetitions.some(isInTimer),
+    isDelay: oneShotTimerOptions.some(isInTimer) && !repeatingTimerOptions.some(isInTimer),
   };
 }

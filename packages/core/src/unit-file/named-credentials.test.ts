@@ -1,7 +1,7 @@
 import {
   credentialWarnings,
   loadedCredentials,
-  mayNameCredentials,
+  mayRequestCredentials,
   namedCredentials,
 } from './named-credentials.ts';
 import { parseUnitFile } from './parser.ts';
@@ -40,7 +40,7 @@ test.each([
     ({ name, isPath, isOptional }) => `${isPath ? '/' : ''}${name}${isOptional ? '?' : ''}`,
   );
   expect(named.join(' ')).toBe(expected);
-  expect(mayNameCredentials(text)).toBe(true);
+  expect(mayRequestCredentials(text)).toBe(true);
 });
 
 test('a name that only the machine can expand gets a warning, and %i in a template does not', () => {

@@ -5,7 +5,7 @@ import type { UnitFile, UnitOption } from './parser.ts';
 import { expandSpecifiers, parseUnitName } from './unit-name.ts';
 
 /** A credential of the cluster that a unit file asks for. */
-export interface NamedCredential {
+export interface RequestedCredential {
   readonly name: string;
   /** The unit can start without it, as with `SetCredential=` or `EnvironmentFile=-`. */
   readonly isOptional: boolean;
@@ -20,13 +20,13 @@ export interface NamedCredential {
   readonly isSecret?: true;
 }
 
-interface Mention extends NamedCredential {
+interface Mention extends RequestedCredential {
   /** The credential's file name in `$CREDENTIALS_DIRECTORY`, if systemd puts it there. */
   readonly id?: string;
 }
 
 /** Whether a unit file may name credentials. This quick test avoids parsing it. */
-export function mayNameCredentials(text: string): boolean {
+export function mayRequestCredentials(text: string): boolean {
   return /(?:Load|Import)Credential|\/credstore\/|^[ \t]*Secret[ \t]*=/m.test(text);
 }
 
@@ -36,8 +36,8 @@ export function mayNameCredentials(text: string): boolean {
  * in any option. Each comes once, sorted by name. Those of the proxy are left out, so that no unit
  * brings its keys to a machine.
  */
-export function namedCredentials(file: UnitFile, unit: string): NamedCredential[] {
-  const found = new Map<string, NamedCredential>();
+export function namedCredentials(file: UnitFile, unit: string): RequestedCredential[] {
+  const found = new Map<string, RequestedCredential>();
   for (const { id: _id, ...mention } of mentionsIn(file, unit)) {
     if (credentialNameProblem(mention.name) !== null || isProxyCredential(mention.name)) continue;
     const known = found.get(mention.name) ?? mention;
@@ -48,7 +48,7 @@ export function namedCredentials(file: UnitFile, unit: string): NamedCredential[
   return [...found.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-function strictness({ isOptional, isPath, isImported }: NamedCredential): number {
+function strictness({ isOptional, isPath, isImported }: RequestedCredential): number {
   return isImported ? -1 : (isOptional ? 0 : 2) + (isPath ? 1 : 0);
 }
 
@@ -91,7 +91,7 @@ const namingOptions: readonly string[] = ['LoadCredential', 'ImportCredential', 
 const imported = { isOptional: true, isPath: false, isImported: true } as const;
 
 function mentionsIn(file: UnitFile, unit: string): Mention[] {
-  if (!file.options.some((o) => namingOptions.includes(o.name) || mayNameCredentials(o.value))) {
+  if (!file.options.some((o) => namingOptions.includes(o.name) || mayRequestCredentials(o.value))) {
     return [];
   }
   const options = effectiveOptions(file, unit);
@@ -115,7 +115,7 @@ function mentionsIn(file: UnitFile, unit: string): Mention[] {
   return [...mentions, ...secrets.map((name): Mention => ({ ...imported, name, isSecret: true }))];
 }
 
-function pathsIn(value: string, isOptional: boolean): NamedCredential[] {
+function pathsIn(value: string, isOptional: boolean): RequestedCredential[] {
   return [...value.matchAll(pathPattern)].map(([, flag, name = '']) => {
     return { name, isOptional: isOptional || flag === '-', isPath: true };
   });

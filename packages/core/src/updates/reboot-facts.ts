@@ -19,7 +19,7 @@ type RebootFacts = Pick<
   | 'nextVersion'
 >;
 
-export function rebootFactsOf(records: Records, machine: Machine): RebootFacts {
+export function machineRebootInfo(records: Records, machine: Machine): RebootFacts {
   const { etcdMembers, version, kernel, rebootNeed, nextVersion } = machine.system ?? {};
   const group = updateGroupOf(records, machine);
   const key = records.updateGroups.get(group)?.zone;

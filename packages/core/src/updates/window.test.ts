@@ -1,4 +1,4 @@
-import { parseUpdateWindow, currentOrNextWindow, windowState } from './window.ts';
+import { parseUpdateWindow, currentOrNextWindow, rebootWindowState } from './window.ts';
 
 test.each([
   ['Sat 02:00/4h Europe/Berlin', '2026-12-24T12:00', '2026-12-26T01:00', '2026-12-26T05:00'],
@@ -52,7 +52,7 @@ test('the state follows a clock that jumps in either direction', () => {
     modRevision: 1,
   };
   const texts = ['00:59', '01:00', '05:00', '03:00'].map(
-    (time) => windowState(group, Date.parse(`2026-12-26T${time}Z`)).text,
+    (time) => rebootWindowState(group, Date.parse(`2026-12-26T${time}Z`)).text,
   );
   const pair = ['closed until Sat 02:00 (Europe/Berlin)', 'open until Sat 06:00 (Europe/Berlin)'];
   expect(texts).toEqual([...pair, ...pair]);

@@ -105,7 +105,7 @@ interface WindowState {
 const known = new WeakMap<UpdateGroup, TimeInterval & { readonly state: WindowState }>();
 
 /** Evaluates a group's reboot window. One that cannot be parsed, as with old tzdata, is closed. */
-export function windowState(group: UpdateGroup, at: number): WindowState {
+export function rebootWindowState(group: UpdateGroup, at: number): WindowState {
   if (group.window === undefined) return { isOpen: true, period: null, text: 'always open' };
   const last = known.get(group);
   if (last !== undefined && last.start <= at && at < last.end) return last.state;

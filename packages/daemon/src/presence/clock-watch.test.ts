@@ -1,7 +1,7 @@
 import type { ClockSkew } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { silentLog } from '../../../registry/src/fake-registry.ts';
-import { watchClock } from './clock-watch.ts';
+import { watchClockSkew } from './clock-watch.ts';
 
 const hourMs = 3_600_000;
 let clock: VirtualClock;
@@ -16,7 +16,7 @@ beforeEach(() => {
   clock = new VirtualClock();
   stop = new AbortController();
   [leader, aheadMs, reports, steps] = ['b', { own: 0, leader: 0 }, [], 0];
-  void watchClock(
+  void watchClockSkew(
     {
       machine: 'a',
       clock: {

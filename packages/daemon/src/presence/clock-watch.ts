@@ -25,7 +25,10 @@ const toleranceMs = 30_000;
  * Compares the wall clock with the leader's, and notices when it is set. It asks the leader's API,
  * because a timestamp in etcd would need constant writes. Ends with the signal and never rejects.
  */
-export async function watchClock(options: ClockWatchOptions, signal: AbortSignal): Promise<void> {
+export async function watchClockSkew(
+  options: ClockWatchOptions,
+  signal: AbortSignal,
+): Promise<void> {
   const { clock, log, onStep, onSkew } = options;
   let bootTime = clock.now() - clock.monotonic();
   let compareAt = -Infinity;

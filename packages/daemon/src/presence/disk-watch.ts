@@ -24,7 +24,10 @@ const plentyInodes = 1000;
 const probeBytes = { usual: 4096, afterProblem: 256 << 10 };
 
 /** Reports whether musterd can write to its directories. Ends with the signal and never rejects. */
-export async function watchDisks(options: DiskWatchOptions, signal: AbortSignal): Promise<void> {
+export async function watchDiskWritable(
+  options: DiskWatchOptions,
+  signal: AbortSignal,
+): Promise<void> {
   const { directories, clock, log, onProblem, catchUp } = options;
   let found: readonly (string | null)[] = [];
   let reported = '';

@@ -1,7 +1,7 @@
 import type { Clock } from '@muster/core';
 import type { MachineSelfReport } from '@muster/registry';
 import { createLog } from '../../../telemetry/src/log.ts';
-import { watchFacts } from './facts-watch.ts';
+import { watchSystemChanges } from './facts-watch.ts';
 import { advertisedApiUrl } from '../../../host/src/machine/advertised-url.ts';
 
 /** The properties of the machine at one check. */
@@ -48,7 +48,7 @@ async function watch([first, ...checks]: readonly [Check, ...Check[]]): Promise<
     version: '0',
   };
   const running = { config: { machine: { address: null } }, machine };
-  await watchFacts(
+  await watchSystemChanges(
     {
       running,
       clock,

@@ -5,7 +5,7 @@ import { readMachineAddress } from '@muster/host';
 import type { MachineSelfReport } from '@muster/registry';
 
 interface FactsWatchOptions {
-  /** The current configuration and machine record. `watchFacts` replaces `machine`. */
+  /** The current configuration and machine record. `watchSystemChanges` replaces `machine`. */
   readonly running: {
     readonly config: { readonly machine: Pick<Config['machine'], 'address'> };
     machine: MachineSelfReport;
@@ -49,7 +49,10 @@ const searchEveryMs = 3_000;
  * stay the same. A failed read changes nothing and is retried. Ends with the signal and never
  * rejects.
  */
-export async function watchFacts(options: FactsWatchOptions, signal: AbortSignal): Promise<void> {
+export async function watchSystemChanges(
+  options: FactsWatchOptions,
+  signal: AbortSignal,
+): Promise<void> {
   const { running, clock, log } = options;
   while (!signal.aborted) {
     await clock.sleep(running.machine.address === null ? searchEveryMs : checkEveryMs, signal);

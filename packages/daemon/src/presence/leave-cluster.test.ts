@@ -5,13 +5,13 @@ import type { CheckpointStore } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { FakeSystemd } from '@muster/systemd';
 import {
-  announceDeparture,
+  announceDaemonStop,
   waitForClientsOnLeave,
   waitForUnitsOnShutdown,
 } from './leave-cluster.ts';
 import { writeMembership } from '../../../host/src/state-files/membership-file.ts';
 
-type Leaving = Parameters<typeof announceDeparture>[0];
+type Leaving = Parameters<typeof announceDaemonStop>[0];
 
 const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 
@@ -47,7 +47,7 @@ async function setUp(config: { dev?: boolean; hasNoBus?: boolean } = {}) {
   } as unknown as Leaving;
   const stopDeadline = { extend: () => {} };
   const end = async (): Promise<void> => {
-    await announceDeparture(
+    await announceDaemonStop(
       leaving,
       await waitForUnitsOnShutdown({ clock, stopDeadline }, leaving),
     );

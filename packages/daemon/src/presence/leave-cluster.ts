@@ -137,7 +137,7 @@ async function removeEndedCheckpoints(
 }
 
 /** Tells the cluster whether the units run on or have ended. Never rejects. */
-export async function announceDeparture(
+export async function announceDaemonStop(
   { agent, registry, config, log }: Leaving,
   end: ShutdownWaitResult,
 ): Promise<void> {

@@ -1,14 +1,14 @@
 import { DuplicateMachineError } from '@muster/core';
 import type { Clock, Log } from '@muster/core';
 import type { MachineSelfReport, RegisterOptions, Registry } from '@muster/registry';
-import type { MachineAdmission } from '@muster/servers';
+import type { ClusterAdmissionState } from '@muster/servers';
 
 interface RegistrationOptions {
   readonly presence: Pick<Registry['presence'], 'register'>;
   /** Returns the current record of this machine. */
   readonly machine: () => MachineSelfReport;
   readonly lease: Pick<RegisterOptions, 'ttlSeconds' | 'leaseStore'>;
-  readonly admission: MachineAdmission;
+  readonly admission: ClusterAdmissionState;
   readonly clock: Clock;
   readonly log: Log;
   /** Called when another machine with the same machine-id is alive. Never rejects. */

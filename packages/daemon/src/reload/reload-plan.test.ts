@@ -2,7 +2,7 @@ import type { DaemonFlags } from '../../../host/src/config/resolve-config.ts';
 import { configKeyNames } from '../../../host/src/config/config-keys.ts';
 import type { ConfigKey } from '../../../host/src/config/config-keys.ts';
 import type { Config } from '../../../host/src/config/config-model.ts';
-import { keysNeedingRestart, planReload } from './reload-plan.ts';
+import { keysNeedingRestart, planConfigReload } from './reload-plan.ts';
 import { resolveConfig } from '../../../host/src/config/resolve-config.ts';
 
 const noFlags: DaemonFlags = {
@@ -93,18 +93,30 @@ test.each<[string, string, string, readonly ConfigKey[], readonly ConfigKey[]]>(
   ],
 ])('a reload that changes %s', (_, before, after, changed, waiting) => {
   const [running, next] = [read(before), read(after)];
-  const plan = planReload(running, next);
+  const plan = planConfigReload(running, next);
   expect({ changed: plan.changed, waiting: plan.waiting }).toEqual({ changed, waiting });
   // A second reload changes nothing, and the same keys still wait for a restart.
-  expect(planReload(plan.config, next)).toEqual({ config: plan.config, changed: [], waiting });
+  expect(planConfigReload(plan.config, next)).toEqual({
+    config: plan.config,
+    changed: [],
+    waiting,
+  });
   // A reload with the old values restores the first state.
-  expect(planReload(plan.config, running)).toEqual({ config: running, changed, waiting: [] });
+  expect(planConfigReload(plan.config, running)).toEqual({ config: running, changed, waiting: [] });
 });
 
 test('the agent can be turned off by a reload, but needs a restart to be turned on', () => {
   const [runs, ends] = [read(''), read('agent: { enabled: false }')];
-  expect(planReload(runs, ends)).toEqual({ config: ends, changed: ['agent.enabled'], waiting: [] });
-  expect(planReload(ends, runs)).toEqual({ config: ends, changed: [], waiting: ['agent.enabled'] });
+  expect(planConfigReload(runs, ends)).toEqual({
+    config: ends,
+    changed: ['agent.enabled'],
+    waiting: [],
+  });
+  expect(planConfigReload(ends, runs)).toEqual({
+    config: ends,
+    changed: [],
+    waiting: ['agent.enabled'],
+  });
 });
 
 test('keys that need a restart keep their old values', () => {
@@ -112,7 +124,7 @@ test('keys that need a restart keep their old values', () => {
   const next = read(
     'machine: { ttl: 9s, metadata: { c: d } }\netcd: { prefix: /new, compact: 2h }',
   );
-  expect(planReload(running, next).config).toEqual({
+  expect(planConfigReload(running, next).config).toEqual({
     ...running,
     machine: { ...running.machine, metadata: { c: 'd' } },
     etcd: { ...running.etcd, compactMs: 7_200_000 },
@@ -132,14 +144,14 @@ test.each([
     ['/newer/a.sock', '/new.sock'],
   ],
 ])('if the new runtime directory needs a restart, %s stays in the old one', (_, after, paths) => {
-  const { config } = planReload(read(''), read(after));
+  const { config } = planConfigReload(read(''), read(after));
   expect(config.api.listen).toEqual(paths.map((path) => ({ type: 'unix', path })));
 });
 
 test('flags from the start keep their precedence', () => {
   const flags = { dev: true, user: true, state: '/mine' };
   const file = 'state: /other\nagent: { manager: system }\nlog: { level: warn }';
-  const plan = planReload(read('', flags), read(file, flags));
+  const plan = planConfigReload(read('', flags), read(file, flags));
   expect({ changed: plan.changed, waiting: plan.waiting }).toEqual({
     changed: ['log.level'],
     waiting: [],

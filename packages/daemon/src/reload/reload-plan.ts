@@ -70,7 +70,7 @@ const valueOf: Readonly<Record<ConfigKey, (config: Config) => unknown>> = {
  * @param running - the configuration that is in use
  * @param next - the configuration as it was just read; it has to be valid
  */
-export function planReload(running: Config, next: Config): ReloadPlan {
+export function planConfigReload(running: Config, next: Config): ReloadPlan {
   const config = merge(running, next);
   const differ = (a: Config, b: Config): ConfigKey[] =>
     configKeyNames.filter((key) => !isDeepStrictEqual(valueOf[key](a), valueOf[key](b)));

@@ -1,4 +1,4 @@
-import { ReloadRequests } from './reload-requests.ts';
+import { ConfigReloadQueue } from './reload-requests.ts';
 
 /** Returns a reload that lasts until the test ends it. */
 function pausedReload() {
@@ -12,7 +12,7 @@ function pausedReload() {
 }
 
 test('an early request is served when the daemon is ready', () => {
-  const requests = new ReloadRequests();
+  const requests = new ConfigReloadQueue();
   const { reload, begun } = pausedReload();
   requests.request();
   requests.request();
@@ -22,14 +22,14 @@ test('an early request is served when the daemon is ready', () => {
 });
 
 test('nothing is reloaded without a request', () => {
-  const requests = new ReloadRequests();
+  const requests = new ConfigReloadQueue();
   const { reload, begun } = pausedReload();
   requests.serveWith(reload);
   expect(begun()).toBe(0);
 });
 
 test('all requests during a reload lead to one more reload', async () => {
-  const requests = new ReloadRequests();
+  const requests = new ConfigReloadQueue();
   const { reload, end, begun } = pausedReload();
   requests.serveWith(reload);
   for (let i = 0; i < 10; i += 1) requests.request();
@@ -43,7 +43,7 @@ test('all requests during a reload lead to one more reload', async () => {
 });
 
 test('end() waits for the current reload and prevents others', async () => {
-  const requests = new ReloadRequests();
+  const requests = new ConfigReloadQueue();
   const { reload, end, begun } = pausedReload();
   requests.serveWith(reload);
   requests.request();

@@ -3,7 +3,7 @@
  * during another reload. Reloads never overlap, and all requests that arrive during a reload are
  * merged into one further reload.
  */
-export class ReloadRequests {
+export class ConfigReloadQueue {
   #isRequested = false;
   #serve: (() => Promise<void>) | null = null;
   #serving: Promise<void> = Promise.resolve();

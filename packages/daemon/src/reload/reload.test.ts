@@ -1,4 +1,4 @@
-import type { RunningConfig } from '@muster/host';
+import type { LiveConfigAndMachine } from '@muster/host';
 import type { MachineSelfReport } from '@muster/registry';
 import { ConfigError } from '../../../host/src/config/config.ts';
 import type { Config } from '../../../host/src/config/config-model.ts';
@@ -26,7 +26,7 @@ function read(text: string): Config {
 
 /** A daemon that records the effects of a reload. */
 class Daemon {
-  readonly running: RunningConfig = { config: read(''), machine };
+  readonly running: LiveConfigAndMachine = { config: read(''), machine };
   readonly did: string[] = [];
   readonly lines: Record<string, unknown>[] = [];
   listenFails: Error | null = null;

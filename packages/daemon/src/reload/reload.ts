@@ -1,9 +1,9 @@
 import type { Capacity, Log } from '@muster/core';
 import { ConfigError } from '@muster/host';
-import type { Config, RunningConfig } from '@muster/host';
+import type { Config, LiveConfigAndMachine } from '@muster/host';
 import type { MachineSelfReport } from '@muster/registry';
 import { addressUnlessLost } from '../presence/facts-watch.ts';
-import { planReload } from './reload-plan.ts';
+import { planConfigReload } from './reload-plan.ts';
 
 /** The functions that read new values. If one of them rejects, nothing has changed. */
 interface ReloadSources {
@@ -16,7 +16,7 @@ interface ReloadSources {
 }
 
 /** The functions that apply a reload. */
-export interface ReloadTargets {
+export interface ConfigReloadHooks {
   /**
    * Reads the certificates again and listens on the configured addresses. If this fails, the old
    * listeners stay.
@@ -30,16 +30,16 @@ export interface ReloadTargets {
 }
 
 export interface ReloadOptions {
-  readonly running: RunningConfig;
+  readonly running: LiveConfigAndMachine;
   readonly sources: ReloadSources;
-  readonly targets: ReloadTargets;
+  readonly targets: ConfigReloadHooks;
   readonly log: Log;
   /** @param waiting - the number of keys that need a restart */
   readonly onEnd: (result: 'applied' | 'refused', waiting: number) => void;
 }
 
 /**
- * Reads the configuration again, and applies the values that need no restart. planReload decides
+ * Reads the configuration again, and applies the values that need no restart. planConfigReload decides
  * which these are. Steps that can fail come first, so a failed reload changes nothing. Never
  * rejects.
  */
@@ -51,7 +51,7 @@ export async function reloadConfig(options: ReloadOptions): Promise<void> {
     if (next.membership?.role !== running.config.membership?.role) {
       throw new ConfigError(['this machine has joined or left a cluster; restart musterd']);
     }
-    const { config, changed, waiting } = planReload(running.config, next);
+    const { config, changed, waiting } = planConfigReload(running.config, next);
     const configured = addressUnlessLost(config.machine.address, running.machine);
     const address = await sources.address(configured);
     const capacity = await sources.capacity(config);

@@ -1,8 +1,4 @@
-import {
-  forgetInheritedSockets,
-  parseListenFds,
-  parseUnixSocketPaths,
-} from './inherited-sockets.ts';
+import { unsetListenFdsEnv, parseListenFds, parseUnixSocketPaths } from './inherited-sockets.ts';
 
 test.each([
   ['nothing', {}, []],
@@ -37,7 +33,7 @@ test.each(['', 'three', '-1', '1.5', '99999'])('refuses %p as the number of sock
 
 test('removes only the variables of socket activation', () => {
   const env = { LISTEN_PID: '7', LISTEN_FDS: '1', LISTEN_FDNAMES: 'a', PATH: '/bin' };
-  forgetInheritedSockets(env);
+  unsetListenFdsEnv(env);
   expect(env).toEqual({ PATH: '/bin' });
 });
 

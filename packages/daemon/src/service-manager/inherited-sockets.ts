@@ -25,7 +25,7 @@ export function inheritedSockets(env: Environment, pid: number): readonly Inheri
 }
 
 /** Removes the variables of socket activation, so that child processes do not see them. */
-export function forgetInheritedSockets(env: NodeJS.ProcessEnv): void {
+export function unsetListenFdsEnv(env: NodeJS.ProcessEnv): void {
   for (const name of ['LISTEN_PID', 'LISTEN_FDS', 'LISTEN_FDNAMES']) delete env[name];
 }
 

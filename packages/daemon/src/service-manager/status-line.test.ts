@@ -1,8 +1,8 @@
 import { VirtualClock } from '@muster/core/testing';
-import { StatusLine, statusText } from './status-line.ts';
-import type { StatusFacts } from './status-line.ts';
+import { StatusLine, formatStatusLine } from './status-line.ts';
+import type { StatusLineData } from './status-line.ts';
 
-const facts: StatusFacts = {
+const facts: StatusLineData = {
   machine: '3d12abcd'.repeat(4),
   bound: ['unix:/run/muster/muster.sock', 'tcp:10.0.0.5:49153'],
   isLeading: false,
@@ -13,7 +13,7 @@ const facts: StatusFacts = {
 };
 const api = 'API on unix:/run/muster/muster.sock, tcp:10.0.0.5:49153';
 
-test.each<[string, Partial<StatusFacts>, string]>([
+test.each<[string, Partial<StatusLineData>, string]>([
   ['at work', {}, `12 units; ${api}`],
   ['leading', { isLeading: true, units: 1 }, `leads the cluster; 1 unit; ${api}`],
   ['at the start', { isRegistered: false, units: null }, `not registered; ${api}`],
@@ -33,7 +33,7 @@ test.each<[string, Partial<StatusFacts>, string]>([
     `the store is not trusted, nothing is touched: see "musterctl accept"; ${api}`,
   ],
 ])('the status of a musterd %s', (_, change, expected) => {
-  expect(statusText({ ...facts, ...change })).toBe(`Machine 3d12abcd: ${expected}`);
+  expect(formatStatusLine({ ...facts, ...change })).toBe(`Machine 3d12abcd: ${expected}`);
 });
 
 test('only changes are reported, at a limited rate, and a number when it is steady', async () => {
@@ -53,7 +53,7 @@ test('only changes are reported, at a limited rate, and a number when it is stea
       status: async (text) => void told.push([clock.monotonic(), text]),
     },
   });
-  const textOf = (count: number): string => statusText({ ...facts, units: count });
+  const textOf = (count: number): string => formatStatusLine({ ...facts, units: count });
   expect(line.text()).toBe(textOf(1));
   line.changed();
   await clock.advance(100);
@@ -71,7 +71,7 @@ test('only changes are reported, at a limited rate, and a number when it is stea
   }
   await clock.advance(60_000);
   expect(told.slice(1)).toEqual([
-    [60_900, statusText({ ...facts, units: 11, isLeading: true })],
+    [60_900, formatStatusLine({ ...facts, units: 11, isLeading: true })],
     [65_900, textOf(12)],
   ]);
   line.close();

@@ -3,7 +3,7 @@ import { lostAddressMessage } from '@muster/host';
 import type { SdNotifier } from './sd-notify.ts';
 
 /** The data for the line that `systemctl status musterd` shows. */
-export interface StatusFacts {
+export interface StatusLineData {
   readonly machine: string;
   /** The addresses on which the API listens. */
   readonly bound: readonly string[];
@@ -30,7 +30,7 @@ export interface StatusFacts {
 }
 
 /** Formats the status as one line, the most important part first. */
-export function statusText(facts: StatusFacts): string {
+export function formatStatusLine(facts: StatusLineData): string {
   const { machine, bound, isLeading, isRegistered, store, units, unitsWithoutStore } = facts;
   const { refusal = null, lostAddress, isRetiring = false } = facts;
   const parts: string[] = [];
@@ -56,7 +56,7 @@ function countOf(units: number): string {
 interface StatusLineOptions {
   readonly notifier: SdNotifier;
   readonly clock: Clock;
-  readonly facts: () => StatusFacts;
+  readonly facts: () => StatusLineData;
 }
 
 /** The minimum time between two messages, because each one starts a process. */
@@ -80,7 +80,7 @@ export class StatusLine {
   /** Returns the current line and marks it as sent, so the caller has to send it to systemd. */
   text(): string {
     const facts = this.#options.facts();
-    this.#reported = statusText(facts);
+    this.#reported = formatStatusLine(facts);
     this.#reportedUnits = facts.units;
     return this.#reported;
   }
@@ -100,7 +100,8 @@ export class StatusLine {
     const { facts, clock } = this.#options;
     for (let units = this.#reportedUnits; units !== null && !this.#closed.signal.aborted;) {
       const now = facts();
-      const hasOtherNews = statusText({ ...now, units: this.#reportedUnits }) !== this.#reported;
+      const hasOtherNews =
+        formatStatusLine({ ...now, units: this.#reportedUnits }) !== this.#reported;
       if (hasOtherNews || now.units === units) return;
       units = now.units;
       await clock.sleep(steadyMs, this.#closed.signal);

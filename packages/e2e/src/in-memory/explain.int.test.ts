@@ -8,7 +8,7 @@ import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { Metadata } from '@muster/core';
 import { waitFor } from '@muster/lab/lab';
-import type { ExplanationBody } from '@muster/protocol';
+import type { PlacementExplainBody } from '@muster/protocol';
 import { MemoryIdentityStore, MemoryLeaseStore, openRegistry } from '@muster/registry';
 import type { Registry } from '@muster/registry';
 import { createExplainer, Scheduler } from '@muster/scheduler';
@@ -119,8 +119,8 @@ const unitFile = (fleet: string): string => `[Service]\nExecStart=/bin/true\n[X-
 /** Waits until the explanation fits. @returns the explanation */
 function explained(
   unit: string,
-  isIt: (said: ExplanationBody) => boolean,
-): Promise<ExplanationBody> {
+  isIt: (said: PlacementExplainBody) => boolean,
+): Promise<PlacementExplainBody> {
   return waitFor(
     `the explanation of ${unit}`,
     async () => {

@@ -1,4 +1,4 @@
-import { bumpMachineCounters, bumpRestartCounter } from '@muster/core';
+import { bumpRestartsOnMachines, bumpRestartCounter } from '@muster/core';
 import { MemoryCluster, MemoryMachine } from '@muster/sim/in-memory/cluster';
 
 jest.setTimeout(120_000);
@@ -203,7 +203,7 @@ test('a global unit is restarted on one machine, and on all, once each', async (
   await cluster.write('all.service', `${sleeper}[X-Fleet]\nGlobal=true\n`);
   const kept = new Set(['m1', 'm2']);
   await cluster.changeCounters('all.service', (unit) =>
-    bumpMachineCounters('restarts', unit, { machines: ['m2'], kept }),
+    bumpRestartsOnMachines('restarts', unit, { machines: ['m2'], kept }),
   );
   expect([jobsOf(1, 'all.service'), jobsOf(2, 'all.service')]).toEqual([
     ['start'],
@@ -224,7 +224,7 @@ test('a requested start starts a unit that is down, and has no effect on one tha
   await cluster.clock.advance(2_000);
   const machines = ['m1', 'm2'];
   await cluster.changeCounters('all.service', (unit) =>
-    bumpMachineCounters('starts', unit, { machines, kept: new Set(machines) }),
+    bumpRestartsOnMachines('starts', unit, { machines, kept: new Set(machines) }),
   );
   expect(await cluster.where('all.service')).toEqual([1, 2]);
   await cluster.clock.advance(60_000);
@@ -255,7 +255,7 @@ test('a failure does not count as the result of the next request', async () => {
     answers.push(state?.problem ?? state?.activeState ?? '');
   });
   await cluster.changeCounters('ssh.service', (unit) =>
-    bumpMachineCounters('starts', unit, { machines: ['m1'], kept: new Set(['m1']) }),
+    bumpRestartsOnMachines('starts', unit, { machines: ['m1'], kept: new Set(['m1']) }),
   );
   expect(answers).toEqual(['active']);
 });
@@ -612,7 +612,7 @@ test('a unit that fails on all machines is retried on the first one, up to its l
   await cluster.clock.advance(3_600_000);
   expect(cluster.store.revision).toBe(before);
   await cluster.changeCounters('a.service', (unit) =>
-    bumpMachineCounters('starts', unit, { machines: ['m1'], kept: new Set(['m1']) }),
+    bumpRestartsOnMachines('starts', unit, { machines: ['m1'], kept: new Set(['m1']) }),
   );
   await cluster.clock.advance(600_000);
   expect(jobsOf(1, 'a.service')).toHaveLength(6);

@@ -1,5 +1,5 @@
 import { describeFailedOutcome, unitProgress } from '@muster/core';
-import type { CheckState, Condition, UnitState } from '@muster/core';
+import type { HealthCheckState, Condition, UnitState } from '@muster/core';
 import { renderStates } from '../../../api/src/render/render.ts';
 import { waitOutcome } from '../../../api/src/units/wait-outcome.ts';
 import { PlannedCluster } from '../../../scheduler/src/testing/planned-cluster.ts';
@@ -9,7 +9,7 @@ const skipped = { ...stopped, result: 'success', isSkipped: true as const };
 const waiting = { activeState: 'activating', subState: 'auto-restart' };
 const exited = (status: number) => ({ exit: { code: 'exited' as const, status } });
 const fault = { code: 'status', question: 'GET http://10.0.0.1:80/up', answer: '500' };
-const checked = (status: CheckState['status'], more: Partial<CheckState> = {}) => ({
+const checked = (status: HealthCheckState['status'], more: Partial<HealthCheckState> = {}) => ({
   check: {
     status,
     hasPassed: status === 'passing',

@@ -1,4 +1,4 @@
-import { bumpMachineCounters, bumpRestartCounter } from '@muster/core';
+import { bumpRestartsOnMachines, bumpRestartCounter } from '@muster/core';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
 
@@ -278,7 +278,7 @@ test('a requested start is not lost if the list of units does not show yet that 
   systemd.listUnits = async () => old;
   await systemd.stop('a.service');
   await cluster.changeCounters('a.service', (unit) =>
-    bumpMachineCounters('starts', unit, { machines: ['m1'], kept: new Set(['m1']) }),
+    bumpRestartsOnMachines('starts', unit, { machines: ['m1'], kept: new Set(['m1']) }),
   );
   systemd.listUnits = listUnits;
   await cluster.clock.advance(60_000);

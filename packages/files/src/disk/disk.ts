@@ -113,7 +113,7 @@ function serve(port: MessagePort, work: Record<string, (...args: unknown[]) => u
 }
 
 /** Splits a list into batches that the worker thread handles quickly and that are cheap to copy. */
-export function* batchesOf<T>(items: readonly T[], size = 1_000): Generator<readonly T[]> {
+export function* splitDiskBatches<T>(items: readonly T[], size = 1_000): Generator<readonly T[]> {
   for (let at = 0; at < items.length; at += size) yield items.slice(at, at + size);
 }
 

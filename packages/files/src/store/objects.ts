@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises';
 import type { FileEntry } from '@muster/core/files';
-import { batchesOf, diskBatchLimits } from '../disk/disk.ts';
+import { splitDiskBatches, diskBatchLimits } from '../disk/disk.ts';
 import type { DiskIoThread } from '../disk/disk.ts';
 import type { FileSliceWrite, MtimeUpdate } from '../disk/operations.ts';
 import { FileHasher } from '../stream/file-hasher.ts';
@@ -13,7 +13,7 @@ import { readVerifiedFiles } from './read-files.ts';
 import type { CorruptFile } from './read-files.ts';
 import type { SpaceNeeded } from './disk-space-guard.ts';
 
-export interface MissingObjects {
+export interface MissingTreeFiles {
   /** The files to download: one for each content that the store does not have. */
   readonly toFetch: readonly FileEntry[];
   /** The files to copy locally, as the store has or gets their content with the other mode. */
@@ -33,7 +33,7 @@ export class ContentAddressedStore {
     this.#layout = layout;
   }
 
-  async findMissing(files: readonly FileEntry[]): Promise<MissingObjects> {
+  async findMissing(files: readonly FileEntry[]): Promise<MissingTreeFiles> {
     const corruptFiles: CorruptFile[] = [];
     const absent = withoutDuplicates(await this.#absent(files, corruptFiles));
     const absentTwins = await this.#absent(absent.map(withExecBitFlipped), corruptFiles);
@@ -121,7 +121,7 @@ export class ContentAddressedStore {
     files: readonly FileEntry[],
     placeOf: (file: FileEntry) => Omit<MtimeUpdate, 'time'>,
   ): Promise<void> {
-    for (const batch of batchesOf(files)) {
+    for (const batch of splitDiskBatches(files)) {
       const now = Date.now() / 1_000;
       const touches = batch.map((file) => ({
         ...placeOf(file),
@@ -147,7 +147,7 @@ export class ContentAddressedStore {
 
   async #absent(files: readonly FileEntry[], corruptFiles: CorruptFile[]): Promise<FileEntry[]> {
     const absent: FileEntry[] = [];
-    for (const batch of batchesOf(files)) {
+    for (const batch of splitDiskBatches(files)) {
       const paths = batch.map((file) => this.#layout.object(file));
       const sizes = await this.#disk.run('sizes', paths);
       for (const [i, file] of batch.entries()) {

@@ -23,7 +23,7 @@ import { fileMismatchError, gzipChunks } from '../stream/pack.ts';
 import { fileContentKey, pathInTree, TreeStorePaths, withExecBitFlipped } from './layout.ts';
 import { ReadWriteLock } from './lock.ts';
 import { ContentAddressedStore } from './objects.ts';
-import type { MissingObjects } from './objects.ts';
+import type { MissingTreeFiles } from './objects.ts';
 import { readVerifiedFiles } from './read-files.ts';
 import type { CorruptFile } from './read-files.ts';
 import { DiskSpaceGuard } from './disk-space-guard.ts';
@@ -38,7 +38,7 @@ interface TreeStoreOptions {
   readonly log: Log;
 }
 
-interface Plan extends MissingObjects {
+interface Plan extends MissingTreeFiles {
   /** The entries that have to be placed: all, or those of a damaged tree that are wrong. */
   readonly entries: readonly ManifestEntry[];
 }

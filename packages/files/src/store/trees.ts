@@ -3,7 +3,7 @@ import { open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { InvalidInputError } from '@muster/core';
 import { isDigest, parseManifest } from '@muster/core/files';
 import type { Digest, FileEntry, Manifest, ManifestEntry } from '@muster/core/files';
-import { batchesOf, diskBatchLimits, hasErrorCode } from '../disk/disk.ts';
+import { splitDiskBatches, diskBatchLimits, hasErrorCode } from '../disk/disk.ts';
 import type { DiskIoThread } from '../disk/disk.ts';
 import type { FsEntryToCreate } from '../disk/operations.ts';
 import { pathInTree, withExecBitFlipped } from './layout.ts';
@@ -16,7 +16,7 @@ const suspect = 'manifest.suspect';
 
 type TreeState = 'whole' | 'damaged' | 'absent';
 
-export interface TreeDamage {
+export interface DamagedTreeEntries {
   /** The entries that a repair has to replace, in the order of the manifest. */
   readonly wrong: readonly ManifestEntry[];
   readonly corruptFiles: readonly CorruptFile[];
@@ -79,7 +79,7 @@ export class TreesDirectoryStore {
   async misplaced(manifest: Manifest): Promise<Set<string>> {
     const home = this.#layout.home(manifest.digest);
     const wrong = new Set<string>();
-    for (const batch of batchesOf(manifest.entries)) {
+    for (const batch of splitDiskBatches(manifest.entries)) {
       const areInPlace = await this.#disk.run('areInPlace', this.#placements(home, batch));
       for (const [i, { path }] of batch.entries()) {
         const parent = path.slice(0, Math.max(path.lastIndexOf('/'), 0));
@@ -90,7 +90,7 @@ export class TreesDirectoryStore {
   }
 
   /** Compares a stored tree with its manifest. It reads nothing below a folder that is wrong. */
-  async survey(manifest: Manifest, signal: AbortSignal): Promise<TreeDamage> {
+  async survey(manifest: Manifest, signal: AbortSignal): Promise<DamagedTreeEntries> {
     const home = this.#layout.home(manifest.digest);
     const wrong = await this.misplaced(manifest);
     const files = fileEntriesOf(manifest.entries).filter(({ path }) => !wrong.has(path));
@@ -170,7 +170,7 @@ export class TreesDirectoryStore {
         renewedAt = at;
       }
       const folders = manifest.entries.filter(({ type }) => type === 'folder');
-      for (const batch of batchesOf(folders, diskBatchLimits.files)) {
+      for (const batch of splitDiskBatches(folders, diskBatchLimits.files)) {
         signal.throwIfAborted();
         const paths = batch.map((folder) => pathInTree(site, folder));
         await this.#disk.run('syncFolders', paths);

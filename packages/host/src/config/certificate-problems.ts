@@ -9,7 +9,7 @@ import type { Config } from './config-model.ts';
 const endLine = '-----END CERTIFICATE-----';
 
 /** Problems with certificates. Each is a sentence that names the key and its file. */
-export interface CertificateReport {
+export interface CertificateProblems {
   /** Problems for which other machines or etcd already refuse this machine. */
   readonly faults: readonly string[];
   /** Certificates that expire within 14 days. */
@@ -37,7 +37,7 @@ const usages = {
 export async function checkCertificates(
   { api, etcd }: Pick<Config, 'api' | 'etcd'>,
   { host, now }: { readonly host: string | null; readonly now: number },
-): Promise<CertificateReport> {
+): Promise<CertificateProblems> {
   const check = new Check(now);
   if (api.tls !== null) {
     const { ca, cert, key } = api.tls;

@@ -20,7 +20,7 @@ import {
 import type { ValueFormat } from './config-values.ts';
 
 /** Describes one configuration key. `Value` is the type of its value in `Config`. */
-export interface KeySpec<Value> {
+export interface ConfigKeySpec<Value> {
   /** The shape of the value: `text` is a scalar, `list` a sequence, and `map` name-value pairs. */
   readonly kind: 'text' | 'list' | 'map';
   /** What a correct value looks like; completes the sentence "expected …". */
@@ -34,9 +34,9 @@ export interface KeySpec<Value> {
   readonly read: (texts: readonly string[], refuse: (text: string) => void) => Value;
 }
 
-function one<T>(form: ValueFormat<T>, fallback: string): KeySpec<T>;
-function one<T>(form: ValueFormat<T>): KeySpec<T | null>;
-function one<T>({ expected, parse }: ValueFormat<T>, fallback?: string): KeySpec<T | null> {
+function one<T>(form: ValueFormat<T>, fallback: string): ConfigKeySpec<T>;
+function one<T>(form: ValueFormat<T>): ConfigKeySpec<T | null>;
+function one<T>({ expected, parse }: ValueFormat<T>, fallback?: string): ConfigKeySpec<T | null> {
   const ifWrong = fallback === undefined ? null : parse(fallback);
   return {
     kind: 'text',
@@ -54,8 +54,8 @@ function several<T>(
   kind: 'list' | 'map',
   { expected, parse }: ValueFormat<T>,
   fallback: string | null = null,
-): KeySpec<readonly T[]> {
-  const read: KeySpec<readonly T[]>['read'] = (texts, refuse) =>
+): ConfigKeySpec<readonly T[]> {
+  const read: ConfigKeySpec<readonly T[]>['read'] = (texts, refuse) =>
     texts.flatMap((text) => {
       const value = parse(text);
       if (value === null) refuse(text);

@@ -10,7 +10,7 @@ export interface EtcdTls {
 }
 
 /** Paths of PEM files. With mutual TLS, both sides need a certificate signed by `ca`. */
-export interface ApiTls {
+export interface ApiTlsPaths {
   readonly ca: string;
   readonly cert: string;
   readonly key: string;
@@ -62,7 +62,7 @@ export interface Config {
   readonly api: {
     readonly listen: readonly ListenAddress[];
     readonly insecure: boolean;
-    readonly tls: ApiTls | null;
+    readonly tls: ApiTlsPaths | null;
     /** The page size of lists in fleet's API. */
     readonly tokenLimit: number;
   };

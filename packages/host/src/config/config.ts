@@ -5,18 +5,18 @@ import type { ConfigKey } from './config-keys.ts';
 import type { Config } from './config-model.ts';
 import { isDamagedInCommentsOnly } from './config-sources.ts';
 import type { Environment } from './config-sources.ts';
-import { applyMembership } from './member-config.ts';
+import { configWithMembership } from './member-config.ts';
 import {
   leaveInProgressMessage,
   readMembership,
-  restoreMarkPath,
+  pendingRestorePath,
   restoreInterruptedMessage,
 } from './membership.ts';
 import { currentListenAddress } from './own-address.ts';
 import { errorCode } from '../runtime/error-code.ts';
 import { readFileWithSizeLimit } from '../runtime/read-file.ts';
 import { resolveConfig } from './resolve-config.ts';
-import type { ConfigInput } from './resolve-config.ts';
+import type { RawConfigSources } from './resolve-config.ts';
 
 /** The configuration cannot be used. The message has a line for each problem. */
 export class ConfigError extends MusterError {
@@ -45,17 +45,17 @@ interface LoadedConfig {
  * `membership.json` adds etcd, certificates and the TCP address.
  * @throws {ConfigError} with all problems
  */
-export async function loadConfig(input: Omit<ConfigInput, 'file'>): Promise<LoadedConfig> {
+export async function loadConfig(input: Omit<RawConfigSources, 'file'>): Promise<LoadedConfig> {
   const { file, misread, conflicts, problems, config: own } = await readSources(input);
   const membership = await readMembership(own.state);
   const all = [...problems];
   let config = own;
-  if (existsSync(restoreMarkPath(own.state))) all.push(restoreInterruptedMessage);
+  if (existsSync(pendingRestorePath(own.state))) all.push(restoreInterruptedMessage);
   else if (typeof membership === 'string') all.push(membership);
   else if (membership?.leaving !== undefined) all.push(leaveInProgressMessage);
   else if (membership !== null) {
     all.push(...conflicts);
-    config = applyMembership(own, membership, await currentListenAddress(membership));
+    config = configWithMembership(own, membership, await currentListenAddress(membership));
   }
   all.push(...(await unreadableFiles(config)));
   if (all.length > 0) throw new ConfigError(misread === null ? all : [misread, ...all]);
@@ -81,7 +81,7 @@ export async function loadConfigWithoutMembership(
 }
 
 async function readSources(
-  input: Omit<ConfigInput, 'file'>,
+  input: Omit<RawConfigSources, 'file'>,
 ): Promise<LoadedConfig & ReturnType<typeof resolveConfig>> {
   const { flags, env, home } = input;
   const fallback = flags.user

@@ -1,25 +1,25 @@
 import type { ConfigKey } from './config-keys.ts';
 import type { Config, EtcdTls } from './config-model.ts';
 import type { RawSetting } from './config-sources.ts';
-import { etcdConnectionOf, ports, roleMetadataKey, tlsPaths } from './membership.ts';
-import type { ExternalEtcd, Membership } from './membership.ts';
+import { etcdClientConfigOf, ports, roleMetadataKey, tlsPaths } from './membership.ts';
+import type { EtcdConnectionConfig, Membership } from './membership.ts';
 
 /**
  * Adds the settings that follow from `membership.json` to the operator's configuration.
  * @param address - where the API listens; null if the network is not up yet, which is no error
  */
-export function applyMembership(
+export function configWithMembership(
   config: Config,
   membership: Membership,
   address: string | null,
 ): Config {
   const { role, prefix } = membership;
-  const access = etcdConnectionOf(membership, config.state);
+  const access = etcdClientConfigOf(membership, config.state);
   const tcp = address === null ? [] : [{ type: 'tcp' as const, host: address, port: ports.api }];
   return {
     ...config,
     membership,
-    etcd: { ...config.etcd, prefix, endpoints: access.endpoints, tls: etcdTlsOf(access) },
+    etcd: { ...config.etcd, prefix, endpoints: access.endpoints, tls: etcdTlsPathsOf(access) },
     machine: {
       ...config.machine,
       address: config.machine.address ?? membership.address ?? address,
@@ -36,13 +36,13 @@ export function applyMembership(
   };
 }
 
-export function etcdTlsOf({ ca, cert, key }: ExternalEtcd): EtcdTls | null {
+export function etcdTlsPathsOf({ ca, cert, key }: EtcdConnectionConfig): EtcdTls | null {
   if (ca === null) return null;
   return { ca, client: cert === null || key === null ? null : { cert, key } };
 }
 
 /** Returns an error for each setting that `musterctl init` and `join` manage themselves. */
-export function membershipConflicts(settings: ReadonlyMap<ConfigKey, RawSetting>): string[] {
+export function joinedConfigConflicts(settings: ReadonlyMap<ConfigKey, RawSetting>): string[] {
   return [...settings].flatMap(([key, { where, items }]) => {
     const isTcp = key === 'api.listen' && items.some((item) => item.startsWith('tcp:'));
     const isInsecure = key === 'api.insecure' && items[0] !== 'false';

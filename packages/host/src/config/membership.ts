@@ -12,7 +12,7 @@ export const roleMetadataKey = 'muster-role';
  * How to connect to an etcd, usually the operator's own. `ca`, `cert` and `key` are paths of PEM
  * files.
  */
-export interface ExternalEtcd {
+export interface EtcdConnectionConfig {
   readonly endpoints: readonly string[];
   readonly ca: string | null;
   readonly cert: string | null;
@@ -25,7 +25,7 @@ export interface EtcdLocation {
   /** The addresses of the servers whose API and etcd are used. musterd keeps the list current. */
   readonly servers: readonly string[];
   /** The operator's own etcd. Null if muster runs etcd on its servers. */
-  readonly etcd: ExternalEtcd | null;
+  readonly etcd: EtcdConnectionConfig | null;
 }
 
 /** The contents of `membership.json`, which `musterctl init` or `join` has written. */
@@ -50,7 +50,7 @@ export const leaveInProgressMessage =
   'this machine is leaving its cluster; "musterctl leave" completes that';
 
 /** Returns the file that marks a restore in progress. muster-etcd.service checks this path, too. */
-export function restoreMarkPath(state: string): string {
+export function pendingRestorePath(state: string): string {
   return join(state, 'restore/ready.json');
 }
 
@@ -88,7 +88,10 @@ export function serviceUrl(address: string, service: keyof typeof ports): string
 }
 
 /** Returns how this machine connects to etcd. */
-export function etcdConnectionOf({ etcd, servers }: EtcdLocation, state: string): ExternalEtcd {
+export function etcdClientConfigOf(
+  { etcd, servers }: EtcdLocation,
+  state: string,
+): EtcdConnectionConfig {
   const endpoints = servers.map((address) => serviceUrl(address, 'etcd'));
   return etcd ?? { endpoints, ...tlsPaths(state, 'etcd') };
 }

@@ -1,11 +1,11 @@
 import { join, resolve } from 'node:path';
 import { findConfigContradictions } from './config-contradictions.ts';
 import { configKeys } from './config-keys.ts';
-import type { ConfigKey, ConfigValues, KeySpec } from './config-keys.ts';
+import type { ConfigKey, ConfigValues, ConfigKeySpec } from './config-keys.ts';
 import type { Config, EtcdTls } from './config-model.ts';
 import { readEnvironmentSettings, readYamlSettings } from './config-sources.ts';
 import type { Environment, RawSetting, RawSettings } from './config-sources.ts';
-import { membershipConflicts } from './member-config.ts';
+import { joinedConfigConflicts } from './member-config.ts';
 
 /** The options on musterd's command line. */
 export interface DaemonFlags {
@@ -17,7 +17,7 @@ export interface DaemonFlags {
   readonly acceptStore: boolean;
 }
 
-export interface ConfigInput {
+export interface RawConfigSources {
   readonly flags: DaemonFlags;
   readonly env: Environment;
   /** The configuration file. Null if there is none. */
@@ -29,7 +29,7 @@ export interface ConfigInput {
  * Combines options, variables, file and defaults, in this order of precedence.
  * @returns `config` may be used only if there are no problems
  */
-export function resolveConfig(input: ConfigInput): {
+export function resolveConfig(input: RawConfigSources): {
   readonly config: Config;
   readonly problems: readonly string[];
   /** Further problems that apply only if `musterctl init` or `join` has set up the machine. */
@@ -47,7 +47,7 @@ export function resolveConfig(input: ConfigInput): {
   const reader = new Reader(settings, [...file.problems, ...environment.problems]);
   const config = readConfig(reader, input);
   reader.problems.push(...findConfigContradictions(config, settings));
-  return { config, problems: reader.problems, conflicts: membershipConflicts(settings) };
+  return { config, problems: reader.problems, conflicts: joinedConfigConflicts(settings) };
 }
 
 const empty: RawSettings = { settings: new Map(), problems: [] };
@@ -65,7 +65,7 @@ const devSettings: readonly [ConfigKey, RawSetting][] = (
   ['etcd.endpoints', 'etcd.tls.ca', 'etcd.tls.cert', 'etcd.tls.key'] as const
 ).map((key) => [key, { where: '--dev', items: [] }]);
 
-type KeySpecs = { readonly [Key in ConfigKey]: KeySpec<ConfigValues[Key]> };
+type KeySpecs = { readonly [Key in ConfigKey]: ConfigKeySpec<ConfigValues[Key]> };
 
 /** Reads the value of each key. A wrong value is reported, and the default takes its place. */
 class Reader {
@@ -99,7 +99,7 @@ class Reader {
   }
 }
 
-function readConfig(reader: Reader, input: ConfigInput): Config {
+function readConfig(reader: Reader, input: RawConfigSources): Config {
   const { dev } = input.flags;
   const manager = reader.get('agent.manager');
   const defaults = defaultDirectories(manager, input);
@@ -144,7 +144,7 @@ function readConfig(reader: Reader, input: ConfigInput): Config {
 
 function defaultDirectories(
   manager: 'system' | 'user',
-  { env, home }: ConfigInput,
+  { env, home }: RawConfigSources,
 ): { readonly state: string; readonly runtime: string | null } {
   if (manager === 'system') return { state: '/var/lib/muster', runtime: '/run/muster' };
   const runtime = env['XDG_RUNTIME_DIR'];

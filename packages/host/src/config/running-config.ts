@@ -4,7 +4,7 @@ import type { Config } from './config-model.ts';
 import type { Environment } from './config-sources.ts';
 
 /** The current configuration and this machine's current record. A reload replaces both. */
-export interface RunningConfig {
+export interface LiveConfigAndMachine {
   config: Config;
   machine: MachineSelfReport;
 }
@@ -13,7 +13,7 @@ export interface RunningConfig {
 export interface ComponentContext {
   /** The configuration at start-up. Read keys that a reload can change from `running` instead. */
   readonly config: Config;
-  readonly running: RunningConfig;
+  readonly running: LiveConfigAndMachine;
   readonly env: Environment;
   readonly clock: Clock;
   readonly log: Log & { child(fields: { component: string }): Log };

@@ -1,9 +1,9 @@
 import type { TlsMaterial } from '@muster/api';
 import { decodeLeniently } from '@muster/core';
 import { readFileWithSizeLimit } from '../runtime/read-file.ts';
-import type { ApiTls, EtcdTls } from './config-model.ts';
+import type { ApiTlsPaths, EtcdTls } from './config-model.ts';
 
-export async function readApiTls(paths: ApiTls): Promise<TlsMaterial> {
+export async function readApiTls(paths: ApiTlsPaths): Promise<TlsMaterial> {
   const [ca, cert, key] = await Promise.all([
     readPem(paths.ca),
     readPem(paths.cert),

@@ -4,7 +4,7 @@ import {
   architectureName,
   defaultRouteInterface,
   parseMachineId,
-  readSystemFacts,
+  detectMachineInfo,
 } from './facts.ts';
 
 const header =
@@ -55,7 +55,7 @@ const onMachine = existsSync('/etc/machine-id') ? describe : describe.skip;
 
 onMachine('this machine', () => {
   test('has the properties that the system reports', async () => {
-    const facts = await readSystemFacts(null);
+    const facts = await detectMachineInfo(null);
     expect(facts).toEqual({
       id: readFileSync('/etc/machine-id', 'utf8').trim(),
       bootId: readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim(),
@@ -70,7 +70,7 @@ onMachine('this machine', () => {
   });
 
   test('has the configured address, if there is one', async () => {
-    await expect(readSystemFacts('192.0.2.7')).resolves.toMatchObject({ address: '192.0.2.7' });
+    await expect(detectMachineInfo('192.0.2.7')).resolves.toMatchObject({ address: '192.0.2.7' });
   });
 });
 

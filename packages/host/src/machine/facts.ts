@@ -8,7 +8,10 @@ import { readHaproxyVersion } from './haproxy.ts';
 import { readMissingSandboxFeatures } from './sandbox-features.ts';
 
 /** The properties that musterd reads from the system, without configuration and metadata. */
-export type SystemFacts = Pick<Machine, 'id' | 'bootId' | 'hostname' | 'address' | 'version'> & {
+export type DetectedMachineInfo = Pick<
+  Machine,
+  'id' | 'bootId' | 'hostname' | 'address' | 'version'
+> & {
   readonly architecture: string;
 };
 
@@ -16,7 +19,9 @@ export type SystemFacts = Pick<Machine, 'id' | 'bootId' | 'hostname' | 'address'
  * @param configuredAddress - has precedence over the address of the default route; null if not set
  * @throws {FactsError}
  */
-export async function readSystemFacts(configuredAddress: string | null): Promise<SystemFacts> {
+export async function detectMachineInfo(
+  configuredAddress: string | null,
+): Promise<DetectedMachineInfo> {
   return {
     id: await readMachineId(),
     bootId: await readBootId(),

@@ -5,7 +5,7 @@ import type { Assignment, Log } from '@muster/core';
 import { MemoryIdentityStore } from '@muster/registry';
 import { AssignmentFile } from './assignment-file.ts';
 import type { AssignmentFileOwner } from './assignment-file.ts';
-import { DuplicateMachineFile } from './duplicate-machine-file.ts';
+import { DuplicateIdMarkerFile } from './duplicate-machine-file.ts';
 
 let directory: string;
 let said: string[];
@@ -92,18 +92,18 @@ test.each<[string, (text: string) => string]>([
 
 describe('the record of a refusal', () => {
   test('lasts until the next boot', async () => {
-    await expect(new DuplicateMachineFile(directory, log).load('b1')).resolves.toBeNull();
-    await new DuplicateMachineFile(directory, log).save('b1');
-    await expect(new DuplicateMachineFile(directory, log).load('b1')).resolves.toBe('b1');
+    await expect(new DuplicateIdMarkerFile(directory, log).load('b1')).resolves.toBeNull();
+    await new DuplicateIdMarkerFile(directory, log).save('b1');
+    await expect(new DuplicateIdMarkerFile(directory, log).load('b1')).resolves.toBe('b1');
   });
 
   test('counts even if it is damaged', async () => {
     await writeFile(join(directory, 'refused.json'), '');
-    await expect(new DuplicateMachineFile(directory, log).load('b1')).resolves.toBe('b1');
+    await expect(new DuplicateIdMarkerFile(directory, log).load('b1')).resolves.toBe('b1');
   });
 
   test('is missing if it cannot be written, which is logged', async () => {
-    await new DuplicateMachineFile(join(directory, 'missing'), log).save('b1');
+    await new DuplicateIdMarkerFile(join(directory, 'missing'), log).save('b1');
     expect(said).toEqual(['could not record that this machine was refused']);
   });
 });

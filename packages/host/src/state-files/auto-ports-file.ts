@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import type { Log } from '@muster/core';
-import type { AutoPortStore } from '@muster/core/routes';
+import type { LastAutoPortStore } from '@muster/core/routes';
 import { isJsonObject, StateFile } from './state-file.ts';
 
 type Content = Readonly<Record<string, number>>;
 
 /** Stores the ports of `Ports=auto` in `ports.json` in the state directory. */
-export class AutoPortsFile implements AutoPortStore {
+export class AutoPortsFile implements LastAutoPortStore {
   readonly #file: StateFile<Content>;
   readonly #log: Pick<Log, 'warn'>;
 

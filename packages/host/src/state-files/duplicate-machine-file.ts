@@ -7,7 +7,7 @@ import { isJsonObject, StateFile } from './state-file.ts';
  * Records in the runtime directory that another machine with the same machine-id is alive. Without
  * etcd musterd cannot determine which of the two is the clone, so it must not start units then.
  */
-export class DuplicateMachineFile {
+export class DuplicateIdMarkerFile {
   readonly #file: StateFile<{ readonly bootId: string }>;
   readonly #log: Log;
 

@@ -1,13 +1,13 @@
 import { join } from 'node:path';
-import type { KeptFile, KeptFileStore } from '@muster/core/recovery';
+import type { KeptUnitFile, KeptUnitFileStore } from '@muster/core/recovery';
 import { isJsonObject, StateFile } from './state-file.ts';
 
-type Content = Readonly<Record<string, KeptFile>>;
+type Content = Readonly<Record<string, KeptUnitFile>>;
 
 /**
  * Stores the files of units that are kept after a restore, in `kept.json` in the state directory.
  */
-export class KeptUnitsFile implements KeptFileStore {
+export class KeptUnitsFile implements KeptUnitFileStore {
   readonly #file: StateFile<Content>;
 
   constructor(stateDirectory: string) {
@@ -16,11 +16,11 @@ export class KeptUnitsFile implements KeptFileStore {
   }
 
   /** @throws {StateFileDamagedError} */
-  async load(): Promise<ReadonlyMap<string, KeptFile>> {
+  async load(): Promise<ReadonlyMap<string, KeptUnitFile>> {
     return new Map(Object.entries((await this.#file.load()) ?? {}));
   }
 
-  save(files: ReadonlyMap<string, KeptFile>): Promise<void> {
+  save(files: ReadonlyMap<string, KeptUnitFile>): Promise<void> {
     return this.#file.save(Object.fromEntries(files));
   }
 }

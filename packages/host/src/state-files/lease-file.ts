@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { LeaseRecord, LeaseStore, Log } from '@muster/core';
+import type { SavedMachineLease, LeaseDiskStore, Log } from '@muster/core';
 import type { Config } from '../config/config-model.ts';
 import { RetryableWriteQueue } from './write-queue.ts';
 import { isJsonObject, StateFile, StateFileDamagedError } from './state-file.ts';
@@ -10,10 +10,10 @@ import { isJsonObject, StateFile, StateFileDamagedError } from './state-file.ts'
  * only valid within one boot, so the runtime directory serves as a fallback while the state
  * directory cannot be written.
  */
-export class FileLeaseStore implements LeaseStore {
-  readonly #file: StateFile<LeaseRecord>;
+export class MachineLeaseFile implements LeaseDiskStore {
+  readonly #file: StateFile<SavedMachineLease>;
   /** Written when `#file` cannot be. If it exists, it is newer than `#file`. */
-  readonly #fallback: StateFile<LeaseRecord>;
+  readonly #fallback: StateFile<SavedMachineLease>;
   readonly #writes = new RetryableWriteQueue();
   readonly #log: Log;
 
@@ -24,7 +24,7 @@ export class FileLeaseStore implements LeaseStore {
   }
 
   /** Returns null if there is no valid record. musterd then gets a new lease. */
-  async load(): Promise<LeaseRecord | null> {
+  async load(): Promise<SavedMachineLease | null> {
     try {
       return (await this.#fallback.load()) ?? (await this.#file.load());
     } catch (err) {
@@ -34,7 +34,7 @@ export class FileLeaseStore implements LeaseStore {
     }
   }
 
-  save(record: LeaseRecord): Promise<void> {
+  save(record: SavedMachineLease): Promise<void> {
     return this.#writes.run(() =>
       this.#file.save(record).then(
         () => rm(this.#fallback.path, { force: true }),
@@ -49,7 +49,7 @@ export class FileLeaseStore implements LeaseStore {
   }
 }
 
-function parseLeaseRecord(value: unknown): LeaseRecord | null {
+function parseLeaseRecord(value: unknown): SavedMachineLease | null {
   if (!isJsonObject(value)) return null;
   const { leaseId, bootId, token, raftTerm } = value;
   if (typeof leaseId !== 'string' || typeof bootId !== 'string' || typeof token !== 'string') {

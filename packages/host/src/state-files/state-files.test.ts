@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Log } from '@muster/core';
 import { prepareDirectories } from './directories.ts';
-import { StoreIdentityFile } from './store-identity-file.ts';
-import { FileLeaseStore } from './lease-file.ts';
+import { EtcdIdentityFile } from './store-identity-file.ts';
+import { MachineLeaseFile } from './lease-file.ts';
 import { StateFileDamagedError } from './state-file.ts';
 
 let directory: string;
@@ -42,14 +42,14 @@ const damaged: [string, string][] = [
 
 describe('the store identity', () => {
   test('is null at first', async () => {
-    await expect(new StoreIdentityFile(directory).load()).resolves.toBeNull();
+    await expect(new EtcdIdentityFile(directory).load()).resolves.toBeNull();
   });
 
   test('is loaded as it was saved last, and only its owner can read it', async () => {
-    const store = new StoreIdentityFile(directory);
+    const store = new EtcdIdentityFile(directory);
     await Promise.all([1, 2, 3].map((revision) => store.save({ ...known, revision })));
     await store.save(known);
-    await expect(new StoreIdentityFile(directory).load()).resolves.toEqual(known);
+    await expect(new EtcdIdentityFile(directory).load()).resolves.toEqual(known);
     await expect(readdir(directory)).resolves.toEqual(['known-store.json']);
     expect((await stat(join(directory, 'known-store.json'))).mode & 0o777).toBe(0o600);
   });
@@ -57,7 +57,7 @@ describe('the store identity', () => {
   test("can be read from version 0.1, and with data about etcd's log", async () => {
     const path = join(directory, 'known-store.json');
     await writeFile(path, '{"clusterId":"c0ffee","revision":42}\n');
-    const store = new StoreIdentityFile(directory);
+    const store = new EtcdIdentityFile(directory);
     await expect(store.load()).resolves.toEqual(known);
     const log = { etcdCluster: '15118495548433857066', surplus: -999_999_000 };
     await store.save({ ...known, log });
@@ -65,7 +65,7 @@ describe('the store identity', () => {
   });
 
   test('is the last one after concurrent saves', async () => {
-    const store = new StoreIdentityFile(directory);
+    const store = new EtcdIdentityFile(directory);
     const revisions = Array.from({ length: 20 }, (_, revision) => revision);
     await Promise.all(revisions.map((revision) => store.save({ ...known, revision })));
     await expect(store.load()).resolves.toEqual({ ...known, revision: 19 });
@@ -74,7 +74,7 @@ describe('the store identity', () => {
   test.each(damaged)('%s: this is an error, not null', async (_situation, text) => {
     const path = join(directory, 'known-store.json');
     await writeFile(path, text);
-    const error = await new StoreIdentityFile(directory).load().catch((thrown: unknown) => thrown);
+    const error = await new EtcdIdentityFile(directory).load().catch((thrown: unknown) => thrown);
     expect(error).toBeInstanceOf(StateFileDamagedError);
     expect(error).toHaveProperty(
       'message',
@@ -87,12 +87,12 @@ describe('the store identity', () => {
 
   test('throws if the file cannot be read', async () => {
     await mkdir(join(directory, 'known-store.json'));
-    await expect(new StoreIdentityFile(directory).load()).rejects.toThrow('EISDIR');
+    await expect(new EtcdIdentityFile(directory).load()).rejects.toThrow('EISDIR');
   });
 
   test('reports a failed save only to its own caller', async () => {
     const path = join(directory, 'known-store.json');
-    const store = new StoreIdentityFile(directory);
+    const store = new EtcdIdentityFile(directory);
     await mkdir(path);
     await expect(store.save(known)).rejects.toThrow(/EISDIR|ENOTEMPTY|EEXIST/);
     await rm(path, { recursive: true });
@@ -102,7 +102,7 @@ describe('the store identity', () => {
   });
 
   test('is null after forget(), even if the file was damaged', async () => {
-    const store = new StoreIdentityFile(directory);
+    const store = new EtcdIdentityFile(directory);
     await store.forget();
     await writeFile(join(directory, 'known-store.json'), 'x');
     await store.forget();
@@ -112,11 +112,11 @@ describe('the store identity', () => {
 
 describe('the lease', () => {
   test('is null at first, then as it was saved', async () => {
-    const store = new FileLeaseStore({ state: directory, runtime: directory }, log);
+    const store = new MachineLeaseFile({ state: directory, runtime: directory }, log);
     await expect(store.load()).resolves.toBeNull();
     await store.save(lease);
     await expect(
-      new FileLeaseStore({ state: directory, runtime: directory }, log).load(),
+      new MachineLeaseFile({ state: directory, runtime: directory }, log).load(),
     ).resolves.toEqual(lease);
     expect(warnings).toEqual([]);
   });
@@ -124,7 +124,7 @@ describe('the lease', () => {
   test.each(damaged)('%s: this is null, with a warning', async (_situation, text) => {
     await writeFile(join(directory, 'lease.json'), text);
     await expect(
-      new FileLeaseStore({ state: directory, runtime: directory }, log).load(),
+      new MachineLeaseFile({ state: directory, runtime: directory }, log).load(),
     ).resolves.toBeNull();
     expect(warnings).toEqual(['lease file is damaged; a new lease will be asked for']);
   });

@@ -8,7 +8,7 @@ import { isJsonObject, StateFile, StateFileDamagedError } from './state-file.ts'
  * Stores the identity of the cluster's etcd, so that musterd notices if etcd is replaced or
  * emptied.
  */
-export class StoreIdentityFile implements EtcdIdentityStore {
+export class EtcdIdentityFile implements EtcdIdentityStore {
   readonly #file: StateFile<EtcdIdentityRecord>;
   #isHandedOver = false;
 

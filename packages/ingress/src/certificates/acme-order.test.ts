@@ -3,7 +3,7 @@ import { createServer } from 'node:https';
 import type { Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
-import type { Authority } from '@muster/core';
+import type { CaKeyPair } from '@muster/core';
 import {
   createKey,
   createRouteCa,
@@ -26,7 +26,7 @@ const { signal } = new AbortController();
 let server: Server;
 let base: string;
 let ca: string;
-let authority: Authority;
+let authority: CaKeyPair;
 let chain: string;
 /** path → the answers that come before the usual one */
 let script: Record<string, Reply[]>;

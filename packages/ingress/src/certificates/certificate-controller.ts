@@ -8,7 +8,7 @@ import {
 } from '@muster/core';
 import type { Clock, ClusterSnapshot, ClusterView, Leadership, Log } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
-import { findProxy, proxyCredentialPrefixes } from '@muster/core/routes';
+import { findProxyUnit, proxyCredentialPrefixes } from '@muster/core/routes';
 import type { RouteHost } from '@muster/core/routes';
 import { isPermissionDenied } from '@muster/registry';
 import { AcmeError } from './issuers.ts';
@@ -16,8 +16,8 @@ import type { AcmeOrderRequest, CertificateIssuers } from './issuers.ts';
 import {
   orderAfterChallengeFixed,
   orderAfterFailure,
-  withAttemptRecorded,
-  routeForIssuanceResult,
+  orderWithNewAttempt,
+  routeUnlessOrderStale,
 } from './orders.ts';
 import type { IssuanceAttempt, IssuanceOutcome } from './orders.ts';
 import { planCertificates } from './plan-certificates.ts';
@@ -99,7 +99,7 @@ export class CertificateController {
     const proxy = isRestorePending(snapshot.restore) ? null : this.#findProxy(snapshot);
     if (proxy === null) return false;
     for (const outcome of this.#outcomes) {
-      const route = routeForIssuanceResult(outcome, snapshot, proxy.certificates);
+      const route = routeUnlessOrderStale(outcome, snapshot, proxy.certificates);
       if (route === null || (await this.#store(access, outcome, route)))
         this.#outcomes.delete(outcome);
       if (route !== null) return true;
@@ -109,7 +109,7 @@ export class CertificateController {
     const attempt = (route: RouteHost, source: string): IssuanceAttempt => ({
       route,
       source,
-      begun: withAttemptRecorded(route.order, source, clock.now()),
+      begun: orderWithNewAttempt(route.order, source, clock.now()),
       replaces:
         snapshot.credentials.get(proxyCredentialPrefixes.issued + route.host)?.modRevision ?? 0,
     });
@@ -123,9 +123,9 @@ export class CertificateController {
   }
 
   /** Finds the proxy's unit. It scans all units only if the last one found is not launched. */
-  #findProxy(snapshot: ClusterSnapshot): ReturnType<typeof findProxy> {
-    const known = findProxy(snapshot, [this.#proxyName]);
-    const proxy = known?.unit.desiredState === 'launched' ? known : findProxy(snapshot);
+  #findProxy(snapshot: ClusterSnapshot): ReturnType<typeof findProxyUnit> {
+    const known = findProxyUnit(snapshot, [this.#proxyName]);
+    const proxy = known?.unit.desiredState === 'launched' ? known : findProxyUnit(snapshot);
     this.#proxyName = proxy?.unit.name ?? '';
     return proxy;
   }

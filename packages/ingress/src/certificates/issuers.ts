@@ -1,4 +1,4 @@
-import type { Authority } from '@muster/core';
+import type { CaKeyPair } from '@muster/core';
 import type { RouteCertificate } from '@muster/core/routes';
 
 export interface IssuedCertificate extends Omit<RouteCertificate, 'source'> {
@@ -14,8 +14,8 @@ export interface AcmeOrderRequest {
 
 /** The cryptography and network calls that obtain certificates. The simulation replaces them. */
 export interface CertificateIssuers {
-  createAuthority(): Promise<Authority>;
-  issueInternal(authority: Authority, host: string): Promise<IssuedCertificate>;
+  createAuthority(): Promise<CaKeyPair>;
+  issueInternal(authority: CaKeyPair, host: string): Promise<IssuedCertificate>;
   createAccountKey(): string;
   accountThumbprint(accountKey: string): string;
   /** Orders from an ACME CA, which takes a few minutes at most. Its errors are shown to users. */

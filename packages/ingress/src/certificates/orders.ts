@@ -3,7 +3,7 @@
 import type { ClusterSnapshot, Revision } from '@muster/core';
 import { backoffMs, escapeControls } from '@muster/core';
 import { proxyCredentialPrefixes } from '@muster/core/routes';
-import type { CertificateOrder, RouteHost } from '@muster/core/routes';
+import type { AcmeOrderRetryState, RouteHost } from '@muster/core/routes';
 import { certificateSourceOf } from './renewal-urgency.ts';
 import type { IssuedCertificate } from './issuers.ts';
 
@@ -22,21 +22,21 @@ interface Failure {
 }
 
 /** Returns the order to store before the CA is contacted. It already has the next retry time. */
-export function withAttemptRecorded(
-  last: CertificateOrder | undefined,
+export function orderWithNewAttempt(
+  last: AcmeOrderRetryState | undefined,
   source: string,
   now: number,
-): CertificateOrder {
+): AcmeOrderRetryState {
   const attempts = (last?.attempts ?? 0) + 1;
   const nextAt = now + backoffMs(attempts, firstPauseMs, maxPauseMs);
   return { nextAt, attempts, source, problem: last?.problem };
 }
 
 export function orderAfterFailure(
-  begun: CertificateOrder,
+  begun: AcmeOrderRetryState,
   { message, retryAfterMs, isPathBroken }: Failure,
   now: number,
-): CertificateOrder {
+): AcmeOrderRetryState {
   const text = escapeControls(message);
   const problem = text.length > maxProblemLength ? `${text.slice(0, maxProblemLength)}…` : text;
   if (retryAfterMs === undefined)
@@ -50,12 +50,18 @@ export function orderAfterFailure(
  * other, and is followed by a full backoff. So there are at most four in an hour, and Let's Encrypt
  * allows five to fail.
  */
-export function orderAfterChallengeFixed(order: CertificateOrder, now: number): CertificateOrder {
+export function orderAfterChallengeFixed(
+  order: AcmeOrderRetryState,
+  now: number,
+): AcmeOrderRetryState {
   return { ...order, nextAt: Math.min(order.nextAt, now), challengePath: 'mended' };
 }
 
 /** Shortens a retry delay that was stored by a clock that was ahead. Null if it is plausible. */
-export function clampRetryTime(order: CertificateOrder, now: number): CertificateOrder | null {
+export function clampRetryTime(
+  order: AcmeOrderRetryState,
+  now: number,
+): AcmeOrderRetryState | null {
   const longestMs = (order.isLimited ? maxRetryAfterMs : maxPauseMs) + hourMs;
   return order.nextAt > now + longestMs ? { ...order, nextAt: now + firstPauseMs } : null;
 }
@@ -64,7 +70,7 @@ export interface IssuanceAttempt {
   /** The route's record at the time when the attempt was planned. */
   readonly route: RouteHost;
   readonly source: string;
-  readonly begun: CertificateOrder;
+  readonly begun: AcmeOrderRetryState;
   /** The mod revision of the credential that the new certificate replaces, or 0 for none. */
   readonly replaces: Revision;
 }
@@ -72,14 +78,14 @@ export interface IssuanceAttempt {
 export type IssuanceOutcome = IssuanceAttempt &
   (
     | { readonly type: 'issued'; readonly issued: IssuedCertificate }
-    | { readonly type: 'failed'; readonly order: CertificateOrder }
+    | { readonly type: 'failed'; readonly order: AcmeOrderRetryState }
   );
 
 /**
  * Returns the current route record to store an outcome with, or null if the outcome is obsolete.
  * @param certificates - `Certificates=` of the proxy's unit
  */
-export function routeForIssuanceResult(
+export function routeUnlessOrderStale(
   outcome: IssuanceOutcome,
   { routes, credentials }: Pick<ClusterSnapshot, 'routes' | 'credentials'>,
   certificates: string,

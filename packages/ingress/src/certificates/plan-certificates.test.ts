@@ -1,7 +1,7 @@
 import type { Credential, Machine } from '@muster/core';
 import type { RouteHost } from '@muster/core/routes';
 import { planCertificates } from './plan-certificates.ts';
-import type { CertificatePlan } from './plan-certificates.ts';
+import type { DueCertificateWork } from './plan-certificates.ts';
 
 const dayMs = 24 * 3600_000;
 const now = Date.UTC(2030, 0);
@@ -33,7 +33,7 @@ function plan(
   routes: RouteHost[],
   credentials: Credential[] = [],
   answering = ['m1', 'm2'],
-): CertificatePlan {
+): DueCertificateWork {
   const report = { hash: 'h', revision: 1, thumbprint: 't', refused: [], modRevision: 1 };
   const records = {
     routes: new Map(routes.map((each) => [each.host, each])),

@@ -1,6 +1,6 @@
 import type { ClusterSnapshot } from '@muster/core';
 import { certificateFinder, proxyCredentialPrefixes } from '@muster/core/routes';
-import type { CertificateOrder, RouteHost } from '@muster/core/routes';
+import type { AcmeOrderRetryState, RouteHost } from '@muster/core/routes';
 import { certificateSourceOf, renewalUrgencyOf } from './renewal-urgency.ts';
 import type { RenewalUrgency } from './renewal-urgency.ts';
 import { clampRetryTime } from './orders.ts';
@@ -18,7 +18,7 @@ interface HostNeed {
   readonly need: RenewalUrgency | null;
 }
 
-export interface CertificatePlan {
+export interface DueCertificateWork {
   /** Updated route records whose stored order was obsolete or had an implausible retry time. */
   readonly corrections: readonly RouteHost[];
   /** Hosts that get a certificate of the internal CA now. */
@@ -33,7 +33,7 @@ export interface CertificatePlan {
 const ranks: readonly (RenewalUrgency | null)[] = ['missing', 'optional', 'urgent', 'due'];
 
 /** @param now - in ms since the epoch */
-export function planCertificates(records: Records, proxy: Proxy, now: number): CertificatePlan {
+export function planCertificates(records: Records, proxy: Proxy, now: number): DueCertificateWork {
   const corrections: RouteHost[] = [];
   const needy: HostNeed[] = [];
   for (const host of hostNeeds(records, proxy, now)) {
@@ -79,7 +79,7 @@ function hostNeeds({ routes, credentials }: Records, proxy: Proxy, now: number):
 function fittingOrder(
   { route: { order }, source, need }: HostNeed,
   now: number,
-): CertificateOrder | undefined {
+): AcmeOrderRetryState | undefined {
   if (order === undefined || (need === null && now >= order.nextAt)) return undefined;
   if (source !== null && (order.source ?? source) !== source) return undefined;
   return clampRetryTime(order, now) ?? order;

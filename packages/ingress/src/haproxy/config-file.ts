@@ -18,7 +18,7 @@ export interface ProxyCredential {
   readonly text?: string;
 }
 
-export interface ServedHost {
+export interface ProxyVirtualHost {
   readonly host: string;
   readonly paths: readonly RoutePath[];
   readonly certificate: ProxyCredential | null;
@@ -27,8 +27,8 @@ export interface ServedHost {
 }
 
 /** The part of HAProxy's configuration that only a reload can change: all but the server tables. */
-export interface ProxyStructure {
-  readonly hosts: readonly ServedHost[];
+export interface StaticProxyConfig {
+  readonly hosts: readonly ProxyVirtualHost[];
   readonly directives: readonly ProxyCredential[];
   readonly thumbprint: string | null;
   /** True while a new proxy has not yet loaded all its credentials. It then reports "not ready". */
@@ -55,17 +55,17 @@ const anySite: ProxyMachineSettings = {
 };
 
 /** Caches the hashes, because the file is rendered again whenever a backend server changes. */
-const hashes = new WeakMap<ProxyStructure, string>();
+const hashes = new WeakMap<StaticProxyConfig, string>();
 
 /** Hashes the rendered structure, so the hash also changes if a new musterd renders other lines. */
-export function proxyConfigHash(structure: ProxyStructure): string {
+export function proxyConfigHash(structure: StaticProxyConfig): string {
   const hash = hashes.get(structure) ?? digest(sections(structure, {}, anySite, ''));
   hashes.set(structure, hash);
   return hash;
 }
 
 export function renderHaproxyConfig(
-  structure: ProxyStructure,
+  structure: StaticProxyConfig,
   tables: BackendTables,
   site: ProxyMachineSettings,
 ): string {
@@ -78,7 +78,7 @@ export function certificateFileName({ name, revision }: ProxyCredential): string
 }
 
 /** Returns HAProxy's `crt-list`. It names each host, so the names in a certificate are ignored. */
-export function renderCrtList(structure: ProxyStructure): { file: string; text: string } {
+export function renderCrtList(structure: StaticProxyConfig): { file: string; text: string } {
   const text = validHosts(structure)
     .map(({ host, certificate }) =>
       certificate ? `${certificateFileName(certificate)} ${host}\n` : '',
@@ -92,7 +92,7 @@ function digest(text: string): string {
 }
 
 /** Drops invalid hosts and paths, so that no data from etcd can inject configuration syntax. */
-function validHosts({ hosts }: ProxyStructure): ServedHost[] {
+function validHosts({ hosts }: StaticProxyConfig): ProxyVirtualHost[] {
   return hosts
     .filter(({ host }) => routeHostProblem(host) === null)
     .map((served) => ({ ...served, paths: longestFirst(served.paths) }));
@@ -105,7 +105,7 @@ function longestFirst(paths: readonly RoutePath[]): RoutePath[] {
 }
 
 function sections(
-  structure: ProxyStructure,
+  structure: StaticProxyConfig,
   tables: BackendTables,
   site: ProxyMachineSettings,
   hash: string,
@@ -183,7 +183,7 @@ const defaults = [
   'option http-server-close',
   'option redispatch 1',
   'retry-on conn-failure',
-  // The product of these two settings is `backendWaitMs`.
+  // The product of these two settings is `noBackendTimeoutMs`.
   'retries 120',
   'timeout connect 500ms',
   'timeout http-request 10s',
@@ -197,7 +197,7 @@ const defaults = [
   'srvtcpka-cnt 3',
 ];
 
-function binds(structure: ProxyStructure, site: ProxyMachineSettings): Line[] {
+function binds(structure: StaticProxyConfig, site: ProxyMachineSettings): Line[] {
   const bind = (port: number): string =>
     `bind ${site.addresses.map((address) => `${address}:${port}`).join(',')} v6only`;
   const { file, text } = renderCrtList(structure);
@@ -209,7 +209,7 @@ function binds(structure: ProxyStructure, site: ProxyMachineSettings): Line[] {
   ];
 }
 
-function ownPaths({ thumbprint, isPartial }: ProxyStructure): Line[] {
+function ownPaths({ thumbprint, isPartial }: StaticProxyConfig): Line[] {
   return [
     'acl leaving str(yes) -u 1 -m str',
     'monitor-uri /.well-known/muster/ready',
@@ -245,7 +245,10 @@ function relayOfPosts(directives: ReadonlyMap<string, string>): Line[] {
   ];
 }
 
-function routing(hosts: readonly ServedHost[], directives: ReadonlyMap<string, string>): Line[] {
+function routing(
+  hosts: readonly ProxyVirtualHost[],
+  directives: ReadonlyMap<string, string>,
+): Line[] {
   return [
     'acl relayed so_name newest',
     'http-request del-header x-forwarded- -m beg unless relayed',
@@ -271,7 +274,7 @@ function routing(hosts: readonly ServedHost[], directives: ReadonlyMap<string, s
   ];
 }
 
-function backends(served: ServedHost, tables: BackendTables, directives: Line): string[] {
+function backends(served: ProxyVirtualHost, tables: BackendTables, directives: Line): string[] {
   const { host, paths, certificate, isClosed } = served;
   const withoutTls =
     certificate === null

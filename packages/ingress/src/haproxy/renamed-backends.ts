@@ -1,7 +1,7 @@
 import type { Address, RecordCacheSnapshot } from '@muster/core';
 import type { RouteHost, RoutePath } from '@muster/core/routes';
 import { routeKey } from '@muster/core/routes';
-import type { ProxyStructure } from './config-file.ts';
+import type { StaticProxyConfig } from './config-file.ts';
 import { backendNameOf } from './tables.ts';
 import type { BackendTable, BackendTables } from './tables.ts';
 
@@ -14,7 +14,7 @@ import type { BackendTable, BackendTables } from './tables.ts';
 export function addTablesForRemovedPaths(
   tables: BackendTables,
   before: BackendTables,
-  loaded: ProxyStructure,
+  loaded: StaticProxyConfig,
   records: { routes: RecordCacheSnapshot<RouteHost>; addresses: RecordCacheSnapshot<Address> },
 ): BackendTables {
   const { routes, addresses } = records;

@@ -1,7 +1,7 @@
 import type { Credential, Revision, RecordCacheSnapshot } from '@muster/core';
 import type { AcmeAccount, RouteHost } from '@muster/core/routes';
 import { certificateFinder, isProxyCredential, proxyCredentialPrefixes } from '@muster/core/routes';
-import type { ProxyCredential, ProxyStructure, ServedHost } from './config-file.ts';
+import type { ProxyCredential, StaticProxyConfig, ProxyVirtualHost } from './config-file.ts';
 
 export interface ProxyConfigInputs {
   readonly routes: RecordCacheSnapshot<RouteHost>;
@@ -10,8 +10,8 @@ export interface ProxyConfigInputs {
 }
 
 /** The desired proxy configuration, before its credentials are fetched and validated. */
-export interface DesiredProxyConfig extends Pick<ProxyStructure, 'directives' | 'thumbprint'> {
-  readonly hosts: readonly Omit<ServedHost, 'isClosed'>[];
+export interface DesiredProxyConfig extends Pick<StaticProxyConfig, 'directives' | 'thumbprint'> {
+  readonly hosts: readonly Omit<ProxyVirtualHost, 'isClosed'>[];
 }
 
 export function isDirectiveCredential(name: string): boolean {
@@ -25,7 +25,7 @@ export function isDirectiveCredential(name: string): boolean {
  */
 export function desiredProxyConfig(
   { routes, credentials, acme }: ProxyConfigInputs,
-  present: ProxyStructure,
+  present: StaticProxyConfig,
   now: number,
 ): DesiredProxyConfig {
   const find = certificateFinder(credentials.records, now);
@@ -68,11 +68,11 @@ export function proxyCredentialsIn(config: DesiredProxyConfig): Map<string, Prox
 }
 
 /** Builds the structure from the available credentials. An old certificate stays until replaced. */
-export function buildProxyStructure(
+export function buildStaticProxyConfig(
   wanted: DesiredProxyConfig,
-  present: ProxyStructure,
+  present: StaticProxyConfig,
   values: ReadonlyMap<string, ProxyCredential>,
-): ProxyStructure {
+): StaticProxyConfig {
   const before = new Map(present.hosts.map((each) => [each.host, each]));
   const [wants, had] = [proxyCredentialsIn(wanted), proxyCredentialsIn(present)];
   const hosts = wanted.hosts.map(({ host, paths, certificate }) => {

@@ -17,7 +17,7 @@ export interface BackendTable {
 export type BackendTables = Readonly<Record<string, BackendTable>>;
 
 /** How long HAProxy makes a request wait while its route has no backend server. */
-export const backendWaitMs = 60_000;
+export const noBackendTimeoutMs = 60_000;
 
 /** A dummy backup server that refuses connections, so that HAProxy retries and requests wait. */
 export const dummyServerName = 'hold';
@@ -44,7 +44,7 @@ export function enabledServerNames(table: BackendTable | undefined): ReadonlySet
 /**
  * Computes the servers of each backend from the address records.
  * @param before - the last tables, which stand in for unreadable records
- * @param overdue - the backends that have been holding requests for `backendWaitMs`
+ * @param overdue - the backends that have been holding requests for `noBackendTimeoutMs`
  */
 export function planBackendTables(
   { records, unreadable }: RecordCacheSnapshot<Address>,

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { messageOf, ReconcileLoop } from '@muster/core';
 import {
   backendServerName,
-  backendWaitMs,
+  noBackendTimeoutMs,
   dummyServerName,
   planBackendTables,
 } from '../haproxy/tables.ts';
@@ -10,7 +10,7 @@ import { commandsToSyncServers } from '../haproxy/commands.ts';
 import { addTablesForRemovedPaths } from '../haproxy/renamed-backends.ts';
 import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
 import type { BackendServer, BackendTables } from '../haproxy/tables.ts';
-import type { ProxyDependencies, ProxyState } from './proxy-state.ts';
+import type { ProxyDependencies, SharedProxyState } from './proxy-state.ts';
 import { ReachabilityProber } from './reachability.ts';
 import type { ProxyReporter } from './reporter.ts';
 
@@ -30,7 +30,7 @@ const maxRounds = 4;
 export class BackendController {
   readonly loop: ReconcileLoop;
   readonly #parts: ProxyDependencies;
-  readonly #state: ProxyState;
+  readonly #state: SharedProxyState;
   readonly #reporter: ProxyReporter;
   readonly #reachability: ReachabilityProber | undefined;
   /** The desired tables. They are newer than the file while the file cannot be written. */
@@ -45,7 +45,7 @@ export class BackendController {
   /** @param onWorker - called when HAProxy has started, stopped or loaded another structure */
   constructor(
     parts: ProxyDependencies,
-    state: ProxyState,
+    state: SharedProxyState,
     reporter: ProxyReporter,
     onWorker: () => void,
   ) {
@@ -124,7 +124,9 @@ export class BackendController {
     const records = this.#state.records();
     if (typeof records === 'string') return this.#tables;
     const now = this.#parts.clock.monotonic();
-    const overdue = [...this.#holdingSince].filter(([, since]) => now - since >= backendWaitMs);
+    const overdue = [...this.#holdingSince].filter(
+      ([, since]) => now - since >= noBackendTimeoutMs,
+    );
     const overdueNames = new Set(overdue.map(([backend]) => backend));
     const planned = planBackendTables(records.addresses, this.#tables, overdueNames);
     const { structure, trial } = this.#state.stored;

@@ -1,8 +1,8 @@
 import { messageOf, withTimeout } from '@muster/core';
-import type { ProxyCredential, ProxyStructure } from '../haproxy/config-file.ts';
+import type { ProxyCredential, StaticProxyConfig } from '../haproxy/config-file.ts';
 import { certificateFileName, proxyConfigHash } from '../haproxy/config-file.ts';
 import {
-  buildProxyStructure,
+  buildStaticProxyConfig,
   isDirectiveCredential,
   proxyCredentialsIn,
 } from '../haproxy/structure.ts';
@@ -20,7 +20,7 @@ export interface ProxyConfigRequest {
 
 export interface ValidProxyConfig {
   /** A structure that has passed `haproxy -c`, and whose certificates are on disk. */
-  readonly structure: ProxyStructure;
+  readonly structure: StaticProxyConfig;
   readonly refused: readonly RefusedCredential[];
   /** The credentials that are left for a later pass: neither applied nor rejected yet. */
   readonly deferred: readonly ProxyCredential[];
@@ -60,7 +60,7 @@ export async function buildValidProxyConfig(
       changes.push([name, null]);
   const verdicts = new Map<string | null, string | null>([[runs, null]]);
   const admission = new ValueAdmission(has, async (values) => {
-    const candidate = buildProxyStructure(wanted, stored.structure, values);
+    const candidate = buildStaticProxyConfig(wanted, stored.structure, values);
     const hash = proxyConfigHash(candidate);
     if (!verdicts.has(hash)) verdicts.set(hash, await parts.host.check(candidate, signal));
     return verdicts.get(hash) ?? null;
@@ -76,7 +76,7 @@ export async function buildValidProxyConfig(
       !refused.some(({ credential }) => credential === name),
   );
   const isPartial = stored.structure.isPartial && deferred.length > 0;
-  const structure = buildProxyStructure(wanted, stored.structure, admission.values);
+  const structure = buildStaticProxyConfig(wanted, stored.structure, admission.values);
   return { structure: { ...structure, isPartial }, refused, deferred, problem };
 }
 

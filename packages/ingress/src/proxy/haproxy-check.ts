@@ -1,9 +1,9 @@
 import { proxyCredentialPrefixes } from '@muster/core/routes';
 import { runProgram } from '@muster/systemd';
-import type { ProxyCredential, ProxyStructure } from '../haproxy/config-file.ts';
+import type { ProxyCredential, StaticProxyConfig } from '../haproxy/config-file.ts';
 import { listenersOfOtherUsers } from './connections.ts';
 
-export interface ProxyUser {
+export interface HaproxyUidGid {
   readonly uid: number;
   readonly gid: number;
 }
@@ -18,7 +18,7 @@ const checkTimeoutMs = 120_000;
 const maxMessageLength = 300;
 
 /** Returns the ids of the user `haproxy`, or musterd's own if it does not run as root. */
-export async function findProxyUser(): Promise<ProxyUser> {
+export async function findProxyUser(): Promise<HaproxyUidGid> {
   const own = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   if (own.uid !== 0) return own;
   const { stdout } = await runProgram(['getent', 'passwd', 'haproxy'], { timeoutMs: 600_000 });
@@ -31,7 +31,7 @@ export async function findProxyUser(): Promise<ProxyUser> {
 export async function runHaproxyCheck(
   program: string,
   path: string,
-  user: ProxyUser,
+  user: HaproxyUidGid,
   signal: AbortSignal,
 ): Promise<Refusal | null> {
   const env = { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' };
@@ -121,8 +121,8 @@ function trimmedLines(text: string): string[] {
 
 /** Returns why directives would do harm that `haproxy -c` does not see, or null. */
 export async function findUnsafeDirective(
-  { directives }: ProxyStructure,
-  user: ProxyUser,
+  { directives }: StaticProxyConfig,
+  user: HaproxyUidGid,
 ): Promise<string | null> {
   for (const { name, text = '' } of directives) {
     const fixed = /^[ \t]*(balance[ \t]+static-rr|hash-type[ \t]+map-based)\b/m.exec(text)?.[1];

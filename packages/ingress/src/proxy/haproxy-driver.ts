@@ -1,7 +1,7 @@
 import type { Revision } from '@muster/core';
 import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
 import type { BackendServer, BackendTables } from '../haproxy/tables.ts';
-import type { ProxyStructure } from '../haproxy/config-file.ts';
+import type { StaticProxyConfig } from '../haproxy/config-file.ts';
 
 export interface RefusedCredential {
   readonly credential: string;
@@ -12,9 +12,9 @@ export interface RefusedCredential {
 
 /** HAProxy's configuration, and the state for the next musterd. A reload prefers `trial`. */
 export interface PersistedProxyState {
-  readonly structure: ProxyStructure;
+  readonly structure: StaticProxyConfig;
   /** A new structure that has passed the check, but is not yet confirmed by a successful reload. */
-  readonly trial: ProxyStructure | null;
+  readonly trial: StaticProxyConfig | null;
   readonly tables: BackendTables;
   /** Servers that have left the tables, and may still have open requests. */
   readonly draining: readonly BackendServer[];
@@ -33,10 +33,10 @@ export interface HaproxyDriver {
   certificates(): Promise<ReadonlySet<string>>;
   addCertificate(file: string, value: Uint8Array): Promise<void>;
   /** Removes the certificate files that this structure does not use. */
-  prune(structure: ProxyStructure): Promise<void>;
+  prune(structure: StaticProxyConfig): Promise<void>;
   removeAll(): Promise<void>;
   /** Returns why HAProxy refuses the structure, or null. */
-  check(structure: ProxyStructure, signal: AbortSignal): Promise<string | null>;
+  check(structure: StaticProxyConfig, signal: AbortSignal): Promise<string | null>;
   /** Reloads HAProxy and waits for the outcome. Returns an error message, or null on success. */
   reload(signal: AbortSignal): Promise<string | null>;
   /** Returns HAProxy's state, or null if it is not listening. Throws if HAProxy hangs. */

@@ -13,7 +13,7 @@ import {
 import { certificateFileName, renderHaproxyConfig, renderCrtList } from '../haproxy/config-file.ts';
 import { proxyCredentialsIn } from '../haproxy/structure.ts';
 import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
-import type { ProxyMachineSettings, ProxyStructure } from '../haproxy/config-file.ts';
+import type { ProxyMachineSettings, StaticProxyConfig } from '../haproxy/config-file.ts';
 import type { BackendTables } from '../haproxy/tables.ts';
 import { remoteAddressesOfUser } from './connections.ts';
 import {
@@ -23,7 +23,7 @@ import {
   redactDirectiveValues,
   runHaproxyCheck,
 } from './haproxy-check.ts';
-import type { ProxyUser } from './haproxy-check.ts';
+import type { HaproxyUidGid } from './haproxy-check.ts';
 import { inspectHaproxy, reloadHaproxy, sendHaproxyCommands } from './haproxy-sockets.ts';
 import type { HaproxyDriver, PersistedProxyState } from './haproxy-driver.ts';
 
@@ -45,7 +45,7 @@ export class LocalHaproxy implements HaproxyDriver {
   readonly #directory: string;
   readonly #certificates: string;
   readonly #runtime: string;
-  #knownUser: ProxyUser | null = null;
+  #knownUser: HaproxyUidGid | null = null;
 
   constructor(options: LocalOptions) {
     this.#options = options;
@@ -81,7 +81,7 @@ export class LocalHaproxy implements HaproxyDriver {
     return this.#write(join(this.#certificates, file), value);
   }
 
-  async prune(structure: ProxyStructure): Promise<void> {
+  async prune(structure: StaticProxyConfig): Promise<void> {
     const used = new Set([...proxyCredentialsIn(structure).values()].map(certificateFileName));
     used.add(renderCrtList(structure).file);
     for (const file of await this.certificates())
@@ -93,7 +93,7 @@ export class LocalHaproxy implements HaproxyDriver {
     return rm(this.#directory, { recursive: true, force: true });
   }
 
-  async check(structure: ProxyStructure, signal: AbortSignal): Promise<string | null> {
+  async check(structure: StaticProxyConfig, signal: AbortSignal): Promise<string | null> {
     const { program = 'haproxy' } = this.#options;
     const user = await this.#user();
     const path = join(this.#directory, 'check.cfg');
@@ -129,12 +129,12 @@ export class LocalHaproxy implements HaproxyDriver {
     return remoteAddressesOfUser((await this.#user()).uid);
   }
 
-  async #user(): Promise<ProxyUser> {
+  async #user(): Promise<HaproxyUidGid> {
     return (this.#knownUser ??= await findProxyUser());
   }
 
   /** Renders the configuration, and writes the `crt-list` file that it refers to. */
-  async #textOf(structure: ProxyStructure, tables: BackendTables): Promise<string> {
+  async #textOf(structure: StaticProxyConfig, tables: BackendTables): Promise<string> {
     const { file, text } = renderCrtList(structure);
     const list = join(this.#certificates, file);
     if (((await readFileIfPresent(list)) ?? '') !== text) await this.#write(list, text);

@@ -1,16 +1,16 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { LocalProxy, LocalProxyUnitState } from '@muster/agent';
+import type { ProxyConfigUpdater, LocalProxyUnitState } from '@muster/agent';
 import { messageOf, withTimeout } from '@muster/core';
-import { ProxyState } from './proxy-state.ts';
+import { SharedProxyState } from './proxy-state.ts';
 import type { ProxyDependencies } from './proxy-state.ts';
 import { ProxyReporter } from './reporter.ts';
-import { ReloadController } from './reload-controller.ts';
+import { HaproxyReloader } from './reload-controller.ts';
 import { BackendController } from './backend-controller.ts';
 
 interface Loops {
-  readonly state: ProxyState;
+  readonly state: SharedProxyState;
   readonly tables: BackendController;
-  readonly structure: ReloadController;
+  readonly structure: HaproxyReloader;
 }
 
 /** How long a start of the proxy waits for etcd's records before it uses the stored file. */
@@ -23,7 +23,7 @@ const retryMs = 2_000;
  * files and records. On other machines it checks once for leftovers of an earlier musterd, and then
  * idles.
  */
-export class ProxyController implements LocalProxy {
+export class ProxyController implements ProxyConfigUpdater {
   readonly #parts: ProxyDependencies;
   #leftoverCheck: Promise<void> | null = null;
   #isWanted = false;
@@ -118,14 +118,14 @@ export class ProxyController implements LocalProxy {
   async #keep(signal: AbortSignal): Promise<void> {
     const parts = this.#parts;
     const { agent, addresses, credentials, proxy } = parts.registry;
-    const state = new ProxyState(parts, await parts.host.load());
+    const state = new SharedProxyState(parts, await parts.host.load());
     state.running = await parts.host.inspect().catch(() => null);
     state.unit = this.#unit;
     const reporter = new ProxyReporter(parts, state);
     const tables: BackendController = new BackendController(parts, state, reporter, () =>
       structure.loop.kick(),
     );
-    const structure = new ReloadController(parts, state, tables);
+    const structure = new HaproxyReloader(parts, state, tables);
     const unsubscribe = [
       ...[agent, addresses, proxy.routes].map((each) => each.onChange(() => tables.loop.kick())),
       ...[credentials, proxy.routes, proxy.acme].map((each) =>

@@ -42,7 +42,7 @@ const nothing: PersistedProxyState = {
 };
 
 /** The state that the table and structure controllers share. Each changes its own fields. */
-export class ProxyState {
+export class SharedProxyState {
   /** The state of the proxy's unit. Null until the agent has reported it. */
   unit: LocalProxyUnitState | null = null;
   /** HAProxy's state at the last poll. Null if HAProxy did not respond. */

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf, ReconcileLoop } from '@muster/core';
 import type { Revision } from '@muster/core';
-import { backendWaitMs } from '../haproxy/tables.ts';
+import { noBackendTimeoutMs } from '../haproxy/tables.ts';
 import {
   desiredProxyConfig,
   isDirectiveCredential,
@@ -9,10 +9,10 @@ import {
   proxyCredentialsIn,
 } from '../haproxy/structure.ts';
 import { proxyConfigHash } from '../haproxy/config-file.ts';
-import type { ProxyStructure } from '../haproxy/config-file.ts';
+import type { StaticProxyConfig } from '../haproxy/config-file.ts';
 import { buildValidProxyConfig } from './build-valid-config.ts';
 import type { ProxyConfigRequest, ValidProxyConfig } from './build-valid-config.ts';
-import type { ProxyDependencies, ProxyState } from './proxy-state.ts';
+import type { ProxyDependencies, SharedProxyState } from './proxy-state.ts';
 import type { BackendController } from './backend-controller.ts';
 
 /** A reload is delayed by this time, so that several changes are applied with one reload. */
@@ -28,10 +28,10 @@ const strandedMs = 30_000;
  * Writes hosts, paths, certificates and directives to HAProxy's file, and reloads HAProxy. New
  * directives wait until HAProxy runs, because only a reload proves that it can start with them.
  */
-export class ReloadController {
+export class HaproxyReloader {
   readonly loop: ReconcileLoop;
   readonly #parts: ProxyDependencies;
-  readonly #state: ProxyState;
+  readonly #state: SharedProxyState;
   readonly #tables: BackendController;
   #last: {
     request: ProxyConfigRequest;
@@ -47,7 +47,7 @@ export class ReloadController {
   /** Set after a reload with several new directives has failed. They are then tried one by one. */
   #isCautious = false;
 
-  constructor(parts: ProxyDependencies, state: ProxyState, tables: BackendController) {
+  constructor(parts: ProxyDependencies, state: SharedProxyState, tables: BackendController) {
     this.#parts = parts;
     this.#state = state;
     this.#tables = tables;
@@ -140,7 +140,7 @@ export class ReloadController {
     return choice;
   }
 
-  #mayReload(next: ProxyStructure): boolean {
+  #mayReload(next: StaticProxyConfig): boolean {
     const { unit, stored } = this.#state;
     const now = this.#parts.clock.monotonic();
     this.#dueSince ??= now;
@@ -149,11 +149,11 @@ export class ReloadController {
     if (stored.structure.isPartial) return true;
     const waitMs = losesPath(stored.structure, next) ? 0 : collectMs;
     // Delay the reload while requests wait for a backend: the old process would never get one.
-    return now - this.#dueSince >= waitMs + (this.#tables.isHolding() ? backendWaitMs : 0);
+    return now - this.#dueSince >= waitMs + (this.#tables.isHolding() ? noBackendTimeoutMs : 0);
   }
 
   /** Reloads HAProxy with the structure. On failure it restores the old file and returns false. */
-  async #reload(trial: ProxyStructure, signal: AbortSignal): Promise<boolean> {
+  async #reload(trial: StaticProxyConfig, signal: AbortSignal): Promise<boolean> {
     const { host, log } = this.#parts;
     signal.throwIfAborted();
     await this.#state.save({ trial });
@@ -190,7 +190,7 @@ export class ReloadController {
     return false;
   }
 
-  async #blame(trial: ProxyStructure, message: string): Promise<void> {
+  async #blame(trial: StaticProxyConfig, message: string): Promise<void> {
     const { structure, refused } = this.#state.stored;
     const [before, after] = [proxyCredentialsIn(structure), proxyCredentialsIn(trial)];
     const [credential, ...others] = [...new Set([...before.keys(), ...after.keys()])].filter(
@@ -222,7 +222,7 @@ export class ReloadController {
 }
 
 /** Whether a path is removed. That needs a reload at once, as the path still captures requests. */
-function losesPath(present: ProxyStructure, next: ProxyStructure): boolean {
+function losesPath(present: StaticProxyConfig, next: StaticProxyConfig): boolean {
   const kept = new Map(next.hosts.map(({ host, paths }) => [host, paths.map(({ path }) => path)]));
   return present.hosts.some(({ host, paths }) =>
     paths.some(({ path }) => kept.get(host)?.includes(path) === false),

@@ -1,6 +1,6 @@
 import { Mutex, withTimeout } from '@muster/core';
 import type { BackendServer } from '../haproxy/tables.ts';
-import type { ProxyDependencies, ProxyState } from './proxy-state.ts';
+import type { ProxyDependencies, SharedProxyState } from './proxy-state.ts';
 
 /** How long a new backend server is delayed at most while its port is recorded in etcd. */
 const flushTimeoutMs = 1_000;
@@ -12,14 +12,14 @@ const maxUnreachable = 100;
  */
 export class ProxyReporter {
   readonly #parts: ProxyDependencies;
-  readonly #state: ProxyState;
+  readonly #state: SharedProxyState;
   readonly #writes = new Mutex();
   /** The servers that the next write has to list. Null if no write is pending. */
   #due: readonly BackendServer[] | null = null;
   /** Whether the last write has failed or timed out. */
   isBehind = false;
 
-  constructor(parts: ProxyDependencies, state: ProxyState) {
+  constructor(parts: ProxyDependencies, state: SharedProxyState) {
     this.#parts = parts;
     this.#state = state;
   }

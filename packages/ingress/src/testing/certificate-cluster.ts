@@ -1,6 +1,6 @@
 import { linkSignals } from '@muster/core';
 import type { Assignment, ClusterSnapshot, Machine } from '@muster/core';
-import type { CertificateOrder, RouteCertificate } from '@muster/core/routes';
+import type { AcmeOrderRetryState, RouteCertificate } from '@muster/core/routes';
 import { VirtualClock } from '@muster/core/testing';
 import { MemoryIdentityStore, MemoryStore, openRegistryOn } from '@muster/registry';
 import type { Registry, Store } from '@muster/registry';
@@ -18,7 +18,7 @@ export class CertificateCluster {
   readonly store = new MemoryStore();
   readonly logged: unknown[] = [];
   /** Each request to the CA, with the order that was stored then. */
-  readonly asked: { host: string; at: number; stored: CertificateOrder | undefined }[] = [];
+  readonly asked: { host: string; at: number; stored: AcmeOrderRetryState | undefined }[] = [];
   /** The CA's answer, which takes two seconds. */
   answer = (host: string): IssuedCertificate => this.certificate(host);
   pathWorks = (): boolean => true;
@@ -51,7 +51,7 @@ export class CertificateCluster {
     this.store.put(`/muster/route/${host}`, JSON.stringify(record));
   }
 
-  order(host: string): CertificateOrder | undefined {
+  order(host: string): AcmeOrderRetryState | undefined {
     return JSON.parse(this.store.value(`/muster/route/${host}`) ?? '{}').order;
   }
 

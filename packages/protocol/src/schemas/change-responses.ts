@@ -18,7 +18,7 @@ export const failedChangesResponse = Type.Object(
   { title: 'FailedChanges' },
 );
 
-export const changeRetryResponse = Type.Object(
+export const rolloutRetryResponse = Type.Object(
   {
     revision,
     result: enumOf(['begun', 'nothing'], { description: '`nothing`: nothing has failed.' }),

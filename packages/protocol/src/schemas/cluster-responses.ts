@@ -32,7 +32,7 @@ export const versionResponse = Type.Object(
   { title: 'Version' },
 );
 
-export const policyResponse = Type.Object(
+export const schedulerPolicyResponse = Type.Object(
   {
     placement: enumOf(packingStrategies, {
       description:
@@ -136,7 +136,7 @@ export const clusterResponse = Type.Object(
       unhealthy: optionalUint('Units that fail their check on some machine. Absent: none.'),
       routes: optionalUint('The rows of `/v1/routes`. Absent: none.'),
     }),
-    policy: policyResponse,
+    policy: schedulerPolicyResponse,
     rebalance,
     brake: brakeResponse,
     absent: Type.Array(absentMachine, { description: 'Sorted by id.' }),
@@ -198,7 +198,7 @@ const cause = Type.Object(
   { title: 'Cause', description: 'One thing that is wrong.' },
 );
 
-export const causesResponse = Type.Object(
+export const clusterProblemsResponse = Type.Object(
   {
     revision,
     total: uint({ description: 'How many causes there are. 0: all is well.' }),

@@ -49,7 +49,7 @@ export const prometheusTargetsResponse = Type.Array(
   { title: 'Targets' },
 );
 
-export const homesResponse = Type.Object(
+export const stickyHomesResponse = Type.Object(
   {
     revision,
     homes: Type.Array(Type.Object({ unit, machine, hostname: nullable(Type.String()) })),
@@ -161,7 +161,7 @@ export const credentialRestartsResponse = Type.Object(
 
 export type DnsNamesBody = BodyOf<typeof dnsNamesResponse>;
 export type PrometheusTargetsBody = BodyOf<typeof prometheusTargetsResponse>;
-export type HomesBody = BodyOf<typeof homesResponse>;
+export type StickyHomesBody = BodyOf<typeof stickyHomesResponse>;
 export type CredentialListBody = BodyOf<typeof credentialsListResponse>;
 export type CredentialWrittenBody = BodyOf<typeof credentialWrittenResponse>;
 export type CredentialValueBody = BodyOf<typeof credentialValueResponse>;

@@ -51,7 +51,11 @@ const limits = Type.Object(
   { title: 'ProjectLimits' },
 );
 
-export const limitsResponse = Type.Object({ revision, limits: Type.Array(limits), silentSince });
+export const projectLimitsResponse = Type.Object({
+  revision,
+  limits: Type.Array(limits),
+  silentSince,
+});
 
 export const limitsWrittenResponse = Type.Object({
   revision,

@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { drainDepartureTypes, drainStates, moveOrders, rebootStates } from '@muster/core';
+import { unitDrainOutcomeTypes, drainStates, moveOrders, rebootStates } from '@muster/core';
 import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
 import {
   enumOf,
@@ -101,7 +101,7 @@ export const drainProgressResponse = Type.Object(
     units: Type.Array(
       Type.Object({
         unit: Type.String(),
-        type: enumOf(drainDepartureTypes, {
+        type: enumOf(unitDrainOutcomeTypes, {
           description:
             '`moves`: it is on its way. `goes`: it can go. `waits`: it can go later. `stays`: no machine can take it, or it belongs here. `held`: it must not be stopped, as with `MaxUnavailable=0`. `failed`: it did not run elsewhere.',
         }),

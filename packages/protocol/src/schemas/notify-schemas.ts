@@ -3,7 +3,7 @@ import { maxNotifyAfterMs, notifyFormats } from '@muster/core';
 import { origin, revision, silentSince } from './common-responses.ts';
 import { enumOf, nullable, nullableString, optionalString, strictObject, uint } from './schema.ts';
 
-export const notifySettingsPatch = strictObject(
+export const alertSettingsPatch = strictObject(
   {
     webhook: optionalString('A URL. It replaces `unit`.'),
     unit: optionalString('A loaded service. It replaces `webhook`.'),
@@ -14,7 +14,7 @@ export const notifySettingsPatch = strictObject(
   { description: 'A setting that is left out stays as it is.' },
 );
 
-export const notifySettingsResponse = Type.Object({
+export const alertSettingsResponse = Type.Object({
   revision,
   settings: nullable(
     Type.Object({
@@ -35,7 +35,7 @@ export const notifySettingsResponse = Type.Object({
   silentSince,
 });
 
-export const notifyTestResponse = Type.Object({
+export const alertTestResponse = Type.Object({
   calls: Type.Array(
     Type.Object({
       target: enumOf(['webhook', 'unit', 'heartbeat']),

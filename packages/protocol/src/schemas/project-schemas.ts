@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { desiredStates, projectNamePattern, restartOrders } from '@muster/core';
+import { desiredStates, projectNamePattern, rollingRestartOrders } from '@muster/core';
 import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
 import { bringsFiles, unitName } from './requests.ts';
 import {
@@ -103,7 +103,7 @@ const unitChange = Type.Object(
     }),
     way: Type.Optional(
       Type.Object(
-        { order: enumOf(restartOrders), reason: Type.String() },
+        { order: enumOf(rollingRestartOrders), reason: Type.String() },
         {
           description: 'For the restart of the only instance of a unit with a check: how, and why.',
         },
@@ -250,7 +250,7 @@ export const rolloutResponse = Type.Object(
   { title: 'Rollout' },
 );
 
-export const revisionsResponse = Type.Object(
+export const projectRevisionsResponse = Type.Object(
   {
     revision,
     project: projectName,

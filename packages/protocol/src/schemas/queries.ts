@@ -75,7 +75,7 @@ export const rebootQuery = Type.Object({
   with: optionalString('Ids of machines that would be rebooted too, separated by commas.'),
 });
 
-export const listQuery = Type.Object({
+export const listFreshnessQuery = Type.Object({
   afterRevision: optionalUint(
     'The answer is at least as new as this revision, or it is a 503 after 5 seconds.',
   ),
@@ -85,7 +85,7 @@ export const listQuery = Type.Object({
 });
 
 export const incrementalListQuery = Type.Object({
-  ...listQuery.properties,
+  ...listFreshnessQuery.properties,
   since: optionalUint(
     'The `revision` of an earlier answer. Only changes are sent, if musterd still knows them.',
   ),

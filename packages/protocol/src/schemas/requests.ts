@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { checkUnitName, desiredStates } from '@muster/core';
-import { policyResponse } from './cluster-responses.ts';
+import { schedulerPolicyResponse } from './cluster-responses.ts';
 import { isMetadataValue } from './metadata.ts';
 import { quoted } from './quoted.ts';
 import {
@@ -188,10 +188,10 @@ export const moveRequest = strictObject(
   { title: 'MoveRequest' },
 );
 
-export const policyPatch = strictObject(
+export const schedulerPolicyPatch = strictObject(
   {
-    placement: Type.Optional(policyResponse.properties.placement),
-    rebalance: Type.Optional(policyResponse.properties.rebalance),
+    placement: Type.Optional(schedulerPolicyResponse.properties.placement),
+    rebalance: Type.Optional(schedulerPolicyResponse.properties.rebalance),
   },
   {
     title: 'PolicyPatch',

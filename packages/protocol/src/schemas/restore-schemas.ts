@@ -96,7 +96,7 @@ export const keptCopiesReleasedResponse = Type.Object(
   { title: 'Released' },
 );
 
-export const keptFilesResponse = Type.Object(
+export const keptUnitFilesResponse = Type.Object(
   { files: Type.Array(Type.Object({ unit: Type.String(), hash, text: Type.String() })) },
   { title: 'KeptFiles', description: 'Also has units that the machine no longer keeps.' },
 );

@@ -2,9 +2,9 @@ import * as Type from '@sinclair/typebox';
 import { machineId, unitName } from './requests.ts';
 import { enumOf, boundedRequestArray, strictObject, uint } from './schema.ts';
 
-export const runQuery = Type.Object({ machine: Type.Optional(machineId) });
+export const execMachineQuery = Type.Object({ machine: Type.Optional(machineId) });
 
-export const localRunsQuery = Type.Object({ unit: unitName });
+export const localExecsQuery = Type.Object({ unit: unitName });
 
 export const terminalSize = strictObject({
   rows: uint({ maximum: 65_535 }),
@@ -12,7 +12,7 @@ export const terminalSize = strictObject({
 });
 
 /** The request that starts a `musterctl run`. It is sent in the frame `open`. */
-export const runRequest = strictObject({
+export const execStartRequest = strictObject({
   id: Type.String({ pattern: '^[0-9a-f]{8,32}$', fault: () => 'must be 8 to 32 digits of 0-9a-f' }),
   bootId: Type.String({ maxLength: 128 }),
   unit: unitName,
@@ -38,18 +38,18 @@ export const runRequest = strictObject({
   attachOnly: Type.Optional(Type.Boolean()),
 });
 
-export const runTargetResponse = Type.Object({
+export const execTargetResponse = Type.Object({
   unit: Type.String({ description: 'The unit that the name stands for.' }),
   machine: Type.String(),
   hostname: Type.String(),
   bootId: Type.String(),
 });
 
-export const localRunsStoppedResponse = Type.Object({ units: Type.Array(Type.String()) });
+export const localExecsStoppedResponse = Type.Object({ units: Type.Array(Type.String()) });
 
 const onMachine = { machine: Type.String(), hostname: Type.String() };
 
-export const runsStoppedResponse = Type.Object({
+export const execsStoppedResponse = Type.Object({
   stopped: Type.Array(Type.Object({ ...onMachine, unit: Type.String() })),
   failed: Type.Array(Type.Object({ ...onMachine, reason: Type.String() }), {
     description: 'These machines may still have runs.',

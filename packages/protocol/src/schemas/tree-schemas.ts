@@ -80,7 +80,7 @@ const local = Type.Optional(
   }),
 );
 
-export const treeQuery = Type.Object({ local });
+export const localTreeQuery = Type.Object({ local });
 
 /** A download key is a hash, which a server prefixes with the project for a deployer. */
 const download = '([a-z0-9-]{1,63}:)?[0-9a-f]{64}';

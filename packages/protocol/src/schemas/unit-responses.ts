@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import {
   checkStatuses,
-  conditions,
+  copyConditions,
   desiredStates,
   processExitKinds,
   pendingUnitCodes,
@@ -142,7 +142,7 @@ export const unitStateResponse = Type.Object(
     unit,
     machine,
     condition: Type.Optional(
-      enumOf(conditions, {
+      enumOf(copyConditions, {
         description:
           'How the copy fares, compared with what is asked of it. `failed`, `flapping`, `unhealthy` (it is active, but fails its check), `ended` (it should stay up, but has ended without an error) and `unknown` (it ended while musterd was not running) need attention. `skipped`: a condition of its unit file is not met. `idle`: it is only loaded. Older versions do not send it, and later ones may add values.',
       }),
@@ -339,7 +339,7 @@ const explanation = Type.Object(
   { title: 'Explanation' },
 );
 
-export const explanationResponse = Type.Object(
+export const placementExplainResponse = Type.Object(
   { revision, ...explanation.properties, silentSince },
   { title: 'ExplanationAnswer' },
 );

@@ -1,4 +1,4 @@
-import { CredentialController, credentialFetcherForEtcd } from '@muster/agent';
+import { CredentialInstaller, credentialFetcherForEtcd } from '@muster/agent';
 import type { FetchCredentialValue, KeptUnitFileCollector } from '@muster/agent';
 import { createApiClient } from '@muster/client';
 import type { Log } from '@muster/core';
@@ -6,7 +6,7 @@ import { messageOf } from '@muster/core';
 import type { ComponentContext, Config } from '@muster/host';
 import { readApiTls, readMembership, tlsPaths, serviceUrl } from '@muster/host';
 import type { Registry } from '@muster/registry';
-import type { MachineRunner } from '@muster/systemd';
+import type { LocalExecRunner } from '@muster/systemd';
 import { serverName } from '@muster/trust';
 import { openCredentialFiles } from './credential-files.ts';
 
@@ -19,12 +19,12 @@ export function credentialFetcher(config: Config, registry: Registry): FetchCred
 /** Returns undefined with --user or --dev, where units get no credentials. */
 export function createCredentialController(
   { config, registry, env, clock }: ComponentContext & { readonly registry: Registry },
-  { kept, runs, log }: { kept: KeptUnitFileCollector; runs: MachineRunner; log: Log },
-): CredentialController | undefined {
+  { kept, runs, log }: { kept: KeptUnitFileCollector; runs: LocalExecRunner; log: Log },
+): CredentialInstaller | undefined {
   const files = openCredentialFiles(config, env);
   if (files === null) return undefined;
   const store = registry.units.credentials;
-  return new CredentialController({
+  return new CredentialInstaller({
     files,
     fetch: credentialFetcher(config, registry),
     registry: registry.agent,

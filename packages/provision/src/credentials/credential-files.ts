@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { lstat, mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { CredentialFiles } from '@muster/agent';
+import type { CredentialDiskStore } from '@muster/agent';
 import type { Revision } from '@muster/core';
 import type { Config } from '@muster/host';
 import { readFileIfPresent, fallbackOnErrorCodes, writeFileAtomically } from '@muster/host';
@@ -47,7 +47,7 @@ interface DiskOptions {
  * The operator may have files in `/run/credstore`, too. So the digest of each value is recorded
  * before it is written, and only a file with such a digest is ever replaced or removed.
  */
-export class DiskCredentialFiles implements CredentialFiles {
+export class DiskCredentialFiles implements CredentialDiskStore {
   readonly #root: string;
   readonly #installed: string;
   readonly #digests: string;

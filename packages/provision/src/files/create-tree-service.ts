@@ -6,7 +6,7 @@ import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
 import type { Registry } from '@muster/registry';
 import { defaultUnitDirectory } from '@muster/systemd';
 import type { Metrics } from '@muster/telemetry';
-import { MachineTrees } from './machine-trees.ts';
+import { LocalTreeManager } from './machine-trees.ts';
 import { openTreeTimestampsFile, treeStoreDirectory } from './store-files.ts';
 import type { MachineTreesOptions } from './tree-parts.ts';
 import { assignedTrees, installedTrees, mountedTrees } from './trees-in-use.ts';
@@ -14,7 +14,7 @@ import { assignedTrees, installedTrees, mountedTrees } from './trees-in-use.ts';
 /** Manages the trees of `Files=` on this machine's disk. */
 export interface TreeService {
   /** Can be used before `run` is called, because the API may receive an upload that early. */
-  readonly trees: MachineTrees;
+  readonly trees: LocalTreeManager;
   /** Resolves as soon as the signal aborts, even if the disk or etcd hangs. Never rejects. */
   readonly run: (updateMachine: MachineRecordUpdater, signal: AbortSignal) => Promise<void>;
   readonly close: () => Promise<void>;
@@ -34,7 +34,7 @@ export function createTreeService(
   const reserveBytes = (): number => running.machine.capacity.reserved?.diskBytes ?? 0;
   const directory = treeStoreDirectory(config.state);
   const store = openTreeStore({ directory, reserveBytes, log });
-  const trees = new MachineTrees({
+  const trees = new LocalTreeManager({
     machine: running.machine.id,
     architecture,
     store,

@@ -5,7 +5,7 @@ import type { Digest, FileSelection, Manifest, TreeProvider, TreeStore } from '@
 import { TreeAnnouncer } from './announcer.ts';
 import { TreeJanitor } from './janitor.ts';
 import { TreeReplicator } from './replicator.ts';
-import { TreeFetch } from './tree-fetch.ts';
+import { TreeDownloader } from './tree-fetch.ts';
 import type { ProgressCallback } from './tree-fetch.ts';
 import type { MachineTreesOptions } from './tree-parts.ts';
 
@@ -13,7 +13,7 @@ import type { MachineTreesOptions } from './tree-parts.ts';
  * Manages the trees of one machine: it fetches, announces, checks and removes them. Each of these
  * has a loop of its own, so that a long transfer or a refused write does not hold up the others.
  */
-export class MachineTrees implements TreeProvider {
+export class LocalTreeManager implements TreeProvider {
   readonly architecture: string;
   /** The store for the API. It protects an uploaded tree from removal until its record exists. */
   readonly served: TreeStore;
@@ -77,7 +77,7 @@ export class MachineTrees implements TreeProvider {
   async #fetch(digest: Digest, progress: ProgressCallback, signal: AbortSignal): Promise<Manifest> {
     const { log, observer } = this.#parts;
     const store: Pick<TreeStore, 'add'> = { add: (...call) => this.#add(...call) };
-    const transfer = new TreeFetch({ ...this.#parts, store }, digest, progress, signal);
+    const transfer = new TreeDownloader({ ...this.#parts, store }, digest, progress, signal);
     try {
       const manifest = await transfer.run();
       log.info({ tree: digest, bytes: manifest.bytes }, 'fetched a tree');

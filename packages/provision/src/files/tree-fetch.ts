@@ -9,7 +9,7 @@ import type {
   TreeSourceMachine,
   TreeStore,
 } from '@muster/core/files';
-import type { MachineTreesOptions, TreePeer } from './tree-parts.ts';
+import type { MachineTreesOptions, RemoteTreeReader } from './tree-parts.ts';
 
 type FetchParts = Omit<MachineTreesOptions, 'store'> & { readonly store: Pick<TreeStore, 'add'> };
 
@@ -28,7 +28,7 @@ const busyTimeoutMs = { keeper: 30 * 60_000, other: 2 * 60_000 };
 const pauseMs = { first: 250, max: 5_000 };
 
 /** Downloads one tree, trying the machines that have it until one delivers. */
-export class TreeFetch {
+export class TreeDownloader {
   readonly #parts: FetchParts;
   readonly #digest: Digest;
   readonly #progress: ProgressCallback;
@@ -149,7 +149,7 @@ export class TreeFetch {
     }
   }
 
-  #readManifest(peer: TreePeer, watch: TransferRateMonitor): Promise<Manifest> {
+  #readManifest(peer: RemoteTreeReader, watch: TransferRateMonitor): Promise<Manifest> {
     const call = peer.treeManifest(this.#digest, watch.signal);
     return watch.answer(call, this.#countFiles() * manifestMsPerFile);
   }

@@ -1,15 +1,15 @@
 import type { Clock, Log } from '@muster/core';
 import type {
-  TreeCopyRegistry,
+  TreeReplicaRegistry,
   Digest,
   Manifest,
   FileSelection,
   TreeStore,
 } from '@muster/core/files';
-import type { TreeObserver } from '@muster/telemetry';
+import type { TreeMetricsRecorder } from '@muster/telemetry';
 
 /** Reads trees from another machine. At its limit of streams, calls fail with the code `busy`. */
-export interface TreePeer {
+export interface RemoteTreeReader {
   treeManifest(digest: Digest, signal: AbortSignal): Promise<Manifest>;
   readTree(
     digest: Digest,
@@ -41,13 +41,13 @@ export interface TreeTimestamps {
 
 export type TreeTimestampsByDigest = Readonly<Record<Digest, TreeTimestamps>>;
 
-/** The dependencies of `MachineTrees` and its loops. */
+/** The dependencies of `LocalTreeManager` and its loops. */
 export interface MachineTreesOptions {
   readonly machine: string;
   readonly architecture: string;
   readonly store: TreeStore & { pathOf(digest: Digest): string };
-  readonly registry: TreeCopyRegistry;
-  readonly peers: (machine: string, apiUrl: string) => Promise<TreePeer>;
+  readonly registry: TreeReplicaRegistry;
+  readonly peers: (machine: string, apiUrl: string) => Promise<RemoteTreeReader>;
   readonly inUse: TreesInUse;
   readonly notes: {
     load(): Promise<TreeTimestampsByDigest | null>;
@@ -59,5 +59,5 @@ export interface MachineTreesOptions {
   readonly onRoom: (isLacking: boolean) => void;
   readonly clock: Clock;
   readonly log: Log;
-  readonly observer?: TreeObserver;
+  readonly observer?: TreeMetricsRecorder;
 }

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { StoreUnavailableError } from '@muster/core';
 import { createClock } from '../../../host/src/runtime/clock.ts';
-import { HostsController } from './hosts-controller.ts';
+import { HostsFileController } from './hosts-controller.ts';
 
 const local = '127.0.0.1 localhost\n';
 const db = '10.0.0.1 a.machine.muster db.muster';
@@ -14,7 +14,7 @@ const clock = createClock();
 
 let root: string;
 let hosts: string;
-let keeper: HostsController;
+let keeper: HostsFileController;
 let state: { path: string | null; lines: string[] | null; problem: string | null; reads: number };
 let stop: () => Promise<void>;
 
@@ -23,7 +23,7 @@ function start(lines: string[] | null, text = local): void {
   hosts = join(root, 'hosts');
   fs.writeFileSync(hosts, text);
   state = { path: hosts, lines, problem: null, reads: 0 };
-  keeper = new HostsController({
+  keeper = new HostsFileController({
     path: () => state.path,
     run: root,
     rootHosts: join(root, 'copy'),

@@ -35,7 +35,7 @@ const idleMs = 24 * 3_600_000;
  * Keeps the names of the cluster in this machine's hosts files. While etcd cannot provide them, it
  * keeps the last known names, or those found in the file. They stay when musterd stops.
  */
-export class HostsController {
+export class HostsFileController {
   readonly #options: HostsControllerOptions;
   readonly #loop: ReconcileLoop;
   #file: HostsFile | null = null;
@@ -142,10 +142,10 @@ export class HostsController {
 }
 
 /** Creates the controller that writes the names of the cluster's units to the hosts files. */
-export function createHostsController(
+export function createHostsFileController(
   context: ComponentContext & { readonly registry: Registry; readonly metrics: Metrics },
   updateMachine: MachineRecordUpdater,
-): HostsController {
+): HostsFileController {
   const { config, running, registry, metrics, clock, log } = context;
   // During the hold after a restore, etcd has the backup's addresses. The hosts files are newer.
   const mayWriteNames = (): boolean => {
@@ -156,7 +156,7 @@ export function createHostsController(
       throw error;
     }
   };
-  const controller = new HostsController({
+  const controller = new HostsFileController({
     path: () => running.config.machine.hosts,
     run: podmanRunDirectory(config),
     rootHosts: treeRootHostsPath(config),

@@ -10,21 +10,21 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Probe, ProbeResult } from '@muster/core';
 import { createClock } from '../../../host/src/runtime/clock.ts';
-import { MachineProber } from './machine-prober.ts';
+import { UnitHealthProber } from './machine-prober.ts';
 
 const nothing = (): void => undefined;
 const log = { debug: nothing, info: nothing, warn: nothing, error: nothing };
 const clock = createClock();
 
 let directory: string;
-let prober: MachineProber;
+let prober: UnitHealthProber;
 let server: Server | undefined;
 
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'muster-probes-'));
   const env = { XDG_RUNTIME_DIR: directory, PATH: directory };
   const address = (): string => '127.0.0.1';
-  prober = new MachineProber({ manager: 'user', env, directory, address, clock, log });
+  prober = new UnitHealthProber({ manager: 'user', env, directory, address, clock, log });
 });
 afterEach(async () => {
   server?.close();

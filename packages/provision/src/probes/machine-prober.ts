@@ -2,7 +2,7 @@ import { BlockList, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { formatProcessExit, expandSpecifiers, messageOf } from '@muster/core';
 import type { ProbeFailure, Prober, ProbeRequest, ProbeResult } from '@muster/core';
-import { CheckCommandRunner, ContainerHealth } from '@muster/systemd';
+import { CheckCommandRunner, ContainerHealthReader } from '@muster/systemd';
 import type { CheckCommandOptions, CheckCommandResult } from '@muster/systemd';
 import {
   describeProbe,
@@ -30,17 +30,17 @@ const containerFaults = {
 };
 
 /** Runs the health checks of this machine's units: commands, podman's checks, HTTP and TCP. */
-export class MachineProber implements Prober {
+export class UnitHealthProber implements Prober {
   readonly #options: MachineProberOptions;
   readonly #commands: CheckCommandRunner;
-  readonly #containers: ContainerHealth;
+  readonly #containers: ContainerHealthReader;
   #own = new BlockList();
   #ownReadAt = -Infinity;
 
   constructor(options: MachineProberOptions) {
     this.#options = options;
     this.#commands = new CheckCommandRunner(options);
-    this.#containers = new ContainerHealth(options.env);
+    this.#containers = new ContainerHealthReader(options.env);
     this.#commands.removeLeftovers();
   }
 

@@ -11,8 +11,8 @@ import {
   openRegistryOn,
 } from '@muster/registry';
 import type { Registry, Store } from '@muster/registry';
-import { MachineTrees } from '../files/machine-trees.ts';
-import type { TreeTimestampsByDigest, TreePeer } from '../files/tree-parts.ts';
+import { LocalTreeManager } from '../files/machine-trees.ts';
+import type { TreeTimestampsByDigest, RemoteTreeReader } from '../files/tree-parts.ts';
 
 export const [minute, hour, day] = [60_000, 3600_000, 24 * 3600_000];
 const ignore = (): void => undefined;
@@ -27,7 +27,7 @@ export function treeOf(name: string, sizes: readonly number[] = [1000]): Manifes
   return makeManifest([{ type: 'folder', path: '' }, ...files]);
 }
 
-/** Machines that run `MachineTrees` on stores and an etcd in memory. Leases end only on request. */
+/** Machines that run `LocalTreeManager` on stores and an etcd in memory. Leases end only on request. */
 export class TreeCluster {
   readonly clock = new VirtualClock({ turns: 1 });
   readonly etcd = new MemoryStore();
@@ -96,7 +96,7 @@ export class TreeMachine {
   readonly #leaseStore = new MemoryLeaseStore();
   #notes: TreeTimestampsByDigest | null = null;
   #sending = 0;
-  #process: { trees: MachineTrees; registry: Registry; stop: AbortController } | null = null;
+  #process: { trees: LocalTreeManager; registry: Registry; stop: AbortController } | null = null;
 
   constructor(cluster: TreeCluster, id: string) {
     this.#cluster = cluster;
@@ -104,7 +104,7 @@ export class TreeMachine {
     this.store = new MemoryTreeStore(cluster.clock);
   }
 
-  get process(): { trees: MachineTrees; registry: Registry } {
+  get process(): { trees: LocalTreeManager; registry: Registry } {
     if (this.#process === null) throw new Error(`musterd does not run on ${this.#id}`);
     return this.#process;
   }
@@ -119,7 +119,7 @@ export class TreeMachine {
       if (!Array.isArray(used)) throw used;
       return used;
     };
-    const trees = new MachineTrees({
+    const trees = new LocalTreeManager({
       machine: id,
       architecture: 'x86-64',
       store: this.store,
@@ -186,7 +186,7 @@ export class TreeMachine {
     };
   }
 
-  #peerFor(caller: string): TreePeer {
+  #peerFor(caller: string): RemoteTreeReader {
     return {
       treeManifest: async (digest, signal) => {
         if (this.manner === 'dead') throw new StoreUnavailableError('connection refused');

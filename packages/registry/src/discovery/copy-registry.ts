@@ -1,7 +1,7 @@
 import { ConflictError, StoreUnavailableError } from '@muster/core';
 import type { Machine, Revision, Unsubscribe } from '@muster/core';
 import type {
-  TreeCopyRegistry,
+  TreeReplicaRegistry,
   Digest,
   ClusterTreeRecords,
   TreeSourceMachine,
@@ -30,7 +30,7 @@ const machinesPerStep = 32;
 const recheckMs = 5 * 60_000;
 
 /** Records in etcd which trees this machine has, and finds other machines that have a tree. */
-export class StoreTreeCopyRegistry implements TreeCopyRegistry {
+export class EtcdTreeCopyRegistry implements TreeReplicaRegistry {
   readonly #options: CopyRegistryOptions;
   #hasHadTrees = false;
   /** Caches which trees etcd lists for this machine. Null if that has to be read again. */

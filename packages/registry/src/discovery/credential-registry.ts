@@ -32,7 +32,7 @@ interface CredentialRegistryOptions {
 const slots = ['a', 'b'] as const;
 
 /** Reads and writes credentials. Values are in base64, so the largest still fits into a request. */
-export class StoreCredentialRegistry implements CredentialRegistry {
+export class EtcdCredentialRegistry implements CredentialRegistry {
   readonly #options: CredentialRegistryOptions;
 
   constructor(options: CredentialRegistryOptions) {
@@ -132,7 +132,7 @@ export function leaderCredentialRegistry(
   { store, keys }: { readonly store: Store; readonly keys: EtcdKeyBuilder },
   write: (changes: readonly ConditionalWrite[]) => Promise<readonly WriteOutcome[]>,
 ): CredentialRegistry {
-  return new StoreCredentialRegistry({
+  return new EtcdCredentialRegistry({
     keys,
     identity: { read: (success) => store.txn({ success }) },
     write: async (change) => {

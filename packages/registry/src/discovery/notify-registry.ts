@@ -1,5 +1,5 @@
 import { ConflictError, parseRecord } from '@muster/core';
-import type { NotifyRegistry, Revision, UnitWriteResult } from '@muster/core';
+import type { AlertSettingsRegistry, Revision, UnitWriteResult } from '@muster/core';
 import { recordWrite, unconditionalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import type { EtcdKeyBuilder } from '../records/keys.ts';
@@ -7,10 +7,10 @@ import { encodeNotify, parseNotify } from '../records/notify-codec.ts';
 import { get, singleKeyRange, put, remove } from '../store/store.ts';
 import type { StoreIdentityCheck } from '../view/store-identity.ts';
 
-export function notifyRegistry(
+export function createAlertRegistry(
   { identity, keys }: { readonly identity: StoreIdentityCheck; readonly keys: EtcdKeyBuilder },
   write: (change: ConditionalWrite) => Promise<UnitWriteResult>,
-): NotifyRegistry {
+): AlertSettingsRegistry {
   // No credential's name begins with a dot, so no unit can load the secret URLs.
   const urlsKey = keys.credentialValue('.notify');
   const commit = async (change: ConditionalWrite): Promise<Revision | null> => {

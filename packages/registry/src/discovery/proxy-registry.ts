@@ -29,7 +29,7 @@ const recheckMs = 60_000;
 const othersReturnMs = 5000;
 
 /** Publishes the state of this machine's proxy, and reads which local ports the proxies use. */
-export class StoreProxyRegistry implements ProxyRegistry {
+export class EtcdProxyRegistry implements ProxyRegistry {
   readonly routes: ProxyRegistry['routes'];
   readonly acme: ProxyRegistry['acme'];
   readonly #options: ProxyRegistryOptions;

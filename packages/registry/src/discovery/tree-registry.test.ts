@@ -3,7 +3,7 @@ import { unitWrite } from '../testing/fixture.ts';
 import { PlacedCluster } from '../testing/placed-cluster.ts';
 import { commitWritesInBatches } from '../records/conditional-writes.ts';
 import { get, singleKeyRange, remove } from '../store/store.ts';
-import { StoreTreeRegistry } from './tree-registry.ts';
+import { EtcdTreeRegistry } from './tree-registry.ts';
 
 const keys = createKeyBuilder('/muster');
 const digest = 'd'.repeat(64);
@@ -19,7 +19,7 @@ afterEach(() => cluster.close());
 test('a text is not stored if its tree is removed between the read and the write', async () => {
   await cluster.units.trees.note(tree);
   const store = cluster.store.connect('test');
-  const registry = new StoreTreeRegistry({
+  const registry = new EtcdTreeRegistry({
     keys,
     read: async (wanted) => {
       const { gets } = await store.txn({ success: wanted.map((key) => get(singleKeyRange(key))) });

@@ -27,7 +27,7 @@ const maxDownloads = 32;
 /** Each conflict means that another writer has succeeded, so this allows 50 concurrent writers. */
 const maxAttempts = 50;
 
-export class StoreTreeRegistry implements TreeRegistry {
+export class EtcdTreeRegistry implements TreeRegistry {
   readonly #options: Options;
 
   constructor(options: Options) {

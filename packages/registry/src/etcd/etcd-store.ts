@@ -3,7 +3,7 @@ import type { Log } from '@muster/core';
 import type { Etcd3 } from 'etcd3';
 import { connectEtcdMember } from './connect.ts';
 import type { EtcdTls } from './connect.ts';
-import { hostOfEndpoint, MemberProbe } from './member-probe.ts';
+import { hostOfEndpoint, EtcdMemberPinger } from './member-probe.ts';
 import { SingleMemberStore } from './member-store.ts';
 import { FailoverStore } from '../store/failover-store.ts';
 import type { MemberConnections } from '../store/member-choice.ts';
@@ -29,7 +29,7 @@ const retireMs = 5000;
 
 /** Implements `Store` on a real etcd cluster. The constructor does not connect yet. */
 export class EtcdStore extends FailoverStore<SingleMemberStore> {
-  readonly members: MemberProbe;
+  readonly members: EtcdMemberPinger;
   #options: EtcdStoreOptions;
   /** The connections from before `reconfigure`, which may still have calls in flight. */
   readonly #retired = new Set<SingleMemberStore>();
@@ -39,7 +39,7 @@ export class EtcdStore extends FailoverStore<SingleMemberStore> {
     const { prefix = '', log } = options;
     super({ ...membersOf(options), clock: realClock(), log, probeKey: `${prefix}/cluster` });
     this.#options = options;
-    this.members = new MemberProbe({
+    this.members = new EtcdMemberPinger({
       endpoints: () => this.#options.endpoints,
       inUse: () => this.choice.current.endpoint,
       connect: (url, generation) =>

@@ -1,6 +1,6 @@
 import type { EtcdMember } from '@muster/core';
 import type { Etcd3, IMember } from 'etcd3';
-import type { MemberLocation, StoreMembers } from '../store/store.ts';
+import type { MemberLocation, EtcdMemberDirectory } from '../store/store.ts';
 import { translateEtcdError } from './etcd-errors.ts';
 import { rejectAfter } from './connect.ts';
 
@@ -22,7 +22,7 @@ interface MemberProbeOptions {
  * Lists the members of etcd and checks which of them respond. Each call opens its own clients,
  * because members may advertise other URLs than the configured ones.
  */
-export class MemberProbe implements StoreMembers {
+export class EtcdMemberPinger implements EtcdMemberDirectory {
   readonly #options: MemberProbeOptions;
   /** The ids of members that have not answered their last probe within `limitMs`. */
   readonly #silent = new Set<string>();

@@ -4,7 +4,7 @@ import type { Server, Socket } from 'node:net';
 import { once } from 'node:events';
 import { EtcdStore } from './etcd-store.ts';
 import { realClock } from '../store/real-clock.ts';
-import { withRenewalRetries } from '../store/renewal-retries.ts';
+import { storeWithLeaseRetries } from '../store/renewal-retries.ts';
 import { startEtcd } from '../testing/etcd.ts';
 import type { TestEtcd } from '../testing/etcd.ts';
 
@@ -34,7 +34,7 @@ test('with two members of three that hang, no renewal fails', async () => {
   });
   const direct = new EtcdStore({ endpoints: [etcd.endpoint] });
   const bare = new EtcdStore({ endpoints: [...deaf, etcd.endpoint] });
-  const store = withRenewalRetries(realClock(), bare, new AbortController().signal);
+  const store = storeWithLeaseRetries(realClock(), bare, new AbortController().signal);
   try {
     const { lease } = await direct.grantLease(60);
     for (let i = 0; i < 20; i += 1) {

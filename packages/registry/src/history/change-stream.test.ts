@@ -1,6 +1,6 @@
 import { StoreUntrustedError } from '@muster/core';
 import { ChangeStream } from './change-stream.ts';
-import { encodeCluster } from '../records/codec.ts';
+import { encodeClusterIdRecord } from '../records/codec.ts';
 import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';
 import { StoreIdentityCheck } from '../view/store-identity.ts';
@@ -92,13 +92,13 @@ async function following(): Promise<{
 test('after an interruption no changes of another store are returned, whatever its revision is', async () => {
   const { memory, next } = await following();
   memory.wipe();
-  memory.put('/muster/cluster', encodeCluster('another-id', 1));
+  memory.put('/muster/cluster', encodeClusterIdRecord('another-id', 1));
   for (let i = 0; i < 10; i += 1) memory.put('/muster/unit/b.service', String(i));
   await expect(next).rejects.toThrow(StoreUntrustedError);
 });
 
 test('a transaction that replaces the cluster id is not returned', async () => {
   const { memory, next } = await following();
-  memory.put('/muster/cluster', encodeCluster('another-id', 1));
+  memory.put('/muster/cluster', encodeClusterIdRecord('another-id', 1));
   await expect(next).rejects.toThrow(StoreUntrustedError);
 });

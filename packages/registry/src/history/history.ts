@@ -5,7 +5,13 @@ import {
   StoreUnavailableError,
   withTimeout,
 } from '@muster/core';
-import type { ChangeBatch, History, HistoryQuery, HistoryReader, Revision } from '@muster/core';
+import type {
+  ChangeBatch,
+  RecordHistory,
+  HistoryQuery,
+  RecordChangeStream,
+  Revision,
+} from '@muster/core';
 import { ChangeStream } from './change-stream.ts';
 import { findHistoryEnd } from './history-end.ts';
 import { CompactedError, get, singleKeyRange } from '../store/store.ts';
@@ -24,14 +30,14 @@ const oldestTimeoutMs = 5000;
  * stream of its own. All keys are one range, because etcd delivers the changes of a transaction
  * together only within a range.
  */
-export class StoreHistory implements History {
+export class EtcdHistoryReader implements RecordHistory {
   readonly #options: StoreHistoryOptions;
 
   constructor(options: StoreHistoryOptions) {
     this.#options = options;
   }
 
-  async open({ after: requested, follow, signal }: HistoryQuery): Promise<HistoryReader> {
+  async open({ after: requested, follow, signal }: HistoryQuery): Promise<RecordChangeStream> {
     const { revision: until } = await this.#options.identity.read([]);
     const after =
       requested === 'oldest' ? await this.#oldest() : requested === 'now' ? until : requested;

@@ -2,7 +2,7 @@ import { backoffMs, linkSignals, StoreUntrustedError } from '@muster/core';
 import type { LeaderCampaign, Leader, Leadership } from '@muster/core';
 import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeLeader, parseLeader } from '../records/leader-codec.ts';
-import { StoreLeadership } from './leadership.ts';
+import { EtcdLeadership } from './leadership.ts';
 import { newNonce } from '../store/nonce.ts';
 import { sleepUntilAborted } from '../store/sleep.ts';
 import { get, singleKeyRange, put } from '../store/store.ts';
@@ -111,7 +111,7 @@ export class LeaderElector implements LeaderCampaign {
     }
     const fence = stored?.createRevision ?? taken.revision;
     log.info({ fence }, 'won leadership');
-    const leadership = new StoreLeadership({
+    const leadership = new EtcdLeadership({
       ...this.#options,
       fence,
       lease,

@@ -1,7 +1,7 @@
 import { StoreUnavailableError } from '@muster/core';
 import type { CommitResult } from '@muster/core';
 import { proxyCredentialPrefixes } from '@muster/core/routes';
-import type { CertificateStore } from '@muster/core/routes';
+import type { RouteCertificateStore } from '@muster/core/routes';
 import { recordWrite, unconditionalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import { encodeCredential } from '../records/discovery-codec.ts';
@@ -17,10 +17,10 @@ import { get, singleKeyRange, put } from '../store/store.ts';
 import type { Store, StoredKey } from '../store/store.ts';
 
 /** Returns the leader's storage for TLS certificates. `write` fails if the leadership was lost. */
-export function certificateStore(
+export function routeCertificateStore(
   { store, keys }: { readonly store: Store; readonly keys: EtcdKeyBuilder },
   write: (change: ConditionalWrite) => Promise<CommitResult>,
-): CertificateStore {
+): RouteCertificateStore {
   async function readOrCreate<T extends object>(
     key: string,
     read: (stored: StoredKey) => T,

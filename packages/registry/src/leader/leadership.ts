@@ -1,5 +1,5 @@
 import type {
-  AddressChange,
+  UnitAddressesWrite,
   Brake,
   ChangeWrite,
   CommitResult,
@@ -12,8 +12,8 @@ import type {
   Rebalance,
   RequestedMove,
   Revision,
-  RolloutStep,
-  RebootTaskChange,
+  RolloutWrite,
+  RebootTaskWrite,
   TimerWrite,
 } from '@muster/core';
 import { Mutex } from '@muster/core';
@@ -33,7 +33,7 @@ import { encodeRollingChange } from '../records/change-codec.ts';
 import { encodeBrake } from '../records/codec.ts';
 import { encodeLeader } from '../records/leader-codec.ts';
 import { encodeMaintenance } from '../records/maintenance-codec.ts';
-import { encodeMoves, encodeRebalance } from '../records/move-codec.ts';
+import { encodeRequestedMoves, encodeRebalance } from '../records/move-codec.ts';
 import { encodeNotified } from '../records/notify-codec.ts';
 import { rolloutWrites } from '../records/project-writes.ts';
 import { encodeRestore, keptCopyReleaseWrite } from '../records/restore-codec.ts';
@@ -51,7 +51,7 @@ import {
   splitLargeWrite,
   txnOpCount,
 } from './placement-writes.ts';
-import { certificateStore } from './certificate-store.ts';
+import { routeCertificateStore } from './certificate-store.ts';
 import { removeMachineLossWrites, rebootTaskWrite } from './machine-writes.ts';
 import type { StoreContext } from '../view/store-context.ts';
 
@@ -75,7 +75,7 @@ const retryMs = 250;
  * Renews the leader's lease and makes its writes. The leadership expires by this process's own
  * clock, because etcd may be unreachable and unable to report that.
  */
-export class StoreLeadership implements Leadership {
+export class EtcdLeadership implements Leadership {
   readonly fence: Revision;
   readonly certificates: Leadership['certificates'];
   readonly credentials: Leadership['credentials'];
@@ -89,7 +89,7 @@ export class StoreLeadership implements Leadership {
     this.#options = options;
     this.#renewedAt = options.renewedAt;
     this.fence = options.fence;
-    this.certificates = certificateStore(options, (change) => this.#one(change));
+    this.certificates = routeCertificateStore(options, (change) => this.#one(change));
     this.credentials = leaderCredentialRegistry(options, (changes) => this.#enqueueWrites(changes));
   }
 
@@ -113,7 +113,7 @@ export class StoreLeadership implements Leadership {
     return results;
   }
 
-  async writeAddresses(changes: readonly AddressChange[]): Promise<Revision | null> {
+  async writeAddresses(changes: readonly UnitAddressesWrite[]): Promise<Revision | null> {
     const writes = changes.flatMap((change) => unitAddressWrites(this.#options.keys, change));
     const last = (await this.#enqueueWrites(writes)).at(-1);
     if (last === undefined) return 0;
@@ -133,7 +133,7 @@ export class StoreLeadership implements Leadership {
 
   async writeMoves(moves: readonly RequestedMove[], expect: Revision): Promise<CommitResult> {
     const record = moves.length === 0 ? null : moves;
-    return this.#one(recordWrite(this.#options.keys.moves, expect, record, encodeMoves));
+    return this.#one(recordWrite(this.#options.keys.moves, expect, record, encodeRequestedMoves));
   }
 
   async writeKeepers(machines: readonly string[], expect: Revision): Promise<CommitResult> {
@@ -166,11 +166,11 @@ export class StoreLeadership implements Leadership {
     return this.#one(recordWrite(key, maintenance.modRevision, maintenance, encodeMaintenance));
   }
 
-  async writeTask(change: RebootTaskChange): Promise<CommitResult> {
+  async writeTask(change: RebootTaskWrite): Promise<CommitResult> {
     return this.#one(rebootTaskWrite(this.#options.keys, change));
   }
 
-  async writeRollout(step: RolloutStep): Promise<CommitResult> {
+  async writeRollout(step: RolloutWrite): Promise<CommitResult> {
     return this.#all(rolloutWrites(this.#options.keys, step));
   }
 

@@ -1,4 +1,4 @@
-import type { MachineLoss, RebootTaskChange } from '@muster/core';
+import type { MachineLoss, RebootTaskWrite } from '@muster/core';
 import { removalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import type { EtcdKeyBuilder } from '../records/keys.ts';
@@ -8,7 +8,7 @@ import { put, remove } from '../store/store.ts';
 
 export function rebootTaskWrite(
   keys: EtcdKeyBuilder,
-  { record, machineRevision, group, lastCordon }: RebootTaskChange,
+  { record, machineRevision, group, lastCordon }: RebootTaskWrite,
 ): ConditionalWrite {
   const key = keys.maintenance(record.machine);
   const nonce = newNonce();

@@ -1,4 +1,9 @@
-import type { AddressChange, RemovalAuditEntry, PlacementChange, Revision } from '@muster/core';
+import type {
+  UnitAddressesWrite,
+  RemovalAuditEntry,
+  PlacementChange,
+  Revision,
+} from '@muster/core';
 import { encodeAssignment, encodePlacement } from '../records/codec.ts';
 import { etcdTxnLimits, unconditionalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
@@ -107,7 +112,10 @@ function expectedWithout(
 }
 
 /** Returns the writes for a unit's addresses. Removals come last, so its name always resolves. */
-export function unitAddressWrites(keys: EtcdKeyBuilder, change: AddressChange): ConditionalWrite[] {
+export function unitAddressWrites(
+  keys: EtcdKeyBuilder,
+  change: UnitAddressesWrite,
+): ConditionalWrite[] {
   const keyOn = (machine: string): string => keys.address(change.unit, machine);
   const puts = change.put.map((address) => put(keyOn(address.machine), encodeAddress(address)));
   const ops = [...puts, ...change.remove.map(keyOn).map(remove)];

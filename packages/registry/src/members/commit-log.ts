@@ -19,7 +19,7 @@ const headerBytes = 8;
  * @param data - etcd's data directory
  * @returns the index up to which etcd has to apply the log, or 0 if its database has everything
  */
-export async function commitWholeRaftLog(data: string): Promise<number> {
+export async function markRaftLogCommitted(data: string): Promise<number> {
   const segments = await namesIn(join(data, 'member/wal'), '.wal');
   const name = segments.at(-1) ?? '';
   const path = join(data, 'member/wal', name);

@@ -10,7 +10,7 @@ import { translateEtcdError } from '../etcd/etcd-errors.ts';
 import { rangeRequestBounds } from '../etcd/etcd-messages.ts';
 import { rejectAfter } from '../etcd/connect.ts';
 import { parseCaRecord } from '../records/access-codec.ts';
-import { parseAssignment, parseCluster, parseUnit } from '../records/codec.ts';
+import { parseAssignment, parseClusterIdRecord, parseUnit } from '../records/codec.ts';
 import { createKeyBuilder } from '../records/keys.ts';
 import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { parseRestore } from '../records/restore-codec.ts';
@@ -71,7 +71,7 @@ export class MemberDataReader {
 
   /** Returns the id and the human-readable name of the cluster. */
   async cluster(): Promise<{ readonly id: string; readonly name: string }> {
-    const cluster = await this.#record(this.#keys.cluster, parseCluster);
+    const cluster = await this.#record(this.#keys.cluster, parseClusterIdRecord);
     const authorities = await this.#record(this.#keys.authorities, parseCaRecord);
     if (cluster === null || authorities === null) throw this.#lacks('the data of a cluster');
     return { id: cluster.id, name: authorities.cluster };

@@ -7,7 +7,7 @@ import { formatMemberId, isRemoteUrl, etcdMemberHostnames } from '../etcd/member
 import { isPermissionDenied } from '../store/store.ts';
 import { EtcdMaintenance } from './etcd-maintenance.ts';
 
-export interface SurveyedMember extends SurveyedEtcdMember {
+export interface PolledEtcdMember extends SurveyedEtcdMember {
   readonly name: string;
   /** The host name or IP address at which the other members reach this one. */
   readonly host: string;
@@ -17,13 +17,13 @@ export interface SurveyedMember extends SurveyedEtcdMember {
 }
 
 type Answer = Pick<
-  SurveyedMember,
+  PolledEtcdMember,
   'id' | 'hasLeader' | 'version' | 'databaseBytes' | 'hasQuotaAlarm'
 >;
 
 const noAnswer = { hasLeader: false, version: null, databaseBytes: null, hasQuotaAlarm: false };
 
-/** Asks each member of etcd for its status. Unlike `MemberProbe`, this needs no quorum. */
+/** Asks each member of etcd for its status. Unlike `EtcdMemberPinger`, this needs no quorum. */
 export class MemberStatusPoller {
   readonly #store: EtcdStore;
   readonly #key: Buffer;
@@ -39,7 +39,7 @@ export class MemberStatusPoller {
    * none responds, it returns the last known list, which may be empty.
    * @throws {StoreUnavailableError} if etcd refuses this machine
    */
-  async ask(): Promise<SurveyedMember[]> {
+  async ask(): Promise<PolledEtcdMember[]> {
     const { endpoints } = this.#store;
     const lists = endpoints.map((url) => this.#list(url));
     const first = Promise.any(lists).catch(() => this.#listed);

@@ -5,7 +5,7 @@ import type { Restore } from '@muster/core/recovery';
 import { AlarmAction } from 'etcd3';
 import type { EtcdStore } from '../etcd/etcd-store.ts';
 import { encodeIdentity, parseCaRecord, parseHolder } from '../records/access-codec.ts';
-import { parseCluster, parseMachine } from '../records/codec.ts';
+import { parseClusterIdRecord, parseMachine } from '../records/codec.ts';
 import { createKeyBuilder } from '../records/keys.ts';
 import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeMaintenance, parseMaintenance } from '../records/maintenance-codec.ts';
@@ -69,7 +69,7 @@ export class RestoredEtcdEditor {
       success: counted.map((range) => get(range, { limit: 1 })),
     });
     return {
-      clusterId: required(cluster, parseCluster(cluster)).id,
+      clusterId: required(cluster, parseClusterIdRecord(cluster)).id,
       authorities: required(authorities, parseCaRecord(authorities)),
       holders: valid((await all(keys.range('holder'))).map(parseHolder)),
       machines: valid(machines.map((stored) => parseMachine(nameOf(stored), stored))),

@@ -1,6 +1,6 @@
 import { ConflictError, InvalidInputError, parseRecord } from '@muster/core';
 import type { JsonFields, Revision } from '@muster/core';
-import type { ServerHealth, MaintenanceTurn } from '@muster/core/recovery';
+import type { ServerHealth, EtcdMaintenanceLock } from '@muster/core/recovery';
 import { strayMachineReasons } from '@muster/core/recovery';
 import { createKeyBuilder } from '../records/keys.ts';
 import { parseServerTurn } from '../records/maintenance-codec.ts';
@@ -39,7 +39,7 @@ export interface Roster {
   /** The servers' health reports by machine-id. An older musterd writes none. */
   readonly health: ReadonlyMap<string, ServerHealth>;
   /** Which server may restart or defragment its etcd now. Absent if none may. */
-  readonly turn?: MaintenanceTurn | undefined;
+  readonly turn?: EtcdMaintenanceLock | undefined;
   /** The revision at which `servers` was written, or 0 if it never was. */
   readonly modRevision: Revision;
   /** The revision at which all this was read. */

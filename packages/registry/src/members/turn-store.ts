@@ -1,6 +1,6 @@
 import { parseRecord } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
-import type { MaintenanceTurn } from '@muster/core/recovery';
+import type { EtcdMaintenanceLock } from '@muster/core/recovery';
 import { createKeyBuilder } from '../records/keys.ts';
 import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeServerTurn } from '../records/maintenance-codec.ts';
@@ -28,7 +28,7 @@ export class MaintenanceTurnStore {
    * leaving. It changes `last-cordon`, so that a reboot step that was decided earlier fails.
    */
   async give(
-    turn: Omit<MaintenanceTurn, 'modRevision'>,
+    turn: Omit<EtcdMaintenanceLock, 'modRevision'>,
     snapshot: Pick<ClusterSnapshot, 'serverTurn' | 'lastCordon' | 'restore' | 'leader'>,
     roster: Pick<Roster, 'servers' | 'modRevision'>,
   ): Promise<boolean> {
@@ -50,11 +50,11 @@ export class MaintenanceTurnStore {
   }
 
   /** Ends the turn. Like `fail`, this does nothing if the turn is already over. */
-  end(turn: MaintenanceTurn): Promise<void> {
+  end(turn: EtcdMaintenanceLock): Promise<void> {
     return this.#change(turn, remove(this.#keys.serverTurn));
   }
 
-  fail(turn: MaintenanceTurn, problem: string): Promise<void> {
+  fail(turn: EtcdMaintenanceLock, problem: string): Promise<void> {
     return this.#change(turn, put(this.#keys.serverTurn, encodeServerTurn({ ...turn, problem })));
   }
 
@@ -70,7 +70,7 @@ export class MaintenanceTurnStore {
     await this.#store.txn({ success: [put(`${this.#prefix}/roster/disarmed`, value)] });
   }
 
-  async #change({ modRevision }: MaintenanceTurn, op: Put | Delete): Promise<void> {
+  async #change({ modRevision }: EtcdMaintenanceLock, op: Put | Delete): Promise<void> {
     await this.#store.txn({ compare: [unchanged(op.key, modRevision)], success: [op] });
   }
 }

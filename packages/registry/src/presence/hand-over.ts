@@ -20,7 +20,7 @@ interface HandOverOptions extends StoreContext {
  * machines count as lost, as after a power cut, and the brake may stop their failover.
  * @throws {StoreUnavailableError}
  */
-export async function releasePresence(options: HandOverOptions): Promise<void> {
+export async function deregisterMachine(options: HandOverOptions): Promise<void> {
   const { store, keys, clock, lease } = options;
   const { id, hostname } = options.machine;
   const { gets } = await store.txn({ success: [get(keys.range('machine'))] });

@@ -1,11 +1,16 @@
-import type { DuplicateMachineError, EtcdMemberProber, LeaseStore, Revision } from '@muster/core';
+import type {
+  DuplicateMachineError,
+  EtcdMemberProber,
+  LeaseDiskStore,
+  Revision,
+} from '@muster/core';
 import type { StoreMetricsObserver } from '../store/observed-store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 
 export interface RegisterOptions {
   /** The machine counts as absent after this time without a renewal. */
   readonly ttlSeconds: number;
-  readonly leaseStore: LeaseStore;
+  readonly leaseStore: LeaseDiskStore;
   /**
    * Called if another running machine with this machine-id appears after `register` has resolved.
    * This machine then writes nothing more. Before that, `register` rejects instead.

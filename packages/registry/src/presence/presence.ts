@@ -16,7 +16,7 @@ import { sleepUntilAborted } from '../store/sleep.ts';
 import { registerOnNewLease, resumeLease } from './registration.ts';
 import type { RegistrationContext } from './registration.ts';
 import type { MachineSelfReport, PresenceContent, OsStatusPublisher } from './presence-record.ts';
-import { releasePresence } from './hand-over.ts';
+import { deregisterMachine } from './hand-over.ts';
 import { isErrorResponse } from '../store/connectivity.ts';
 
 const retryMs = 500;
@@ -187,7 +187,7 @@ export class PresenceHeartbeat {
     const { clock } = this.#options;
     await this.#listeners.notifyEnd(clock.monotonic(), session.ttlMs);
     const options = { ...this.#options, machine: this.#currentFacts(), lease: session.lease };
-    await retryUnanswered(clock, () => releasePresence(options));
+    await retryUnanswered(clock, () => deregisterMachine(options));
     this.#setSession(null);
   }
 

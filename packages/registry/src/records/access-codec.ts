@@ -1,10 +1,10 @@
 import { accessRoles, parseRecord } from '@muster/core';
-import type { Authorities, Authority, Identity, ParseResult, JoinToken } from '@muster/core';
+import type { Authorities, CaKeyPair, Identity, ParseResult, JoinToken } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 import * as field from './fields.ts';
 import { singletonCodec } from './table-codec.ts';
 
-const authorityFields: field.FieldReaderTable<Authority> = { cert: field.text, key: field.text };
+const authorityFields: field.FieldReaderTable<CaKeyPair> = { cert: field.text, key: field.text };
 
 const readAuthorities = field.tableReader<Authorities>({
   cluster: field.text,
@@ -29,7 +29,7 @@ export function parseCaRecord(stored: StoredKey): ParseResult<Authorities> {
   return parseRecord(stored.value, readAuthorities);
 }
 
-export function parseToken(stored: StoredKey): ParseResult<JoinToken> {
+export function parseTokenRecord(stored: StoredKey): ParseResult<JoinToken> {
   return parseRecord(stored.value, readToken);
 }
 

@@ -14,7 +14,7 @@ import type {
   JsonFields,
   MachineLoss,
   Machine,
-  PerMachineCounters,
+  MachineRestartCounters,
   OperatorMetadata,
   MachineOsStatus,
   ParseResult,
@@ -58,11 +58,11 @@ const hash = /^[0-9a-f]{40}$/;
 const hashWords = 'a SHA-1 in hex';
 const assignedStates = ['loaded', 'launched'] as const;
 
-export function encodeCluster(id: string, format: number): string {
+export function encodeClusterIdRecord(id: string, format: number): string {
   return JSON.stringify({ id, format });
 }
 
-export function parseCluster(stored: StoredKey): ParseResult<ClusterIdRecord> {
+export function parseClusterIdRecord(stored: StoredKey): ParseResult<ClusterIdRecord> {
   return parseRecord(stored.value, (f) => ({
     id: f.matching('id', /./, 'an id'),
     format: f.count('format'),
@@ -113,7 +113,7 @@ export function parseUnit(name: string, stored: StoredKey): ParseResult<Unit> {
   }));
 }
 
-function readMachineCounts(f: JsonFields): PerMachineCounters {
+function readMachineCounts(f: JsonFields): MachineRestartCounters {
   return { restarts: f.count('restarts'), starts: f.count('starts') };
 }
 

@@ -10,7 +10,7 @@ import type { RecordKind } from './kind.ts';
 import { parseLeader } from './leader-codec.ts';
 import { parseLimits, parseProject, parseProjectRevision } from './project-codec.ts';
 import { parseMaintenance, parseServerTurn } from './maintenance-codec.ts';
-import { parseMoves, parseRebalance } from './move-codec.ts';
+import { parseRequestedMoves, parseRebalance } from './move-codec.ts';
 import { parseNotified, parseNotify } from './notify-codec.ts';
 import { parseKeptCopyRelease, parseRestore } from './restore-codec.ts';
 import {
@@ -34,13 +34,13 @@ const asText = ({ value }: StoredKey): ParseResult<string> => ({ type: 'parsed',
  * writes each kind.
  */
 export const recordKinds = {
-  cluster: singletonRecordKind('cluster', codec.parseCluster, {}),
+  cluster: singletonRecordKind('cluster', codec.parseClusterIdRecord, {}),
   leader: singletonRecordKind('leader', parseLeader, { field: 'leader', hasEvents }),
   audit: singletonRecordKind('audit', parseAudit, { hasEvents }),
   brake: singletonRecordKind('brake', codec.parseBrake, { field: 'brake', hasEvents }),
   policy: singletonRecordKind('policy', codec.parsePolicy, { field: 'policy', hasEvents }),
   rebalance: singletonRecordKind('rebalance', parseRebalance, { field: 'rebalance', hasEvents }),
-  moves: singletonRecordKind('moves', parseMoves, { field: 'moves' }),
+  moves: singletonRecordKind('moves', parseRequestedMoves, { field: 'moves' }),
   lastClaim: singletonRecordKind('last-claim', asText, {}),
   lastCordon: singletonRecordKind('last-cordon', asText, {}),
   unit: namedRecordKind(['unit', 'unit'], codec.parseUnit, {

@@ -1,6 +1,6 @@
 import { drainStates, rebootStates } from '@muster/core';
 import type { DrainTask, JsonFields, MaintenanceTask, Maintenance, RebootTask } from '@muster/core';
-import type { MaintenanceTurn } from '@muster/core/recovery';
+import type { EtcdMaintenanceLock } from '@muster/core/recovery';
 import * as field from './fields.ts';
 import { namedCodec, pickFields, singletonCodec } from './table-codec.ts';
 
@@ -70,7 +70,7 @@ export function encodeMaintenance(
 }
 
 export const { encodeWithoutNonce: encodeServerTurn, parse: parseServerTurn } =
-  singletonCodec<MaintenanceTurn>({
+  singletonCodec<EtcdMaintenanceLock>({
     machine: field.text,
     work: field.oneOf(['restart', 'defragment']),
     isConfirmed: field.flag,

@@ -35,11 +35,11 @@ export function parseRebalance(stored: StoredKey): ParseResult<Rebalance> {
   });
 }
 
-export function encodeMoves(moves: readonly RequestedMove[], nonce: string): string {
+export function encodeRequestedMoves(moves: readonly RequestedMove[], nonce: string): string {
   return JSON.stringify({ moves: moves.map(writeMove), nonce });
 }
 
-export function parseMoves(stored: StoredKey): ParseResult<RequestedMoves> {
+export function parseRequestedMoves(stored: StoredKey): ParseResult<RequestedMoves> {
   return parseRecord(stored.value, (f) => ({
     moves: f.objects('moves').map(readRequestedMove),
     modRevision: stored.modRevision,

@@ -5,7 +5,7 @@ import type {
   ParseResult,
   Project,
   ProjectRevision,
-  ProjectUnit,
+  RevisionUnitEntry,
 } from '@muster/core';
 import type { StoredLimits } from '@muster/core/confinement';
 import type { StoredKey } from '../store/store.ts';
@@ -88,7 +88,7 @@ function readHandover(f: JsonFields): Handover {
   return { steps };
 }
 
-function readUnit(f: JsonFields): ProjectUnit {
+function readUnit(f: JsonFields): RevisionUnitEntry {
   const isLaunched = f.optionalText('desiredState') === undefined;
   return {
     hash: f.text('hash'),

@@ -1,6 +1,6 @@
 import { InvalidInputError } from '@muster/core';
-import type { Project, ProjectRevisionSwitch, RolloutStep } from '@muster/core';
-import type { LimitsWrite } from '@muster/core/confinement';
+import type { Project, ProjectRevisionSwitch, RolloutWrite } from '@muster/core';
+import type { ProjectLimitsWrite } from '@muster/core/confinement';
 import { newNonce } from '../store/nonce.ts';
 import { put, remove } from '../store/store.ts';
 import { etcdTxnLimits, recordWrite, unconditionalWrite } from './conditional-writes.ts';
@@ -55,7 +55,7 @@ export function activateRevisionWrite(
 
 export function projectLimitsWrite(
   keys: EtcdKeyBuilder,
-  { project, limits, expect }: LimitsWrite,
+  { project, limits, expect }: ProjectLimitsWrite,
 ): ConditionalWrite {
   const write = recordWrite(keys.limits(project), expect.limits, limits, encodeLimits);
   const nonce = write.nonce ?? newNonce();
@@ -71,7 +71,7 @@ export function projectLimitsWrite(
 }
 
 /** Returns a rollout step's writes. Each fails if the project has switched to another revision. */
-export function rolloutWrites(keys: EtcdKeyBuilder, step: RolloutStep): ConditionalWrite[] {
+export function rolloutWrites(keys: EtcdKeyBuilder, step: RolloutWrite): ConditionalWrite[] {
   const { project } = step;
   const key = keys.project(project.name);
   const expect = new Map([unchanged(keys, project)]);

@@ -1,5 +1,5 @@
 import { ConflictError, parseRecord } from '@muster/core';
-import type { Authority, JsonFields, ParseResult } from '@muster/core';
+import type { CaKeyPair, JsonFields, ParseResult } from '@muster/core';
 import type { AcmeAccount, ProxyReport, RouteHost, RoutePath } from '@muster/core/routes';
 import type { StoredKey } from '../store/store.ts';
 import * as field from './fields.ts';
@@ -51,7 +51,7 @@ export function parseProxiedPorts(stored: StoredKey): ParseResult<readonly numbe
 }
 
 /** Parses the CA of routes. @throws {ConflictError} if its record is damaged */
-export function parseRouteCa(stored: StoredKey): Authority {
+export function parseRouteCa(stored: StoredKey): CaKeyPair {
   return readSecret(stored, (f) => ({ cert: f.text('cert'), key: f.text('key') }));
 }
 

@@ -12,7 +12,7 @@ import type { RecordKindName, RecordKinds } from './kinds.ts';
 import { encodeLeader } from './leader-codec.ts';
 import { encodeLimits, encodeProject, encodeProjectRevision } from './project-codec.ts';
 import { encodeMaintenance, encodeServerTurn } from './maintenance-codec.ts';
-import { encodeMoves, encodeRebalance } from './move-codec.ts';
+import { encodeRequestedMoves, encodeRebalance } from './move-codec.ts';
 import { encodeNotified, encodeNotify } from './notify-codec.ts';
 import { encodeRestore, keptCopyReleaseWrite } from './restore-codec.ts';
 import { encodeAcmeAccount, encodeRouteHost } from './route-codec.ts';
@@ -40,7 +40,7 @@ const valueOf = (op: Put | Delete | undefined): string => (op?.type === 'put' ? 
 const encoders: {
   [K in RecordKindName]: (record: RecordOf<RecordKinds[K]>, nonce: string) => string;
 } = {
-  cluster: ({ id, format }) => codec.encodeCluster(id, format),
+  cluster: ({ id, format }) => codec.encodeClusterIdRecord(id, format),
   // A leader always writes its own version.
   leader: (leader, nonce) =>
     encodeLeader(leader, nonce).replace(`:${recordVersion},`, `:${leader.recordVersion},`),
@@ -48,7 +48,7 @@ const encoders: {
   brake: codec.encodeBrake,
   policy: codec.encodePolicy,
   rebalance: encodeRebalance,
-  moves: ({ moves }, nonce) => encodeMoves(moves, nonce),
+  moves: ({ moves }, nonce) => encodeRequestedMoves(moves, nonce),
   lastClaim: String,
   lastCordon: String,
   unit: (unit, nonce) => codec.encodeUnit({ ...unit, file }, nonce),

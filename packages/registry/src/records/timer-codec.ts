@@ -1,9 +1,9 @@
 import { parseProcessExit } from '@muster/core';
-import type { TimerRecord, TimerRun, TimerState } from '@muster/core';
+import type { TimerRecord, TimerJobRun, TimerState } from '@muster/core';
 import * as field from './fields.ts';
 import { singletonCodec } from './table-codec.ts';
 
-const runFields: field.FieldReaderTable<TimerRun> = {
+const runFields: field.FieldReaderTable<TimerJobRun> = {
   at: field.count,
   result: field.text,
   exit: field.optional(field.objectWith(parseProcessExit)),

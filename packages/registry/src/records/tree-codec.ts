@@ -1,5 +1,5 @@
 import type { ParseResult } from '@muster/core';
-import type { Keepers, Tree, TreeCopy } from '@muster/core/files';
+import type { Keepers, Tree, TreeReplicaRecord } from '@muster/core/files';
 import type { StoredKey } from '../store/store.ts';
 import * as field from './fields.ts';
 import { namedCodec, singletonCodec } from './table-codec.ts';
@@ -17,8 +17,8 @@ export const { encode: encodeKeepers, parse: parseKeepers } = singletonCodec<Kee
 
 /** Parses the record that a machine has a tree. The key has all data, so the value is ignored. */
 export function parseTreeCopy(
-  { machine, digest }: Pick<TreeCopy, 'machine' | 'digest'>,
+  { machine, digest }: Pick<TreeReplicaRecord, 'machine' | 'digest'>,
   { modRevision }: StoredKey,
-): ParseResult<TreeCopy> {
+): ParseResult<TreeReplicaRecord> {
   return { type: 'parsed', record: { machine, digest, modRevision } };
 }

@@ -1,7 +1,7 @@
-import type { CallResult } from '@muster/core';
+import type { RemoteCallOutcome } from '@muster/core';
 import { MemoryLeaseStore, openFakeRegistry } from '../fake-registry.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
-import { withObserver } from './observed-store.ts';
+import { storeWithMetrics } from './observed-store.ts';
 import type { StoreMetricsObserver } from './observed-store.ts';
 import { LeaseGoneError } from './store.ts';
 import { facts, report, until } from '../testing/fixture.ts';
@@ -9,7 +9,7 @@ import { facts, report, until } from '../testing/fixture.ts';
 /** Counts the events by name, such as `call write ok`. */
 class EventCounts implements StoreMetricsObserver {
   readonly counts = new Map<string, number>();
-  readonly call = (operation: string) => (result: CallResult) =>
+  readonly call = (operation: string) => (result: RemoteCallOutcome) =>
     this.#add(`call ${operation} ${result}`);
   readonly contact = (isUnbroken: boolean): void => this.#add(`contact ${isUnbroken}`);
   readonly watchOpened = (): void => this.#add('watch opened');
@@ -69,7 +69,7 @@ test('calls, watches, full reads and renewals are reported with their results', 
 
 test('a refusal is not reported as a missing answer', async () => {
   const counts = new EventCounts();
-  const store = withObserver(counts, new MemoryStore().connect('a'));
+  const store = storeWithMetrics(counts, new MemoryStore().connect('a'));
   const put = { type: 'put', key: '/a', value: '', lease: 'no such lease' } as const;
   await expect(store.txn({ success: [put] })).rejects.toThrow(LeaseGoneError);
   expect([...counts.counts]).toEqual([['call write refused', 1]]);

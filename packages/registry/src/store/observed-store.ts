@@ -1,4 +1,4 @@
-import type { CallObserver } from '@muster/core';
+import type { CallMetricsObserver } from '@muster/core';
 import { isErrorResponse } from './connectivity.ts';
 import type { Store, Txn } from './store.ts';
 
@@ -8,7 +8,7 @@ export interface StoreMetricsObserver {
    * Operations are `read`, `write`, `lease-grant`, `lease-renew`, `lease-left`, `lease-revoke` and
    * `compact`.
    */
-  readonly call: CallObserver;
+  readonly call: CallMetricsObserver;
   /**
    * Called with the first result, and whenever the store starts or stops answering.
    * @param error - why the store does not answer
@@ -25,7 +25,7 @@ export interface StoreMetricsObserver {
 }
 
 /** Returns the same store with every call and watch reported to the observer. */
-export function withObserver(observer: StoreMetricsObserver, store: Store): Store {
+export function storeWithMetrics(observer: StoreMetricsObserver, store: Store): Store {
   const call = async <T>(operation: string, act: () => Promise<T>): Promise<T> => {
     const ended = observer.call(operation);
     try {

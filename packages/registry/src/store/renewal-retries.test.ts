@@ -1,6 +1,6 @@
 import { VirtualClock } from '@muster/core/testing';
 import { MemoryStore } from '../memory/memory-store.ts';
-import { withRenewalRetries } from './renewal-retries.ts';
+import { storeWithLeaseRetries } from './renewal-retries.ts';
 import { MemberUnavailableError } from './store.ts';
 import type { Store } from './store.ts';
 
@@ -21,7 +21,7 @@ async function attemptsWith(rounds: readonly Etcd[]): Promise<number[]> {
     return { ttlSeconds: 8, revision: 1, raftTerm: 1, sentAfterMs: 0 };
   };
   const direct = new MemoryStore().connect('a');
-  const store = withRenewalRetries(clock, { ...direct, renewLease }, signal);
+  const store = storeWithLeaseRetries(clock, { ...direct, renewLease }, signal);
   const counts: number[] = [];
   for (etcd of rounds) {
     attempts = 0;

@@ -17,7 +17,7 @@ const longSilenceMs = 6000;
  * @param closing - nothing is sent again after this signal aborts
  * @param isUrgent - whether a lease has no time to spare; its attempts then never get more time
  */
-export function withRenewalRetries(
+export function storeWithLeaseRetries(
   clock: Clock,
   store: Store,
   closing: AbortSignal,

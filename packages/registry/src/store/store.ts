@@ -39,7 +39,7 @@ export interface Store {
    */
   watch(ranges: readonly WatchRange[], listener: WatchListener): Watch;
   /** Absent if the store has no members that a reboot could take down. */
-  readonly members?: StoreMembers;
+  readonly members?: EtcdMemberDirectory;
   close(): Promise<void>;
 }
 
@@ -295,7 +295,7 @@ export interface MemberLocation {
 }
 
 /** The members of a store. Reads throw {StoreUnavailableError} if none of them answers. */
-export interface StoreMembers {
+export interface EtcdMemberDirectory {
   /** The host of the member that calls go to, which is therefore known to be reachable. */
   hostInUse?(): string;
   locate(): Promise<readonly MemberLocation[]>;

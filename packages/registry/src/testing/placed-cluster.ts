@@ -4,7 +4,7 @@ import type {
   Brake,
   Machine,
   PackingStrategy,
-  PlacementFailures,
+  RescheduleHistory,
   Rebalance,
   AssignmentRole,
   StateReport,
@@ -266,7 +266,7 @@ export class PlacedCluster {
   /** Records that the leader has moved the unit because it failed. */
   async noteFailures(
     name: string,
-    failures: Omit<PlacementFailures, 'unitRevision'>,
+    failures: Omit<RescheduleHistory, 'unitRevision'>,
   ): Promise<void> {
     const detail = await this.#registry.units.detail(name);
     if (detail === null) throw new InvalidInputError(`no unit ${name}`);

@@ -1,6 +1,6 @@
 import { StoreUntrustedError } from '@muster/core';
 import type { Assignment, Revision } from '@muster/core';
-import { parseAssignment, parseCluster } from '../records/codec.ts';
+import { parseAssignment, parseClusterIdRecord } from '../records/codec.ts';
 import { createKeyBuilder } from '../records/keys.ts';
 import { get, singleKeyRange } from '../store/store.ts';
 import type { Store } from '../store/store.ts';
@@ -18,7 +18,7 @@ export interface UnverifiedStoreRead {
  * cluster in an empty store.
  * @throws {StoreUntrustedError} if the record of the cluster does not parse
  */
-export async function peekAtStore(
+export async function readEtcdUnverified(
   store: Store,
   prefix: string,
   machine: string,
@@ -28,7 +28,7 @@ export async function peekAtStore(
     success: [get(singleKeyRange(keys.cluster)), get(keys.range('assignment', machine))],
   });
   const stored = gets[0]?.keys[0];
-  const cluster = stored && parseCluster(stored);
+  const cluster = stored && parseClusterIdRecord(stored);
   if (cluster?.type === 'malformed')
     throw new StoreUntrustedError(`${keys.cluster} ${cluster.problem}: mend it with etcdctl`);
   const assignments = new Map<string, Assignment>();

@@ -2,7 +2,7 @@ import type { EtcdIdentityRecord } from '@muster/core';
 import type { RestoreHoldState } from '@muster/core/recovery';
 import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
-import { encodeCluster } from '../records/codec.ts';
+import { encodeClusterIdRecord } from '../records/codec.ts';
 import { createKeyBuilder } from '../records/keys.ts';
 import { encodeRestore } from '../records/restore-codec.ts';
 import { realClock } from '../store/real-clock.ts';
@@ -16,7 +16,7 @@ let knownStore: MemoryIdentityStore;
 
 beforeEach(() => {
   store = new MemoryStore({ clock: realClock() });
-  store.put(keys.cluster, encodeCluster('c', 1));
+  store.put(keys.cluster, encodeClusterIdRecord('c', 1));
   knownStore = new MemoryIdentityStore();
 });
 

@@ -10,7 +10,7 @@ import type {
 } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
 import type { Restore } from '@muster/core/recovery';
-import { encodeCluster, parseCluster } from '../records/codec.ts';
+import { encodeClusterIdRecord, parseClusterIdRecord } from '../records/codec.ts';
 import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { parseRestore } from '../records/restore-codec.ts';
 import { get, singleKeyRange, put } from '../store/store.ts';
@@ -231,7 +231,7 @@ export class StoreIdentityCheck {
     const log = problem === null ? await this.#readLog(restore) : null;
     this.#setProblem(problem ?? log?.problem ?? null);
     this.assertTrusted();
-    const cluster = stored && recordOrNull(parseCluster(stored));
+    const cluster = stored && recordOrNull(parseClusterIdRecord(stored));
     if (cluster === null) return;
     this.#fence = cluster.createRevision;
     const isFirst = this.#known === null;
@@ -309,7 +309,7 @@ export class StoreIdentityCheck {
   /** Creates the `cluster` key, or adopts the key that another machine has created first. */
   async #createCluster(): Promise<void> {
     const { store, keys, newId, log } = this.#options;
-    const value = encodeCluster(newId(), format);
+    const value = encodeClusterIdRecord(newId(), format);
     const { succeeded } = await store.txn({
       compare: [{ target: 'create', key: keys.cluster, equals: 0 }],
       success: [put(keys.cluster, value)],
@@ -324,7 +324,7 @@ export class StoreIdentityCheck {
   #problemWith(stored: StoredKey | null, revision: Revision, floor: Revision): string | null {
     const { keys } = this.#options;
     if (stored === null) return `${keys.cluster} is missing: the store was wiped or is another one`;
-    const parsed = parseCluster(stored);
+    const parsed = parseClusterIdRecord(stored);
     if (parsed.type === 'malformed') return `${keys.cluster} ${parsed.problem}`;
     const { id } = parsed.record;
     if (parsed.record.format > format) {

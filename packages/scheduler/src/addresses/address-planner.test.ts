@@ -1,5 +1,5 @@
 import { buildHostNameTable } from '@muster/core';
-import type { AddressChange } from '@muster/core';
+import type { UnitAddressesWrite } from '@muster/core';
 import fc from 'fast-check';
 import { Planner } from '../planner/planner.ts';
 import { ChangeFinder } from '../testing/change-finder.ts';
@@ -29,7 +29,7 @@ class NamedCluster {
     this.#planner = null;
   }
 
-  changes(haveAbsentFailed = true): AddressChange[] {
+  changes(haveAbsentFailed = true): UnitAddressesWrite[] {
     const { cluster } = this;
     this.#planner ??= new Planner(new ChangeFinder(() => cluster.snapshot()), new Map());
     const model = this.#planner.read();

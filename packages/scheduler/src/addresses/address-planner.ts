@@ -1,4 +1,4 @@
-import type { AddressChange, ChangedRecords } from '@muster/core';
+import type { UnitAddressesWrite, ChangedRecords } from '@muster/core';
 import { routeHostRefsOf } from '@muster/core/routes';
 import type { Model } from '../model/model.ts';
 import type { FailedMachineTimes, Plan } from '../placement/plan.ts';
@@ -43,7 +43,7 @@ export class AddressPlanner {
   }
 
   /** Returns the address writes. `plan` has to come from this model and these failures. */
-  plan(model: Model, plan: Plan, failed: FailedMachineTimes): AddressChange[] {
+  plan(model: Model, plan: Plan, failed: FailedMachineTimes): UnitAddressesWrite[] {
     const { snapshot, unreadableUnits } = model;
     const names = this.#takeUnits(model, failed);
     if (names.size === 0) return [];

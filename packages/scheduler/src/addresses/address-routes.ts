@@ -3,14 +3,14 @@ import { isRolledOut, unitFactsIn, currentProjectRevision } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
 import { autoPort, routeHostRefsOf, routeKey } from '@muster/core/routes';
 import type { Route } from '@muster/core/routes';
-import type { AddressContent } from '../model/copy-address.ts';
+import type { CopyAddressFields } from '../model/copy-address.ts';
 
 /** Removes the routes whose host the unit does not own, and keeps those of copies that are down. */
 export function withPermittedRoutes(
   snapshot: ClusterSnapshot,
   name: string,
-  addresses: AddressContent[],
-): AddressContent[] {
+  addresses: CopyAddressFields[],
+): CopyAddressFields[] {
   const before = routesInAddresses(snapshot, name);
   if (before.length === 0 && addresses.every(({ routes }) => routes === undefined))
     return addresses;
@@ -82,8 +82,8 @@ export function unpublishedRolloutRoutes(snapshot: ClusterSnapshot): ReadonlySet
 /** Lets a unit keep a route that a rollout moves to another unit, until that unit is up. */
 export function withRoutesInHandover(
   snapshot: ClusterSnapshot,
-  address: AddressContent,
-): AddressContent {
+  address: CopyAddressFields,
+): CopyAddressFields {
   const { unit, machine, routes = [] } = address;
   const stored = snapshot.addresses.get(unit);
   const seen = new Set(routes.map(routeKey));
@@ -97,7 +97,7 @@ export function withRoutesInHandover(
 }
 
 /** Finds the route's port in the new address. Falls back to `autoPort`, which gets no requests. */
-function portFor({ port }: Route, { routes = [], ports }: AddressContent): number {
+function portFor({ port }: Route, { routes = [], ports }: CopyAddressFields): number {
   const open = new Set([...routes, ...ports].map((each) => each.port));
   if (open.has(port)) return port;
   return (open.size === 1 ? [...open][0] : undefined) ?? autoPort;

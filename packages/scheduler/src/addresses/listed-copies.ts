@@ -1,11 +1,11 @@
 import { unitFactsOf, isHolder, unitDnsNames, reachablePorts, unitFactsIn } from '@muster/core';
-import type { Address, AddressChange, Assignment, ClusterSnapshot } from '@muster/core';
+import type { Address, UnitAddressesWrite, Assignment, ClusterSnapshot } from '@muster/core';
 import { isRestorePending, keptCopiesOf } from '@muster/core/recovery';
 import type { KeptCopy } from '@muster/core/recovery';
 import { autoPort, routeKey } from '@muster/core/routes';
 import { isWanted } from '../hosts/unit-status.ts';
 import { addressOf, reachabilityOf } from '../model/copy-address.ts';
-import type { AddressContent } from '../model/copy-address.ts';
+import type { CopyAddressFields } from '../model/copy-address.ts';
 import type { Model } from '../model/model.ts';
 import { withPermittedRoutes, withRoutesInHandover } from './address-routes.ts';
 import { readResourceConsumer } from '../hosts/previous-content.ts';
@@ -24,7 +24,7 @@ export function planAddressChange(
   model: Model,
   unit: string,
   circumstances: AddressContext,
-): AddressChange | null {
+): UnitAddressesWrite | null {
   const stored = model.snapshot.addresses.get(unit);
   const usual = listedCopies(model, unit, circumstances);
   const all = model.kept.has(unit) ? withKept(model, unit, usual) : usual;
@@ -47,12 +47,12 @@ function listedCopies(
   model: Model,
   name: string,
   { failed, isOnItsWay }: AddressContext,
-): AddressContent[] {
+): CopyAddressFields[] {
   const { units, assignments, addresses, machines } = model.snapshot;
   const unit = units.get(name);
   if (unit === undefined || !isWanted(unit)) return [];
   const stored = addresses.get(name);
-  const addressesOf = (copies: readonly Assignment[]): AddressContent[] =>
+  const addressesOf = (copies: readonly Assignment[]): CopyAddressFields[] =>
     copies.flatMap((copy) => {
       if (machines.has(copy.machine)) return addressOf(model, copy) ?? [];
       const last = stored?.get(copy.machine);
@@ -73,7 +73,11 @@ function listedCopies(
 }
 
 /** Publishes kept copies instead, unless the unit is not global and is up on another machine. */
-function withKept({ snapshot }: Model, name: string, usual: AddressContent[]): AddressContent[] {
+function withKept(
+  { snapshot }: Model,
+  name: string,
+  usual: CopyAddressFields[],
+): CopyAddressFields[] {
   const kept = keptAddresses(snapshot, name);
   if (kept.length === 0) return usual;
   const others = usual.filter(({ machine }) => !kept.some((each) => each.machine === machine));
@@ -86,7 +90,7 @@ function withKept({ snapshot }: Model, name: string, usual: AddressContent[]): A
 function routesKeptForRename(
   stored: readonly Address[],
   { isAwaited }: AddressContext,
-): AddressContent[] {
+): CopyAddressFields[] {
   return stored.flatMap((address) => {
     const routes = (address.routes ?? [])
       .filter((route) => isAwaited?.(routeKey(route)))
@@ -95,15 +99,15 @@ function routesKeptForRename(
   });
 }
 
-function asDown({ unit, machine, ip, hostname, ports, routes }: Address): AddressContent {
+function asDown({ unit, machine, ip, hostname, ports, routes }: Address): CopyAddressFields {
   return { unit, machine, ip, hostname, ports, isUp: false, ...(routes && { routes }) };
 }
 
-function routesText({ routes = [] }: AddressContent): string {
+function routesText({ routes = [] }: CopyAddressFields): string {
   return routes.map(({ host, path, isPlain, port }) => `${host}${path} ${isPlain} ${port}`).join();
 }
 
-function isSame(a: Address | undefined, b: AddressContent): boolean {
+function isSame(a: Address | undefined, b: CopyAddressFields): boolean {
   return (
     a?.isUp === b.isUp &&
     a.isFailing === b.isFailing &&
@@ -118,7 +122,7 @@ function isSame(a: Address | undefined, b: AddressContent): boolean {
 }
 
 /** Returns the addresses of a unit's kept copies, with the ports of the files that they run. */
-function keptAddresses(snapshot: ClusterSnapshot, name: string): AddressContent[] {
+function keptAddresses(snapshot: ClusterSnapshot, name: string): CopyAddressFields[] {
   return keptCopiesOf(snapshot, name).flatMap((copy) => {
     const machine = snapshot.machines.get(copy.machine);
     const text = snapshot.files.get(copy.hash) ?? copy.kept.excerpt;

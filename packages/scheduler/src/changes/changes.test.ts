@@ -2,7 +2,7 @@
 import { unitProgress } from '@muster/core';
 import type { Crash } from '@muster/core';
 import { createExplainer } from '../explain/explainer.ts';
-import { unusedFiles } from '../leader/garbage-collection.ts';
+import { unusedUnitFiles } from '../leader/garbage-collection.ts';
 import { ChangingCluster, unhealthy, versionOf } from '../testing/changing-cluster.ts';
 
 const web = [1, 2, 3, 4].map((i) => `web@${i}.service`);
@@ -51,7 +51,7 @@ describe('the record of a change', () => {
     begin('', ['app.service']);
     roll('broken').run(1_000);
     const fileRevisions = new Map([...cluster.files.keys()].map((hash) => [hash, 1]));
-    expect(unusedFiles({ ...cluster.snapshot(), fileRevisions }, new Map(), 0).size).toBe(0);
+    expect(unusedUnitFiles({ ...cluster.snapshot(), fileRevisions }, new Map(), 0).size).toBe(0);
   });
 
   test('is not needed if it cannot be parsed', () => {

@@ -2,7 +2,7 @@ import {
   findBlockingFailure,
   availableLastGoodFile,
   movesUnderWay,
-  unitsThatMayBeDown,
+  maxUnavailableCount,
 } from '@muster/core';
 import type { ChangeFailure } from '@muster/core';
 import { conditionOn, hasClients, hasFailedOn } from '../hosts/unit-status.ts';
@@ -47,7 +47,7 @@ function mayBeStopped(
     (each) => isMarkedForRollback(failures, each) || !hasClients(model, each.unit, each.machine),
   );
   const { maxUnavailable } = requirementsOf(model, copy).availability;
-  const most = Math.min(unitsThatMayBeDown(maxUnavailable, others.length + 1), others.length);
+  const most = Math.min(maxUnavailableCount(maxUnavailable, others.length + 1), others.length);
   return down.length < Math.max(1, most);
 }
 

@@ -1,6 +1,10 @@
 import { knowsFeature } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
-import { projectLimitsIn, projectMachineMismatch, owningProjectOf } from '@muster/core/confinement';
+import {
+  allProjectLimits,
+  projectMachineMismatch,
+  owningProjectOf,
+} from '@muster/core/confinement';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { refusalFromReason } from './constraint.ts';
@@ -16,7 +20,7 @@ export const projectLimitsConstraint: Constraint = {
 };
 
 function limitViolation(unit: UnitSpec, host: Host, snapshot: ClusterSnapshot): string | null {
-  const all = projectLimitsIn(snapshot);
+  const all = allProjectLimits(snapshot);
   const project = all.size === 0 ? null : owningProjectOf(unit.name, all.keys());
   if (project === null) return null;
   // An older API server knows no limits, and may have stored the unit without a sandbox.
@@ -30,7 +34,7 @@ function limitViolation(unit: UnitSpec, host: Host, snapshot: ClusterSnapshot): 
 function placementBlocker(unit: UnitSpec, { id }: Host, snapshot: ClusterSnapshot): string | null {
   const { confinedIn } = unit;
   if (confinedIn === undefined) return null;
-  if (projectLimitsIn(snapshot).get(confinedIn) === null)
+  if (allProjectLimits(snapshot).get(confinedIn) === null)
     return `the limits of ${confinedIn} cannot be read: mend their record with etcdctl`;
   const machine = snapshot.machines.get(id);
   if (!knowsFeature(machine ?? {}, 'limits')) return 'its musterd is too old for confined units';

@@ -16,7 +16,7 @@ const noUnits: ReadonlySet<string> = new Set();
  * Describes the resource or port that the machine lacks for the unit. Null if none is missing.
  * @param without - units that will have left before the unit arrives
  */
-export function missingResources(
+export function describeMissingResource(
   unit: UnitSpec,
   host: Host,
   without: ReadonlySet<string> = noUnits,
@@ -30,8 +30,11 @@ export function missingResources(
   return { reason, blockedBy: taken.by };
 }
 
-/** A quick check for a lack of resources. After false, `missingResources` has to decide. */
-export function isHostTooFull({ name, requirements }: UnitSpec, { hostResources }: Host): boolean {
+/** A quick check for a lack of resources. After false, `describeMissingResource` has to decide. */
+export function hostLacksResources(
+  { name, requirements }: UnitSpec,
+  { hostResources }: Host,
+): boolean {
   if (requirements.resources === null || hostResources.allocations.has(name)) return false;
   return lacksResources(hostResources, requirements.resources);
 }
@@ -41,6 +44,6 @@ export function isHostTooFull({ name, requirements }: UnitSpec, { hostResources 
  * preemption checks the resources without the units that it evicts.
  */
 export const resourcesConstraint: Constraint = {
-  reject: (unit, host) => (unit.replaces.length === 0 ? missingResources(unit, host) : null),
+  reject: (unit, host) => (unit.replaces.length === 0 ? describeMissingResource(unit, host) : null),
   evict: portEvictionReason,
 };

@@ -23,7 +23,7 @@ export interface DryRun {
 }
 
 /** How many machines at most are checked to explain why a unit cannot be placed. */
-export const maxDryRunReasons = 32;
+export const maxMachinesToExplain = 32;
 
 /** Plans a snapshot without writing anything. Pure. */
 export function dryRun(
@@ -39,7 +39,7 @@ export function dryRun(
     absentSince: new Map(gone.map((machine) => [machine, 0])),
     certainAfterMs: 0,
     forgotten: forgottenMachines(model),
-    maxReasons: maxDryRunReasons,
+    maxReasons: maxMachinesToExplain,
     ...options,
   });
   return {

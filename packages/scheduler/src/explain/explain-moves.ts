@@ -1,5 +1,5 @@
 import { processActivityOf, isDown, movesUnderWay } from '@muster/core';
-import type { PlacementExplainer, RequestedMove, DrainDeparture } from '@muster/core';
+import type { PlacementExplainer, RequestedMove, UnitDrainOutcome } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import { hasJobExited, hostOfHolder, isRunning, reportedState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -28,7 +28,7 @@ export function explainDrain(
   model: Model,
   machine: string,
   isForced: boolean,
-): readonly DrainDeparture[] {
+): readonly UnitDrainOutcome[] {
   const { snapshot, hosts } = model;
   const found = new Map<string, Shown>();
   const task = snapshot.maintenance.get(machine)?.task;
@@ -64,7 +64,7 @@ export function explainDrain(
     .sort((a, b) => (a.unit < b.unit ? -1 : 1));
 }
 
-type Shown = Omit<DrainDeparture, 'isLeftRunning'>;
+type Shown = Omit<UnitDrainOutcome, 'isLeftRunning'>;
 
 /** Explains the units of the host that are not in `found`. */
 function explainHost(

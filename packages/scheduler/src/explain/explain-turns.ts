@@ -28,7 +28,7 @@ interface Situation {
  * Explains why units wait for their turn, and whether they are stuck. See `PlacementExplainer.waiting`.
  * @param outcome - returns the dry run of the same snapshot; it is called only if units are down
  */
-export function explainWaiting(
+export function explainTurnWaits(
   model: Model,
   names: readonly string[],
   outcome: () => DryRun,

@@ -14,7 +14,7 @@ import {
 import type {
   Assignment,
   UnitExplanation,
-  MachineVerdict,
+  PlacementVerdict,
   PendingUnit,
   PlacementChange,
   Unit,
@@ -56,7 +56,7 @@ export function explainUnit(outcome: DryRun, name: string): UnitExplanation | nu
   return explainWanted(outcome, unit, places);
 }
 
-function explainWanted(outcome: DryRun, unit: Unit, places: MachineVerdict[]): UnitExplanation {
+function explainWanted(outcome: DryRun, unit: Unit, places: PlacementVerdict[]): UnitExplanation {
   const { name } = unit;
   const spec = outcome.model.specs.get(name);
   const others = spec === undefined ? [] : otherPlaces(outcome, spec, places);
@@ -82,7 +82,7 @@ function explainWanted(outcome: DryRun, unit: Unit, places: MachineVerdict[]): U
 export function pendingReason(
   { held, unplaced, model }: DryRun,
   name: string,
-  places: readonly MachineVerdict[],
+  places: readonly PlacementVerdict[],
 ): Pick<PendingUnit, 'code' | 'reason'> {
   const { brake, leader } = model.snapshot;
   const absent = places.find(({ verdict }) => verdict === 'absent');
@@ -118,7 +118,7 @@ function placingReason(gone: string, taker: string | undefined): string {
 }
 
 /** Returns a verdict for each machine that has, or is about to get, an assignment of the unit. */
-export function assignmentVerdicts(outcome: DryRun, name: string): MachineVerdict[] {
+export function assignmentVerdicts(outcome: DryRun, name: string): PlacementVerdict[] {
   const { model, plan, changes, unplaced } = outcome;
   const { snapshot } = model;
   const change = changes.get(name) ?? null;
@@ -126,7 +126,7 @@ export function assignmentVerdicts(outcome: DryRun, name: string): MachineVerdic
   const isRenamed = previousDataOwners(snapshot, name).length > 0;
   const copies = [...(snapshot.assignments.get(name) ?? [])];
   const current = new Map(copies.filter(([, { role }]) => !isRenamed || role !== 'successor'));
-  const places = [...current.values()].map((stored): MachineVerdict => {
+  const places = [...current.values()].map((stored): PlacementVerdict => {
     const { machine, role } = stored;
     const isAbsent = model.absent.has(machine);
     const leaving = isAbsent ? null : leavingReason(stored, change);
@@ -169,13 +169,13 @@ function leavingReason(stored: Assignment, change: PlacementChange | null): stri
 function otherPlaces(
   { model, unplaced }: DryRun,
   unit: UnitSpec,
-  places: readonly MachineVerdict[],
-): MachineVerdict[] {
+  places: readonly PlacementVerdict[],
+): PlacementVerdict[] {
   const known = new Set(places.map(({ machine }) => machine));
   const knownReasons = new Map(
     (unplaced.get(unit.name)?.machines ?? []).map((each) => [each.machine, each]),
   );
-  const others: MachineVerdict[] = [...model.unreadableMachines]
+  const others: PlacementVerdict[] = [...model.unreadableMachines]
     .filter((machine) => !known.has(machine))
     .map((machine) => ({ machine, verdict: 'unreadable', reason: 'its record does not parse' }));
   for (const host of model.hosts.values()) {
@@ -199,7 +199,7 @@ function ableReason(host: Host): string {
   return `it could run there as well${load === null ? '' : ` (${load})`}`;
 }
 
-function notesOn({ model, plan }: DryRun, unit: Unit, holders: MachineVerdict[]): string[] {
+function notesOn({ model, plan }: DryRun, unit: Unit, holders: PlacementVerdict[]): string[] {
   const { snapshot } = model;
   const spec = model.specs.get(unit.name) ?? null;
   const notes: string[] = [];
@@ -240,7 +240,7 @@ function notesOn({ model, plan }: DryRun, unit: Unit, holders: MachineVerdict[])
 }
 
 /** Says how a rolling change would restart a copy that is up. */
-function wayNotes(model: Model, spec: UnitSpec, [holder]: readonly MachineVerdict[]): string[] {
+function wayNotes(model: Model, spec: UnitSpec, [holder]: readonly PlacementVerdict[]): string[] {
   const host = holder && model.hosts.get(holder.machine);
   if (host === undefined || !isRunning(model, spec.name, host.id)) return [];
   const way = chooseRestartStrategy(model, model.pending.get(spec.name) ?? spec, host);
@@ -250,7 +250,7 @@ function wayNotes(model: Model, spec: UnitSpec, [holder]: readonly MachineVerdic
   return [`a rolling change ${how}, because ${way.reason}`];
 }
 
-function byMachine(verdicts: readonly MachineVerdict[]): MachineVerdict[] {
+function byMachine(verdicts: readonly PlacementVerdict[]): PlacementVerdict[] {
   return [...verdicts].sort((a, b) => (a.machine < b.machine ? -1 : 1));
 }
 

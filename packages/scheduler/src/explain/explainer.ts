@@ -1,14 +1,14 @@
 import type { ClusterSnapshot, PlacementExplainer, PendingUnit } from '@muster/core';
 import { explainUnit } from './explain-unit.ts';
-import { dryRun, maxDryRunReasons } from './dry-run.ts';
+import { dryRun, maxMachinesToExplain } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';
 import { buildModel } from '../planner/incremental-model.ts';
 import type { Model } from '../model/model.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { pendingUnits, unitsWithoutMachine } from './pending.ts';
-import { previewUnits } from './preview.ts';
+import { previewPlacements } from './preview.ts';
 import { explainDrain, explainMove, explainTurns } from './explain-moves.ts';
-import { explainWaiting } from './explain-turns.ts';
+import { explainTurnWaits } from './explain-turns.ts';
 import { planRebalance } from '../moves/rebalance.ts';
 import { decideReboots } from '../reboots/decide-reboots.ts';
 
@@ -47,7 +47,7 @@ export function createExplainer(): PlacementExplainer {
     explain: (snapshot, unit) => {
       const known = outcomeOf(snapshot);
       const asked = known.unplaced.get(unit)?.machines.length ?? 0;
-      if (asked < maxDryRunReasons || asked === known.model.schedulable.length)
+      if (asked < maxMachinesToExplain || asked === known.model.schedulable.length)
         return explainUnit(known, unit);
       const { specs } = of(snapshot);
       return explainUnit(dryRun(snapshot, specs, { checkAllFor: new Set([unit]) }), unit);
@@ -63,10 +63,11 @@ export function createExplainer(): PlacementExplainer {
     rebalance: (snapshot) => planRebalance(modelOf(snapshot)),
     turns: (snapshot, units) => explainTurns(modelOf(snapshot), units),
     waiting: (snapshot, units) =>
-      explainWaiting(modelOf(snapshot), units, () => outcomeOf(snapshot)),
+      explainTurnWaits(modelOf(snapshot), units, () => outcomeOf(snapshot)),
     drain: (snapshot, machine, isForced) => explainDrain(modelOf(snapshot), machine, isForced),
     move: (snapshot, unit, machine) => explainMove(modelOf(snapshot), unit, machine),
-    preview: (snapshot, request) => previewUnits(snapshot, request, new Map(of(snapshot).specs)),
+    preview: (snapshot, request) =>
+      previewPlacements(snapshot, request, new Map(of(snapshot).specs)),
   };
 }
 

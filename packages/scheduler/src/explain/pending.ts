@@ -1,7 +1,7 @@
 import { isHolder, summarizeRefusals } from '@muster/core';
 import type { ClusterSnapshot, PendingUnit, Unit } from '@muster/core';
 import { assignmentVerdicts, pendingReason } from './explain-unit.ts';
-import { maxDryRunReasons } from './dry-run.ts';
+import { maxMachinesToExplain } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';
 import { isWanted } from '../hosts/unit-status.ts';
 
@@ -41,6 +41,6 @@ function withRefusals(outcome: DryRun, name: string, why: string): string {
   if (refusals.length === 0) return why;
   const summary = `${why}: ${summarizeRefusals(refusals)}`;
   const all = outcome.model.schedulable.length;
-  if (refusals.length < maxDryRunReasons || refusals.length === all) return summary;
+  if (refusals.length < maxMachinesToExplain || refusals.length === all) return summary;
   return `${summary} (the first ${refusals.length} of ${all} were asked)`;
 }

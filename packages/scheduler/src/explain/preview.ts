@@ -4,10 +4,10 @@ import type {
   ClusterSnapshot,
   PlacementExplainer,
   UnitExplanation,
-  MachineVerdict,
+  PlacementVerdict,
   PlacementChange,
   PlacementPreview,
-  RestartStrategy,
+  LoneInstanceRestart,
   PlacementSideEffect,
 } from '@muster/core';
 import { explainUnit } from './explain-unit.ts';
@@ -32,7 +32,7 @@ const maxPlans = 12;
  * Predicts what would happen if these units were stored and others destroyed. It simulates the
  * leader and the agents on a copy of the cluster until nothing changes any more. Pure.
  */
-export function previewUnits(
+export function previewPlacements(
   snapshot: ClusterSnapshot,
   request: PreviewRequest,
   cache: UnitSpecCache,
@@ -153,11 +153,11 @@ function markNewMachines(
   { assignments }: ClusterSnapshot,
 ): UnitExplanation {
   const current = assignments.get(explanation.unit);
-  const isNew = ({ machine, verdict }: MachineVerdict): boolean => {
+  const isNew = ({ machine, verdict }: PlacementVerdict): boolean => {
     const stored = current?.get(machine);
     return verdict === 'holds' && (stored === undefined || !isHolder(stored));
   };
-  const machines = explanation.machines.map((each): MachineVerdict => {
+  const machines = explanation.machines.map((each): PlacementVerdict => {
     return isNew(each) ? { ...each, verdict: 'takes' } : each;
   });
   return { ...explanation, machines };
@@ -200,8 +200,11 @@ function simulateRollingMoves(
   model: Model,
   before: ClusterSnapshot,
   names: readonly string[],
-): { readonly moved: ClusterSnapshot | null; readonly ways: ReadonlyMap<string, RestartStrategy> } {
-  const ways = new Map<string, RestartStrategy>();
+): {
+  readonly moved: ClusterSnapshot | null;
+  readonly ways: ReadonlyMap<string, LoneInstanceRestart>;
+} {
+  const ways = new Map<string, LoneInstanceRestart>();
   const moved = new Map<string, ReadonlyMap<string, Assignment>>();
   for (const name of names.toSorted()) {
     const unit = model.specs.get(name);

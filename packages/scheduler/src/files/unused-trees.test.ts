@@ -1,10 +1,10 @@
 import type { Tree } from '@muster/core/files';
-import { UnusedTrees } from './unused-trees.ts';
+import { UnusedTreeTracker } from './unused-trees.ts';
 
 const hour = 3_600_000;
 
 function scene() {
-  const unused = new UnusedTrees();
+  const unused = new UnusedTreeTracker();
   const trees = new Map<string, Tree>();
   const files = new Map<string, string>();
   let revision = 0;

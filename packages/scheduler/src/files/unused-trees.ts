@@ -7,7 +7,7 @@ const unusedMs = 3_600_000;
 const maxUploadMs = 24 * 3_600_000;
 
 /** Tracks since when no stored unit file has referred to each tree, for one term of a leader. */
-export class UnusedTrees {
+export class UnusedTreeTracker {
   #unused: ReadonlyMap<Digest, { readonly revision: Revision; readonly since: number }> = new Map();
   /** The revision of the previous snapshot. */
   #seen: Revision = Infinity;

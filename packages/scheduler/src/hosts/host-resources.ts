@@ -1,6 +1,6 @@
 import {
   allocatableOf,
-  amountOnMachine,
+  resourceNeedOnMachine,
   capacityOf,
   describePort,
   formatBytes,
@@ -101,7 +101,10 @@ function maxAmounts(hostResources: HostResources, reasons: Allocation['reasons']
   const amounts = { ...none };
   for (const { needs } of reasons.values()) {
     for (const need of needs) {
-      amounts[need.kind] = Math.max(amounts[need.kind], amountOnMachine(hostResources.total, need));
+      amounts[need.kind] = Math.max(
+        amounts[need.kind],
+        resourceNeedOnMachine(hostResources.total, need),
+      );
     }
   }
   return amounts;
@@ -149,7 +152,7 @@ export function resourceShortage(
 ): PlacementRefusal | null {
   if (resources === null) return null;
   for (const need of resources.needs) {
-    const wanted = amountOnMachine(hostResources.total, need);
+    const wanted = resourceNeedOnMachine(hostResources.total, need);
     const free = freeFor(hostResources, need.kind, name, without);
     if (wanted > free) return describeShortage(hostResources, { need, wanted, free });
   }
@@ -180,7 +183,8 @@ function freeFor(
 export function lacksResources(hostResources: HostResources, resources: UnitResources): boolean {
   const { total, allocatable, allocated } = hostResources;
   for (const need of resources.needs) {
-    if (amountOnMachine(total, need) > allocatable[need.kind] - allocated[need.kind]) return true;
+    if (resourceNeedOnMachine(total, need) > allocatable[need.kind] - allocated[need.kind])
+      return true;
   }
   if (firstMissingCpu(hostResources, resources) !== undefined) return true;
   return resources.ports.some((claim) => isPortTaken(hostResources, claim, resources.starts));

@@ -123,7 +123,7 @@ export function startTermination(host: Host, name: string, unit: UnitSpec | null
 }
 
 /** Records that a unit in `placed` cannot start on this host yet. */
-export function markIncoming(host: Host, name: string): void {
+export function markUnitIncoming(host: Host, name: string): void {
   host.incoming.add(name);
   if (host.index.isTentative) host.index.onRollback(() => host.incoming.delete(name));
 }

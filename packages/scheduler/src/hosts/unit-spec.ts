@@ -1,4 +1,4 @@
-import type { Glob, NamedCredential, ReachablePort, Requirements } from '@muster/core';
+import type { Glob, RequestedCredential, ReachablePort, Requirements } from '@muster/core';
 
 /** A unit with its parsed file, reduced to what the scheduler needs. */
 export interface UnitSpec {
@@ -21,7 +21,7 @@ export interface UnitSpec {
   /** The ports published under the unit's network name. Absent if it has no name and no route. */
   readonly ports?: readonly ReachablePort[];
   /** The credentials that the unit file refers to. Absent if there are none. */
-  readonly credentials?: readonly NamedCredential[];
+  readonly credentials?: readonly RequestedCredential[];
   /** The project whose sandbox the unit file contains. Absent if the unit is not confined. */
   readonly confinedIn?: string;
 }

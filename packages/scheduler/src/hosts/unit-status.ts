@@ -12,10 +12,10 @@ import {
 } from '@muster/core';
 import type {
   Assignment,
-  CheckState,
+  HealthCheckState,
   ClusterSnapshot,
   Condition,
-  ChangeOutcome,
+  CopyChangeOutcome,
   Unit,
   UnitState,
 } from '@muster/core';
@@ -100,13 +100,13 @@ export function healthStatusOn(
   model: WithSnapshot,
   name: string,
   machine: string,
-): CheckState['status'] | null {
+): HealthCheckState['status'] | null {
   const state = upToDateState(model, name, machine);
   const check = state?.check;
   return check === undefined || check.isAdvisory === true || !isActive(state) ? null : check.status;
 }
 
-function outcomeOn(model: WithSpecs, name: string, machine: string): ChangeOutcome {
+function outcomeOn(model: WithSpecs, name: string, machine: string): CopyChangeOutcome {
   const state = upToDateState(model, name, machine);
   const copy = model.snapshot.assignments.get(name)?.get(machine);
   if (state === null || copy === undefined) return 'open';

@@ -1,6 +1,6 @@
 import type { ClusterSnapshot, Leadership, Revision } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
-import { GarbageCollector, unusedFiles } from './garbage-collection.ts';
+import { GarbageCollector, unusedUnitFiles } from './garbage-collection.ts';
 
 /** A cluster with these files (hash → revision). @param used - hashes that units refer to */
 function snapshotOf(files: Record<string, Revision>, used: readonly string[]): ClusterSnapshot {
@@ -63,19 +63,19 @@ function snapshotOf(files: Record<string, Revision>, used: readonly string[]): C
 }
 
 test('a file that a unit refers to is in use', () => {
-  expect(unusedFiles(snapshotOf({ a: 5, b: 6 }, ['a']), new Map(), 1000)).toEqual(
+  expect(unusedUnitFiles(snapshotOf({ a: 5, b: 6 }, ['a']), new Map(), 1000)).toEqual(
     new Map([['b', { revision: 6, since: 1000 }]]),
   );
 });
 
 test('how long a file has been unused is carried over', () => {
-  const before = unusedFiles(snapshotOf({ a: 5 }, []), new Map(), 1000);
-  expect(unusedFiles(snapshotOf({ a: 5 }, []), before, 9000)).toEqual(before);
+  const before = unusedUnitFiles(snapshotOf({ a: 5 }, []), new Map(), 1000);
+  expect(unusedUnitFiles(snapshotOf({ a: 5 }, []), before, 9000)).toEqual(before);
 });
 
 test('the time starts again for a file that was written again or used in between', () => {
-  const before = unusedFiles(snapshotOf({ a: 5, b: 6 }, []), new Map(), 1000);
-  expect(unusedFiles(snapshotOf({ a: 7, b: 6 }, ['b']), before, 2000)).toEqual(
+  const before = unusedUnitFiles(snapshotOf({ a: 5, b: 6 }, []), new Map(), 1000);
+  expect(unusedUnitFiles(snapshotOf({ a: 7, b: 6 }, ['b']), before, 2000)).toEqual(
     new Map([['a', { revision: 7, since: 2000 }]]),
   );
 });

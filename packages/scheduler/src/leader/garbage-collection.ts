@@ -1,7 +1,7 @@
 import { compactionRemedy } from '@muster/core';
 import type { Clock, ClusterSnapshot, ClusterView, Leadership, Log, Revision } from '@muster/core';
 import { isRestorePending, keptCopies } from '@muster/core/recovery';
-import { UnusedTrees } from '../files/unused-trees.ts';
+import { UnusedTreeTracker } from '../files/unused-trees.ts';
 
 interface GarbageCollectorOptions {
   readonly view: ClusterView;
@@ -25,7 +25,7 @@ interface Unused {
 }
 
 /** Finds unreferenced files. `since` is taken from `before`, unless the file was rewritten. */
-export function unusedFiles(
+export function unusedUnitFiles(
   snapshot: ClusterSnapshot,
   before: ReadonlyMap<string, Unused>,
   now: number,
@@ -60,7 +60,7 @@ export function unusedFiles(
 export class GarbageCollector {
   readonly #options: GarbageCollectorOptions;
   #unused: ReadonlyMap<string, Unused> = new Map();
-  readonly #trees = new UnusedTrees();
+  readonly #trees = new UnusedTreeTracker();
   #compacted: Revision = 0;
   /** The revision at each minute, oldest first. `at` is in boot-clock ms. */
   #history: { readonly revision: Revision; readonly at: number }[] = [];
@@ -89,7 +89,7 @@ export class GarbageCollector {
     const snapshot = view.snapshot();
     if (snapshot.corrupt.length > 0 || isRestorePending(snapshot.restore)) return;
     const now = clock.monotonic();
-    this.#unused = unusedFiles(snapshot, this.#unused, now);
+    this.#unused = unusedUnitFiles(snapshot, this.#unused, now);
     const due = [...this.#unused].filter(([, { since }]) => now - since >= unusedMs);
     const trees = this.#trees.due(snapshot, now);
     if (trees.size > 0) {

@@ -2,7 +2,7 @@ import type { ClusterSnapshot } from '@muster/core';
 import { allMoves } from '../model/stored-moves.ts';
 
 /** Figures about the cluster from the leader's latest plan, for metrics. */
-export interface PlanCounts {
+export interface SchedulerGauges {
   readonly units: number;
   readonly machines: number;
   readonly unplaced: number;
@@ -25,7 +25,7 @@ export interface PlanCounts {
 /** Counts the machines under maintenance, the reboots, and the moves in progress, for metrics. */
 export function countMaintenanceAndMoves(
   snapshot: ClusterSnapshot,
-): Pick<PlanCounts, 'maintenance' | 'moves' | 'rebootProblems' | 'rebootsNeeded'> {
+): Pick<SchedulerGauges, 'maintenance' | 'moves' | 'rebootProblems' | 'rebootsNeeded'> {
   const { maintenance: records, machines } = snapshot;
   const states = ['cordoned', 'draining', 'drained', 'waiting', 'rebooting', 'checking'];
   const maintenance = new Map(states.map((state) => [state, 0]));

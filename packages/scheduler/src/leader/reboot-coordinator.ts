@@ -1,5 +1,5 @@
-import { windowState } from '@muster/core';
-import type { ClusterSnapshot, EtcdMember, RebootTaskChange } from '@muster/core';
+import { rebootWindowState } from '@muster/core';
+import type { ClusterSnapshot, EtcdMember, RebootTaskWrite } from '@muster/core';
 import type { Model } from '../model/model.ts';
 import type { Reboot, RebootDecision } from '../reboots/context.ts';
 import { decideReboots } from '../reboots/decide-reboots.ts';
@@ -84,7 +84,7 @@ export class RebootCoordinator {
       this.#begun.add(id);
     }
     for (const group of decided.length === 0 ? [] : model.snapshot.updateGroups.values()) {
-      const { isOpen, period } = windowState(group, at);
+      const { isOpen, period } = rebootWindowState(group, at);
       if (period !== null) deadlines.add(now + (isOpen ? period.end : period.start) - at);
     }
     return { decided, wakeAt: earliestDeadline([...deadlines]) };
@@ -107,7 +107,7 @@ function firstStep(decided: readonly Decided[]): Decided | undefined {
   return first?.next === undefined ? undefined : first;
 }
 
-function changeOf(snapshot: ClusterSnapshot, step: Decided): RebootTaskChange {
+function changeOf(snapshot: ClusterSnapshot, step: Decided): RebootTaskWrite {
   const { id, task, next } = step;
   const stored = snapshot.maintenance.get(id);
   const { cordon, modRevision = 0 } = stored ?? {};

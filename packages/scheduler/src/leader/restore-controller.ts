@@ -4,12 +4,12 @@ import { routesInAddresses } from '../addresses/address-routes.ts';
 import { planAddressChange } from '../addresses/listed-copies.ts';
 import type { Model } from '../model/model.ts';
 import type { Plan } from '../placement/plan.ts';
-import { UpTimer } from '../placement/up-timer.ts';
+import { CopyUptimeTimer } from '../placement/up-timer.ts';
 import type { UpSinceTimes } from '../placement/up-timer.ts';
 import { planRestoreAcceptance } from '../restores/plan-acceptance.ts';
 import { planKeptCopyReleases } from '../restores/plan-releases.ts';
 import type { KeptCopyReleasePlan } from '../restores/plan-releases.ts';
-import { planRouteHosts } from '../routes/plan-hosts.ts';
+import { planRouteHostOwners } from '../routes/plan-hosts.ts';
 import { logPlacementChanges } from './log-changes.ts';
 import { catchUpTimeoutMs } from './read-your-writes.ts';
 import { writeAddresses } from './write-records.ts';
@@ -77,7 +77,7 @@ export class RestoreController {
     );
     // Write the routes of kept units first, because proxies use the records once the hold ends.
     const names = new Set([...snapshot.units.keys(), ...kept]);
-    const { writes } = planRouteHosts(snapshot, names, addresses);
+    const { writes } = planRouteHostOwners(snapshot, names, addresses);
     for (const record of writes)
       await leadership.writeRoute(record.host, record, record.modRevision);
     if (writes.length > 0) return undefined;
@@ -100,7 +100,10 @@ export class RestoreController {
     const existed = [...kept].filter((name) => snapshot.units.has(name) || this.#existed.has(name));
     this.#existed = new Set(existed);
     const changing = new Set(plan.changes.map(({ unit }) => unit));
-    const timer = new UpTimer({ now: this.#context.clock.monotonic(), arrivals: this.#arrivals });
+    const timer = new CopyUptimeTimer({
+      now: this.#context.clock.monotonic(),
+      arrivals: this.#arrivals,
+    });
     this.#arrivals = timer.arrivals;
     return planKeptCopyReleases(model, { changing, existed: this.#existed }, timer);
   }

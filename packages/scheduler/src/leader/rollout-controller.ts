@@ -1,5 +1,5 @@
 import { clearUnitFactsCache, isRolledOut } from '@muster/core';
-import type { ClusterSnapshot, RolloutStep } from '@muster/core';
+import type { ClusterSnapshot, RolloutWrite } from '@muster/core';
 import { nextRolloutStep } from '../rollouts/next-step.ts';
 import { catchUpTimeoutMs, waitUntilVisible } from './read-your-writes.ts';
 import type { UpSinceTimes } from '../placement/up-timer.ts';
@@ -82,7 +82,7 @@ export class RolloutController {
     return clock.monotonic() + retryMs;
   }
 
-  async #write(step: RolloutStep): Promise<void> {
+  async #write(step: RolloutWrite): Promise<void> {
     const { view, leadership, clock, log, signal } = this.#context;
     const result = await leadership.writeRollout(step);
     const isSeen = (): boolean => isOutdated(step, view.snapshot());
@@ -97,7 +97,7 @@ export class RolloutController {
 }
 
 /** Whether the snapshot shows this step's writes, or the writes that conflicted with them. */
-function isOutdated(step: RolloutStep, { projects, units, homes }: ClusterSnapshot): boolean {
+function isOutdated(step: RolloutWrite, { projects, units, homes }: ClusterSnapshot): boolean {
   if (projects.get(step.project.name)?.modRevision !== step.project.modRevision) return true;
   if (step.type === 'homes')
     return step.writes.every(({ unit, expect }) => (homes.get(unit)?.modRevision ?? 0) !== expect);

@@ -6,12 +6,12 @@ import type {
   EtcdMemberProber,
   Leadership,
   Log,
-  MachineLeases,
+  LeaseAgeReader,
   ReconcilePassResult,
   StoreConnectivity,
 } from '@muster/core';
 import type { KeeperOptions } from '../files/keeper-controller.ts';
-import type { PlanCounts } from './plan-counts.ts';
+import type { SchedulerGauges } from './plan-counts.ts';
 
 export interface SchedulerOptions extends KeeperOptions {
   readonly campaign: LeaderCampaign;
@@ -19,7 +19,7 @@ export interface SchedulerOptions extends KeeperOptions {
   readonly openView: () => Promise<ClusterView>;
   readonly contact: StoreConnectivity;
   /** When a machine has vanished, overdue leases show which others are about to vanish too. */
-  readonly leases: MachineLeases;
+  readonly leases: LeaseAgeReader;
   /** Probes the members of etcd. Without it, no machine that runs a member is rebooted. */
   readonly members?: EtcdMemberProber;
   readonly clock: Clock;
@@ -57,7 +57,7 @@ export interface SchedulerObserver {
   readonly passed: (pass: ReconcilePassResult) => void;
   /** Is called when this daemon wins or loses the leadership. */
   readonly leads: (isLeading: boolean) => void;
-  readonly planned: (counts: PlanCounts) => void;
+  readonly planned: (counts: SchedulerGauges) => void;
   readonly committed: (results: readonly CommitResult[]) => void;
   /** Is called after a plan was compared with one from scratch. A difference is a bug. */
   readonly checked: (result: 'same' | 'different') => void;

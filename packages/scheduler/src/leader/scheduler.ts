@@ -4,12 +4,12 @@ import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { catchUpTimeoutMs } from './read-your-writes.ts';
 import { PlanProblemLog } from './plan-problem-log.ts';
 import type { SchedulerOptions } from './scheduler-options.ts';
-import { Term } from './term.ts';
+import { LeaderTerm } from './term.ts';
 
 const retryMs = 500;
 
 /**
- * Campaigns for the leadership, and runs a `Term` whenever this daemon wins it. Every write is
+ * Campaigns for the leadership, and runs a `LeaderTerm` whenever this daemon wins it. Every write is
  * fenced, so a scheduler that has lost the leadership without knowing it writes nothing.
  */
 export class Scheduler {
@@ -51,7 +51,7 @@ export class Scheduler {
     if (view !== null && (await this.#catchUp(view, leadership.fence, signal))) {
       const compactMs = (): number | null => this.#compactMs;
       const shared = { specCache: this.#specCache, report: this.#report, compactMs };
-      await new Term({ ...this.#options, view, leadership, signal }, shared).run();
+      await new LeaderTerm({ ...this.#options, view, leadership, signal }, shared).run();
     }
     await view?.close();
     if (!leadership.signal.aborted) {

@@ -1,5 +1,5 @@
-import { maxMoves, ReconcileLoop } from '@muster/core';
-import type { AddressChange, MachineLoss, PlacementChange, Revision } from '@muster/core';
+import { maxParallelMoves, ReconcileLoop } from '@muster/core';
+import type { UnitAddressesWrite, MachineLoss, PlacementChange, Revision } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
 import { KeeperController } from '../files/keeper-controller.ts';
 import type { KeeperListPlan } from '../files/keeper-controller.ts';
@@ -64,7 +64,7 @@ interface SchedulerState {
 /** Everything that one pass has decided from one snapshot. */
 interface Decisions {
   readonly plan: Plan;
-  readonly addresses: readonly AddressChange[];
+  readonly addresses: readonly UnitAddressesWrite[];
   readonly keepers: KeeperListPlan;
   readonly routes: RouteHostWrites;
   readonly timers: TimerRecordWrites;
@@ -82,7 +82,7 @@ interface Decisions {
  * pass, `Planner` decides from one snapshot and `Leadership` writes. A second pass over the same
  * snapshot writes nothing, and without a snapshot there is no plan.
  */
-export class Term {
+export class LeaderTerm {
   readonly #context: TermContext;
   readonly #shared: SchedulerState;
   readonly #loop: ReconcileLoop;
@@ -183,7 +183,8 @@ export class Term {
     const movesAt = clock.monotonic();
     if (!(await writeMoves(context, moves, revisions.moves))) return this.#loop.kick();
     // After writing a long record, pause in full, so that its next write carries many changes.
-    if ((moves.moves?.length ?? 0) < maxMoves) this.#pace.waited(clock.monotonic() - movesAt);
+    if ((moves.moves?.length ?? 0) < maxParallelMoves)
+      this.#pace.waited(clock.monotonic() - movesAt);
     if (signal.aborted) return;
     // A path is removed before its last address, or proxies would answer it with 503 in between.
     await this.#routes.write(decided.routes);

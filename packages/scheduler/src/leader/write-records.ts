@@ -1,6 +1,6 @@
 import { rollingChangeOf, StoreFullError } from '@muster/core';
 import type {
-  AddressChange,
+  UnitAddressesWrite,
   ChangeWrite,
   ClusterSnapshot,
   MachineLoss,
@@ -123,7 +123,7 @@ export async function writeBrakeAndLosses(
 /** Writes addresses, and waits until the snapshot has them, or the next pass would repeat them. */
 export async function writeAddresses(
   { view, leadership }: TermContext,
-  changes: readonly AddressChange[],
+  changes: readonly UnitAddressesWrite[],
 ): Promise<void> {
   if (changes.length === 0) return;
   const revision = await leadership.writeAddresses(changes);

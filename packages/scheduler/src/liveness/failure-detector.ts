@@ -4,7 +4,7 @@ import type { FailedMachineTimes } from '../placement/plan.ts';
 import { decideBrake, delayBrakeRelease, needsLeaseCheck, readBrakeInput } from './brake.ts';
 import type { BrakeDecision, BrakeInput, BrakeReleaseDelay } from './brake.ts';
 import type { Model } from '../model/model.ts';
-import { LeaseCheck } from './lease-check.ts';
+import { OverdueLeaseFinder } from './lease-check.ts';
 import type { LeaseCheckOptions } from './lease-check.ts';
 
 export interface FailureDetectorOptions extends LeaseCheckOptions {
@@ -44,7 +44,7 @@ interface Observation extends Omit<LivenessReport, 'brake'> {
  */
 export class FailureDetector {
   readonly #options: FailureDetectorOptions;
-  readonly #leaseCheck: LeaseCheck;
+  readonly #leaseCheck: OverdueLeaseFinder;
   #absentSince: FailedMachineTimes = new Map();
   /** Failed machines for which the brake has already allowed the failover. */
   #cleared: ReadonlySet<string> = new Set();
@@ -53,7 +53,7 @@ export class FailureDetector {
 
   constructor(options: FailureDetectorOptions) {
     this.#options = options;
-    this.#leaseCheck = new LeaseCheck(options);
+    this.#leaseCheck = new OverdueLeaseFinder(options);
   }
 
   /**

@@ -2,7 +2,7 @@ import type { LeaseAge } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import fc from 'fast-check';
 import { decideBrake, isLeaseOverdue } from './brake.ts';
-import { LeaseCheck } from './lease-check.ts';
+import { OverdueLeaseFinder } from './lease-check.ts';
 
 const others = Array.from({ length: 999 }, (_, i) => String(i));
 const input = { lost: new Set(['lost']), accepted: new Set<string>(), present: 999, others };
@@ -22,7 +22,7 @@ function setUp(cut: number, grantedSeconds = 8) {
     return new Map(machines.map((machine) => [machine, ageOf(machine)]));
   };
   const log = { debug: quiet, info: quiet, warn: quiet, error: quiet };
-  return { clock, read, ageOf, check: new LeaseCheck({ clock, leases: { ages }, log }) };
+  return { clock, read, ageOf, check: new OverdueLeaseFinder({ clock, leases: { ages }, log }) };
 }
 
 test('half of the leases of a healthy cluster are read, and few a moment later', async () => {

@@ -1,9 +1,9 @@
-import type { Clock, LeaseAge, Log, MachineLeases } from '@muster/core';
+import type { Clock, LeaseAge, Log, LeaseAgeReader } from '@muster/core';
 import { decideBrake, isLeaseOverdue } from './brake.ts';
 import type { BrakeInput } from './brake.ts';
 
 export interface LeaseCheckOptions {
-  readonly leases: MachineLeases;
+  readonly leases: LeaseAgeReader;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -16,7 +16,7 @@ const batchSize = 128;
  * request, so the check stops when enough machines are known to be alive. The unread ones count as
  * vanishing, which does not change the brake's decision.
  */
-export class LeaseCheck {
+export class OverdueLeaseFinder {
   readonly #options: LeaseCheckOptions;
   /** The last known lease age of each machine, and when it was requested, in boot-clock ms. */
   readonly #ages = new Map<string, LeaseAge & { readonly askedAt: number }>();

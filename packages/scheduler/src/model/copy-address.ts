@@ -5,7 +5,7 @@ import { reportedState } from '../hosts/unit-status.ts';
 import type { Model } from './model.ts';
 import { assignedSpecOn } from './rolling-units.ts';
 
-export type AddressContent = Omit<Address, 'modRevision'>;
+export type CopyAddressFields = Omit<Address, 'modRevision'>;
 
 /** The ports and routes that a unit file publishes. A port may still be `autoPort`. */
 type Offer = Pick<Address, 'ports' | 'routes'>;
@@ -14,7 +14,7 @@ type Offer = Pick<Address, 'ports' | 'routes'>;
 export function addressOf(
   model: Model,
   { unit, machine, isLeaving }: Assignment,
-): AddressContent | null {
+): CopyAddressFields | null {
   const present = model.snapshot.machines.get(machine);
   if (present?.address == null) return null;
   const state = reportedState(model, unit, machine);

@@ -1,5 +1,5 @@
 import { isHolder, credentialRestartRevision } from '@muster/core';
-import type { Assignment, ClusterSnapshot, NamedCredential, Revision } from '@muster/core';
+import type { Assignment, ClusterSnapshot, RequestedCredential, Revision } from '@muster/core';
 import { SetsByKey } from '../collections/sets-by-key.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 
@@ -49,7 +49,10 @@ export function credentialsOf(contents: Contents, copy: Copy): string[] {
   return namedBy(contents, copy).map(({ name }) => name);
 }
 
-function namedBy({ specs, pending }: Contents, { unit, hash }: Copy): readonly NamedCredential[] {
+function namedBy(
+  { specs, pending }: Contents,
+  { unit, hash }: Copy,
+): readonly RequestedCredential[] {
   const next = pending.get(unit);
   return (next?.hash === hash ? next : specs.get(unit))?.credentials ?? [];
 }

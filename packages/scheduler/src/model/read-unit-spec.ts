@@ -3,7 +3,7 @@ import {
   compileGlob,
   lastOption,
   mayEndNormally,
-  mayNameCredentials,
+  mayRequestCredentials,
   messageOf,
   namedCredentials,
   unitDnsNames,
@@ -70,7 +70,8 @@ function parseContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content 
     const ports = reachablePorts(unit.name, resources);
     // A template never runs, so it has no data and loads no credentials.
     const { isTemplate } = parseUnitName(unit.name);
-    const named = !isTemplate && mayNameCredentials(text) ? namedCredentials(file, unit.name) : [];
+    const named =
+      !isTemplate && mayRequestCredentials(text) ? namedCredentials(file, unit.name) : [];
     const mark = readConfinedMark(text);
     return {
       requirements: isTemplate ? { ...requirements, isSticky: false } : requirements,

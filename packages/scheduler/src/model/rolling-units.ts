@@ -1,6 +1,6 @@
 import {
   failureBlockingNewFile,
-  fileForUnplacedUnit,
+  haltedChangeFileToPlace,
   blockingFailure,
   isHolder,
   needsRestart,
@@ -20,7 +20,7 @@ export function withAssignedFileHash(unit: Unit, records: ClusterSnapshot): Unit
   if (unit.rolling === undefined) return unit;
   const copies = copiesOf(unit, records);
   if (copies.length === 0 && failureBlockingNewFile(records, unit) !== null)
-    return { ...unit, hash: fileForUnplacedUnit(records, unit) };
+    return { ...unit, hash: haltedChangeFileToPlace(records, unit) };
   const old =
     copies.length === 0
       ? records.placements.get(unit.name)?.hash

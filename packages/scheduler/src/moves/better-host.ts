@@ -17,7 +17,7 @@ import {
 import type { HostScore, HostScorer } from '../selection/score.ts';
 
 /** The working state of a rebalance. Its hosts are mutated as moves are simulated. */
-export interface RebalanceState {
+export interface RebalanceSimulation {
   readonly model: Model;
   readonly reversePreferences: ReversePreferences;
 }
@@ -27,7 +27,7 @@ interface Improvement {
   readonly gain: string;
 }
 
-export function createRebalanceState(model: Model): RebalanceState {
+export function newRebalanceSimulation(model: Model): RebalanceSimulation {
   return { model, reversePreferences: new ReversePreferences(model) };
 }
 
@@ -42,7 +42,7 @@ const infiniteSpread = 1e9;
  * helps gains nothing, so every rebalance terminates.
  */
 export function findBetterHost(
-  state: RebalanceState,
+  state: RebalanceSimulation,
   group: MoveGroup,
   from: Host,
 ): Improvement | null {
@@ -54,7 +54,7 @@ export function findBetterHost(
 
 /** Whether this particular move is worthwhile, and the new machine can take the group. */
 export function isMoveWorthwhile(
-  state: RebalanceState,
+  state: RebalanceSimulation,
   group: MoveGroup,
   { from, to }: MovePath,
 ): boolean {
@@ -71,33 +71,40 @@ interface MovePath {
   readonly to: Host;
 }
 
-export function simulateMove(state: RebalanceState, group: MoveGroup, path: MovePath): void {
+export function simulateMove(state: RebalanceSimulation, group: MoveGroup, path: MovePath): void {
   removeGroup(state, group, path.from);
   addGroup(state, group, path.to);
 }
 
 /** Whether one of these units has placement preferences, or is the subject of another unit's. */
-export function hasPreferences({ reversePreferences }: RebalanceState, group: MoveGroup): boolean {
+export function hasPreferences(
+  { reversePreferences }: RebalanceSimulation,
+  group: MoveGroup,
+): boolean {
   return group.some(
     (unit) => unit.requirements.preferences !== null || reversePreferences.hasAny(unit),
   );
 }
 
-function removeGroup({ reversePreferences }: RebalanceState, group: MoveGroup, host: Host): void {
+function removeGroup(
+  { reversePreferences }: RebalanceSimulation,
+  group: MoveGroup,
+  host: Host,
+): void {
   for (const unit of group) {
     removeUnit(host, unit.name);
     reversePreferences.unitRemoved(unit, host);
   }
 }
 
-function addGroup({ reversePreferences }: RebalanceState, group: MoveGroup, host: Host): void {
+function addGroup({ reversePreferences }: RebalanceSimulation, group: MoveGroup, host: Host): void {
   for (const unit of group) {
     addUnit(host, unit);
     reversePreferences.unitAdded(unit, host);
   }
 }
 
-function findBetter(state: RebalanceState, group: MoveGroup, from: Host): Improvement | null {
+function findBetter(state: RebalanceSimulation, group: MoveGroup, from: Host): Improvement | null {
   const { model } = state;
   const scorer = groupScorer(state, group);
   const here = scorer.of(from);
@@ -117,7 +124,11 @@ function findBetter(state: RebalanceState, group: MoveGroup, from: Host): Improv
 }
 
 /** Whether some machine is so much less loaded that a full search is worthwhile. */
-function isLighterElsewhere(state: RebalanceState, group: MoveGroup, here: HostScore): boolean {
+function isLighterElsewhere(
+  state: RebalanceSimulation,
+  group: MoveGroup,
+  here: HostScore,
+): boolean {
   const { model } = state;
   const [lightest] = candidateHostsFor({ model }, group);
   if (lightest === undefined) return false;
@@ -137,7 +148,7 @@ function mayTake(model: Model, group: MoveGroup, host: Host): boolean {
  * Scores a host for the whole group, including other units' preferences about its members. The host
  * must not have any unit of the group.
  */
-function groupScorer(state: RebalanceState, group: MoveGroup): HostScorer {
+function groupScorer(state: RebalanceSimulation, group: MoveGroup): HostScorer {
   const { model, reversePreferences } = state;
   const scorers = group.map((unit) => ({ unit, scorer: scorerFor(model, { unit }) }));
   const last = group.at(-1);
@@ -196,7 +207,11 @@ interface Scores {
 /** The smallest gain in `loadOf` that is worth a move: one unit, with a margin for rounding. */
 const minGain = 1 - 1e-6;
 
-function isWorthwhile(state: RebalanceState, group: MoveGroup, { here, there }: Scores): boolean {
+function isWorthwhile(
+  state: RebalanceSimulation,
+  group: MoveGroup,
+  { here, there }: Scores,
+): boolean {
   const order = compareIgnoringLoad(there, here);
   if (order !== 0 || there.load >= here.load) return order < 0;
   const before = loadWith(state, group, here.host);
@@ -212,7 +227,7 @@ function isClearlyLess(load: number, host: Host): boolean {
 }
 
 /** Returns the load that a host would have with these units added. */
-function loadWith(state: RebalanceState, group: MoveGroup, host: Host): number {
+function loadWith(state: RebalanceSimulation, group: MoveGroup, host: Host): number {
   addGroup(state, group, host);
   const load = loadOf(host);
   removeGroup(state, group, host);
@@ -220,7 +235,7 @@ function loadWith(state: RebalanceState, group: MoveGroup, host: Host): number {
 }
 
 /** Tells users why the new machine is better. */
-function gainReason(state: RebalanceState, group: MoveGroup, { here, there }: Scores): string {
+function gainReason(state: RebalanceSimulation, group: MoveGroup, { here, there }: Scores): string {
   if (there.disk !== here.disk) return 'a disk is full or read-only there';
   if (there.preference !== here.preference) {
     return `preferences that are not met: ${here.preference} there, ${there.preference} here`;
@@ -240,7 +255,7 @@ function gainReason(state: RebalanceState, group: MoveGroup, { here, there }: Sc
 }
 
 /** Describes the load that a host would have with these units added. */
-function describeLoadWith(state: RebalanceState, group: MoveGroup, host: Host): string {
+function describeLoadWith(state: RebalanceSimulation, group: MoveGroup, host: Host): string {
   addGroup(state, group, host);
   const { size } = host.placed;
   const fill = describeLoad(host) ?? (size === 1 ? '1 unit' : `${size} units`);

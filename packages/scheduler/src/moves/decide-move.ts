@@ -8,7 +8,7 @@ import {
 import type { MoveOrder } from '@muster/core';
 import { describeDownload } from '@muster/core/files';
 import { evictionReason } from '../constraints/filter.ts';
-import { missingResources } from '../constraints/resources.ts';
+import { describeMissingResource } from '../constraints/resources.ts';
 import { addUnit, isSchedulable, removeUnit } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
 import {
@@ -168,7 +168,7 @@ function tiedUnits(
 /** Whether `unit` is the new spec of a rolling change, and does not fit its current machine. */
 function isMisplaced(model: Model, unit: UnitSpec, host: Host): boolean {
   if (model.pending.get(unit.name) !== unit) return false;
-  return (evictionReason(model, unit, host) ?? missingResources(unit, host)) !== null;
+  return (evictionReason(model, unit, host) ?? describeMissingResource(unit, host)) !== null;
 }
 
 /**

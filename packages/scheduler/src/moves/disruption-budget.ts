@@ -5,7 +5,7 @@ import {
   isDown,
   isHolder,
   templateOf,
-  unitsThatMayBeDown,
+  maxUnavailableCount,
   waitsForTurn,
 } from '@muster/core';
 import {
@@ -85,7 +85,7 @@ export class DisruptionBudget {
   refusal({ name, requirements }: UnitSpec): BudgetRefusal | null {
     const { size, down } = this.#groupOf(name);
     const { maxUnavailable } = requirements.availability;
-    const allowed = unitsThatMayBeDown(maxUnavailable, size);
+    const allowed = maxUnavailableCount(maxUnavailable, size);
     // Allow one idle oneshot at a time, so that a faulty file does not reach all of them at once.
     const most = isRunningAnywhere(this.#model, name) ? allowed : Math.max(1, allowed);
     if (isDownEverywhere(this.#model, name)) return null;
@@ -121,7 +121,7 @@ export class DisruptionBudget {
     const { size, here, down } = requirements.isGlobal
       ? this.#copiesAround(name, machine)
       : this.#instancesAround(name, machine, leaving);
-    const most = isGiven ? unitsThatMayBeDown(maxUnavailable, size) : here;
+    const most = isGiven ? maxUnavailableCount(maxUnavailable, size) : here;
     if (here + down.length <= most) return null;
     if (here > most) return `MaxUnavailable= does not let ${here} instances be down`;
     return `${down.sort()[0]} is down`;
@@ -173,7 +173,7 @@ export class DisruptionBudget {
   spendCopy({ name, requirements }: UnitSpec, machine: string): boolean {
     const { size, down } = this.#copiesOf(name);
     if (isDownOn(this.#model, name, machine)) return true;
-    const most = unitsThatMayBeDown(requirements.availability.maxUnavailable, size);
+    const most = maxUnavailableCount(requirements.availability.maxUnavailable, size);
     if (!isUpOn(this.#model, name, machine) || down.size >= most) return false;
     down.add(copyKey(name, machine));
     return true;

@@ -1,4 +1,4 @@
-import { maxMoves } from '@muster/core';
+import { maxParallelMoves } from '@muster/core';
 import { MovingCluster } from '../testing/moving-cluster.ts';
 import { PlannedCluster } from '../testing/planned-cluster.ts';
 
@@ -26,25 +26,25 @@ const copies = ({ running }: MovingCluster, ...machines: string[]): number[] =>
 test('a machine gets further units when the last ones are warm, and old copies stay for clients', () => {
   const world = draining(120, ['m2']);
   pass(world, 1_999);
-  expect(copies(world, 'm1', 'm2')).toEqual([120, maxMoves]);
+  expect(copies(world, 'm1', 'm2')).toEqual([120, maxParallelMoves]);
   pass(world, 1);
-  expect(copies(world, 'm1', 'm2')).toEqual([120, 2 * maxMoves]);
+  expect(copies(world, 'm1', 'm2')).toEqual([120, 2 * maxParallelMoves]);
   pass(world, 3_999);
   expect(copies(world, 'm1', 'm2')).toEqual([120, 120]);
   pass(world, 1);
-  expect(copies(world, 'm1', 'm2')).toEqual([120 - maxMoves, 120]);
+  expect(copies(world, 'm1', 'm2')).toEqual([120 - maxParallelMoves, 120]);
 });
 
 test('a written MinReadySec= counts in full as the time to warm up', () => {
   const world = draining(60, ['m2'], 'MinReadySec=6s');
   pass(world, 5_999);
-  expect(copies(world, 'm2')).toEqual([maxMoves]);
+  expect(copies(world, 'm2')).toEqual([maxParallelMoves]);
 });
 
 test('copies that are not up hold their slots, and the record of the moves stays bounded', () => {
   const world = draining(260, ['m2', 'm3', 'm4', 'm5', 'm6', 'm7']);
   for (let i = 0; i < 4; i += 1) world.lead();
-  expect(world.cluster.moves?.moves).toHaveLength(maxMoves);
+  expect(world.cluster.moves?.moves).toHaveLength(maxParallelMoves);
   pass(world, 0);
   expect(world.cluster.moves?.moves).toHaveLength(250);
 });
@@ -54,7 +54,7 @@ test('a new leader lets the copies warm up anew, and completes the drain', () =>
   pass(world, 3_000);
   world.changeLeader();
   pass(world, 1_999);
-  expect(copies(world, 'm1', 'm2')).toEqual([110, 2 * maxMoves]);
+  expect(copies(world, 'm1', 'm2')).toEqual([110, 2 * maxParallelMoves]);
   pass(world, 60_000);
   expect(copies(world, 'm1', 'm2')).toEqual([0, 110]);
 });
@@ -66,7 +66,7 @@ test('warm copies that crash together keep their old ones, and are not all tried
   world.badMachine = 'm2';
   world.running.get('m2')?.clear();
   pass(world, 1_999);
-  expect(copies(world, 'm1', 'm2', 'm3')).toEqual([110, 0, maxMoves]);
+  expect(copies(world, 'm1', 'm2', 'm3')).toEqual([110, 0, maxParallelMoves]);
   pass(world, 60_000);
   expect(copies(world, 'm1', 'm2', 'm3')).toEqual([0, 0, 110]);
 });

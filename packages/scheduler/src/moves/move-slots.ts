@@ -1,10 +1,10 @@
-import { defaultAvailability, maxMoves } from '@muster/core';
+import { defaultAvailability, maxParallelMoves } from '@muster/core';
 import type { RequestedMove } from '@muster/core';
 import { hasReachedDesiredState } from '../hosts/unit-status.ts';
 import { isAddressUnpublished } from '../model/copy-address.ts';
 import { assignedSpecOn } from '../model/rolling-units.ts';
 import type { PlanState } from '../placement/plan-state.ts';
-import type { MoveStage, MoveState } from '../placement/plan.ts';
+import type { MoveWarmUpStage, MoveState } from '../placement/plan.ts';
 
 /** Bounds the size of the `moves` record, which is rewritten whenever a move begins or ends. */
 const maxMovingUnits = 250;
@@ -29,7 +29,7 @@ export function withWarmUpStage(
 }
 
 /**
- * Limits the concurrency of moves. At most `maxMoves` start their copies at a time, and no machine
+ * Limits the concurrency of moves. At most `maxParallelMoves` start their copies at a time, and no machine
  * has more than that many which are starting or warming up.
  */
 export class MoveSlots {
@@ -40,7 +40,7 @@ export class MoveSlots {
   #starting = 0;
   #hasFailure = false;
 
-  take(move: Pick<RequestedMove, 'units' | 'to'>, stage?: MoveStage): void {
+  take(move: Pick<RequestedMove, 'units' | 'to'>, stage?: MoveWarmUpStage): void {
     this.#moves += 1;
     this.#units += move.units.length;
     if (stage === undefined) this.#starting += 1;
@@ -60,12 +60,12 @@ export class MoveSlots {
 
   /** Whether one more move may start its copies, whichever machine it chooses. */
   mayStart(): boolean {
-    return Math.max(this.#starting, ...this.#arriving.values()) < maxMoves;
+    return Math.max(this.#starting, ...this.#arriving.values()) < maxParallelMoves;
   }
 
   /** Whether there is a slot for another move. */
   isFree(): boolean {
-    if (this.#moves < maxMoves) return true;
+    if (this.#moves < maxParallelMoves) return true;
     return !this.#hasFailure && this.#units < maxMovingUnits && this.mayStart();
   }
 }

@@ -1,12 +1,12 @@
 import { movesUnderWay } from '@muster/core';
 import type { RebalancePlan } from '@muster/core';
 import {
-  createRebalanceState,
+  newRebalanceSimulation,
   findBetterHost,
   hasPreferences,
   simulateMove,
 } from './better-host.ts';
-import type { RebalanceState } from './better-host.ts';
+import type { RebalanceSimulation } from './better-host.ts';
 import { DisruptionBudget } from './disruption-budget.ts';
 import { staleProxyRoutesReason } from './entry-machines.ts';
 import type { Host } from '../hosts/host.ts';
@@ -44,7 +44,7 @@ export function rebalanceBlocker(model: Model): string | null {
 
 /** Yields the moves of a rebalance, and applies each to the model before finding the next. */
 export function* findRebalanceMoves(model: Model): Generator<BetterMove> {
-  const state = createRebalanceState(model);
+  const state = newRebalanceSimulation(model);
   // Units with preferences come first, because their moves may also balance the load.
   yield* sweep(state, hasPreferences);
   for (let isOver = false; !isOver;) {
@@ -58,8 +58,8 @@ export function* findRebalanceMoves(model: Model): Generator<BetterMove> {
 
 /** Tries to move each unit once, always taking the next one from the most loaded machine. */
 function* sweep(
-  state: RebalanceState,
-  isWanted: (state: RebalanceState, group: MoveGroup) => boolean,
+  state: RebalanceSimulation,
+  isWanted: (state: RebalanceSimulation, group: MoveGroup) => boolean,
 ): Generator<BetterMove> {
   const { model } = state;
   // Units stay on a cordoned machine, because they could not come back.

@@ -1,7 +1,7 @@
-import { maxMoves } from '@muster/core';
+import { maxParallelMoves } from '@muster/core';
 import type { PlannedMove, Rebalance, StartedMove } from '@muster/core';
-import { createRebalanceState, isMoveWorthwhile, simulateMove } from './better-host.ts';
-import type { RebalanceState } from './better-host.ts';
+import { newRebalanceSimulation, isMoveWorthwhile, simulateMove } from './better-host.ts';
+import type { RebalanceSimulation } from './better-host.ts';
 import type { Model } from '../model/model.ts';
 import { DisruptionBudget } from './disruption-budget.ts';
 import { mayRebalanceNow, moveOrderFor, rebalanceGroupOf } from './move-group.ts';
@@ -68,7 +68,7 @@ export class Rebalancer {
       return isOver(before) && isOver(ended) ? { type: 'remove' } : stepTo(before, ended);
     }
     if (!isQuiet || moves.length >= atOnce) return stepTo(before, ended);
-    const free = Math.min(atOnce, maxMoves, (limit ?? Infinity) - moved) - moves.length;
+    const free = Math.min(atOnce, maxParallelMoves, (limit ?? Infinity) - moved) - moves.length;
     const begun = this.#take(model, free, moves);
     if (begun.length > 0) return stepTo(before, { ...ended, moves: [...moves, ...begun] });
     return isOver(before) ? { type: 'remove' } : stepTo(before, ended);
@@ -120,7 +120,7 @@ export class Rebalancer {
   #takeKnown(model: Model, count: number, underWay: readonly StartedMove[]): StartedMove[] {
     const taken: StartedMove[] = [];
     if (this.#next.length === 0) return taken;
-    const state = createRebalanceState(model);
+    const state = newRebalanceSimulation(model);
     const budget = new DisruptionBudget(model, new Set(unitsStoppedBy(underWay)));
     const revisionOf = (unit: string): number => holderOf(model.snapshot, unit)?.modRevision ?? 0;
     while (taken.length < count) {
@@ -154,7 +154,7 @@ function stepTo(before: Rebalance, record: RebalanceRecord): RebalanceStep {
 
 /** Applies a precomputed move to the model. Returns false if it is no longer an improvement. */
 function applyMove(
-  state: RebalanceState,
+  state: RebalanceSimulation,
   { units, from: source, to: target }: PlannedMove,
   budget: DisruptionBudget,
 ): boolean {

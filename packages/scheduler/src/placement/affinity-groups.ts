@@ -7,7 +7,7 @@ import { isWanted } from '../hosts/unit-status.ts';
  * Returns the unplaced units in the same `MachineOf=` cycle. Each would wait for the others
  * forever, so all are placed together or not at all.
  */
-export function unplacedCyclePeers(plan: PlanState, unit: UnitSpec): UnitSpec[] {
+export function unplacedMachineOfCycle(plan: PlanState, unit: UnitSpec): UnitSpec[] {
   const cycle = plan.model.affinity.cycles().get(unit.name) ?? [];
   return cycle.flatMap((name) => (name === unit.name ? [] : (unplacedSpec(plan, name) ?? [])));
 }
@@ -17,7 +17,10 @@ export function unplacedCyclePeers(plan: PlanState, unit: UnitSpec): UnitSpec[] 
  * group is one such unit with the peers that it needs, and is placed as a whole or not at all.
  * Machines that also fit these groups are preferred, but `leaders` are placed in any case.
  */
-export function dependentGroups(plan: PlanState, leaders: readonly UnitSpec[]): UnitSpec[][] {
+export function unplacedFollowerGroups(
+  plan: PlanState,
+  leaders: readonly UnitSpec[],
+): UnitSpec[][] {
   const { followers } = plan.model.affinity;
   const groups: UnitSpec[][] = [];
   const included = new Set(leaders.map(({ name }) => name));

@@ -14,7 +14,7 @@ import type {
   Assignment,
   Placement,
   PlacementChange,
-  PlacementFailures,
+  RescheduleHistory,
   RequestedMove,
   Revision,
   Unit,
@@ -164,7 +164,7 @@ function placementOf(
 
 interface PlacementContent {
   readonly machines: Placement['machines'];
-  readonly failures: PlacementFailures | null;
+  readonly failures: RescheduleHistory | null;
   /** The file that a unit without a machine comes back with. See `Placement.hash`. */
   readonly hash?: string | undefined;
 }

@@ -13,7 +13,7 @@ import {
 } from '../selection/group-filter.ts';
 import { bestHost, compareScores, rolloutPlannedMachine, scorerFor } from '../selection/score.ts';
 import type { HostScore, HostScorer } from '../selection/score.ts';
-import { dependentGroups, unplacedCyclePeers } from './affinity-groups.ts';
+import { unplacedFollowerGroups, unplacedMachineOfCycle } from './affinity-groups.ts';
 import { failuresToStore, maxReasonsFor } from './plan-state.ts';
 import type { DesiredPlacements, PlanState } from './plan-state.ts';
 import type { UnplacedUnit } from './plan.ts';
@@ -52,7 +52,7 @@ export function chooseHost(
   const { unit, wanted } = toPlace;
   const refusals = endingOn.length === 0 ? commonRefusals(plan, unit) : null;
   if (refusals !== null) return { best: null, refusals };
-  const together = [unit, ...unplacedCyclePeers(plan, unit)] as const;
+  const together = [unit, ...unplacedMachineOfCycle(plan, unit)] as const;
   const failedOn = failuresToStore(plan, unit.name)?.machines ?? [];
   // The unit may return to these machines, but only after it has ended there.
   const justFailedOn = endingOn.filter((machine) => failedOn.includes(machine));
@@ -85,7 +85,7 @@ export function chooseHost(
     released,
     endingOn.length === 0 ? candidateHostsFor(plan, together) : schedulableHosts(plan, endingOn),
   ];
-  const groups = [together, ...dependentGroups(plan, together)];
+  const groups = [together, ...unplacedFollowerGroups(plan, together)];
   const best =
     groups.length === 1
       ? bestHost(candidates(), scorer, (host) => refuse(host) === null)

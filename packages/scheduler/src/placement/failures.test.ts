@@ -1,6 +1,6 @@
 // suite: lab
 import fc from 'fast-check';
-import type { PlacementFailures, UnitState } from '@muster/core';
+import type { RescheduleHistory, UnitState } from '@muster/core';
 import type { Plan } from './plan.ts';
 import { PlannedCluster as Cluster } from '../testing/planned-cluster.ts';
 
@@ -24,7 +24,7 @@ function where(cluster: Cluster): string {
   return cluster.where()[name]?.join(' ') ?? 'nowhere';
 }
 
-function failures(cluster: Cluster): PlacementFailures | undefined {
+function failures(cluster: Cluster): RescheduleHistory | undefined {
   return cluster.placements.get(name)?.failures;
 }
 

@@ -12,7 +12,7 @@ import {
 } from '@muster/core';
 import type {
   Assignment,
-  PlacementFailures,
+  RescheduleHistory,
   ReschedulePolicy,
   Unit,
   UnitState,
@@ -74,7 +74,7 @@ export function needsRescheduleDecision(model: Model, name: string): boolean {
 }
 
 /** Returns a unit's stored failures. Null if there are none since its last change or restart. */
-export function storedFailuresOf({ snapshot }: Model, name: string): PlacementFailures | null {
+export function storedFailuresOf({ snapshot }: Model, name: string): RescheduleHistory | null {
   const failures = snapshot.placements.get(name)?.failures;
   return failures?.unitRevision === snapshot.units.get(name)?.modRevision
     ? (failures ?? null)
@@ -85,7 +85,7 @@ export function storedFailuresOf({ snapshot }: Model, name: string): PlacementFa
 function dueAt(
   reschedule: ReschedulePolicy,
   { condition, since }: RescheduleObservation,
-  failures: PlacementFailures | null,
+  failures: RescheduleHistory | null,
 ): number | null {
   if (condition === 'up') return failures === null ? null : since + reschedule.resetMs;
   const attempts = failures?.attempts ?? 0;
@@ -143,7 +143,7 @@ function observedIn(state: UnitState): RescheduleObservation['condition'] | null
 function failedMoveOf(
   { unit, assignment: { machine }, state }: Copy,
   reschedule: ReschedulePolicy,
-  failures: PlacementFailures | null,
+  failures: RescheduleHistory | null,
 ): DueReschedule {
   const attempts = (failures?.attempts ?? 0) + 1;
   const others = (failures?.machines ?? []).filter((each) => each !== machine);

@@ -1,6 +1,6 @@
 import { previousDataOwners } from '@muster/core';
 import type { Assignment } from '@muster/core';
-import { addUnit, markIncoming, removeUnit } from '../hosts/host.ts';
+import { addUnit, markUnitIncoming, removeUnit } from '../hosts/host.ts';
 import { findReplacerOnHost } from '../constraints/replaces.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
@@ -20,7 +20,7 @@ export function placeUnit(plan: PlanState, toPlace: UnitToPlace): void {
   const { unit, wanted, absentHolder } = toPlace;
   const reservedHost = plan.groupReservations.get(unit.name);
   if (absentHolder !== null && !mayReplaceHolder(plan, unit, absentHolder)) {
-    if (reservedHost !== undefined) markIncoming(reservedHost, unit.name);
+    if (reservedHost !== undefined) markUnitIncoming(reservedHost, unit.name);
     return;
   }
   const moveReason = absentHolder === null ? null : abandonMachine(plan, wanted, absentHolder);
@@ -171,7 +171,7 @@ function waitForPreemption(
 ): void {
   if (availability.type === 'occupied') preempt(plan, { unit, host }, availability.moves, absent);
   // Units that depend on this one through `MachineOf=` have to wait as well.
-  markIncoming(host, unit.name);
+  markUnitIncoming(host, unit.name);
   const knownReason = plan.relocations.get(unit.name)?.reason ?? null;
   plan.relocations.set(unit.name, { reason: knownReason, to: host.id });
   const names =
@@ -211,7 +211,7 @@ export function relocate(plan: PlanState, move: EvictionMove, from: Host, reason
 function reserveHost(plan: PlanState, unit: UnitSpec, host: Host): void {
   if (host.placed.has(unit.name)) return;
   addUnit(host, unit);
-  markIncoming(host, unit.name);
+  markUnitIncoming(host, unit.name);
   plan.reservations.set(unit.name, host);
 }
 

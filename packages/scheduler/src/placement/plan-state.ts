@@ -1,4 +1,4 @@
-import type { Assignment, PlacementChange, PlacementFailures, StartedMove } from '@muster/core';
+import type { Assignment, PlacementChange, RescheduleHistory, StartedMove } from '@muster/core';
 import { startTermination } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
@@ -7,7 +7,7 @@ import { storedFailuresOf } from './failures.ts';
 import type { PlanOptions, PendingRelocation, ReschedulePlan, UnplacedUnit } from './plan.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
-import type { UpTimer } from './up-timer.ts';
+import type { CopyUptimeTimer } from './up-timer.ts';
 
 /** The machines that should have a unit, with the role and the reason for each. */
 export type DesiredPlacements = Map<string, Pick<Assignment, 'machine' | 'role' | 'reason'>>;
@@ -53,7 +53,7 @@ export interface PlanState {
   readonly renewing: Map<string, UnitSpec>;
   /** The units whose placement is final in this plan. */
   readonly decided: Set<string>;
-  readonly upTimer: UpTimer;
+  readonly upTimer: CopyUptimeTimer;
   readonly failing: ReschedulePlan;
   /** Times in boot-clock ms at which to plan again, even if no record changes. */
   readonly deadlines: number[];
@@ -92,7 +92,7 @@ export function maxReasonsFor({ options }: PlanState, name: string): number {
 export function failuresToStore(
   { model, failing }: PlanState,
   name: string,
-): PlacementFailures | null {
+): RescheduleHistory | null {
   if (failing.recovered.has(name)) return null;
   return failing.moves.get(name)?.failures ?? storedFailuresOf(model, name);
 }

@@ -1,7 +1,7 @@
 import type {
   ChangeWrite,
   PlacementChange,
-  PlacementFailures,
+  RescheduleHistory,
   PlacementRefusal,
   RequestedMove,
   StartedMove,
@@ -84,13 +84,13 @@ export interface Plan {
   readonly moves: readonly MoveState[];
   /** The progress of the moves for drains, users and rolling changes. */
   readonly requestedMoves: readonly MoveState<RequestedMove>[];
-  readonly rolling: TurnsForMoves;
+  readonly rolling: RollingMoveDemands;
   /** Since when each copy has been up, as input for the next plan. */
   readonly arrivals: UpSinceTimes;
 }
 
 /** What the rolling changes of a plan mean for moves. */
-export interface TurnsForMoves {
+export interface RollingMoveDemands {
   /** Units that were just updated, and count as down until they have lasted `MinReadySec=`. */
   readonly settling: ReadonlySet<string>;
   /**
@@ -118,7 +118,7 @@ export interface DueReschedule {
   /** The reason that users see. */
   readonly reason: string;
   /** The failures to be stored with the placement. */
-  readonly failures: PlacementFailures;
+  readonly failures: RescheduleHistory;
 }
 
 export interface ReschedulePlan {
@@ -145,11 +145,11 @@ export type MoveProgress =
   | { readonly type: 'fails'; readonly reason: string; readonly isReverted: boolean };
 
 /** The stage of a move whose new copies are up. They become `warm` after `warmUpMs`. */
-export type MoveStage = 'warming' | 'warm';
+export type MoveWarmUpStage = 'warming' | 'warm';
 
 export interface MoveState<Move = StartedMove> {
   readonly move: Move;
   readonly progress: MoveProgress;
   /** Set only for a move that frees its concurrency slot early. See `MoveSlots`. */
-  readonly stage?: MoveStage;
+  readonly stage?: MoveWarmUpStage;
 }

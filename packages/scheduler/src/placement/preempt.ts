@@ -2,7 +2,7 @@ import type { PlacementRefusal } from '@muster/core';
 import { terminatingUnitsMatching } from '../constraints/conflicts.ts';
 import { refusalBlaming } from '../constraints/constraint.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';
-import { missingResources } from '../constraints/resources.ts';
+import { describeMissingResource } from '../constraints/resources.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import type { PlanState, UnitOnHost } from './plan-state.ts';
@@ -39,7 +39,11 @@ export function checkPreemption(plan: PlanState, unit: UnitSpec, host: Host): Pr
   if (check.type === 'refused') return check;
   const evicted = check.type === 'occupied' ? check.moves.map((move) => move.unit.name) : [];
   const arriving = check.type === 'pending' ? check.units : [];
-  const missing = missingResources(unit, host, new Set([...ending, ...evicted, ...arriving]));
+  const missing = describeMissingResource(
+    unit,
+    host,
+    new Set([...ending, ...evicted, ...arriving]),
+  );
   if (missing !== null) return { type: 'refused', refusal: missing };
   return check.type === 'free' && ending.length > 0 ? { type: 'pending', units: ending } : check;
 }

@@ -4,7 +4,7 @@ import { isUpForMinReady } from './availability.ts';
 import { isMachineForgotten } from './plan-state.ts';
 import type { DesiredPlacements, PlanState } from './plan-state.ts';
 import { addUnit, isSchedulable, removeUnit } from '../hosts/host.ts';
-import { missingResources } from '../constraints/resources.ts';
+import { describeMissingResource } from '../constraints/resources.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { failureVerb, hasFailedOn, reportedState } from '../hosts/unit-status.ts';
 import { assignedSpecOn } from '../model/rolling-units.ts';
@@ -81,5 +81,5 @@ function canBecomeHolder(plan: PlanState, unit: UnitSpec, machine: string): bool
   const state = reportedState(plan.model, unit.name, machine);
   if (!isSchedulable(host) || !isActive(state)) return false;
   const copy = assignedSpecOn(plan.model, unit.name, machine) ?? unit;
-  return rejectionReason(plan, copy, host) === null && missingResources(copy, host) === null;
+  return rejectionReason(plan, copy, host) === null && describeMissingResource(copy, host) === null;
 }

@@ -1,4 +1,4 @@
-import { amountOnMachine } from '@muster/core';
+import { resourceNeedOnMachine } from '@muster/core';
 import type { Assignment, UnitResources } from '@muster/core';
 import { evict } from './plan-state.ts';
 import type { PlanState, UnitOnHost } from './plan-state.ts';
@@ -95,10 +95,10 @@ export function shortageAfterGrowth(
   if (resources === null) return null;
   const previousAmount = (kind: string): number => {
     const need = before?.needs.find((each) => each.kind === kind);
-    return need === undefined ? 0 : amountOnMachine(host.hostResources.total, need);
+    return need === undefined ? 0 : resourceNeedOnMachine(host.hostResources.total, need);
   };
   const needs = resources.needs.filter(
-    (need) => amountOnMachine(host.hostResources.total, need) > previousAmount(need.kind),
+    (need) => resourceNeedOnMachine(host.hostResources.total, need) > previousAmount(need.kind),
   );
   const isSameCpus = resources.allowedCpus?.option === before?.allowedCpus?.option;
   const allowedCpus = isSameCpus ? null : resources.allowedCpus;

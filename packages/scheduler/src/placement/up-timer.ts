@@ -10,7 +10,7 @@ export type UpSinceTimes = ReadonlyMap<string, number>;
  * copy's time starts when a decision first asks for it, and is reset if one decision does not ask.
  * A new leader therefore only waits longer.
  */
-export class UpTimer {
+export class CopyUptimeTimer {
   /** The start times that this decision asked for, as input for the next decision's timer. */
   readonly arrivals = new Map<string, number>();
   /** When the copies that have to wait will have been up for long enough, in boot-clock ms. */

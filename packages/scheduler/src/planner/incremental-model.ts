@@ -6,7 +6,7 @@ import type {
   CorruptRecord,
   PackingStrategy,
 } from '@muster/core';
-import { projectLimitsIn, owningProjectOf } from '@muster/core/confinement';
+import { allProjectLimits, owningProjectOf } from '@muster/core/confinement';
 import type { LimitsByProject } from '@muster/core/confinement';
 import { keptCopiesOf } from '@muster/core/recovery';
 import { keptSinceRestoreReason } from '../model/kept-units.ts';
@@ -422,7 +422,7 @@ class ChangedLimits {
 
   /** Returns the units of the projects whose limits differ from those of the last call. */
   unitsIn(snapshot: ClusterSnapshot): string[] {
-    const all = projectLimitsIn(snapshot);
+    const all = allProjectLimits(snapshot);
     const changed = [...all.keys(), ...this.#known.keys()].filter(
       (project) => all.get(project) !== this.#known.get(project),
     );

@@ -15,7 +15,7 @@ import { collectRefusals } from '../placement/choose-host.ts';
 import { placeUnit } from '../placement/place.ts';
 import { placementOrder } from '../placement/placement-order.ts';
 import { rejectionReason } from '../constraints/filter.ts';
-import { isHostTooFull } from '../constraints/resources.ts';
+import { hostLacksResources } from '../constraints/resources.ts';
 import { keepReleasedCopy, resolveReleasedCopies } from '../placement/released.ts';
 import { planReschedules } from '../placement/failures.ts';
 import { applyTurns, decideTurns } from '../turns/turns.ts';
@@ -25,7 +25,7 @@ import { continueMoves } from '../moves/move-progress.ts';
 import { prepareRenamedUnit } from '../moves/successors.ts';
 import { copiesPausedForReboots } from '../reboots/pause-jobs.ts';
 import { copyKey, parseCopyKey } from '../hosts/copy-key.ts';
-import { UpTimer } from '../placement/up-timer.ts';
+import { CopyUptimeTimer } from '../placement/up-timer.ts';
 
 /**
  * Decides where every unit of the cluster belongs. The same model gives the same plan, and its
@@ -61,7 +61,7 @@ export function planPlacements(
     checkRestarts: new Map(),
     renewing: new Map(),
     decided: new Set(),
-    upTimer: new UpTimer(options),
+    upTimer: new CopyUptimeTimer(options),
     failing,
     deadlines: [...failing.deadlines],
   };
@@ -191,7 +191,7 @@ function decideGlobal(plan: PlanState, unit: UnitSpec): void {
   for (const host of model.schedulable) {
     if (wanted.has(host.id)) continue;
     // Use the quick check first. The reason is needed only if no machine takes the unit.
-    if (unit.replaces.length === 0 && isHostTooFull(unit, host)) continue;
+    if (unit.replaces.length === 0 && hostLacksResources(unit, host)) continue;
     if (refuse(host) !== null) continue;
     addUnit(host, unit);
     wanted.set(host.id, { machine: host.id, role: 'holder', reason: 'global unit' });

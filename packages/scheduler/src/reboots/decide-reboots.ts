@@ -1,4 +1,4 @@
-import { rebootFactsOf } from '@muster/core';
+import { machineRebootInfo } from '@muster/core';
 import type { RebootTask } from '@muster/core';
 import type { Reboot, RebootContext, RebootDecision } from './context.ts';
 import { decideRebootStep } from './steps.ts';
@@ -37,7 +37,7 @@ function rebootsOf({ model: { snapshot }, at }: RebootContext): Reboot[] {
     if (task?.type !== 'reboot') continue;
     const machine = snapshot.machines.get(id);
     const isOpen = task.state === 'waiting' && machine?.bootId === task.bootId;
-    tasks.set(id, isOpen ? { ...task, ...rebootFactsOf(snapshot, machine) } : task);
+    tasks.set(id, isOpen ? { ...task, ...machineRebootInfo(snapshot, machine) } : task);
   }
   const update = {
     type: 'reboot',
@@ -49,7 +49,7 @@ function rebootsOf({ model: { snapshot }, at }: RebootContext): Reboot[] {
   } as const;
   for (const machine of snapshot.machines.values()) {
     if (machine.system?.rebootNeed !== 'yes' || tasks.has(machine.id)) continue;
-    tasks.set(machine.id, { ...update, ...rebootFactsOf(snapshot, machine) });
+    tasks.set(machine.id, { ...update, ...machineRebootInfo(snapshot, machine) });
   }
   return [...tasks].map(([id, task]) => ({ id, task }));
 }

@@ -1,9 +1,9 @@
 import {
   unknownNextOsVersion,
-  defaultUpdateSettings,
+  defaultRebootPolicy,
   machinesTooOldFor,
   updateGroupOf,
-  windowState,
+  rebootWindowState,
 } from '@muster/core';
 import type { Reboot, RebootContext } from './context.ts';
 import { healthProblemAfterReboot } from './health.ts';
@@ -14,7 +14,7 @@ export function osUpdateBlocker({ model, at }: RebootContext, { id, task }: Rebo
   const group = model.snapshot.updateGroups.get(task.group);
   if (group === undefined) return `updates are off for the group ${task.group}`;
   if (group.paused !== undefined) return `updates were paused by ${group.paused.by}`;
-  const { isOpen, text } = windowState(group, at);
+  const { isOpen, text } = rebootWindowState(group, at);
   if (!isOpen) return `the window is ${text}`;
   const need = model.snapshot.machines.get(id)?.system?.rebootNeed;
   return need === 'no' ? 'it does not need a reboot any more' : null;
@@ -56,7 +56,7 @@ function groupBlocker(
   const elsewhere = others.find(({ task }) => task.zone !== zone);
   if (elsewhere !== undefined)
     return `its zone ${zone ?? '(none)'} comes after zone ${elsewhere.task.zone ?? '(none)'}`;
-  const { slots } = context.model.snapshot.updateGroups.get(group) ?? defaultUpdateSettings;
+  const { slots } = context.model.snapshot.updateGroups.get(group) ?? defaultRebootPolicy;
   if (others.length >= slots)
     return slots === 1 ? `${first.id} has the only slot` : `all ${slots} slots are taken`;
   if (reboot.task.state === 'rebooting') return null;

@@ -1,9 +1,9 @@
 import {
-  defaultUpdateSettings,
+  defaultRebootPolicy,
   formatTimeSpan,
   rebootLoopRemedy,
-  rebootFactsOf,
-  windowState,
+  machineRebootInfo,
+  rebootWindowState,
 } from '@muster/core';
 import type { Machine, RebootTask } from '@muster/core';
 import type { JobPauseStep } from '../moves/triggered-jobs.ts';
@@ -129,9 +129,9 @@ function prepare(
   const job = other === null && task.isForced !== true ? awaitedJob(context, reboot) : null;
   const blocker = job === null ? other : `${job.unit}: ${job.reason}`;
   const group = task.isUpdate === true ? model.snapshot.updateGroups.get(task.group) : undefined;
-  const window = group === undefined ? null : windowState(group, at).period;
+  const window = group === undefined ? null : rebootWindowState(group, at).period;
   // A newer update may have arrived meanwhile. The machine keeps its slot, and its old version.
-  const info = rebootFactsOf(model.snapshot, machine);
+  const info = machineRebootInfo(model.snapshot, machine);
   const { group: _group, zone: _zone, version: _version, kernel: _kernel, ...facts } = info;
   if (task.state === 'rebooting') {
     const isOutdated =
@@ -203,7 +203,7 @@ function check(context: RebootContext, reboot: Reboot): RebootDecision {
   const { model, hasLasted } = context;
   const { id, task } = reboot;
   if (task.isLooping === true) return { why: rebootLoopRemedy(id) };
-  const { settleMs } = model.snapshot.updateGroups.get(task.group) ?? defaultUpdateSettings;
+  const { settleMs } = model.snapshot.updateGroups.get(task.group) ?? defaultRebootPolicy;
   // The overall timeout catches a machine whose health flaps, but tolerates one short failure.
   const isOverdue = hasLasted(`${id} checking ${task.bootId}`, checkLimitMs + 2 * settleMs);
   const why = healthProblemAfterReboot(context, reboot);

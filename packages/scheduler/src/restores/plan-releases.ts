@@ -14,7 +14,7 @@ import type { KeptCopy, KeptCopyRelease } from '@muster/core/recovery';
 import { hasRunningAgent } from '../changes/members.ts';
 import { holderOnOtherMachine, isKeptCopyOverruled } from '../model/kept-units.ts';
 import type { Model } from '../model/model.ts';
-import type { UpTimer } from '../placement/up-timer.ts';
+import type { CopyUptimeTimer } from '../placement/up-timer.ts';
 
 export interface KeptCopyReleasePlan {
   readonly release: readonly KeptCopy[];
@@ -33,7 +33,7 @@ export interface KeptCopyReleasePlan {
 export function planKeptCopyReleases(
   model: Model,
   { changing, existed }: Readonly<Record<'changing' | 'existed', ReadonlySet<string>>>,
-  timer: UpTimer,
+  timer: CopyUptimeTimer,
 ): KeptCopyReleasePlan {
   const { snapshot, kept } = model;
   const due = [...kept]
@@ -93,7 +93,7 @@ function hasSkippedTurn(snapshot: ClusterSnapshot, copy: KeptCopy): boolean {
 }
 
 /** Whether each copy either awaits its turn, or has been up for `MinReadySec=` since it. */
-function isUnitSteady(model: Model, name: string, timer: UpTimer): boolean {
+function isUnitSteady(model: Model, name: string, timer: CopyUptimeTimer): boolean {
   const { snapshot } = model;
   const unit = snapshot.units.get(name);
   if (unit?.rolling === undefined || unit.desiredState !== 'launched') return true;

@@ -21,12 +21,12 @@ import type {
   Project,
   ProjectRevision,
   RolloutScope,
-  RolloutStep,
+  RolloutWrite,
   Unit,
 } from '@muster/core';
 import { revisionRequestedAt, keptCopyBlocksDestroy } from '@muster/core/recovery';
 import { rolloutUnitWrite } from './unit-writes.ts';
-import { UpTimer } from '../placement/up-timer.ts';
+import { CopyUptimeTimer } from '../placement/up-timer.ts';
 import type { UpSinceTimes } from '../placement/up-timer.ts';
 
 interface StepOptions {
@@ -57,7 +57,7 @@ export function nextRolloutStep(
   snapshot: ClusterSnapshot,
   project: Project,
   options: StepOptions,
-): Readiness & { readonly step: RolloutStep | null } {
+): Readiness & { readonly step: RolloutWrite | null } {
   const revision = currentProjectRevision(snapshot, project);
   if (revision === null) return { ...readinessOf(snapshot, [], [], options), step: null };
   const scope = rolloutScope(snapshot, project, revision);
@@ -107,7 +107,7 @@ function writingStep(
   project: Project,
   revision: ProjectRevision,
   unproven: ReadonlySet<string>,
-): RolloutStep | null {
+): RolloutWrite | null {
   const { due, blocked } = dueUnitWrites(snapshot, project, revision);
   const homes = homeWrites(snapshot, revision, due);
   if (homes.length > 0) return { type: 'homes', project, writes: homes };
@@ -171,7 +171,7 @@ function readinessOf(
   canaries: readonly Unit[],
   options: StepOptions,
 ): Readiness {
-  const timer = new UpTimer(options);
+  const timer = new CopyUptimeTimer(options);
   const isAvailable = (unit: Unit): boolean => {
     const { name, hash, desiredState } = unit;
     const { state, machines } = unitProgress(snapshot, unit);

@@ -1,5 +1,5 @@
 import { failureBlockingNewFile } from '@muster/core';
-import type { AddressChange, ClusterSnapshot } from '@muster/core';
+import type { UnitAddressesWrite, ClusterSnapshot } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
 import { certificateFinder, routeHostRefs } from '@muster/core/routes';
 import type {
@@ -8,7 +8,7 @@ import type {
   RouteHost,
   RoutePath,
 } from '@muster/core/routes';
-import type { AddressContent } from '../model/copy-address.ts';
+import type { CopyAddressFields } from '../model/copy-address.ts';
 
 interface HostPlan {
   /** The records that change, each with the mod revision that it replaces. */
@@ -27,10 +27,10 @@ interface CopyPath extends RoutePath {
  * @param routed - has to include each unit that has a route
  * @param changes - the addresses that are written after this plan
  */
-export function planRouteHosts(
+export function planRouteHostOwners(
   snapshot: ClusterSnapshot,
   routed: ReadonlySet<string>,
-  changes: readonly AddressChange[],
+  changes: readonly UnitAddressesWrite[],
 ): HostPlan {
   const allUses = routeHostRefs(snapshot, routed);
   const allCopies = copyPaths(snapshot, routed, changes);
@@ -128,13 +128,13 @@ function schemes(paths: readonly RoutePath[]): Map<string, boolean> {
 function copyPaths(
   { addresses }: ClusterSnapshot,
   routed: ReadonlySet<string>,
-  changes: readonly AddressChange[],
+  changes: readonly UnitAddressesWrite[],
 ): Map<string, CopyPath[]> {
   const changed = new Map(changes.map((change) => [change.unit, change]));
   const byHost = new Map<string, CopyPath[]>();
   for (const name of routed) {
     const { put = [], remove = [] } = changed.get(name) ?? {};
-    const after = new Map<string, AddressContent>(addresses.get(name));
+    const after = new Map<string, CopyAddressFields>(addresses.get(name));
     for (const machine of remove) after.delete(machine);
     for (const address of put) after.set(address.machine, address);
     for (const { isUp, routes = [] } of after.values()) {

@@ -1,5 +1,5 @@
 import type {
-  AddressChange,
+  UnitAddressesWrite,
   Clock,
   ClusterSnapshot,
   Leadership,
@@ -8,7 +8,7 @@ import type {
 } from '@muster/core';
 import { warnOnce } from '@muster/core';
 import type { RouteHost } from '@muster/core/routes';
-import { planRouteHosts } from './plan-hosts.ts';
+import { planRouteHostOwners } from './plan-hosts.ts';
 
 interface Parts {
   readonly leadership: Pick<Leadership, 'writeRoute'>;
@@ -52,17 +52,17 @@ export class RouteHostController {
     this.#parts = parts;
   }
 
-  /** Decides which records to write now. The parameters are those of `planRouteHosts`. */
+  /** Decides which records to write now. The parameters are those of `planRouteHostOwners`. */
   decide(
     snapshot: ClusterSnapshot,
     routed: ReadonlySet<string>,
-    addresses: readonly AddressChange[],
+    addresses: readonly UnitAddressesWrite[],
   ): RouteHostWrites {
     if (routed.size + snapshot.routes.size === 0) return { writes: [], wakeAt: null };
     const now = this.#parts.clock.monotonic();
     if (now < this.#restsUntil && !addresses.some(({ unit }) => routed.has(unit)))
       return { writes: [], wakeAt: this.#restsUntil };
-    const plan = planRouteHosts(snapshot, routed, addresses);
+    const plan = planRouteHostOwners(snapshot, routed, addresses);
     const due: RouteHostWrites['writes'][number][] = plan.writes.map((record) => {
       return { host: record.host, record, expect: record.modRevision };
     });

@@ -4,7 +4,7 @@ import { firstByName, terminatingUnitsMatching } from '../constraints/conflicts.
 import { refusalBlaming } from '../constraints/constraint.ts';
 import { machineMismatch } from '../constraints/machine.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';
-import { isHostTooFull, missingResources } from '../constraints/resources.ts';
+import { hostLacksResources, describeMissingResource } from '../constraints/resources.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { rejectionReason } from '../constraints/filter.ts';
@@ -45,7 +45,7 @@ export function fittingUnits(
   const placed: string[] = [];
   for (const group of groups) {
     // Use the quick check first, because most units do not fit and no reason is needed.
-    if (group.some((unit) => isHostTooFull(unit, host))) {
+    if (group.some((unit) => hostLacksResources(unit, host))) {
       if (fitting.length === 0) break;
       continue;
     }
@@ -66,7 +66,7 @@ export function canTakeAllGroups(
   host: Host,
 ): boolean {
   const units = groups.flat();
-  if (units.some((unit) => machineMismatch(unit, host) !== null || isHostTooFull(unit, host)))
+  if (units.some((unit) => machineMismatch(unit, host) !== null || hostLacksResources(unit, host)))
     return false;
   const placed: string[] = [];
   const fits = groups.every((group) => {
@@ -116,7 +116,7 @@ function preemptionBlocker(
     (name) => context.model.replacements.patternFor(unit, name) !== null,
   );
   if (replaced !== undefined) return refusalBlaming(replaced, 'is there and would have to leave');
-  return missingResources(unit, host);
+  return describeMissingResource(unit, host);
 }
 
 /**

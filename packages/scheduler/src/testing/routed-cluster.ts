@@ -1,7 +1,7 @@
 import type { Machine } from '@muster/core';
 import { backendsByRoute, activeBackends } from '@muster/core/routes';
 import { Planner } from '../planner/planner.ts';
-import { planRouteHosts } from '../routes/plan-hosts.ts';
+import { planRouteHostOwners } from '../routes/plan-hosts.ts';
 import { ChangeFinder } from './change-finder.ts';
 import { CheckedCluster } from './checked-cluster.ts';
 
@@ -38,7 +38,7 @@ export class RoutedCluster extends CheckedCluster {
     const { addresses } = this.#planner;
     const failed = new Map([...model.absent].map((id) => [id, 0]));
     const changes = addresses.plan(model, cluster.plan(), failed);
-    const { writes } = planRouteHosts(model.snapshot, addresses.routed, changes);
+    const { writes } = planRouteHostOwners(model.snapshot, addresses.routed, changes);
     const hasWritten = super.lead();
     for (const record of writes)
       cluster.routes.set(record.host, { ...record, modRevision: cluster.revision++ });

@@ -1,4 +1,4 @@
-import { isActive, maxTimerSkewMs, sameTimer, timerHistory, warnOnce } from '@muster/core';
+import { isActive, maxTimerSkewMs, sameTimer, mergeTimerHistory, warnOnce } from '@muster/core';
 import type {
   Clock,
   ClusterSnapshot,
@@ -47,7 +47,7 @@ export class TimerController {
     for (const unit of open) {
       if (snapshot.corrupt.some(({ key }) => key.endsWith(`/unit/${unit}`))) continue;
       const stored = snapshot.timers.get(unit);
-      const record = timerHistory(snapshot, unit, clock.now(), this.#histories.get(unit));
+      const record = mergeTimerHistory(snapshot, unit, clock.now(), this.#histories.get(unit));
       if (record === null) this.#histories.delete(unit);
       else this.#histories.set(unit, record);
       const isSame =

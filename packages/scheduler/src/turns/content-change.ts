@@ -47,7 +47,7 @@ export function updateNeedsMove(model: Model, next: UnitSpec, host: Host): boole
  * Whether the new file may make a later plan evict a unit from this host: a younger one that it
  * conflicts with, one that it replaces, or the unit itself, because of a new `MachineOf=`.
  */
-export function mayCauseEviction(next: UnitSpec, host: Host): boolean {
+export function updateMayEvictUnits(next: UnitSpec, host: Host): boolean {
   const before = host.placed.get(next.name)?.requirements;
   const added = (option: 'conflicts' | 'replaces' | 'machineOf'): string[] => {
     return next.requirements[option].filter((word) => before?.[option].includes(word) !== true);

@@ -13,10 +13,10 @@ import { proxyStopBlocker, routedCopyStopBlocker } from '../moves/entry-machines
 import { moveOrderFor } from '../moves/move-group.ts';
 import { successorFirstBlocker } from './only-instance.ts';
 import { allowsDowntime, restartReadinessOf } from './readiness.ts';
-import type { RestartReadiness } from './readiness.ts';
-import type { CredentialUserSample } from './credential-user-cache.ts';
+import type { CredentialTurnReadiness } from './readiness.ts';
+import type { CredentialRestartUnits } from './credential-user-cache.ts';
 import { failedMoveBlocker, holdersOf, machineAwayBlocker } from './turn-context.ts';
-import type { TurnBlocker, TurnContext } from './turn-context.ts';
+import type { TurnBlocker, TurnDecisionInput } from './turn-context.ts';
 import { copyKey, parseCopyKey } from '../hosts/copy-key.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
 import { movingUnits } from '../model/stored-moves.ts';
@@ -41,9 +41,9 @@ interface CredentialTurns {
  * @param sample - saves time, but the returned blockers are then incomplete
  */
 export function decideCredentialTurns(
-  context: TurnContext,
+  context: TurnDecisionInput,
   settling: ReadonlySet<string>,
-  sample?: CredentialUserSample,
+  sample?: CredentialRestartUnits,
 ): CredentialTurns {
   if (sample !== undefined) {
     const decision = new Decision(context, settling, sample);
@@ -64,9 +64,9 @@ interface Queue {
 class Decision {
   /** Units that are up and not blocked by the queue. Units behind them may get a turn as well. */
   readonly passedOver: string[] = [];
-  readonly #units: Pick<CredentialUserSample, 'outdated' | 'usersOf'> &
-    Partial<CredentialUserSample>;
-  readonly #context: TurnContext;
+  readonly #units: Pick<CredentialRestartUnits, 'outdated' | 'usersOf'> &
+    Partial<CredentialRestartUnits>;
+  readonly #context: TurnDecisionInput;
   readonly #model: Model;
   readonly #queues = new Map<string, Queue>();
   readonly #turns = new Set<CopyKey>();
@@ -77,7 +77,11 @@ class Decision {
   readonly #busy: ReadonlySet<string>;
   readonly #budget: DisruptionBudget;
 
-  constructor(context: TurnContext, settling: ReadonlySet<string>, sample?: CredentialUserSample) {
+  constructor(
+    context: TurnDecisionInput,
+    settling: ReadonlySet<string>,
+    sample?: CredentialRestartUnits,
+  ) {
     const { model, turns } = context;
     this.#context = context;
     this.#model = model;
@@ -99,7 +103,7 @@ class Decision {
       .flatMap((name) => holdersOf(model, name))
       .filter((copy) => newerCredentials(model, copy).length > 0)
       .map((copy) => ({ copy, readiness: restartReadinessOf(model, copy) }));
-    const copies = (...kinds: readonly RestartReadiness[]): Assignment[] =>
+    const copies = (...kinds: readonly CredentialTurnReadiness[]): Assignment[] =>
       waiting.filter(({ readiness }) => kinds.includes(readiness)).map(({ copy }) => copy);
     // A global unit can have several blockers. The last one that is set is shown.
     for (const { unit, machine } of copies('away'))

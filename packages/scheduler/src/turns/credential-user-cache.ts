@@ -8,11 +8,11 @@ import type { Model } from '../model/model.ts';
 import { isUp } from '../moves/disruption-budget.ts';
 import type { TemplateInstances } from '../moves/disruption-budget.ts';
 import { invocationKey } from '../placement/up-timer.ts';
-import type { UpTimer } from '../placement/up-timer.ts';
+import type { CopyUptimeTimer } from '../placement/up-timer.ts';
 import { allowsDowntime, restartReadinessOf } from './readiness.ts';
 
 /** The subset of units that is enough to decide which copies restart next for a credential. */
-export interface CredentialUserSample {
+export interface CredentialRestartUnits {
   readonly outdated: ReadonlySet<string>;
   /** The first unit of each queue of healthy single-copy units. It stands in for the rest. */
   readonly firsts: ReadonlySet<string>;
@@ -76,7 +76,7 @@ export class CredentialUserCache {
   }
 
   /** @param timer - is queried for each updated steady unit, which keeps its time running */
-  sample(model: Model, timer: UpTimer): CredentialUserSample {
+  sample(model: Model, timer: CopyUptimeTimer): CredentialRestartUnits {
     const { credentials, snapshot } = model;
     const moves = [...(snapshot.rebalance?.moves ?? []), ...(snapshot.moves?.moves ?? [])];
     const firsts = new Set([...this.#lines.values()].flatMap(firstOf));

@@ -5,14 +5,14 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { turnRestartsCopy } from './content-change.ts';
 import { DisruptionBudget, formatMaxUnavailable, isUpOn } from '../moves/disruption-budget.ts';
 import { proxyStopBlocker, routedCopyStopBlocker } from '../moves/entry-machines.ts';
-import { decideUnhealthyTurn } from './unhealthy-turns.ts';
+import { decideUnhealthyUpdate } from './unhealthy-turns.ts';
 import {
   changeFailureBlocker,
   holdersOf,
   isStartingOn,
   machineAwayBlocker,
 } from './turn-context.ts';
-import type { TurnBlocker, TurnContext } from './turn-context.ts';
+import type { TurnBlocker, TurnDecisionInput } from './turn-context.ts';
 import { hasFailedOn } from '../hosts/unit-status.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 import { isSchedulable } from '../hosts/host.ts';
@@ -21,7 +21,10 @@ import { isSchedulable } from '../hosts/host.ts';
  * Gives copies of a global unit their turn in a rolling change, within `MaxUnavailable=`.
  * @returns why the other copies wait, or null if none does
  */
-export function decideGlobalUnitTurns(context: TurnContext, next: UnitSpec): TurnBlocker | null {
+export function decideGlobalUnitTurns(
+  context: TurnDecisionInput,
+  next: UnitSpec,
+): TurnBlocker | null {
   const { model, turns } = context;
   const { name } = next;
   const unit = model.snapshot.units.get(name);
@@ -60,7 +63,7 @@ export function decideGlobalUnitTurns(context: TurnContext, next: UnitSpec): Tur
 const machineByMachine: TurnBlocker = { type: 'busy', reason: 'it is changed machine by machine' };
 
 function restartCopies(
-  { model, turns, isAvailable, canaries }: TurnContext,
+  { model, turns, isAvailable, canaries }: TurnDecisionInput,
   next: UnitSpec,
   { updated, waiting }: Readonly<Record<'updated' | 'waiting', readonly Assignment[]>>,
 ): TurnBlocker {
@@ -86,7 +89,8 @@ function restartCopies(
     const hasCanary = canaries?.has(name) === true && updated.length + given > 0;
     if (hasCanary && isUpOn(model, name, machine)) continue;
     const isNext =
-      decideUnhealthyTurn(model, next, machine, { size, busy: settling.length + given }) === 'goes';
+      decideUnhealthyUpdate(model, next, machine, { size, busy: settling.length + given }) ===
+      'goes';
     if (!isNext && !budget.spendCopy(next, machine)) continue;
     turns.add(copyKey(name, machine));
     given += 1;

@@ -1,5 +1,5 @@
 import { isServing, movesUnderWay, unitFactsIn, templateOf } from '@muster/core';
-import type { RestartStrategy } from '@muster/core';
+import type { LoneInstanceRestart } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { reportedState, servesWhileUnhealthy } from '../hosts/unit-status.ts';
@@ -10,7 +10,7 @@ import { groupRejectionReason } from '../selection/group-filter.ts';
 import type { TurnBlocker } from './turn-context.ts';
 import { isSchedulable } from '../hosts/host.ts';
 
-interface Way extends RestartStrategy {
+interface Way extends LoneInstanceRestart {
   /** Set if no machine has room now, to a moving unit that is about to make room. */
   readonly waitsFor?: string;
 }

@@ -20,9 +20,12 @@ import { isSchedulable } from '../hosts/host.ts';
  * - `working`: it is a running oneshot, which is not interrupted.
  * - `troubled`: it hangs while starting, is unhealthy or flaps, perhaps due to the old value.
  */
-export type RestartReadiness = 'away' | 'changing' | 'idle' | 'working' | 'troubled' | 'up';
+export type CredentialTurnReadiness = 'away' | 'changing' | 'idle' | 'working' | 'troubled' | 'up';
 
-export function restartReadinessOf(model: Model, { unit, machine }: Assignment): RestartReadiness {
+export function restartReadinessOf(
+  model: Model,
+  { unit, machine }: Assignment,
+): CredentialTurnReadiness {
   if (!isSchedulable(model.hosts.get(machine))) return 'away';
   const state = upToDateState(model, unit, machine);
   if (state === null) return 'changing';

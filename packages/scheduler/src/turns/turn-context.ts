@@ -22,7 +22,7 @@ export type TurnBlocker = { readonly reason: string } & (
 );
 
 /** The input for deciding turns, shared by the leader and the explanations. */
-export interface TurnContext {
+export interface TurnDecisionInput {
   readonly model: Model;
   /** Units that are between two machines. */
   readonly activeMoves: Pick<ReadonlySet<string>, 'has'>;

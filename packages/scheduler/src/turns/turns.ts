@@ -5,11 +5,11 @@ import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 import { isUpForMinReady } from '../placement/availability.ts';
-import type { TurnsForMoves } from '../placement/plan.ts';
+import type { RollingMoveDemands } from '../placement/plan.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 import {
   updateChangesResources,
-  mayCauseEviction,
+  updateMayEvictUnits,
   updateNeedsMove,
   turnRestartsCopy,
   updateInterruptsUnit,
@@ -25,7 +25,7 @@ import { routedCopyStopBlocker } from '../moves/entry-machines.ts';
 import { decideGlobalUnitTurns } from './global-turns.ts';
 import { successorFirstBlocker } from './only-instance.ts';
 import type { CredentialUserCache } from './credential-user-cache.ts';
-import { decideUnhealthyTurn } from './unhealthy-turns.ts';
+import { decideUnhealthyUpdate } from './unhealthy-turns.ts';
 import {
   changeFailureBlocker,
   failedMoveBlocker,
@@ -33,7 +33,7 @@ import {
   isStartingOn,
   machineAwayBlocker,
 } from './turn-context.ts';
-import type { TurnBlocker, TurnContext } from './turn-context.ts';
+import type { TurnBlocker, TurnDecisionInput } from './turn-context.ts';
 import { decideCredentialTurns } from './credential-turns.ts';
 import { hasFailedOn, healthStatusOn, servesWhileUnhealthy } from '../hosts/unit-status.ts';
 import { copyKey, parseCopyKey } from '../hosts/copy-key.ts';
@@ -65,11 +65,14 @@ interface Waiting {
  * updated copies are available, and halts when one has failed. A change that interrupts nothing
  * does not wait. Restarts for credentials get what is left of `MaxUnavailable=`.
  */
-export function decideTurns(plan: PlanState, steady: CredentialUserCache | null): TurnsForMoves {
+export function decideTurns(
+  plan: PlanState,
+  steady: CredentialUserCache | null,
+): RollingMoveDemands {
   const { model, activeMoves, turns, canaries } = plan;
   if (model.pending.size + model.credentials.outdated.size === 0)
     return { settling: new Set(), toMove: [] };
-  const context: TurnContext = {
+  const context: TurnDecisionInput = {
     model,
     activeMoves,
     turns,
@@ -85,7 +88,7 @@ export function decideTurns(plan: PlanState, steady: CredentialUserCache | null)
 }
 
 /** Decides like `decideTurns`, and returns why each waiting unit does not get its turn now. */
-export function findTurnBlockers(context: TurnContext): ReadonlyMap<string, TurnBlocker> {
+export function findTurnBlockers(context: TurnDecisionInput): ReadonlyMap<string, TurnBlocker> {
   const { settling, blockers } = new Turns(context).decide();
   const credentials = decideCredentialTurns(context, settling);
   for (const turn of credentials.turns) context.turns.add(turn);
@@ -109,7 +112,7 @@ export function applyTurns({ model, turns }: PlanState): void {
 
 /** Holds the working state while the turns of one plan are decided. */
 class Turns {
-  readonly #context: TurnContext;
+  readonly #context: TurnDecisionInput;
   readonly #model: Model;
   readonly #groups = new Map<string, Group>();
   /** The waiting units by name. A unit is removed when it gets its turn. */
@@ -120,12 +123,12 @@ class Turns {
   /** Hosts on which a turn changes reservations. Further such turns wait for the next plan. */
   readonly #resized = new Set<Host>();
 
-  constructor(context: TurnContext) {
+  constructor(context: TurnDecisionInput) {
     this.#context = context;
     this.#model = context.model;
   }
 
-  decide(): TurnsForMoves & { readonly blockers: ReadonlyMap<string, TurnBlocker> } {
+  decide(): RollingMoveDemands & { readonly blockers: ReadonlyMap<string, TurnBlocker> } {
     const { pending, specs, snapshot } = this.#model;
     const moved = movingUnits(snapshot);
     const superseded = new Set(
@@ -173,7 +176,7 @@ class Turns {
     const unit = { next, host, group };
     const interrupts =
       turnRestartsCopy(model, next, holder) ||
-      mayCauseEviction(next, host) ||
+      updateMayEvictUnits(next, host) ||
       updateNeedsMove(model, next, host);
     if (interrupts) {
       group.waiting.push(unit);
@@ -270,7 +273,7 @@ class Turns {
       return unavailableBlocker(group.busy);
     const limit = formatMaxUnavailable(next.requirements);
     const size = budget.sizeOf(name);
-    const unhealthy = decideUnhealthyTurn(model, next, host.id, { size, busy: group.busy.size });
+    const unhealthy = decideUnhealthyUpdate(model, next, host.id, { size, busy: group.busy.size });
     if (unhealthy === 'waits') return unavailableBlocker(group.busy, ` (${limit})`);
     // A unit that hangs while starting must not block the change that fixes it.
     const isStarting = group.busy.size === 0 && isStartingOn(model, name, host.id);
@@ -329,7 +332,7 @@ function rankOf(model: Model, { next, host }: Waiting): number {
   if (healthStatusOn(model, name, host.id) === 'failing') return 1;
   if (hasFailedOn(model, name, host.id)) return 2;
   if (!isUpOn(model, name, host.id)) return 3;
-  return mayCauseEviction(next, host) && !updateNeedsMove(model, next, host) ? 5 : 4;
+  return updateMayEvictUnits(next, host) && !updateNeedsMove(model, next, host) ? 5 : 4;
 }
 
 function movingBlocker(name: string): TurnBlocker {

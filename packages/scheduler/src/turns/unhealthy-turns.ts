@@ -1,4 +1,4 @@
-import { lastGoodFile, templateOf, unitsThatMayBeDown } from '@muster/core';
+import { lastGoodFile, templateOf, maxUnavailableCount } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { healthStatusOn, servesWhileUnhealthy } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -10,7 +10,7 @@ import type { Model } from '../model/model.ts';
  * @param group - its size, and how many members have had their turn and are not available yet
  * @returns null if the copy is healthy, inactive or has no check
  */
-export function decideUnhealthyTurn(
+export function decideUnhealthyUpdate(
   model: Model,
   next: UnitSpec,
   machine: string,
@@ -18,7 +18,7 @@ export function decideUnhealthyTurn(
 ): 'goes' | 'waits' | null {
   const status = healthStatusOn(model, next.name, machine);
   if (status === null || status === 'passing') return null;
-  const most = unitsThatMayBeDown(next.requirements.availability.maxUnavailable, group.size);
+  const most = maxUnavailableCount(next.requirements.availability.maxUnavailable, group.size);
   if (group.busy < Math.max(1, most)) return 'goes';
   const mayGo = isWayBack(model, next, machine) && !servesWhileUnhealthy(model, next.name, machine);
   return mayGo ? 'goes' : 'waits';

@@ -17,7 +17,7 @@ import { encodeRestore } from '../../../registry/src/records/restore-codec.ts';
 import { put, remove } from '../../../registry/src/store/store.ts';
 import { startEtcdCluster } from '../../../registry/src/testing/etcd-cluster.ts';
 import type { TestEtcdCluster } from '../../../registry/src/testing/etcd-cluster.ts';
-import type { ExternalEtcd } from '../../../host/src/config/membership.ts';
+import type { EtcdConnectionConfig } from '../../../host/src/config/membership.ts';
 import { backupApiOptions } from '../create-backups.ts';
 import { backupDirectory, listBackups } from './backup-files.ts';
 import { createBackupStreamer } from './backup-maker.ts';
@@ -144,7 +144,7 @@ test('a tree that a unit needs is not left out silently', async () => {
 test('a worker names the servers, and a cluster with its own etcd has no backups', () => {
   const { clock, log } = parts();
   const cluster = { prefix: '/muster', servers: ['127.0.0.1'], machine: 'w', address: null };
-  const accessWith = (own: ExternalEtcd | null) => {
+  const accessWith = (own: EtcdConnectionConfig | null) => {
     const membership = { ...cluster, role: 'worker', by: 'join', etcd: own } as const;
     const trees = { provide: () => Promise.reject(new Error('unused')), served: stores.open() };
     return backupApiOptions(

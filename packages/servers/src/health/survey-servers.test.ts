@@ -1,6 +1,6 @@
 import type { ServerHealth } from '@muster/core/recovery';
 import { MemoryStore } from '@muster/registry';
-import type { SurveyedMember } from '@muster/registry';
+import type { PolledEtcdMember } from '@muster/registry';
 import { healthOf, seenServer, silentMember } from '../../../core/src/testing/servers.ts';
 import { RosterStore } from '../../../registry/src/members/roster.ts';
 import { resetStaleServerReadiness } from '../members/plan-members.ts';
@@ -9,10 +9,10 @@ import type { ServerSurveySources } from './survey-servers.ts';
 
 let memory: MemoryStore;
 let roster: RosterStore;
-let members: SurveyedMember[];
+let members: PolledEtcdMember[];
 let sources: ServerSurveySources;
 
-function member(n: number, more: Partial<SurveyedMember> = {}): SurveyedMember {
+function member(n: number, more: Partial<PolledEtcdMember> = {}): PolledEtcdMember {
   const figures = { version: '3.5.30', databaseBytes: 12 << 20, hasQuotaAlarm: false };
   const states = { isLearner: false, hasStarted: true, answers: true, hasLeader: true };
   return { id: `e${n}`, name: `etcd-${n}`, host: `10.0.0.${n}`, ...figures, ...states, ...more };

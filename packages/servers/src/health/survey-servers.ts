@@ -6,7 +6,7 @@ import type {
   ServerHealth,
   ServerSurvey,
 } from '@muster/core/recovery';
-import type { SurveyedMember, EtcdAdmin, Roster } from '@muster/registry';
+import type { PolledEtcdMember, EtcdAdmin, Roster } from '@muster/registry';
 
 /** Requests that go directly to other servers when etcd cannot be used. They never reject. */
 export interface DirectServerRequests {
@@ -30,7 +30,7 @@ export interface ServerSurveySources {
   readonly direct: DirectServerRequests | null;
 }
 
-type Member = Omit<SurveyedMember, 'id'> & Pick<SurveyedEtcdMember, 'id'>;
+type Member = Omit<PolledEtcdMember, 'id'> & Pick<SurveyedEtcdMember, 'id'>;
 
 /** Lists the members of an etcd that the operator runs. @throws {StoreUnavailableError} */
 export async function surveyExternalEtcd(admin: SurveyAdmin): Promise<ServerSurvey> {

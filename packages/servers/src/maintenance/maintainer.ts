@@ -1,10 +1,10 @@
 import { ReconcileLoop, warnOnce } from '@muster/core';
-import type { MaintenanceTurnPlan } from '@muster/core/recovery';
+import type { EtcdMaintenanceDecision } from '@muster/core/recovery';
 import { QuotaAlarmRecovery } from './quota-alarm-recovery.ts';
 import type { QuotaRecoveryOptions } from './quota-alarm-recovery.ts';
 import { LocalEtcdMember } from './local-member.ts';
 import type { LocalEtcdMemberOptions } from './local-member.ts';
-import { MaintenanceTurns } from './turns.ts';
+import { EtcdTurnCoordinator } from './turns.ts';
 import type { MaintenanceTurnOptions } from './turns.ts';
 
 type MaintainerOptions = Omit<
@@ -21,7 +21,7 @@ type MaintainerOptions = Omit<
 export class EtcdMaintainer {
   readonly #options: MaintainerOptions;
   readonly #local: LocalEtcdMember;
-  readonly #turns: MaintenanceTurns;
+  readonly #turns: EtcdTurnCoordinator;
   readonly #full: QuotaAlarmRecovery;
   readonly #loop: ReconcileLoop;
   /** Whether an operator has allowed etcd to pause for a defragmentation during a quota alarm. */
@@ -33,7 +33,7 @@ export class EtcdMaintainer {
     const local = new LocalEtcdMember(options);
     this.#options = options;
     this.#local = local;
-    this.#turns = new MaintenanceTurns({ ...options, local });
+    this.#turns = new EtcdTurnCoordinator({ ...options, local });
     this.#full = new QuotaAlarmRecovery({ ...options, local });
     this.#loop = new ReconcileLoop({
       clock,
@@ -55,7 +55,7 @@ export class EtcdMaintainer {
   }
 
   /** Returns the running maintenance of etcd, or its blocker. */
-  async plan(): Promise<MaintenanceTurnPlan> {
+  async plan(): Promise<EtcdMaintenanceDecision> {
     if ((await this.#local.status())?.hasQuotaAlarm !== true) return this.#turns.plan();
     const about = { machine: this.#options.machine, work: 'defragment' } as const;
     const { why } = this.#full;
@@ -64,7 +64,7 @@ export class EtcdMaintainer {
   }
 
   /** Starts the next maintenance for an operator, even if units with `OnPartition=stop` stop. */
-  async confirm(): Promise<MaintenanceTurnPlan> {
+  async confirm(): Promise<EtcdMaintenanceDecision> {
     if ((await this.#local.status())?.hasQuotaAlarm !== true) return this.#turns.give(true);
     this.#isReliefConfirmed = true;
     this.#loop.kick();

@@ -1,12 +1,12 @@
 import { StoreUnavailableError } from '@muster/core';
 import type { Clock, ClusterSnapshot, ClusterView, Log } from '@muster/core';
-import { evaluateMaintenanceTurn, planMaintenanceTurn } from '@muster/core/recovery';
+import { evaluateMaintenanceTurn, planEtcdMaintenance } from '@muster/core/recovery';
 import type {
   DueEtcdMaintenance,
   ServerSurvey,
-  MaintenanceTurn,
-  MaintenanceTurnInput,
-  MaintenanceTurnPlan,
+  EtcdMaintenanceLock,
+  EtcdMaintenanceInput,
+  EtcdMaintenanceDecision,
 } from '@muster/core/recovery';
 import type { EtcdAdmin, MemberStatus, Roster } from '@muster/registry';
 import type { LocalEtcdMember } from './local-member.ts';
@@ -29,13 +29,13 @@ export interface MaintenanceTurnOptions {
   readonly settleMs: number;
 }
 
-interface Observation extends MaintenanceTurnInput {
+interface Observation extends EtcdMaintenanceInput {
   readonly snapshot: ClusterSnapshot;
   readonly roster: Roster;
 }
 
 /** Grants one server at a time the turn to maintain its etcd, and works in this server's turn. */
-export class MaintenanceTurns {
+export class EtcdTurnCoordinator {
   readonly #options: MaintenanceTurnOptions;
   /** The result of the last turn. It is kept in memory because etcd may be down afterwards. */
   #outcome: { readonly of: number; readonly problem: string | null } | null = null;
@@ -45,19 +45,19 @@ export class MaintenanceTurns {
   }
 
   /** Returns which server would get the next maintenance turn, or the blocker. Writes nothing. */
-  async plan(): Promise<MaintenanceTurnPlan> {
-    return planMaintenanceTurn(await this.#observe(), false);
+  async plan(): Promise<EtcdMaintenanceDecision> {
+    return planEtcdMaintenance(await this.#observe(), false);
   }
 
   /**
    * Grants the next turn, or ends the turn of a server that is gone. The leader calls this, and so
    * does any server that an operator asks. Of two concurrent calls, only one grants a turn.
    */
-  async give(isConfirmed: boolean): Promise<MaintenanceTurnPlan> {
+  async give(isConfirmed: boolean): Promise<EtcdMaintenanceDecision> {
     const { admin, log } = this.#options;
     const observed = await this.#observe();
     const { snapshot, roster } = observed;
-    const plan = planMaintenanceTurn(observed, isConfirmed);
+    const plan = planEtcdMaintenance(observed, isConfirmed);
     if (plan.type === 'end' && snapshot.serverTurn !== null)
       await admin.turns.end(snapshot.serverTurn);
     if (plan.type !== 'give') return plan;
@@ -96,7 +96,7 @@ export class MaintenanceTurns {
   }
 
   /** Does the maintenance. Returns an error message, or null if it succeeded or was skipped. */
-  async #work(turn: MaintenanceTurn, signal: AbortSignal): Promise<string | null> {
+  async #work(turn: EtcdMaintenanceLock, signal: AbortSignal): Promise<string | null> {
     const { local, clock, log, report, settleMs } = this.#options;
     const { work, isConfirmed, modRevision } = turn;
     // An earlier musterd may have begun the work, so wait until the member is back.

@@ -1,18 +1,18 @@
 import type { Server } from '@muster/registry';
-import { addServerToList } from './add-server.ts';
+import { addServerToRoster } from './add-server.ts';
 
 const at = (name: string, n: number) => ({ machine: name, hostname: name, address: `10.0.0.${n}` });
 const six = [1, 2, 3, 4, 5, 6].reduce<readonly Server[]>(
-  (servers, n) => addServerToList(servers, at(`m${n}`, n), () => true),
+  (servers, n) => addServerToRoster(servers, at(`m${n}`, n), () => true),
   [],
 );
 
 test('a repeated join changes nothing', () => {
-  expect(addServerToList(six, at('m2', 2), () => true)).toBe(six);
+  expect(addServerToRoster(six, at('m2', 2), () => true)).toBe(six);
 });
 
 test('a machine takes the place of an absent server at its address', () => {
-  const servers = addServerToList(six, at('new', 2), (machine) => machine !== 'm2');
+  const servers = addServerToRoster(six, at('new', 2), (machine) => machine !== 'm2');
   expect(servers.map(({ machine }) => machine).join(' ')).toBe('m1 m3 m4 m5 m6 new');
 });
 
@@ -21,5 +21,5 @@ test.each([
   ["a present server's address", at('new', 2), 'server m2, which is present'],
   ['a server with a new address', at('m2', 9), 'machine forget m2'],
 ])('%s is refused', (_, joining, words) => {
-  expect(() => addServerToList(six, joining, () => true)).toThrow(words);
+  expect(() => addServerToRoster(six, joining, () => true)).toThrow(words);
 });

@@ -6,7 +6,7 @@ import { maxVoters } from './plan-members.ts';
  * Adds a joining server to the list. It replaces an absent server with the same address.
  * @throws {ConflictError} if the address is in use, the list is full, or the server has another one
  */
-export function addServerToList(
+export function addServerToRoster(
   servers: readonly Server[],
   joining: Pick<Server, 'machine' | 'hostname' | 'address'>,
   isPresent: (machine: string) => boolean,

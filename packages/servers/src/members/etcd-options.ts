@@ -1,11 +1,11 @@
-import { etcdConnectionOf, etcdTlsOf, readEtcdTls } from '@muster/host';
+import { etcdClientConfigOf, etcdTlsPathsOf, readEtcdTls } from '@muster/host';
 import type { EtcdLocation } from '@muster/host';
 import type { EtcdOptions } from '@muster/registry';
 
 /** Returns the endpoints and TLS material with which this machine connects to etcd. */
 export async function readEtcdOptions(cluster: EtcdLocation, state: string): Promise<EtcdOptions> {
-  const access = etcdConnectionOf(cluster, state);
-  const paths = etcdTlsOf(access);
+  const access = etcdClientConfigOf(cluster, state);
+  const paths = etcdTlsPathsOf(access);
   const { endpoints } = access;
   return paths === null ? { endpoints } : { endpoints, tls: await readEtcdTls(paths) };
 }

@@ -5,7 +5,7 @@ import type { UnitRegistry } from '@muster/core';
 import type { Membership } from '@muster/host';
 import type { EtcdAdmin } from '@muster/registry';
 import { etcdEndpointAddresses } from './plan-members.ts';
-import { addServerToList, alreadyServerError } from './add-server.ts';
+import { addServerToRoster, alreadyServerError } from './add-server.ts';
 
 /** Returns the hooks that update etcd when a machine joins or its certificates are revoked. */
 export function createJoinAndRevokeHooks(
@@ -42,7 +42,7 @@ export function createJoinAndRevokeHooks(
         const isPresent = (machine: string): boolean => machines.get(machine)?.awaySince === null;
         const joining = { machine: id, hostname, address };
         servers = await roster.changeServers((now) =>
-          addServerToList(now.servers, joining, isPresent),
+          addServerToRoster(now.servers, joining, isPresent),
         );
         await users.addServer(etcdUser);
       } else {

@@ -13,7 +13,7 @@ import {
 import { TrustedCluster } from '../../../api/src/testing/trusted-cluster.ts';
 import { publicKeyOf } from '../../../trust/src/keys.ts';
 import { tlsPaths } from '../../../host/src/config/membership.ts';
-import type { ExternalEtcd } from '../../../host/src/config/membership.ts';
+import type { EtcdConnectionConfig } from '../../../host/src/config/membership.ts';
 import { readApiTls } from '../../../host/src/config/tls-files.ts';
 import { ensureMachineKey, saveCertificates } from './own-certificates.ts';
 import { renewCertificatesIfDue } from './renew-certificates.ts';
@@ -55,7 +55,7 @@ async function enrol(as: MachineRole, aheadMs: number, { isForeign = false } = {
   await saveCertificates(state, { ...issued, ca, servers: [] });
 }
 
-function renew(aheadMs = 0, etcd: ExternalEtcd | null = null): Promise<boolean> {
+function renew(aheadMs = 0, etcd: EtcdConnectionConfig | null = null): Promise<boolean> {
   const servers = etcd === null ? ['https://127.0.0.1:1', cluster.first.url] : [];
   const { access } = cluster.registry;
   return renewCertificatesIfDue({

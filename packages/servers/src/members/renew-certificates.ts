@@ -1,7 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { renewCertificate } from '@muster/client';
-import type { AccessRegistry, Authority } from '@muster/core';
+import type { AccessRegistry, CaKeyPair } from '@muster/core';
 import { ConflictError } from '@muster/core';
 import { readApiTls, tlsPaths, writeFileAtomically } from '@muster/host';
 import type { Membership } from '@muster/host';
@@ -86,7 +86,7 @@ async function signAgain(renewal: Renewal, uses: readonly Use[]): Promise<boolea
   return true;
 }
 
-async function authorityOf(renewal: Renewal, use: Use, ca: string): Promise<Authority | null> {
+async function authorityOf(renewal: Renewal, use: Use, ca: string): Promise<CaKeyPair | null> {
   const { state, membership, access } = renewal;
   // An external etcd does not use muster's certificates, so the CA can still be read from it.
   if (membership.etcd !== null) return (await access.authorities())?.[use] ?? null;
@@ -103,7 +103,7 @@ const overlap = 500;
  * that etcd rejects. It relies only on etcd storing values verbatim, so etcd may be running.
  * @returns null if the file does not contain the key
  */
-async function findAuthority(database: string, cert: string): Promise<Authority | null> {
+async function findAuthority(database: string, cert: string): Promise<CaKeyPair | null> {
   const fingerprint = caFingerprintOf(cert);
   let text = '';
   for await (const chunk of createReadStream(database, 'latin1')) {

@@ -5,7 +5,7 @@ import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { readMembership } from '../../../host/src/config/membership.ts';
 import { LoopbackMembers } from '../testing/loopback-members.ts';
-import { ServerListController } from './server-list-controller.ts';
+import { RosterWatcher } from './server-list-controller.ts';
 
 test('a server checks the store before it says there that it is ready', async () => {
   const cluster = await LoopbackMembers.open();
@@ -26,7 +26,7 @@ test('a server checks the store before it says there that it is ready', async ()
         knownStore: new MemoryIdentityStore(),
         objection: async () => objection,
       });
-      const loop = new ServerListController({
+      const loop = new RosterWatcher({
         ...common,
         membership,
         state,

@@ -25,7 +25,7 @@ const busyPasses = 120;
  * Watches the roster, which is the list of servers in etcd. From it every machine learns etcd's
  * endpoints, a server whether to start its own etcd, and the leader which members to add or remove.
  */
-export class ServerListController {
+export class RosterWatcher {
   readonly #options: ServerListOptions;
   readonly #loop: ReconcileLoop;
   readonly #changes: EtcdMemberReconciler;

@@ -19,7 +19,7 @@ import { MemoryIdentityStore, silentLog } from '../../../registry/src/fake-regis
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { tlsPaths, serviceUrl } from '../../../host/src/config/membership.ts';
 import type { Membership } from '../../../host/src/config/membership.ts';
-import { readSystemFacts } from '../../../host/src/machine/facts.ts';
+import { detectMachineInfo } from '../../../host/src/machine/facts.ts';
 import { writeMembership } from '../../../host/src/state-files/membership-file.ts';
 import { TestDaemon } from '../../../daemon/src/testing/test-daemon.ts';
 import { readEtcdOptions } from './etcd-options.ts';
@@ -73,7 +73,7 @@ const isRenewal = ({ msg }: { msg: string }): boolean =>
 
 beforeAll(async () => {
   mkdirSync(state);
-  const { id } = await readSystemFacts(address);
+  const { id } = await detectMachineInfo(address);
   const origin = { by: 'root', at: Date.now() };
   server = { key: await ensureMachineKey(state), machine: { id, hostname: 'm1', address }, origin };
   // The clock was ahead when the authorities were made, too.

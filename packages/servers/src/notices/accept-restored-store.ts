@@ -1,6 +1,6 @@
 import type { EtcdIdentityRecord } from '@muster/core';
 import type { RestoreIdentity } from '@muster/core/recovery';
-import { StoreIdentityFile } from '@muster/host';
+import { EtcdIdentityFile } from '@muster/host';
 import { lastActedOnRevision } from '@muster/registry';
 
 interface RestoredStore {
@@ -12,8 +12,8 @@ interface RestoredStore {
  * Writes `known-store.json`, so that this machine's musterd trusts the store of this restore and no
  * other. musterd must not be running with this state directory. The call is idempotent.
  */
-export async function acceptRestoredStore(state: string, store: RestoredStore): Promise<void> {
-  const file = new StoreIdentityFile(state);
+export async function trustRestoredEtcd(state: string, store: RestoredStore): Promise<void> {
+  const file = new EtcdIdentityFile(state);
   await file.save(storeIdentityAfterRestore(await file.load().catch(() => null), store));
 }
 

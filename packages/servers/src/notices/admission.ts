@@ -5,7 +5,7 @@ import { linkSignals, untilAborted } from '@muster/core';
  * machine-id is alive. A refused musterd keeps running, and its API returns the reason. If it
  * exited, systemd would restart it again and again, and clients would not see the reason.
  */
-export class MachineAdmission {
+export class ClusterAdmissionState {
   #refusal: string | null;
   /** Aborts when `refusal` changes. */
   #changed = new AbortController();

@@ -5,14 +5,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { createAuthorities } from '@muster/trust';
-import { fetchStoreReport, sendRestoreNotice } from './ask-machines.ts';
+import { fetchEtcdReport, sendRestoreNotice } from './ask-machines.ts';
 import type { MachineCallOptions } from './ask-machines.ts';
 
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
 
 const calls = {
-  fetchStoreReport: (options: MachineCallOptions) => fetchStoreReport('127.0.0.1', options),
+  fetchStoreReport: (options: MachineCallOptions) => fetchEtcdReport('127.0.0.1', options),
   sendRestoreNotice: (options: MachineCallOptions) =>
     sendRestoreNotice('127.0.0.1', { text: '', signature: '' }, options),
 };

@@ -26,7 +26,7 @@ interface Callee {
   readonly generation: number;
 }
 
-export interface MachineStoreReport extends Omit<LocalEtcdReport, 'notice'>, Callee {
+export interface VerifiedEtcdReport extends Omit<LocalEtcdReport, 'notice'>, Callee {
   /** The machine's restore notice. Null if it has none, or if the signature is invalid. */
   readonly notice: VerifiedNotice | null;
 }
@@ -47,13 +47,13 @@ export const maxConcurrentCalls = 128;
  * Asks machines for the state of the etcd store that they use. Never rejects.
  * @returns the report by address, or null if a machine does not respond or its musterd is too old
  */
-export async function fetchStoreReports(
+export async function fetchEtcdReports(
   options: MachineCallOptions & { readonly addresses: readonly string[] },
-): Promise<ReadonlyMap<string, MachineStoreReport | null>> {
-  const answers = new Map<string, MachineStoreReport | null>();
+): Promise<ReadonlyMap<string, VerifiedEtcdReport | null>> {
+  const answers = new Map<string, VerifiedEtcdReport | null>();
   for (const address of options.addresses) answers.set(address, null);
   await forEachLimited([...answers.keys()], maxConcurrentCalls, async (address) => {
-    const answer = await fetchStoreReport(address, options);
+    const answer = await fetchEtcdReport(address, options);
     if (answer !== 'older') answers.set(address, answer);
   });
   return answers;
@@ -63,10 +63,10 @@ export async function fetchStoreReports(
  * Asks one machine for the state of its store. Returns null if it does not respond, and `older` if
  * its musterd lacks the endpoint, or times out after the handshake because it waits for etcd.
  */
-export async function fetchStoreReport(
+export async function fetchEtcdReport(
   address: string,
   options: MachineCallOptions,
-): Promise<MachineStoreReport | 'older' | null> {
+): Promise<VerifiedEtcdReport | 'older' | null> {
   let callee: Callee | undefined;
   const { signal, unlink } = callSignal(options);
   try {
@@ -129,7 +129,7 @@ function clientFor(
   });
 }
 
-function readReport(f: JsonFields, callee: Callee, ca: string): MachineStoreReport {
+function readReport(f: JsonFields, callee: Callee, ca: string): VerifiedEtcdReport {
   const part = <T>(name: string, read: (fields: JsonFields) => T): T | null =>
     f.isNull(name) ? null : read(f.object(name));
   const signed = part('notice', (n) => ({ text: n.text('text'), signature: n.text('signature') }));

@@ -8,7 +8,7 @@ import type {
   EtcdAvailability,
 } from '@muster/core/recovery';
 import { readMembership, writeMembership } from '@muster/host';
-import type { StoreIdentityFile } from '@muster/host';
+import type { EtcdIdentityFile } from '@muster/host';
 import { lastActedOnRevision } from '@muster/registry';
 import type { MemberContext } from '../members/member-context.ts';
 import { storeIdentityAfterRestore } from './accept-restored-store.ts';
@@ -16,7 +16,7 @@ import { restoreNoticeFile, stepDownMarkerFile, steppedDownMessage } from './not
 import type { VerifiedNotice } from './notice-files.ts';
 
 interface FollowOptions extends MemberContext {
-  readonly knownStore: Pick<StoreIdentityFile, 'handOver'>;
+  readonly knownStore: Pick<EtcdIdentityFile, 'handOver'>;
   readonly known: () => Promise<EtcdIdentityRecord | null>;
   /** Makes this musterd use other servers of the same store. */
   readonly useServers: (servers: readonly string[]) => Promise<void>;

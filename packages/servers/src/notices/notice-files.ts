@@ -42,7 +42,7 @@ export function restoreNoticeFile(state: string): NoticeFile {
  * does not start, and musterd uses no store.
  *
  * It is among the files of etcd, so `LocalEtcd.setAside` ends this state together with the old
- * data. `join` has to call `acceptRestoredStore` too, or the server steps down again. If the server
+ * data. `join` has to call `trustRestoredEtcd` too, or the server steps down again. If the server
  * returns to its own store instead, `join` only removes the file.
  */
 export function stepDownMarkerFile(state: string): NoticeFile {

@@ -2,7 +2,7 @@ import type { Identity } from '@muster/core';
 import type { RestoreNoticeOutcome } from '@muster/core/recovery';
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
 import { answerOf, noticeNumber } from '../testing/machine-answers.ts';
-import type { MachineStoreReport } from './ask-machines.ts';
+import type { VerifiedEtcdReport } from './ask-machines.ts';
 import { lastKnownAddresses } from './known-machines.ts';
 import { RestoreNoticeSender } from './notice-sender.ts';
 
@@ -25,7 +25,7 @@ const holders = new Map([holderOf('w'), holderOf('out', revoked)].map((h) => [h.
 
 let clock: VirtualClock;
 let sender: RestoreNoticeSender;
-let answers: Map<string, MachineStoreReport | 'older'>;
+let answers: Map<string, VerifiedEtcdReport | 'older'>;
 let outcome: RestoreNoticeOutcome;
 
 beforeEach(() => {

@@ -3,7 +3,7 @@ import { forEachLimited, isRevoked } from '@muster/core';
 import { isSameRestore } from '@muster/core/recovery';
 import type { RestoreNotice, RestoreNoticeOutcome, StrayMachine } from '@muster/core/recovery';
 import { maxConcurrentCalls } from './ask-machines.ts';
-import type { MachineStoreReport } from './ask-machines.ts';
+import type { VerifiedEtcdReport } from './ask-machines.ts';
 import { isEquivalentNotice } from './follow-notices.ts';
 import type { VerifiedNotice } from './notice-files.ts';
 
@@ -18,7 +18,7 @@ interface Round {
 }
 
 interface NoticeCalls {
-  readonly ask: (address: string) => Promise<MachineStoreReport | 'older' | null>;
+  readonly ask: (address: string) => Promise<VerifiedEtcdReport | 'older' | null>;
   readonly send: (address: string, notice: VerifiedNotice) => Promise<RestoreNoticeOutcome | null>;
 }
 
@@ -125,7 +125,7 @@ export class RestoreNoticeSender {
 
 /** Returns why a responding machine does not use this store and cannot follow it, or null. */
 function strayReason(
-  answer: MachineStoreReport,
+  answer: VerifiedEtcdReport,
   { notice, holders }: { readonly notice: RestoreNotice; readonly holders: Round['holders'] },
 ): StrayMachine['reason'] | null {
   const holder = holders.get(answer.machine) ?? null;
@@ -144,7 +144,7 @@ function strayReason(
   return isNewer && notice.restore !== null ? 'unknown' : null;
 }
 
-function hintsIn(answer: MachineStoreReport, { holders, back }: Round): string[] {
+function hintsIn(answer: VerifiedEtcdReport, { holders, back }: Round): string[] {
   if (isRevoked(holders.get(answer.machine) ?? null, answer.generation)) return [];
   // A machine that was revoked or unknown at the time of the backup may have joined since.
   const isOut = (id: string): boolean => !holders.has(id) || holders.get(id)?.revoked !== undefined;
@@ -154,7 +154,7 @@ function hintsIn(answer: MachineStoreReport, { holders, back }: Round): string[]
 }
 
 /** Whether the machine has applied the notice. If it has other servers, it needs it once more. */
-function hasNotice(answer: MachineStoreReport, notice: VerifiedNotice): boolean {
+function hasNotice(answer: VerifiedEtcdReport, notice: VerifiedNotice): boolean {
   const { notice: own, role, restore, servers } = answer;
   if (own === null || !isEquivalentNotice(own, notice)) return false;
   const hasSteppedDown = role === 'server' && !isSameRestore(restore, notice.restore);

@@ -3,8 +3,8 @@ import { parseRecord } from '@muster/core';
 import { isSameRestore } from '@muster/core/recovery';
 import type { RestoreIdentity } from '@muster/core/recovery';
 import { StateFile } from '@muster/host';
-import { fetchStoreReport, maxConcurrentCalls } from './ask-machines.ts';
-import type { MachineCallOptions, MachineStoreReport } from './ask-machines.ts';
+import { fetchEtcdReport, maxConcurrentCalls } from './ask-machines.ts';
+import type { MachineCallOptions, VerifiedEtcdReport } from './ask-machines.ts';
 import type { VerifiedNotice } from './notice-files.ts';
 import { longOutageMs } from './store-watch.ts';
 
@@ -22,9 +22,9 @@ export async function pollForRestoreNotice(
   options: Omit<MachineCallOptions, 'limitMs' | 'signal'>,
 ): Promise<VerifiedNotice | null> {
   const enough = new AbortController();
-  const answers: MachineStoreReport[] = [];
+  const answers: VerifiedEtcdReport[] = [];
   const ask = async (address: string): Promise<void> => {
-    const answer = await fetchStoreReport(address, { ...options, limitMs, signal: enough.signal });
+    const answer = await fetchEtcdReport(address, { ...options, limitMs, signal: enough.signal });
     if (answer === null || answer === 'older') return;
     answers.push(answer);
     if (servesStore(answer, own)) enough.abort();
@@ -40,7 +40,7 @@ export async function pollForRestoreNotice(
  * A server reports that only after its own check, so an old majority cannot vouch for itself.
  */
 export function selectRestoreNotice(
-  answers: readonly MachineStoreReport[],
+  answers: readonly VerifiedEtcdReport[],
   own: RestoreIdentity | null,
 ): VerifiedNotice | null {
   if (answers.some((answer) => servesStore(answer, own))) return null;
@@ -60,7 +60,7 @@ export function selectRestoreNotice(
   return notices.toSorted((a, b) => rank(b) - rank(a) || b.revision - a.revision)[0] ?? null;
 }
 
-function servesStore(answer: MachineStoreReport, own: RestoreIdentity | null): boolean {
+function servesStore(answer: VerifiedEtcdReport, own: RestoreIdentity | null): boolean {
   return answer.role === 'server' && answer.isStoreWorking && isSameRestore(answer.restore, own);
 }
 

@@ -9,10 +9,10 @@ import type {
   EtcdAvailability,
 } from '@muster/core/recovery';
 import { readApiTls, systemctl, tlsPaths, serviceUrl } from '@muster/host';
-import type { StoreIdentityFile } from '@muster/host';
+import type { EtcdIdentityFile } from '@muster/host';
 import { hostOfEndpoint } from '@muster/registry';
 import type { LocalServerHealth } from '../health/local-server-health.ts';
-import type { MachineAdmission } from './admission.ts';
+import type { ClusterAdmissionState } from './admission.ts';
 import { etcdService } from '../members/local-etcd.ts';
 import type { MemberContext } from '../members/member-context.ts';
 import { LastStoreContactFile, pollForRestoreNotice } from './poll-for-restore.ts';
@@ -20,14 +20,14 @@ import { RestoreNoticeHandler } from './follow-notices.ts';
 import { lastKnownAddresses, MachineAddressFile } from './known-machines.ts';
 import { verifyNoticeWithLocalCa } from './notice-files.ts';
 import { RestoreNoticeSender } from './notice-sender.ts';
-import { NoticeRoundRunner } from './server-rounds.ts';
+import { RestoreNoticeLoop } from './server-rounds.ts';
 import { StoreLivenessTracker } from './store-watch.ts';
 
 export interface RestoreNoticeOptions extends MemberContext {
   readonly runtime: string;
   readonly bootId: string;
-  readonly knownStore: StoreIdentityFile;
-  readonly admission: MachineAdmission;
+  readonly knownStore: EtcdIdentityFile;
+  readonly admission: ClusterAdmissionState;
   readonly health: LocalServerHealth;
   readonly restart: () => void;
 }
@@ -206,7 +206,7 @@ export class RestoreNoticeService implements LocalEtcdStatusApi {
     this.kick();
   }
 
-  async #round(rounds: NoticeRoundRunner, signal: AbortSignal): Promise<void> {
+  async #round(rounds: RestoreNoticeLoop, signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     const began = clock.monotonic();
     if (this.#storeState() !== 'works') {
@@ -223,8 +223,8 @@ export class RestoreNoticeService implements LocalEtcdStatusApi {
     if (isUrgent) this.#nextRoundAt = 0;
   }
 
-  #serverRounds({ isLeading }: MemberHooks): NoticeRoundRunner {
-    return new NoticeRoundRunner({
+  #serverRounds({ isLeading }: MemberHooks): RestoreNoticeLoop {
+    return new RestoreNoticeLoop({
       ...this.#options,
       machines: this.#machines,
       sender: this.#sender,

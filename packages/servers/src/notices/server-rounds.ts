@@ -4,7 +4,7 @@ import type { RestoreNotice, Restore, StrayMachine } from '@muster/core/recovery
 import { readApiTls, tlsPaths } from '@muster/host';
 import type { MemberContext } from '../members/member-context.ts';
 import { etcdEndpointAddresses } from '../members/plan-members.ts';
-import { fetchStoreReport, sendRestoreNotice } from './ask-machines.ts';
+import { fetchEtcdReport, sendRestoreNotice } from './ask-machines.ts';
 import { lastKnownAddresses } from './known-machines.ts';
 import type { MachineAddress, MachineAddressFile } from './known-machines.ts';
 import type { VerifiedNotice } from './notice-files.ts';
@@ -27,7 +27,7 @@ const readMachinesEveryMs = 300_000;
 const joinLastsMs = 60_000;
 
 /** Every 10 s while etcd works, a server saves the machines' addresses and sends its notice. */
-export class NoticeRoundRunner {
+export class RestoreNoticeLoop {
   readonly #options: RoundOptions;
   #readAt = Number.NEGATIVE_INFINITY;
 
@@ -67,7 +67,7 @@ export class NoticeRoundRunner {
     const isUrgent = await sender.run(
       { notice, absent: isLeading ? absent : null, back, holders: view.holders() },
       {
-        ask: (address) => fetchStoreReport(address, options),
+        ask: (address) => fetchEtcdReport(address, options),
         send: (address, { signed }) => sendRestoreNotice(address, signed, options),
       },
     );

@@ -2,7 +2,7 @@ import type { Clock } from '@muster/core';
 import type { EtcdAvailability } from '@muster/core/recovery';
 
 /** How long etcd counts as working after its last response. Responses normally come every 2 s. */
-export const storeResponseTtlMs = 5000;
+export const etcdLivenessWindowMs = 5000;
 /** Only a longer silence makes the store count as lost. Elections and maintenance are shorter. */
 const lostAfterMs = 15_000;
 /** After an outage of this length, a server checks whether the cluster was restored meanwhile. */
@@ -40,7 +40,7 @@ export class StoreLivenessTracker {
   state(): EtcdAvailability {
     this.tick();
     const now = this.#clock.monotonic();
-    if (this.#hasAnswered && now - this.#answeredAt < storeResponseTtlMs) return 'works';
+    if (this.#hasAnswered && now - this.#answeredAt < etcdLivenessWindowMs) return 'works';
     return now - Math.max(this.#answeredAt, this.#awakeSince) < lostAfterMs ? 'unsure' : 'lost';
   }
 

@@ -15,7 +15,7 @@ import { openEtcdAdmin } from '@muster/registry';
 import type { EtcdAdmin } from '@muster/registry';
 import { certificateLifeMs, createAuthorities, etcdUserOf, issueCertificates } from '@muster/trust';
 import { encodeIdentity } from '../../../registry/src/records/access-codec.ts';
-import { encodeCluster } from '../../../registry/src/records/codec.ts';
+import { encodeClusterIdRecord } from '../../../registry/src/records/codec.ts';
 import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import { encodeRestore } from '../../../registry/src/records/restore-codec.ts';
 import { put } from '../../../registry/src/store/store.ts';
@@ -23,9 +23,9 @@ import { until } from '../../../registry/src/testing/fixture.ts';
 import { packagedEtcd } from '../../../registry/src/testing/packaged-etcd.ts';
 import { publicKeyOf } from '../../../trust/src/keys.ts';
 import { serviceUrl } from '../../../host/src/config/membership.ts';
-import { acceptRestoredStore } from '../notices/accept-restored-store.ts';
-import { fetchStoreReports } from '../notices/ask-machines.ts';
-import type { MachineStoreReport } from '../notices/ask-machines.ts';
+import { trustRestoredEtcd } from '../notices/accept-restored-store.ts';
+import { fetchEtcdReports } from '../notices/ask-machines.ts';
+import type { VerifiedEtcdReport } from '../notices/ask-machines.ts';
 import { readEtcdOptions } from '../members/etcd-options.ts';
 import { LocalEtcd } from '../members/local-etcd.ts';
 import { ensureMachineKey, saveCertificates } from '../members/own-certificates.ts';
@@ -167,7 +167,7 @@ export class LoopbackMembers {
     };
     await this.#raiseRevision(server, restore.firstRevision);
     await this.#becomeServer(server, [server, ...known], [[keys.restore, encodeRestore(restore)]]);
-    await acceptRestoredStore(server.state, { clusterId, restore });
+    await trustRestoredEtcd(server.state, { clusterId, restore });
     return restore;
   }
 
@@ -195,9 +195,9 @@ export class LoopbackMembers {
   }
 
   /** Asks a machine with the certificate of another one. */
-  async ask({ address }: Member, { tls }: Member): Promise<MachineStoreReport | null> {
+  async ask({ address }: Member, { tls }: Member): Promise<VerifiedEtcdReport | null> {
     return (
-      (await fetchStoreReports({ addresses: [address], tls, limitMs: 5000 })).get(address) ?? null
+      (await fetchEtcdReports({ addresses: [address], tls, limitMs: 5000 })).get(address) ?? null
     );
   }
 
@@ -249,7 +249,7 @@ export class LoopbackMembers {
     await this.startEtcd(server);
     await this.atEtcd(server, async ({ store, roster, users }) => {
       const records = [
-        [keys.cluster, encodeCluster(clusterId, 1)],
+        [keys.cluster, encodeClusterIdRecord(clusterId, 1)],
         [keys.authorities, JSON.stringify(this.#authorities)],
         ...members.map(
           ({ holder }) => [keys.holder(holder.name), encodeIdentity(holder, 'nonce')] as const,

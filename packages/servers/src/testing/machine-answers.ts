@@ -1,5 +1,5 @@
 import type { RestoreNotice } from '@muster/core/recovery';
-import type { MachineStoreReport } from '../notices/ask-machines.ts';
+import type { VerifiedEtcdReport } from '../notices/ask-machines.ts';
 import type { VerifiedNotice } from '../notices/notice-files.ts';
 
 /** The notice of the restore with this number, which has made `s<number>` the server. */
@@ -18,7 +18,7 @@ export function noticeNumber(number: number, changes: Partial<RestoreNotice> = {
 }
 
 /** By default, that of a worker of the first store, which it has lost. */
-export function answerOf(changes: Partial<MachineStoreReport> = {}): MachineStoreReport {
+export function answerOf(changes: Partial<VerifiedEtcdReport> = {}): VerifiedEtcdReport {
   return {
     machine: 'w',
     role: 'worker',

@@ -11,7 +11,7 @@ import type { ClusterView, Log } from '@muster/core';
 import type { DueEtcdMaintenance, ServerSurvey } from '@muster/core/recovery';
 import { hostOfEndpoint, openEtcdAdmin, openRegistryOn } from '@muster/registry';
 import type {
-  SurveyedMember,
+  PolledEtcdMember,
   EtcdAdmin,
   MemberStatus,
   RaftMember,
@@ -235,7 +235,7 @@ export class MaintainedServers {
       peerUrl,
       clientUrl,
       isLearner,
-    }: RaftMember): Promise<SurveyedMember> => {
+    }: RaftMember): Promise<PolledEtcdMember> => {
       const status = await maintenance.status(clientUrl ?? '').catch(() => null);
       const rest = {
         name: '',

@@ -3,7 +3,7 @@ import { forEachLimited } from '@muster/core';
 import { readApiTls, tlsPaths } from '@muster/host';
 import {
   createRestoreNotice,
-  fetchStoreReport,
+  fetchEtcdReport,
   lastKnownAddresses,
   MachineAddressFile,
   maxConcurrentCalls,
@@ -42,7 +42,7 @@ export async function announceNewAddress(
     const again: string[] = [];
     await forEachLimited(due, maxConcurrentCalls, async (machine) => {
       if ((await sendRestoreNotice(machine, signed, options)) === null) return;
-      const answer = await fetchStoreReport(machine, options);
+      const answer = await fetchEtcdReport(machine, options);
       if (answer !== 'older' && answer?.servers.includes(address) === true) untold.delete(machine);
       else again.push(machine);
     });

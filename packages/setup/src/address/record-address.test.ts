@@ -1,6 +1,6 @@
 import type { Server } from '@muster/registry';
 import { serviceUrl } from '../../../host/src/config/membership.ts';
-import { etcdMemberOfMachine, withServerAddress } from './record-address.ts';
+import { etcdMemberOfMachine, rosterWithAddress } from './record-address.ts';
 
 const servers: readonly Server[] = ['1', '2'].map((id) => ({
   machine: id,
@@ -13,13 +13,13 @@ const servers: readonly Server[] = ['1', '2'].map((id) => ({
 const seat = (address: string) => ({ machine: '1', hostname: 'm1', address });
 
 test('a server keeps its place at a new address, and a repetition writes nothing', () => {
-  const moved = withServerAddress(servers, seat('10.0.0.9'));
+  const moved = rosterWithAddress(servers, seat('10.0.0.9'));
   expect(moved).toEqual([{ ...servers[0], address: '10.0.0.9' }, servers[1]]);
-  expect(withServerAddress(moved, seat('10.0.0.9'))).toBe(moved);
+  expect(rosterWithAddress(moved, seat('10.0.0.9'))).toBe(moved);
 });
 
 test('the address of another server is refused', () => {
-  expect(() => withServerAddress(servers, seat('10.0.0.2'))).toThrow('the address of server m2');
+  expect(() => rosterWithAddress(servers, seat('10.0.0.2'))).toThrow('the address of server m2');
 });
 
 test('a member is found by its name, and by its address if it has never started', () => {

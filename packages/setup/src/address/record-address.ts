@@ -25,7 +25,7 @@ export function etcdMemberOfMachine(
  * Returns the list of servers with the new address of one of them.
  * @throws {SetupError} if another server has that address
  */
-export function withServerAddress(servers: readonly Server[], seat: Seat): readonly Server[] {
+export function rosterWithAddress(servers: readonly Server[], seat: Seat): readonly Server[] {
   const { machine, address } = seat;
   const other = servers.find((each) => each.address === address && each.machine !== machine);
   if (other !== undefined) {
@@ -58,12 +58,12 @@ export async function changeMemberAddress(
   }
   step('changing the list of servers');
   await roster.changeServers(({ servers }) =>
-    withServerAddress(servers, { machine, hostname, address }),
+    rosterWithAddress(servers, { machine, hostname, address }),
   );
 }
 
 /** Reads this machine's certificate record. @throws {SetupError} if it is missing or revoked */
-export async function readOwnIdentity(
+export async function readOwnCertRecord(
   { facts }: Setup,
   { registry }: EtcdConnection,
 ): Promise<Identity> {
@@ -83,7 +83,7 @@ export async function reissueCertificates(
   const { config, clock, step } = setup;
   const { access } = connection.registry;
   step('creating the certificates');
-  const before = await readOwnIdentity(setup, connection);
+  const before = await readOwnCertRecord(setup, connection);
   const holder = { ...before, address };
   if (before.address !== address && !(await access.writeHolder(holder))) {
     throw new SetupError('the certificates of this machine have just changed; run this again');

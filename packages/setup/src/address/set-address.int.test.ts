@@ -1,7 +1,7 @@
 // needs: packaged-etcd
 import { join } from 'node:path';
 import { loadConfig } from '../../../host/src/config/config.ts';
-import { readSystemFacts } from '../../../host/src/machine/facts.ts';
+import { detectMachineInfo } from '../../../host/src/machine/facts.ts';
 import { stepDownMarkerFile } from '../../../servers/src/notices/notice-files.ts';
 import { signRestoreNotice } from '../../../servers/src/notices/signed-notice.ts';
 import { createClock } from '../../../host/src/runtime/clock.ts';
@@ -26,7 +26,7 @@ test('a server that has stepped down is sent to join, before any step', async ()
     const { config } = await loadConfig({ flags, env: {}, home: state });
     const setup = {
       config,
-      facts: await readSystemFacts(null),
+      facts: await detectMachineInfo(null),
       membership: config.membership ?? null,
       clock: createClock(),
       log: createLog('error', { write: () => undefined }),

@@ -29,9 +29,9 @@ import { SetupError, waitFor } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
 import {
   changeMemberAddress,
-  readOwnIdentity,
+  readOwnCertRecord,
   reissueCertificates,
-  withServerAddress,
+  rosterWithAddress,
 } from './record-address.ts';
 import { announceNewAddress } from './announce-address.ts';
 
@@ -188,9 +188,9 @@ async function moveEtcd(setup: Setup, { to, connection }: Move): Promise<void> {
     await waitFor(setup, { what: 'a majority of etcd', hint }, () =>
       connection.members.list().then(() => true),
     );
-    await readOwnIdentity(setup, connection);
+    await readOwnCertRecord(setup, connection);
     const { servers } = await connection.roster.read();
-    withServerAddress(servers, { machine: facts.id, hostname: facts.hostname, address: to });
+    rosterWithAddress(servers, { machine: facts.id, hostname: facts.hostname, address: to });
   } catch (error) {
     if (before !== null) await restartAt(before);
     throw error;

@@ -3,7 +3,7 @@ import type { RestoreIdentity } from '@muster/core/recovery';
 import { staleServerDataMessage } from '@muster/servers';
 
 /** The facts that decide whether a machine may switch to another store of its cluster. */
-export interface RejoinFacts {
+export interface RejoinDecisionInput {
   /** The server that the operator has named, and the state of its store. */
   readonly server: string;
   readonly restore: RestoreIdentity | null;
@@ -21,7 +21,7 @@ type RejoinVerdict =
   { readonly type: 'free' } | { readonly type: 'ask' | 'refused'; readonly reason: string };
 
 /** Decides whether the machine may switch to the other store, or has to ask the operator first. */
-export function evaluateRejoin(rejoin: RejoinFacts): RejoinVerdict {
+export function evaluateRejoin(rejoin: RejoinDecisionInput): RejoinVerdict {
   const { server, restore, own } = rejoin;
   // Whether muster has restored the server's store later than the store of this machine.
   const isRestored = restore !== null && restore.firstRevision > (own.restore?.firstRevision ?? 0);

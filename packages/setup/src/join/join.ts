@@ -33,7 +33,7 @@ import { connectToEtcd } from '../setup/connection.ts';
 import {
   clusterIdOfLocalUnits,
   removeOtherClusterState,
-  initStateFile,
+  pendingCaFileName,
   removeStateFiles,
 } from '../setup/local-state.ts';
 import { startMusterd, stopMusterd } from '../setup/services.ts';
@@ -194,7 +194,7 @@ async function enrol(setup: Setup, request: TokenRequest): Promise<Membership> {
   );
   await stopMusterd(setup);
   await removeOtherClusterState(setup, String(details['clusterId']));
-  await removeStateFiles(setup, initStateFile);
+  await removeStateFiles(setup, pendingCaFileName);
   if (former?.etcd === null) await switchToStore(setup, membership, connection);
   else await writeMembership(state, membership);
   return membership;

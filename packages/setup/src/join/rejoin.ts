@@ -17,16 +17,16 @@ import type { Membership } from '@muster/host';
 import { isPermissionDenied } from '@muster/registry';
 import type { Roster, Server } from '@muster/registry';
 import {
-  addServerToList,
+  addServerToRoster,
   etcdEndpointAddresses,
   findEtcdMember,
   stepDownMarkerFile,
 } from '@muster/servers';
 import {
   changeMemberAddress,
-  readOwnIdentity,
+  readOwnCertRecord,
   reissueCertificates,
-  withServerAddress,
+  rosterWithAddress,
 } from '../address/record-address.ts';
 import { configuredAddress } from '../setup/checks.ts';
 import { connectToEtcd } from '../setup/connection.ts';
@@ -143,7 +143,7 @@ async function findStore(
     );
   });
   const isLeaving = roster.departures.get(former.machine) === 'remove';
-  if (isLeaving || (await readOwnIdentity(setup, connection)).role !== former.role) throw unknown;
+  if (isLeaving || (await readOwnCertRecord(setup, connection)).role !== former.role) throw unknown;
   const original = (await wasRefusedAsDuplicate(setup))
     ? 'another machine'
     : await findDuplicateMachine(setup, connection, former);
@@ -162,7 +162,7 @@ async function findStore(
 /** Returns a function that puts this server, with this address, into the list of servers. */
 function seating({ facts }: Setup, address: string): (roster: Roster) => readonly Server[] {
   const seat = { machine: facts.id, hostname: facts.hostname, address };
-  return ({ servers }) => addServerToList(withServerAddress(servers, seat), seat, () => true);
+  return ({ servers }) => addServerToRoster(rosterWithAddress(servers, seat), seat, () => true);
 }
 
 async function confirm(setup: Setup, former: Membership, found: Found): Promise<void> {

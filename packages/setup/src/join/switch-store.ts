@@ -1,20 +1,20 @@
 import { isSameRestore } from '@muster/core/recovery';
 import type { Membership } from '@muster/host';
-import { StoreIdentityFile, writeMembership } from '@muster/host';
+import { EtcdIdentityFile, writeMembership } from '@muster/host';
 import { lastActedOnRevision } from '@muster/registry';
-import { acceptRestoredStore, LocalEtcd, stepDownMarkerFile } from '@muster/servers';
+import { trustRestoredEtcd, LocalEtcd, stepDownMarkerFile } from '@muster/servers';
 import { etcdMemberOfMachine } from '../address/record-address.ts';
 import { connectToEtcd, falseIfUntrusted } from '../setup/connection.ts';
 import type { EtcdConnection } from '../setup/connection.ts';
 import type { Setup } from '../setup/setup.ts';
-import type { RejoinFacts } from './evaluate-rejoin.ts';
+import type { RejoinDecisionInput } from './evaluate-rejoin.ts';
 
 /**
  * Whether musterd would trust the store of these servers.
  * @throws {StoreUnavailableError}
  */
 export async function isStoreTrusted(setup: Setup, cluster: Membership): Promise<boolean> {
-  const known = await new StoreIdentityFile(setup.config.state).load();
+  const known = await new EtcdIdentityFile(setup.config.state).load();
   const { registry } = await connectToEtcd(setup, cluster, { known });
   return registry.access.holder(cluster.machine).then(() => true, falseIfUntrusted);
 }
@@ -23,8 +23,8 @@ export async function isStoreTrusted(setup: Setup, cluster: Membership): Promise
 export async function inspectOwnStore(
   setup: Setup,
   membership: Membership,
-): Promise<RejoinFacts['own']> {
-  const known = await new StoreIdentityFile(setup.config.state).load();
+): Promise<RejoinDecisionInput['own']> {
+  const known = await new EtcdIdentityFile(setup.config.state).load();
   // Try each server separately, because some of them may belong to the restored store by now.
   const answers = membership.servers.map((server) =>
     isStoreTrusted(setup, { ...membership, servers: [server] }).catch(() => false),
@@ -38,7 +38,7 @@ export async function inspectOwnStore(
 
 /** Returns the highest revision that this machine has acted on, or 0 if it knows of no restore. */
 export async function lastRevisionIfRestored(state: string): Promise<number> {
-  const known = await new StoreIdentityFile(state).load();
+  const known = await new EtcdIdentityFile(state).load();
   return known?.restore === undefined ? 0 : lastActedOnRevision(known);
 }
 
@@ -67,9 +67,9 @@ export async function switchToStore(
   await writeMembership(state, membership);
   step('accepting the data');
   const { clusterId, restore } = (await registry.units.cluster()).snapshot();
-  const file = new StoreIdentityFile(state);
+  const file = new EtcdIdentityFile(state);
   if (restore !== null && !isSameRestore(restore, (await file.load())?.restore ?? null)) {
-    return acceptRestoredStore(state, { clusterId, restore });
+    return trustRestoredEtcd(state, { clusterId, restore });
   }
   const { revision } = await roster.read();
   await file.save({ clusterId, revision, acceptedAt: revision });

@@ -16,7 +16,7 @@ import {
 import { clusterIdOfLocalUnits } from '../setup/local-state.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
-import type { RestoreTarget } from './stage-snapshot.ts';
+import type { RestoreTargetMachine } from './stage-snapshot.ts';
 
 /** The clock skew that is tolerated between this machine and the one that saved the backup. */
 const skewMs = 60_000;
@@ -32,7 +32,7 @@ const ownEtcdProblem =
 export async function checkRestoreTarget(
   setup: Setup,
   request: { readonly address?: string } | null,
-): Promise<RestoreTarget> {
+): Promise<RestoreTargetMachine> {
   const { config, facts, membership } = setup;
   const { id, hostname } = facts;
   if (request === null) return { id, hostname, address: '127.0.0.1' };

@@ -6,14 +6,14 @@ import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
 import { backupHeadline, formatHostnames, formatList, missingTreesWarning } from './describe.ts';
 import { evaluateRestore, highestSeenRevision } from './evaluate-restore.ts';
-import type { ClusterSurvey, RestoreAttempt, RestoreVerdict } from './evaluate-restore.ts';
-import type { RestoreTarget, RestoredEtcdData } from './stage-snapshot.ts';
+import type { PreRestoreSurvey, RestoreParameters, RestoreVerdict } from './evaluate-restore.ts';
+import type { RestoreTargetMachine, RestoredEtcdData } from './stage-snapshot.ts';
 
 /** If the operator takes longer than this to confirm, the machines are surveyed again. */
 const freshMs = 5000;
 
 export interface RestoreEvaluation {
-  readonly survey: ClusterSurvey;
+  readonly survey: PreRestoreSurvey;
   readonly verdict: RestoreVerdict;
 }
 
@@ -22,8 +22,8 @@ export const forcedRestoreWarning =
 
 /** @throws {SetupError} if the restore is refused */
 export function evaluateRestoreOrThrow(
-  survey: ClusterSurvey,
-  attempt: RestoreAttempt,
+  survey: PreRestoreSurvey,
+  attempt: RestoreParameters,
   known: readonly MachineInBackup[],
 ): RestoreEvaluation {
   const verdict = evaluateRestore(survey, attempt);
@@ -42,7 +42,7 @@ export function evaluateRestoreOrThrow(
 /** Asks the operator to confirm. If that takes long, it evaluates again and returns the result. */
 export async function confirmRestore(
   { ask, clock }: Setup,
-  { hostname, address }: RestoreTarget,
+  { hostname, address }: RestoreTargetMachine,
   evaluate: () => Promise<RestoreEvaluation>,
 ): Promise<RestoreEvaluation | null> {
   const began = clock.monotonic();
@@ -92,7 +92,7 @@ export async function printRestoreSummary(
 /** Returns a warning if the backup would replace local data that `recover` could use. */
 export function unusedDataWarning(
   state: string,
-  { ownStore }: Pick<ClusterSurvey, 'ownStore'>,
+  { ownStore }: Pick<PreRestoreSurvey, 'ownStore'>,
 ): string[] {
   if (ownStore !== null || !new LocalEtcd(state).hasData()) return [];
   return [
@@ -102,7 +102,7 @@ export function unusedDataWarning(
 
 /** Returns a warning if the server at `address` may have missed the cluster's last writes. */
 export function staleDataWarning(
-  survey: Pick<ClusterSurvey, 'reports'>,
+  survey: Pick<PreRestoreSurvey, 'reports'>,
   address: string,
 ): string[] {
   const own = survey.reports.get(address)?.data?.revision;

@@ -1,6 +1,10 @@
 import type { Restore } from '@muster/core/recovery';
 import { evaluateRestore, highestSeenRevision, quotaForDatabase } from './evaluate-restore.ts';
-import type { ClusterSurvey, SurveyedStoreReport, RestoreAttempt } from './evaluate-restore.ts';
+import type {
+  PreRestoreSurvey,
+  SurveyedStoreReport,
+  RestoreParameters,
+} from './evaluate-restore.ts';
 
 const self = { id: 'new', address: '10.0.0.9' };
 const other = '10.0.0.1';
@@ -17,7 +21,7 @@ const held: Restore = {
   modRevision: 1001,
 };
 
-function saying(report: Partial<SurveyedStoreReport>): Pick<ClusterSurvey, 'reports'> {
+function saying(report: Partial<SurveyedStoreReport>): Pick<PreRestoreSurvey, 'reports'> {
   const silent = { restore: null, revision: 0, isStoreWorking: false, data: null };
   return { reports: new Map([[other, { ...silent, servers: [], machines: [], ...report }]]) };
 }
@@ -25,7 +29,7 @@ const dataAt = (revision: number) => saying({ data: { revision, raftTerm: 1, raf
 const inHold = { ownStore: { restore: held }, ...saying({ isStoreWorking: true, restore: held }) };
 const recover = { fileHash: null, ownRevision: 50 };
 
-test.each<[string, Partial<ClusterSurvey>, Partial<RestoreAttempt>, string]>([
+test.each<[string, Partial<PreRestoreSurvey>, Partial<RestoreParameters>, string]>([
   ['nobody answers', {}, {}, 'free'],
   ['the machines have no store', saying({}), {}, 'free'],
   ['a worker has a store', saying({ isStoreWorking: true }), {}, `works ${other}`],

@@ -8,7 +8,7 @@ export type SurveyedStoreReport = Omit<LocalEtcdReport, 'notice' | 'health' | 'c
 const maxRevision = 2 ** 52;
 
 /** The state of a cluster as its machines report it before a restore. */
-export interface ClusterSurvey {
+export interface PreRestoreSurvey {
   /** The response of each machine's musterd, by address. */
   readonly reports: ReadonlyMap<string, SurveyedStoreReport>;
   /** The addresses of the other servers whose etcd has a majority. */
@@ -17,7 +17,7 @@ export interface ClusterSurvey {
   readonly ownStore: { readonly restore: Restore | null } | null;
 }
 
-export interface RestoreAttempt {
+export interface RestoreParameters {
   /** The id and the address of this machine. */
   readonly self: { readonly id: string; readonly address: string };
   /** The hash of the backup file. Null for `recover`, which uses the server's own data. */
@@ -37,7 +37,10 @@ export type RestoreVerdict =
   | { readonly type: 'works' | 'newer'; readonly address: string };
 
 /** Decides whether a restore may go on. */
-export function evaluateRestore(survey: ClusterSurvey, attempt: RestoreAttempt): RestoreVerdict {
+export function evaluateRestore(
+  survey: PreRestoreSurvey,
+  attempt: RestoreParameters,
+): RestoreVerdict {
   const { self, fileHash, isForced, ownRevision } = attempt;
   const last = survey.ownStore?.restore;
   const held = last?.hold === 'held' && last.server === self.id ? last : null;
@@ -69,7 +72,7 @@ export function evaluateRestore(survey: ClusterSurvey, attempt: RestoreAttempt):
 }
 
 /** Returns the highest revision that a machine has acted on. */
-export function highestSeenRevision({ reports }: Pick<ClusterSurvey, 'reports'>): Revision {
+export function highestSeenRevision({ reports }: Pick<PreRestoreSurvey, 'reports'>): Revision {
   const all = [...reports.values()].map(({ revision }) => revision);
   return Math.max(0, ...all.filter((revision) => revision < maxRevision));
 }

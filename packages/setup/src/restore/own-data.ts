@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { randomUUID } from 'node:crypto';
 import { runProgramOrThrow, systemctl } from '@muster/host';
-import { commitWholeRaftLog } from '@muster/registry';
+import { markRaftLogCommitted } from '@muster/registry';
 import { etcdService } from '@muster/servers';
 import { isolatedEtcdFlags, startEtcdProgram } from './private-etcd.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
@@ -66,7 +66,7 @@ const metricsSocket = 'metrics.sock:0';
  */
 export async function replayRaftLog(place: RestoreWorkspace, data: string): Promise<string> {
   await runUntilApplied(place, data, 0);
-  await runUntilApplied(place, data, await commitWholeRaftLog(data));
+  await runUntilApplied(place, data, await markRaftLogCommitted(data));
   return join(data, 'member/snap/db');
 }
 

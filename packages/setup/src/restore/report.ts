@@ -16,7 +16,7 @@ const workersTimeoutMs = 30_000;
  * Waits for the new server and its workers, and prints the next steps. All of that is read from the
  * restored cluster, so a repeated command prints the same.
  */
-export async function reportRestore(setup: Setup): Promise<void> {
+export async function awaitAndReportRestore(setup: Setup): Promise<void> {
   const { config, facts, say } = setup;
   const { state } = config;
   const membership = await readMembership(state);

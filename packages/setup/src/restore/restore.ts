@@ -17,7 +17,7 @@ import { backupHeadline, describeBackupContents, missingTreesWarning } from './d
 import { withOwnDatabaseCopy } from './own-data.ts';
 import { stageNewServer } from './stage-server.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
-import { reportRestore } from './report.ts';
+import { awaitAndReportRestore } from './report.ts';
 import { stageSnapshot } from './stage-snapshot.ts';
 import { surveyCluster } from './survey.ts';
 import { readPendingRestore, switchToStagedFiles } from './switch-files.ts';
@@ -55,7 +55,7 @@ export async function restore(
   }
   const mark = await readPendingRestore(state);
   if (mark !== null) await switchToStagedFiles(setup, { state, mark, services });
-  if (!isDryRun) await reportRestore(setup);
+  if (!isDryRun) await awaitAndReportRestore(setup);
 }
 
 async function fromBackup(

@@ -1,19 +1,19 @@
 import { existsSync } from 'node:fs';
 import type { UnpackedBackup } from '@muster/backup';
 import type { MachineInBackup } from '@muster/core/recovery';
-import { StoreIdentityFile, writeMembership } from '@muster/host';
+import { EtcdIdentityFile, writeMembership } from '@muster/host';
 import { treeStoreDirectory, listStoredTrees } from '@muster/provision';
 import { lastActedOnRevision } from '@muster/registry';
-import { acceptRestoredStore, LocalEtcd } from '@muster/servers';
+import { trustRestoredEtcd, LocalEtcd } from '@muster/servers';
 import type { Setup } from '../setup/setup.ts';
 import { assertClockAfterBackup, assertSameCluster } from './checks.ts';
 import { confirmRestore, evaluateRestoreOrThrow, printRestoreSummary } from './consent.ts';
 import type { RestoreEvaluation } from './consent.ts';
 import { highestSeenRevision, quotaForDatabase } from './evaluate-restore.ts';
-import type { ClusterSurvey } from './evaluate-restore.ts';
+import type { PreRestoreSurvey } from './evaluate-restore.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
 import { assertDiskSpace, stagedStateDirectory, stageSnapshot } from './stage-snapshot.ts';
-import type { RestoreTarget } from './stage-snapshot.ts';
+import type { RestoreTargetMachine } from './stage-snapshot.ts';
 import { surveyCluster } from './survey.ts';
 import type { PendingRestore } from './switch-files.ts';
 import {
@@ -28,7 +28,7 @@ import { writePendingRestore } from './work-directory.ts';
 interface Source {
   readonly snapshot: string;
   readonly prefix: string;
-  readonly server: RestoreTarget;
+  readonly server: RestoreTargetMachine;
   readonly isForced: boolean;
   /** Null if the data is this server's own. */
   readonly backup: (UnpackedBackup & { readonly file: string }) | null;
@@ -44,7 +44,7 @@ export async function stageNewServer(
   const { prefix, server, isForced, backup } = source;
   const files = stagedStateDirectory(place);
   let isConfirmed = backup === null;
-  const identity = await new StoreIdentityFile(config.state).load().catch(() => null);
+  const identity = await new EtcdIdentityFile(config.state).load().catch(() => null);
   for (let above = identity === null ? 0 : lastActedOnRevision(identity); ;) {
     step('opening the data');
     const staged = await stageSnapshot(place, { ...source, above, now: clock.now() });
@@ -84,8 +84,8 @@ export async function stageNewServer(
       const record = { ...facts, server: server.id, machines, hold: 'held' as const };
       await makeOnlyServer(staged, { restore: record, server, holder, lockedOut });
       await staged.close();
-      if (identity !== null) await new StoreIdentityFile(files).save(identity);
-      await acceptRestoredStore(files, { clusterId: saved.clusterId, restore: record });
+      if (identity !== null) await new EtcdIdentityFile(files).save(identity);
+      await trustRestoredEtcd(files, { clusterId: saved.clusterId, restore: record });
       return await markReady(setup, place, { ...source, id: staged.id });
     } finally {
       await staged.close();
@@ -128,8 +128,8 @@ function addressesWithRole(
 /** Fills in addresses that the backup lacks, and clears any that the new server has now. */
 function withReportedAddresses(
   known: readonly MachineInBackup[],
-  { reports }: ClusterSurvey,
-  server: RestoreTarget,
+  { reports }: PreRestoreSurvey,
+  server: RestoreTargetMachine,
 ): MachineInBackup[] {
   const reported = [...reports.values()].flatMap(({ machines }) => machines);
   const byId = new Map(reported.map(({ id, address }) => [id, address]));

@@ -16,7 +16,7 @@ import {
 } from '@muster/trust';
 import { publicKeyOf } from '@muster/trust';
 import { encodeIdentity } from '../../../registry/src/records/access-codec.ts';
-import { encodeCluster, encodePresence } from '../../../registry/src/records/codec.ts';
+import { encodeClusterIdRecord, encodePresence } from '../../../registry/src/records/codec.ts';
 import { get, prefixRange, singleKeyRange, put } from '../../../registry/src/store/store.ts';
 import { freePort } from '../../../registry/src/testing/etcd.ts';
 import { facts } from '../../../registry/src/testing/fixture.ts';
@@ -67,7 +67,7 @@ async function fill({ store, users, roster }: EtcdAdmin): Promise<void> {
         put(prefix + name, typeof value === 'string' ? value : JSON.stringify(value), lease),
       ],
     });
-  await write('/cluster', encodeCluster('c1', 1));
+  await write('/cluster', encodeClusterIdRecord('c1', 1));
   await write('.ca/authorities', authorities);
   await write('.ca/routes', {});
   await write('.ca/acme', {});

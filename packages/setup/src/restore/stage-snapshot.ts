@@ -11,7 +11,7 @@ import { startEtcdProgram, startPrivateEtcd } from './private-etcd.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
 
 /** The machine that becomes the only server. */
-export interface RestoreTarget {
+export interface RestoreTargetMachine {
   readonly id: string;
   readonly hostname: string;
   readonly address: string;
@@ -21,7 +21,7 @@ export interface StageSnapshotOptions {
   /** The path of a snapshot of etcd, or of a member's database. */
   readonly snapshot: string;
   readonly prefix: string;
-  readonly server: RestoreTarget;
+  readonly server: RestoreTargetMachine;
   /** The highest revision that a machine is known to have acted on. */
   readonly above: Revision;
   /** In ms since the epoch. */

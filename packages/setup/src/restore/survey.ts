@@ -3,8 +3,8 @@ import { readApiTls, tlsPaths } from '@muster/host';
 import type { Membership } from '@muster/host';
 import { isPermissionDenied, openEtcdAdmin, RestoredEtcdEditor } from '@muster/registry';
 import type { EtcdAdmin } from '@muster/registry';
-import { fetchStoreReports, readEtcdOptions, storeResponseTtlMs } from '@muster/servers';
-import type { ClusterSurvey, SurveyedStoreReport } from './evaluate-restore.ts';
+import { fetchEtcdReports, readEtcdOptions, etcdLivenessWindowMs } from '@muster/servers';
+import type { PreRestoreSurvey, SurveyedStoreReport } from './evaluate-restore.ts';
 
 interface SurveyOptions {
   /** A state directory with the certificates of a server of the cluster. */
@@ -21,19 +21,19 @@ interface SurveyOptions {
 const requestTimeoutMs = 3000;
 
 /** Asks all machines that can be found for the state of their store. It changes nothing. */
-export async function surveyCluster(options: SurveyOptions): Promise<ClusterSurvey> {
+export async function surveyCluster(options: SurveyOptions): Promise<PreRestoreSurvey> {
   const first = await surveyOnce(options);
   const hasMajority = first.majorities.length > 0 || first.ownStore !== null;
   const isClaimed = [...first.reports.values()].some(({ isStoreWorking }) => isStoreWorking);
   if (hasMajority || !isClaimed) return first;
   // The servers may have just gone down. Wait until the machines have noticed, and ask again.
-  await sleep(storeResponseTtlMs);
+  await sleep(etcdLivenessWindowMs);
   const second = await surveyOnce(options);
   // If a machine does not respond the second time, its first report still counts.
   return { ...second, reports: new Map([...first.reports, ...second.reports]) };
 }
 
-async function surveyOnce(options: SurveyOptions): Promise<ClusterSurvey> {
+async function surveyOnce(options: SurveyOptions): Promise<PreRestoreSurvey> {
   const { certificates, prefix, state, membership } = options;
   const ownAddress = membership?.role === 'server' ? membership.address : null;
   const tls = await readApiTls(tlsPaths(certificates, 'api'));
@@ -43,7 +43,7 @@ async function surveyOnce(options: SurveyOptions): Promise<ClusterSurvey> {
   const probed = new Set([ownAddress]);
   const ask = async (addresses: readonly string[]): Promise<void> => {
     for (const address of addresses) asked.add(address);
-    const responses = await fetchStoreReports({ addresses, tls, limitMs: requestTimeoutMs });
+    const responses = await fetchEtcdReports({ addresses, tls, limitMs: requestTimeoutMs });
     for (const [address, report] of responses) if (report !== null) reports.set(address, report);
   };
   // Probe etcd directly too: it may have a quorum while musterd is stopped or too old to report.

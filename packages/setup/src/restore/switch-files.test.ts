@@ -5,7 +5,10 @@ import { unpackBackup } from '@muster/backup';
 import { writeBackup } from '../../../backup/src/testing/write-backup.ts';
 import { treeOf } from '../../../files/src/testing/test-store.ts';
 import { loadConfig } from '../../../host/src/config/config.ts';
-import { restoreMarkPath, restoreInterruptedMessage } from '../../../host/src/config/membership.ts';
+import {
+  pendingRestorePath,
+  restoreInterruptedMessage,
+} from '../../../host/src/config/membership.ts';
 import { listStoredTrees } from '../../../provision/src/files/store-files.ts';
 import { LocalEtcd } from '../../../servers/src/members/local-etcd.ts';
 import { writeFileAtomically } from '../../../host/src/state-files/atomic-file.ts';
@@ -44,7 +47,7 @@ async function marked(name: string): Promise<string> {
   const unpacked = await unpackBackup({ path: file, identities: [], directory });
   const member = { name: 'm1', address: '10.0.0.1', peers: [], token: 'r1', quotaBytes: 2 ** 33 };
   const mark: PendingRestore = { file, member, unpacked };
-  await writeFileAtomically(restoreMarkPath(state), JSON.stringify(mark), 0o600);
+  await writeFileAtomically(pendingRestorePath(state), JSON.stringify(mark), 0o600);
   return state;
 }
 
@@ -55,7 +58,7 @@ async function run(state: string, killAt: number, calls: string[]): Promise<bool
     if (steps++ === killAt) throw new Error('killed');
   };
   const call = (name: string) => async () =>
-    calls.push(`${name} ${existsSync(restoreMarkPath(state)) ? 'marked' : 'free'}`);
+    calls.push(`${name} ${existsSync(pendingRestorePath(state)) ? 'marked' : 'free'}`);
   const services = { stop: call('stop'), enable: call('enable'), start: call('start') };
   const mark = await readPendingRestore(state);
   if (mark === null) throw new Error('the mark is gone');
@@ -95,5 +98,5 @@ test('neither service starts on half a switch', async () => {
     restoreInterruptedMessage,
   );
   const unit = readFileSync(join(__dirname, '../../../../packaging/muster-etcd.service'), 'utf8');
-  expect(unit).toContain(`\nConditionPathExists=!${restoreMarkPath('/var/lib/muster')}\n`);
+  expect(unit).toContain(`\nConditionPathExists=!${pendingRestorePath('/var/lib/muster')}\n`);
 });

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { restoreTrees } from '@muster/backup';
 import type { UnpackedBackup } from '@muster/backup';
 import { openTreeStore } from '@muster/files';
-import { isJsonObject, restoreMarkPath, StateFile, syncDirectory } from '@muster/host';
+import { isJsonObject, pendingRestorePath, StateFile, syncDirectory } from '@muster/host';
 import { treeStoreDirectory } from '@muster/provision';
 import { LocalEtcd, renameToOld } from '@muster/servers';
 import type { EtcdMemberConfig } from '@muster/servers';
@@ -28,7 +28,7 @@ export interface RestoreServiceControl {
 
 /** Reads the marker file. Returns null if no switch to staged files is pending. */
 export function readPendingRestore(state: string): Promise<PendingRestore | null> {
-  const path = restoreMarkPath(state);
+  const path = pendingRestorePath(state);
   return new StateFile(path, (value) => (isPendingRestore(value) ? value : null)).load();
 }
 
@@ -73,9 +73,9 @@ export async function switchToStagedFiles(
   await syncDirectory(state);
   await services.enable();
   step('starting the services');
-  await rm(restoreMarkPath(state));
+  await rm(pendingRestorePath(state));
   await services.start();
   // Without this sync, a power cut could bring the marker file back without the staged files.
-  await syncDirectory(dirname(restoreMarkPath(state)));
+  await syncDirectory(dirname(pendingRestorePath(state)));
   removeWorkDirectory(state);
 }

@@ -13,7 +13,7 @@ import {
   publicKeyOf,
   serverUrl,
 } from '@muster/trust';
-import type { RestoreTarget, RestoredEtcdData } from './stage-snapshot.ts';
+import type { RestoreTargetMachine, RestoredEtcdData } from './stage-snapshot.ts';
 
 /** The certificates of the new server, and their record. */
 interface ServerIdentity {
@@ -26,7 +26,7 @@ interface ServerIdentity {
 export async function issueServerCertificates(
   state: string,
   { authorities, holders }: BackupClusterInfo,
-  { server, now }: { readonly server: RestoreTarget; readonly now: number },
+  { server, now }: { readonly server: RestoreTargetMachine; readonly now: number },
 ): Promise<ServerIdentity> {
   const key = await ensureMachineKey(state);
   const holder = {
@@ -81,7 +81,7 @@ export function workersTooOldForRestore(
 
 interface TakeOver {
   readonly restore: Omit<Restore, 'modRevision'>;
-  readonly server: RestoreTarget;
+  readonly server: RestoreTargetMachine;
   readonly holder: Identity;
   /** The workers that lose their access to etcd. */
   readonly lockedOut: readonly MachineInBackup[];

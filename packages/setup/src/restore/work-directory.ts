@@ -2,7 +2,7 @@ import { renameSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import {
-  restoreMarkPath,
+  pendingRestorePath,
   runProgramOrThrow,
   syncDirectory,
   fallbackOnErrorCodes,
@@ -13,7 +13,7 @@ const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** Returns the work directory of a restore. It holds only copies, so it is safe to delete. */
 export function restoreWorkDirectory(state: string): string {
-  return join(dirname(restoreMarkPath(state)), 'work');
+  return join(dirname(pendingRestorePath(state)), 'work');
 }
 
 /**
@@ -42,7 +42,7 @@ export async function inWorkDirectory(state: string, work: () => Promise<void>):
 
 /** Removes the work directory, unless the marker file exists and the staged files are needed. */
 export function removeWorkDirectory(state: string): void {
-  if (statSync(restoreMarkPath(state), { throwIfNoEntry: false }) !== undefined) return;
+  if (statSync(pendingRestorePath(state), { throwIfNoEntry: false }) !== undefined) return;
   const work = restoreWorkDirectory(state);
   rmSync(work, { recursive: true, force: true });
   try {
@@ -59,6 +59,6 @@ export async function writePendingRestore(state: string, mark: object): Promise<
   await runProgramOrThrow('sync', '--file-system', restoreWorkDirectory(state));
   await writeFileAtomically(draft, JSON.stringify(mark), 0o600);
   // Rename synchronously, or the marker could appear while a signal handler removes the files.
-  renameSync(draft, restoreMarkPath(state));
-  await syncDirectory(dirname(restoreMarkPath(state)));
+  renameSync(draft, pendingRestorePath(state));
+  await syncDirectory(dirname(pendingRestorePath(state)));
 }

@@ -1,9 +1,14 @@
 import { join } from 'node:path';
 import { wouldKeepAfterRestore } from '@muster/agent';
 import type { Assignment, EtcdIdentityRecord, UnitCheckpoint } from '@muster/core';
-import type { AcceptStoreRequest } from '@muster/core/recovery';
-import { readEtcdTls, StateFileDamagedError, StoreIdentityFile, systemctl } from '@muster/host';
-import { peekAtStore, MemoryIdentityStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
+import type { TrustRestoredEtcdRequest } from '@muster/core/recovery';
+import { readEtcdTls, StateFileDamagedError, EtcdIdentityFile, systemctl } from '@muster/host';
+import {
+  readEtcdUnverified,
+  MemoryIdentityStore,
+  openEtcdAdmin,
+  openRegistryOn,
+} from '@muster/registry';
 import type { Store, UnverifiedStoreRead } from '@muster/registry';
 import { stepDownMarkerFile, steppedDownMessage } from '@muster/servers';
 import { FileCheckpointStore } from '@muster/systemd';
@@ -20,15 +25,15 @@ const maxListed = 40;
  * Makes this machine's musterd trust the store that it is configured for, and keep the units that
  * this would stop or restart. Nothing changes before the operator confirms. It is safe to repeat.
  */
-export async function acceptStore(
+export async function trustConfiguredEtcd(
   setup: Setup,
-  { isDryRun }: AcceptStoreRequest,
+  { isDryRun }: TrustRestoredEtcdRequest,
   service: Service = (verb) => systemctl(verb, musterdService),
 ): Promise<void> {
   const { config, facts, log, say, ask, step } = setup;
   const steppedDownFor = await stepDownMarkerFile(config.state).load();
   if (steppedDownFor !== null) throw new SetupError(steppedDownMessage(steppedDownFor));
-  const file = new StoreIdentityFile(config.state);
+  const file = new EtcdIdentityFile(config.state);
   const directory = join(config.runtime, 'units');
   const checkpoints = new FileCheckpointStore({ directory, bootId: facts.bootId, log });
   const known = await file.load().catch(noRecordIfDamaged);
@@ -67,7 +72,7 @@ export async function acceptStore(
 async function readStore(setup: Setup): Promise<UnverifiedStoreRead> {
   const store = await openStore(setup);
   try {
-    return await peekAtStore(store, setup.config.etcd.prefix, setup.facts.id);
+    return await readEtcdUnverified(store, setup.config.etcd.prefix, setup.facts.id);
   } finally {
     await store.close();
   }

@@ -11,7 +11,7 @@ import {
   ports,
   readMachineAddress,
 } from '@muster/host';
-import type { ExternalEtcd } from '@muster/host';
+import type { EtcdConnectionConfig } from '@muster/host';
 import {
   etcdService,
   installedEtcdVersion,
@@ -97,8 +97,8 @@ export async function checkCanRunEtcd({ config }: Setup, address: string): Promi
  */
 export function parseExternalEtcd(
   options: Omit<InitRequest, 'verb'>,
-  defaults: ExternalEtcd | null = null,
-): ExternalEtcd | null {
+  defaults: EtcdConnectionConfig | null = null,
+): EtcdConnectionConfig | null {
   const path = (given?: string): string | null => (given === undefined ? null : resolve(given));
   const endpoints = options.etcd?.split(',').map(parseEndpoint) ?? defaults?.endpoints ?? [];
   const ca = path(options.etcdCa) ?? defaults?.ca ?? null;

@@ -1,12 +1,12 @@
 import type { Membership } from '@muster/host';
-import { DuplicateMachineFile, isOwnAddress } from '@muster/host';
+import { DuplicateIdMarkerFile, isOwnAddress } from '@muster/host';
 import { findEtcdMember } from '@muster/servers';
 import type { EtcdConnection } from './connection.ts';
 import type { Setup } from './setup.ts';
 
 /** Whether musterd has found in this boot that another machine with this machine-id is alive. */
 export async function wasRefusedAsDuplicate({ config, facts, log }: Setup): Promise<boolean> {
-  return (await new DuplicateMachineFile(config.runtime, log).load(facts.bootId)) === facts.bootId;
+  return (await new DuplicateIdMarkerFile(config.runtime, log).load(facts.bootId)) === facts.bootId;
 }
 
 /**

@@ -1,11 +1,11 @@
-import type { TreeCopy } from '@muster/core/files';
+import type { TreeReplicaRecord } from '@muster/core/files';
 import { VirtualClock } from '@muster/core/testing';
 import { handOverTrees } from './hand-over-trees.ts';
 
 /** `a` leaves, `b` is the other keeper, and `w` is a worker. Only the tree `t` has a record. */
 function scene(limitMs = Infinity, own = { announced: ['t', 'old'], onDisk: ['old'] }) {
   const clock = new VirtualClock({ turns: 1 });
-  const treeCopies = new Map<string, ReadonlyMap<string, TreeCopy>>();
+  const treeCopies = new Map<string, ReadonlyMap<string, TreeReplicaRecord>>();
   const machines = new Map<string, { lacksRoomForTrees?: true }>([['b', {}]]);
   const has = (machine: string, digests: readonly string[]): void =>
     void treeCopies.set(

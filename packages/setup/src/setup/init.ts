@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Authorities, InitRequest } from '@muster/core';
 import { isJsonObject, StateFile, serviceUrl, writeMembership } from '@muster/host';
-import type { ExternalEtcd, Membership } from '@muster/host';
+import type { EtcdConnectionConfig, Membership } from '@muster/host';
 import { foreignUnitsError, LocalEtcd, ensureMachineKey, saveCertificates } from '@muster/servers';
 import type { EtcdMemberConfig } from '@muster/servers';
 import {
@@ -25,7 +25,7 @@ import type { EtcdConnection } from './connection.ts';
 import {
   clusterIdOfLocalUnits,
   removeOtherClusterState,
-  initStateFile,
+  pendingCaFileName,
   removeStateFiles,
 } from './local-state.ts';
 import { startMusterd, stopMusterd } from './services.ts';
@@ -45,7 +45,7 @@ export async function init(setup: Setup, request: InitRequest): Promise<void> {
   if (!isSame) {
     throw new SetupError('this machine belongs to a cluster already; run "musterctl leave" first');
   }
-  await removeStateFiles(setup, initStateFile);
+  await removeStateFiles(setup, pendingCaFileName);
   await startMusterd(setup, membership);
   await invite(setup, membership);
 }
@@ -53,7 +53,7 @@ export async function init(setup: Setup, request: InitRequest): Promise<void> {
 async function found(
   setup: Setup,
   address: string,
-  etcd: ExternalEtcd | null,
+  etcd: EtcdConnectionConfig | null,
 ): Promise<Membership> {
   const { config, facts, clock, step } = setup;
   const { state } = config;
@@ -96,7 +96,7 @@ async function found(
   step('storing the certificate authorities');
   const founder = { key, machine, origin: originOf(setup) };
   if ((await storeClusterAuthorities(registry.access, authorities, founder)) === 'taken') {
-    await removeStateFiles(setup, initStateFile, 'tls');
+    await removeStateFiles(setup, pendingCaFileName, 'tls');
     throw new SetupError(
       'this etcd has a cluster already; run "musterctl token create server" on one of its machines, and "musterctl join" here',
     );
@@ -121,7 +121,7 @@ function isFounding(value: unknown): value is Founding {
 
 async function ownAuthorities(setup: Setup, address: string): Promise<Authorities> {
   const { config, facts, clock } = setup;
-  const path = join(config.state, initStateFile);
+  const path = join(config.state, pendingCaFileName);
   const file = new StateFile(path, (value) => (isFounding(value) ? value : null));
   const begun = await file.load();
   if (begun?.address === address) return begun.authorities;

@@ -32,7 +32,7 @@ import type { LeaveVerdict } from './evaluate-leave.ts';
 import {
   clusterIdOfLocalUnits,
   removeOtherClusterState,
-  initStateFile,
+  pendingCaFileName,
   removeStateFiles,
   removeUnits,
 } from './local-state.ts';
@@ -72,7 +72,7 @@ export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<v
     await removeStateFiles(setup, 'etcd');
   else await etcd.setAside();
   await removeOtherClusterState(setup, null);
-  await removeStateFiles(setup, initStateFile, 'restore/work', 'tls', 'membership.json');
+  await removeStateFiles(setup, pendingCaFileName, 'restore/work', 'tls', 'membership.json');
   say(`${facts.hostname} has left the cluster. musterd is stopped.`);
   if (existsSync(etcd.aside)) {
     say(`${etcd.aside} has a cluster's data and keys. Remove it when you no longer need it.`);

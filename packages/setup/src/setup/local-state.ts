@@ -1,15 +1,15 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { processActivityOf, isDown } from '@muster/core';
-import { StoreIdentityFile } from '@muster/host';
+import { EtcdIdentityFile } from '@muster/host';
 import { LocalHaproxy } from '@muster/ingress';
 import { openCredentialFiles } from '@muster/provision';
-import { FileCheckpointStore, openSystemd, removeRuns } from '@muster/systemd';
+import { FileCheckpointStore, openSystemd, removeAllExecs } from '@muster/systemd';
 import { waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
 
 /** The file that holds the certificate authorities during `init`, until they are in etcd. */
-export const initStateFile = 'init.json';
+export const pendingCaFileName = 'init.json';
 
 const clusterFiles = [
   'assignments.json',
@@ -33,7 +33,7 @@ export async function clusterIdOfLocalUnits({ config, facts, log }: Setup): Prom
   const directory = join(config.runtime, 'units');
   const units = await new FileCheckpointStore({ directory, bootId: facts.bootId, log }).load();
   if (units.size === 0) return null;
-  return (await new StoreIdentityFile(config.state).load())?.clusterId ?? 'unknown';
+  return (await new EtcdIdentityFile(config.state).load())?.clusterId ?? 'unknown';
 }
 
 /** Removes musterd's local state unless it belongs to this cluster. musterd must not be running. */
@@ -41,7 +41,7 @@ export async function removeOtherClusterState(
   setup: Setup,
   clusterId: string | null,
 ): Promise<void> {
-  const known = await new StoreIdentityFile(setup.config.state).load().catch(() => null);
+  const known = await new EtcdIdentityFile(setup.config.state).load().catch(() => null);
   if (known?.clusterId === clusterId) return;
   await openCredentialFiles(setup.config, process.env)?.removeAll();
   await new LocalHaproxy(setup).removeAll();
@@ -52,7 +52,13 @@ export async function removeOtherClusterState(
 export async function removeUnits(setup: Setup): Promise<void> {
   const { config, clock, log } = setup;
   const guardDirectory = config.runtime;
-  await removeRuns({ manager: 'system', env: process.env, directory: config.runtime, clock, log });
+  await removeAllExecs({
+    manager: 'system',
+    env: process.env,
+    directory: config.runtime,
+    clock,
+    log,
+  });
   const systemd = openSystemd({ manager: 'system', env: process.env, guardDirectory, clock, log });
   const own = await systemd.files();
   const hint = 'see systemctl list-jobs, and run this command again';

@@ -14,9 +14,9 @@ import {
   loadConfigWithoutMembership,
   loadSystemConfig,
   prepareDirectories,
-  readSystemFacts,
+  detectMachineInfo,
   readMembership,
-  restoreMarkPath,
+  pendingRestorePath,
   restoreInterruptedMessage,
   systemctl,
 } from '@muster/host';
@@ -68,12 +68,12 @@ async function prepare(
   const problem = await checkUnitIsLoadable(musterdService);
   if (problem !== null) throw new SetupError(problem);
   const config = await readServiceConfig(request);
-  const facts = await readSystemFacts(null);
+  const facts = await detectMachineInfo(null);
   await prepareDirectories(config);
   await lock(config);
   await assertNoUnmanagedMusterd(config.state);
   const isRestore = request.verb === 'restore' || request.verb === 'recover';
-  if (!isRestore && existsSync(restoreMarkPath(config.state))) {
+  if (!isRestore && existsSync(pendingRestorePath(config.state))) {
     throw new SetupError(restoreInterruptedMessage);
   }
   return {

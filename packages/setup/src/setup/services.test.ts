@@ -1,4 +1,4 @@
-import { systemWarnings } from './services.ts';
+import { systemdSelinuxWarnings } from './services.ts';
 
 const maps = (version: number): string =>
   `7f00 r-xp /usr/lib/systemd/libsystemd-shared-${version}.so`;
@@ -9,5 +9,5 @@ test.each([
   [maps(249), '', [expect.stringContaining('systemd 249 skips LoadCredential=NAME')]],
   [maps(257), '1', [expect.stringContaining('SELinux is enforcing')]],
 ])('%s with SELinux at "%s" gets the right warnings', (text, enforce, expected) => {
-  expect(systemWarnings(text, enforce)).toEqual(expected);
+  expect(systemdSelinuxWarnings(text, enforce)).toEqual(expected);
 });

@@ -100,11 +100,11 @@ const credstoreVersion = 251;
 /** Returns warnings about features that will not work on this machine as documented. */
 async function readSystemWarnings(): Promise<string[]> {
   const read = (path: string): Promise<string> => readFile(path, 'utf8').catch(() => '');
-  return systemWarnings(await read('/proc/1/maps'), await read('/sys/fs/selinux/enforce'));
+  return systemdSelinuxWarnings(await read('/proc/1/maps'), await read('/sys/fs/selinux/enforce'));
 }
 
 /** The arguments are the contents of /proc/1/maps and /sys/fs/selinux/enforce. */
-export function systemWarnings(maps: string, enforce: string): string[] {
+export function systemdSelinuxWarnings(maps: string, enforce: string): string[] {
   const version = systemdVersionFromMaps(maps) ?? credstoreVersion;
   return [
     version < credstoreVersion &&

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { UnreachableError } from '@muster/client';
 import { messageOf, MusterError } from '@muster/core';
 import type { Clock } from '@muster/core';
-import type { Config, SystemFacts, Membership } from '@muster/host';
+import type { Config, DetectedMachineInfo, Membership } from '@muster/host';
 import type { DaemonLog } from '@muster/telemetry';
 
 export class SetupError extends MusterError {
@@ -13,7 +13,7 @@ export class SetupError extends MusterError {
 export interface Setup {
   /** The operator's configuration, without the settings that are derived from the membership. */
   readonly config: Config;
-  readonly facts: SystemFacts;
+  readonly facts: DetectedMachineInfo;
   /** Null if the machine belongs to no cluster. */
   readonly membership: Membership | null;
   readonly clock: Clock;

@@ -9,7 +9,7 @@ import {
 } from '@muster/registry';
 import type { MemoryStore, Registry } from '@muster/registry';
 import { FakeSystemd, MemoryCheckpointStore, MemoryPortStore } from '@muster/systemd';
-import type { BootState } from '@muster/updates';
+import type { PerBootOsState } from '@muster/updates';
 import { runMusterd } from '../in-memory/musterd.ts';
 import type { MusterdParts } from '../in-memory/musterd.ts';
 import { connect } from './connect.ts';
@@ -80,7 +80,7 @@ export class SimMachine {
   readonly #leaseStore = new MemoryLeaseStore();
   readonly #portStore = new MemoryPortStore();
   readonly #assignments = new MemoryAssignmentStore();
-  readonly #bootNotes: { saved: BootState | null } = { saved: null };
+  readonly #bootNotes: { saved: PerBootOsState | null } = { saved: null };
   #duplicateMachine: { bootId: string | null } = { bootId: null };
   #checkpoints: MemoryCheckpointStore;
   #boot = 1;

@@ -2,7 +2,7 @@ import type { Agent } from '@muster/agent';
 import type { Clock, Log, Systemd } from '@muster/core';
 import type { Registry } from '@muster/registry';
 import { RebootController, OsStateReporter } from '@muster/updates';
-import type { BootState } from '@muster/updates';
+import type { PerBootOsState } from '@muster/updates';
 
 interface SystemPartOptions {
   readonly machine: { readonly id: string; readonly bootId: string; readonly isServer: boolean };
@@ -10,7 +10,7 @@ interface SystemPartOptions {
   readonly systemd: Systemd;
   readonly clients: Agent['leaving'];
   /** The file in /run. */
-  readonly notes: { saved: BootState | null };
+  readonly notes: { saved: PerBootOsState | null };
   readonly reboot: () => Promise<void>;
   readonly clock: Clock;
   readonly log: Log;

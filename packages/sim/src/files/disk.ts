@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events';
 import type { CachedAssignments } from '@muster/core';
 import type { Digest, TreeStore } from '@muster/core/files';
 import { MemoryTreeStore } from '@muster/files';
-import { assignedTrees, MachineTrees, treeDigestsInText } from '@muster/provision';
+import { assignedTrees, LocalTreeManager, treeDigestsInText } from '@muster/provision';
 import type { TreeTimestampsByDigest, MachineTreesOptions } from '@muster/provision';
 import { factsOf } from '../in-memory/musterd.ts';
 import type { MusterdParts } from '../in-memory/musterd.ts';
@@ -84,7 +84,7 @@ export class Disk {
       load: async () => this.cached,
       save: async (cached: CachedAssignments) => void (this.cached = cached),
     });
-    const trees = new MachineTrees({
+    const trees = new LocalTreeManager({
       machine: id,
       architecture: facts.architecture,
       store: this.#storeOf(process, ended),

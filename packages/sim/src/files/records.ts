@@ -1,5 +1,5 @@
 import type { Digest } from '@muster/core/files';
-import type { CertificateOrder, Route } from '@muster/core/routes';
+import type { AcmeOrderRetryState, Route } from '@muster/core/routes';
 import type { KeyEvent } from '@muster/registry';
 import { treesOf } from './releases.ts';
 
@@ -14,7 +14,7 @@ interface Fields {
   readonly machines?: readonly string[];
   readonly machine?: string;
   readonly project?: string | null;
-  readonly order?: CertificateOrder;
+  readonly order?: AcmeOrderRetryState;
   readonly routes?: readonly Route[];
   readonly ports?: readonly number[];
   readonly isUp?: boolean;

@@ -1,7 +1,7 @@
-import type { CredentialFiles } from '@muster/agent';
+import type { CredentialDiskStore } from '@muster/agent';
 
 /** The credentials of a machine in memory. Values are texts. */
-export class MemoryCredentialFiles implements CredentialFiles {
+export class MemoryCredentialFiles implements CredentialDiskStore {
   /** /run/credstore, which a reboot has to clear. */
   readonly installed = new Map<string, string>();
   readonly kept = new Map<string, { text: string; revision: number }>();

@@ -1,22 +1,22 @@
 import {
   Agent,
   AssignmentCache,
-  CredentialController,
+  CredentialInstaller,
   credentialFetcherForEtcd,
   KeptUnitFileCollector,
   OfflineStart,
   offlineStartBlocker,
-  LocalAddressWatcher,
+  AddressRecordWatcher,
   waitForUnitsAtShutdown,
 } from '@muster/agent';
-import type { CredentialFiles, LocalProxy, ShutdownWaitResult } from '@muster/agent';
+import type { CredentialDiskStore, ProxyConfigUpdater, ShutdownWaitResult } from '@muster/agent';
 import { DuplicateMachineError } from '@muster/core';
 import type {
   LeaderCampaign,
   AssignmentDiskStore,
   Clock,
   ContainerRuntime,
-  LeaseStore,
+  LeaseDiskStore,
   Log,
   Metadata,
   CheckpointStore,
@@ -24,8 +24,8 @@ import type {
   Systemd,
 } from '@muster/core';
 import type { TreeProvider, TreeMountHost } from '@muster/core/files';
-import type { KeptFileStore } from '@muster/core/recovery';
-import type { AutoPortStore } from '@muster/core/routes';
+import type { KeptUnitFileStore } from '@muster/core/recovery';
+import type { LastAutoPortStore } from '@muster/core/routes';
 import { MemoryKeptFiles } from '@muster/registry';
 import type { MachineSelfReport, Registry } from '@muster/registry';
 import { Scheduler } from '@muster/scheduler';
@@ -45,17 +45,17 @@ export interface MusterdParts {
   readonly containers?: ContainerRuntime | undefined;
   /** Absent: units with files are not started. */
   readonly trees?: TreeProvider | undefined;
-  readonly proxy?: LocalProxy;
+  readonly proxy?: ProxyConfigUpdater;
   readonly unitHost?: TreeMountHost | undefined;
   /** Absent: units start without credentials. */
-  readonly credentialFiles?: CredentialFiles;
+  readonly credentialFiles?: CredentialDiskStore;
   readonly checkpoints: CheckpointStore;
   /** Absent: ports are chosen anew after a boot. */
-  readonly portStore?: AutoPortStore;
-  readonly leaseStore: LeaseStore;
+  readonly portStore?: LastAutoPortStore;
+  readonly leaseStore: LeaseDiskStore;
   readonly assignments: AssignmentDiskStore;
   /** Absent: the files of kept units do not outlive this musterd. */
-  readonly keptFiles?: KeptFileStore;
+  readonly keptFiles?: KeptUnitFileStore;
   /** The boot in which another machine was alive with the same machine-id, as noted in /run. */
   readonly duplicateMachine: { bootId: string | null };
   readonly clock: Clock;
@@ -118,7 +118,7 @@ export async function runMusterd(
     unitHost: parts.unitHost,
     credentials: credentialsOf(parts, keptFiles),
     keptFiles,
-    addresses: new LocalAddressWatcher(parts.machine.id, registry.addresses, clock),
+    addresses: new AddressRecordWatcher(parts.machine.id, registry.addresses, clock),
     proxies: registry.proxy,
     checkpoints,
     clock,
@@ -179,11 +179,11 @@ function untilAborted(signal: AbortSignal): Promise<void> {
 function credentialsOf(
   { registry, credentialFiles: files, clock, log }: MusterdParts,
   kept: KeptUnitFileCollector,
-): CredentialController | undefined {
+): CredentialInstaller | undefined {
   if (files === undefined) return undefined;
   const store = registry.units.credentials;
   const sources = { registry: registry.agent, watched: registry.credentials, store, kept };
-  return new CredentialController({
+  return new CredentialInstaller({
     ...sources,
     files,
     fetch: credentialFetcherForEtcd(store),

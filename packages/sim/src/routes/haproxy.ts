@@ -3,7 +3,7 @@ import type { Clock } from '@muster/core';
 import type {
   HaproxyCommand,
   HaproxyDriver,
-  ProxyStructure,
+  StaticProxyConfig,
   HaproxyRuntimeState,
   PersistedProxyState,
 } from '@muster/ingress';
@@ -125,7 +125,7 @@ export class FakeHaproxy implements HaproxyDriver {
     this.#keys.add(file);
   }
 
-  async prune(structure: ProxyStructure): Promise<void> {
+  async prune(structure: StaticProxyConfig): Promise<void> {
     const used = keysOf(structure);
     for (const file of this.#keys) if (!used.includes(file)) this.#keys.delete(file);
   }
@@ -135,7 +135,7 @@ export class FakeHaproxy implements HaproxyDriver {
     this.#keys.clear();
   }
 
-  async check(structure: ProxyStructure): Promise<string | null> {
+  async check(structure: StaticProxyConfig): Promise<string | null> {
     await this.#clock.sleep(reloadMs, this.#never);
     return this.#lacksKey(structure) ? 'a key is missing' : null;
   }
@@ -178,7 +178,7 @@ export class FakeHaproxy implements HaproxyDriver {
     return (this.#openUntil.get(server) ?? 0) > this.#clock.monotonic();
   }
 
-  #lacksKey(structure: ProxyStructure): boolean {
+  #lacksKey(structure: StaticProxyConfig): boolean {
     return keysOf(structure).some((file) => !this.#keys.has(file));
   }
 
@@ -189,7 +189,7 @@ export class FakeHaproxy implements HaproxyDriver {
   }
 }
 
-function keysOf({ hosts }: ProxyStructure): string[] {
+function keysOf({ hosts }: StaticProxyConfig): string[] {
   return hosts.flatMap(({ certificate }) =>
     certificate === null ? [] : certificateFileName(certificate),
   );

@@ -14,12 +14,12 @@ import {
 import type { Clock, Log, ProcessExit } from '@muster/core';
 import { asString } from '../dbus/dbus-values.ts';
 import { jobRemovedMatchRule, ManagerCalls } from '../dbus/manager-calls.ts';
-import { checkUnitPrefix } from '../dbus/unit-names.ts';
+import { healthCheckUnitPrefix } from '../dbus/unit-names.ts';
 import { serviceInterface, toProcessExit, unitInterface } from '../dbus/unit-run.ts';
 import { escapeSpecifiers } from '../files/lease-binding.ts';
 import { defaultBusAddress, defaultUnitDirectory } from '../files/locations.ts';
 import type { ManagerContext } from '../files/locations.ts';
-import { addPortFile } from '../files/port-files.ts';
+import { addPortEnvFile } from '../files/port-files.ts';
 import { replaceFile } from '../files/replace-file.ts';
 import { derivedServiceName, deriveService } from './service-copy.ts';
 import type { OriginalService } from './service-copy.ts';
@@ -82,7 +82,7 @@ export class CheckCommandRunner {
     this.#remove(this.#socketDirectory);
     try {
       for (const name of readdirSync(this.#unitDirectory))
-        if (name.startsWith(checkUnitPrefix)) this.#remove(join(this.#unitDirectory, name));
+        if (name.startsWith(healthCheckUnitPrefix)) this.#remove(join(this.#unitDirectory, name));
     } catch (err) {
       this.#options.log.debug({ err }, 'cannot look for old files of checks');
     }
@@ -157,7 +157,7 @@ export class CheckCommandRunner {
     const known = this.#copies.get(signal);
     if (known !== undefined) return known;
     const id = randomBytes(4).toString('hex');
-    const name = derivedServiceName(unit, checkUnitPrefix + id);
+    const name = derivedServiceName(unit, healthCheckUnitPrefix + id);
     const copy = { name, socket: join(this.#socketDirectory, id), written: null };
     this.#copies.set(signal, copy);
     signal.addEventListener('abort', () => this.#remove(join(this.#unitDirectory, name)));
@@ -171,7 +171,7 @@ export class CheckCommandRunner {
       asString(await this.#connect().property(unit, serviceInterface, property));
     const [user, slice] = await Promise.all([read('User'), read('Slice')]);
     signal.throwIfAborted();
-    const file = parseUnitFile(addPortFile(unit, text, this.#options.directory));
+    const file = parseUnitFile(addPortEnvFile(unit, text, this.#options.directory));
     const original = { unit, file, user, slice };
     const limitMs = timeoutMs + graceMs;
     const path = join(this.#unitDirectory, copy.name);

@@ -1,5 +1,5 @@
 import { processExitKinds, parseRecord } from '@muster/core';
-import type { ProcessExit, UnitInvocation } from '@muster/core';
+import type { ProcessExit, InvocationResult } from '@muster/core';
 import type { ManagerContext } from '../files/locations.ts';
 import { runProgram } from '../programs/run-program.ts';
 
@@ -17,7 +17,7 @@ export async function readRunResultFromJournal(
   { manager, env }: ManagerContext,
   unit: string,
   invocationId: string | null,
-): Promise<UnitInvocation | null> {
+): Promise<InvocationResult | null> {
   const prefix = manager === 'user' ? 'USER_' : '';
   const args = [
     '--output=json',
@@ -33,7 +33,7 @@ export async function readRunResultFromJournal(
   return lastEndIn(stdout, `${prefix}INVOCATION_ID`);
 }
 
-function lastEndIn(output: string, idField: string): UnitInvocation | null {
+function lastEndIn(output: string, idField: string): InvocationResult | null {
   const entries = output.split('\n').flatMap((line) => {
     const parsed = parseRecord(line, (f) => ({
       id: f.text(idField),

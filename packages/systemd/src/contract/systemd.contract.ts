@@ -1,4 +1,4 @@
-import type { Clock, Systemd, UnitInvocation } from '@muster/core';
+import type { Clock, Systemd, InvocationResult } from '@muster/core';
 import { eventually } from '../testing/fixture.ts';
 import { observe, sha1 } from './observe.ts';
 
@@ -373,7 +373,7 @@ export function describeSystemdContract(name: string, make: () => Promise<System
 async function runsOf(
   systemd: Systemd,
   names: readonly string[],
-): Promise<ReadonlyMap<string, UnitInvocation>> {
+): Promise<ReadonlyMap<string, InvocationResult>> {
   const units = await systemd.listUnits();
   return systemd.runs(units.filter(({ name }) => names.includes(name)));
 }

@@ -1,4 +1,4 @@
-import type { CallObserver, Clock, Log } from '@muster/core';
+import type { CallMetricsObserver, Clock, Log } from '@muster/core';
 import { SystemdRefusedError, SystemdUnavailableError, backoffMs } from '@muster/core';
 import { BusConnection } from './connection.ts';
 import type { BusCall, ConnectionOptions } from './connection.ts';
@@ -17,7 +17,7 @@ export interface BusOptions extends ConnectionOptions {
 /** Receives events about the connection to the message bus, for metrics. It must not throw. */
 export interface BusObserver {
   /** Called with the name of the D-Bus method, such as `ListUnits` or `StartUnit`. */
-  readonly call: CallObserver;
+  readonly call: CallMetricsObserver;
   readonly connected: () => void;
   /** Called when the connection is lost, and after each failed attempt to connect. */
   readonly lost: (reason: unknown) => void;

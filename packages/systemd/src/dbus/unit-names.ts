@@ -1,8 +1,8 @@
 /** The name prefix of the oneshot services that run the commands of health checks. */
-export const checkUnitPrefix = 'muster-check-';
+export const healthCheckUnitPrefix = 'muster-check-';
 
 /** The name prefix of the units that `musterctl run` creates. */
-export const runUnitPrefix = 'muster-run-';
+export const execUnitNamePrefix = 'muster-run-';
 
 /** Returns the D-Bus object path of a unit. @see sd_bus_path_encode(3) */
 export function unitObjectPath(name: string): string {

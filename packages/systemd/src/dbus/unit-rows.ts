@@ -14,7 +14,7 @@ DBusBuffer.prototype.read = function (signature) {
   return signature === listSignature ? [[[this]]] : read.call(this, signature);
 };
 
-export interface UnitRow {
+export interface ListUnitsRow {
   readonly unit: LoadedUnit;
   /** The path of the unit's job, or `/`. */
   readonly jobPath: string;
@@ -24,16 +24,16 @@ export interface UnitRow {
 
 /** Decodes responses of ListUnits. A row that has not changed is the same object as last time. */
 export class UnitListDecoder {
-  #known = new Map<string, UnitRow>();
+  #known = new Map<string, ListUnitsRow>();
 
-  decode([list]: readonly unknown[]): readonly UnitRow[] {
+  decode([list]: readonly unknown[]): readonly ListUnitsRow[] {
     const [reader] = asArray(asArray(list)[0] ?? []);
     if (!(reader instanceof DBusBuffer))
       throw new Error(
         'the answer is no list of units, or this version of dbus-next is not supported',
       );
     const text = reader.buffer.toString('latin1');
-    const rows = new Map<string, UnitRow>();
+    const rows = new Map<string, ListUnitsRow>();
     const length = reader.readInt32();
     reader.align(3);
     for (const end = reader.pos + length; reader.pos < end; reader.align(3)) {
@@ -49,7 +49,7 @@ export class UnitListDecoder {
   }
 }
 
-function readRow(reader: DBusBuffer): UnitRow {
+function readRow(reader: DBusBuffer): ListUnitsRow {
   const start = reader.pos;
   const [name, , loadState, activeState, subState, , , jobId, jobType, jobPath] =
     reader.read(rowSignature);

@@ -1,4 +1,4 @@
-import { readUnitRun, wasStartLimitHit } from './unit-run.ts';
+import { readInvocationResult, wasStartLimitHit } from './unit-run.ts';
 import type { ServiceExitProperties } from './unit-run.ts';
 
 /** The service failed for the sixth time. 100 ms later systemd refused to start it again. */
@@ -38,6 +38,6 @@ test('an infinite restart delay does not count as the start limit', async () => 
     // The connection converts `infinity` to null.
     RestartUSec: null,
   };
-  const run = await readUnitRun('a.service', async (_, property) => said[property]);
+  const run = await readInvocationResult('a.service', async (_, property) => said[property]);
   expect(run).toMatchObject({ result: 'exit-code' });
 });

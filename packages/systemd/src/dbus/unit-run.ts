@@ -1,4 +1,4 @@
-import type { ProcessExit, UnitInvocation } from '@muster/core';
+import type { ProcessExit, InvocationResult } from '@muster/core';
 import { asArray, asString } from './dbus-values.ts';
 import { busInterfaceWithResult } from './unit-names.ts';
 
@@ -9,7 +9,10 @@ export const serviceInterface = 'org.freedesktop.systemd1.Service';
 type ReadProperty = (from: string, property: string) => Promise<unknown>;
 
 /** Reads how the current or last run of a unit went. After a success it needs two properties. */
-export async function readUnitRun(name: string, read: ReadProperty): Promise<UnitInvocation> {
+export async function readInvocationResult(
+  name: string,
+  read: ReadProperty,
+): Promise<InvocationResult> {
   const withResult = busInterfaceWithResult(name);
   const [invocation, answer] = await Promise.all([
     read(unitInterface, 'InvocationID'),

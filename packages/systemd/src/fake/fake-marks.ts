@@ -1,4 +1,4 @@
-import { conditionNotMet, unitFactsOf, isOnceJobDone } from '@muster/core';
+import { skippedStartResult, unitFactsOf, isOnceJobDone } from '@muster/core';
 import type { JobRunMark, JobRunStage } from '@muster/core';
 
 /** The marks of jobs with `Once=yes`, and what the lines in their unit files do with them. */
@@ -25,7 +25,7 @@ export class FakeMarks {
   refusal(name: string, text: string): string | null {
     const stage = this.get(name)?.stage;
     if (stage === 'permitted' || !unitFactsOf(name, text).isOnce) return null;
-    return isOnceJobDone(stage) ? conditionNotMet : 'assert';
+    return isOnceJobDone(stage) ? skippedStartResult : 'assert';
   }
 
   /** Does nothing unless the mark is in the stage `from`. */

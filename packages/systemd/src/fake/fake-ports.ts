@@ -1,4 +1,4 @@
-import type { AutoPortStore, AutoPortFiles } from '@muster/core/routes';
+import type { LastAutoPortStore, AutoPortFiles } from '@muster/core/routes';
 
 /** The ports of a fake systemd. An active unit listens on the port that it has. */
 export class FakePorts implements AutoPortFiles {
@@ -27,7 +27,7 @@ export class FakePorts implements AutoPortFiles {
   }
 }
 
-export class MemoryPortStore implements AutoPortStore {
+export class MemoryPortStore implements LastAutoPortStore {
   #ports: ReadonlyMap<string, number> = new Map();
 
   async load(): Promise<ReadonlyMap<string, number>> {

@@ -1,4 +1,4 @@
-import type { JobEnd, ProcessExit, InvocationTimes, UnitInvocation } from '@muster/core';
+import type { JobEnd, ProcessExit, InvocationTimes, InvocationResult } from '@muster/core';
 import { busInterfaceWithResult } from '../dbus/unit-names.ts';
 
 export interface FakeUnit {
@@ -24,7 +24,7 @@ export interface FakeUnit {
   /** The text with which the last run was started. */
   startedWith: string;
   /** The last run that has ended with an automatic restart. */
-  pastRun: UnitInvocation | null;
+  pastRun: InvocationResult | null;
   /** These three are as in `InvocationTimes`. */
   mainStartedAt: number | null;
   activeAt: number | null;
@@ -70,7 +70,7 @@ export function newUnit(name: string, text: string, linked: LinkedUnits): FakeUn
 }
 
 /** Returns the run of the unit as systemd reports it. */
-export function runOf(unit: FakeUnit): UnitInvocation {
+export function runOf(unit: FakeUnit): InvocationResult {
   return {
     result: busInterfaceWithResult(unit.name) === null ? null : unit.result,
     exit: unit.result === 'success' ? null : unit.exit,

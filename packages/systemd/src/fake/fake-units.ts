@@ -1,4 +1,4 @@
-import { conditionNotMet } from '@muster/core';
+import { skippedStartResult } from '@muster/core';
 import type { Clock, JobEnd, LoadedUnit, ProcessExit } from '@muster/core';
 import { unitType } from '../dbus/unit-names.ts';
 import { FakeMarks } from './fake-marks.ts';
@@ -159,7 +159,7 @@ export class FakeUnits {
     if (!this.#options.admits(unit)) return 'dependency';
     if (!(await this.#startRequired(required, signal))) return 'dependency';
     for (const name of unit.linked.wants) await this.#startRequired([name], signal);
-    if (!script.isConditionMet) return conditionNotMet;
+    if (!script.isConditionMet) return skippedStartResult;
     const refusal = this.marks.refusal(unit.name, unit.text);
     if (refusal !== null) return refusal;
     this.marks.move(unit.name, 'permitted', 'begun');
@@ -216,7 +216,7 @@ export class FakeUnits {
     for (const name of names) {
       const unit = this.find(name);
       const result = unit && (await this.startAndCollect(unit, signal));
-      if (result !== 'done' && result !== conditionNotMet) return false;
+      if (result !== 'done' && result !== skippedStartResult) return false;
     }
     return true;
   }

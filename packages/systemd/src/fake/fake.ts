@@ -10,8 +10,8 @@ import type {
   LoadedUnit,
   JobRunMark,
   InvocationTimes,
-  UnitDetails,
-  UnitInvocation,
+  SystemdUnitDetails,
+  InvocationResult,
 } from '@muster/core';
 import type { Systemd, Unsubscribe } from '@muster/core';
 import { SystemdUnavailableError } from '@muster/core';
@@ -183,7 +183,7 @@ export class FakeSystemd implements Systemd {
     return this.#units.list().filter(({ name }) => names.includes(name));
   }
 
-  async runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitInvocation>> {
+  async runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, InvocationResult>> {
     this.#answer();
     const names = units.map(({ name }) => name);
     return this.#pick(names, runOf);
@@ -199,12 +199,12 @@ export class FakeSystemd implements Systemd {
     return this.#pick(names, timesOf);
   }
 
-  async pastRun(name: string, invocationId: string | null): Promise<UnitInvocation | null> {
+  async pastRun(name: string, invocationId: string | null): Promise<InvocationResult | null> {
     const run = this.#units.get(name)?.pastRun ?? null;
     return invocationId === null || run?.invocationId === invocationId ? run : null;
   }
 
-  async details(names: readonly string[]): Promise<ReadonlyMap<string, UnitDetails>> {
+  async details(names: readonly string[]): Promise<ReadonlyMap<string, SystemdUnitDetails>> {
     this.#answer();
     return this.#pick(names, (unit) => ({
       ...runOf(unit),

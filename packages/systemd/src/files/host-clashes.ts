@@ -1,8 +1,12 @@
 import { lstatSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { tryParseUnitFile } from '@muster/core';
-import { hasProjectPrefix, unitOwnedDirectories, projectPrefix } from '@muster/core/confinement';
-import { checkUnitPrefix, runUnitPrefix } from '../dbus/unit-names.ts';
+import {
+  hasProjectPrefix,
+  unitOwnedDirectories,
+  projectNamePrefix,
+} from '@muster/core/confinement';
+import { healthCheckUnitPrefix, execUnitNamePrefix } from '../dbus/unit-names.ts';
 import { readManagedUnitFile } from './unit-files.ts';
 
 /* A confined project owns all names with its prefix, but the host may already use such names. */
@@ -28,7 +32,7 @@ export function findUnitWithProjectPrefix(project: string, root = '/'): string |
     (path) => hasProjectPrefix(project, basename(path)) && readManagedUnitFile(path) === null,
   );
   if (found === undefined) return null;
-  return `this machine has ${found} of its own, but names with ${projectPrefix(project)} belong to a confined project: rename or remove it`;
+  return `this machine has ${found} of its own, but names with ${projectNamePrefix(project)} belong to a confined project: rename or remove it`;
 }
 
 /** Returns an error message if systemd would hand a directory of the host to the project. */
@@ -45,8 +49,8 @@ export function findHostDirectoryConflict(
   // in /run may not exist yet.
   for (const path of unitPaths(root)) {
     const unit = basename(path, '.d');
-    const isOwn = [projectPrefix(project), runUnitPrefix, checkUnitPrefix].some((own) =>
-      unit.startsWith(own),
+    const isOwn = [projectNamePrefix(project), execUnitNamePrefix, healthCheckUnitPrefix].some(
+      (own) => unit.startsWith(own),
     );
     if (isOwn || !unit.endsWith('.service')) continue;
     const files = path.endsWith('.d') ? pathsIn(path) : [path];

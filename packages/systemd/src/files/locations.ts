@@ -54,7 +54,7 @@ export function readHostnameAndId(): MachineSpecifiers {
 }
 
 /** Returns the values of the path specifiers that do not depend on the unit, such as `%t`. */
-export function machineSpecifiers({ manager, env }: ManagerContext): Record<string, string> {
+export function pathSpecifierValues({ manager, env }: ManagerContext): Record<string, string> {
   const home = env['HOME'] ?? '/root';
   const isUser = manager === 'user';
   const state = env['XDG_STATE_HOME'] ?? `${home}/.local/state`;

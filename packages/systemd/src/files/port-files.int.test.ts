@@ -8,13 +8,13 @@ import { openSystemd } from '../manager/manager.ts';
 import { eventually, memoryLog } from '../testing/fixture.ts';
 import { uptimeClock } from '../testing/uptime-clock.ts';
 import { noUserManagerReason, startUserManager } from '../testing/user-manager.ts';
-import { openUnitPorts } from './port-files.ts';
+import { openAutoPortFiles } from './port-files.ts';
 
 test('a port on which a process listens is seen', async () => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const address = server.address();
-  const listening = await openUnitPorts('/nonexistent').listening();
+  const listening = await openAutoPortFiles('/nonexistent').listening();
   server.close();
   expect(listening).toContain(typeof address === 'object' && address?.port);
 });

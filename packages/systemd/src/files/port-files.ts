@@ -15,7 +15,7 @@ import { replaceFile, withWriteErrorPath } from './replace-file.ts';
 export const portFileHeader = '\n# Added by muster: it gets its port as $PORT.\n';
 
 /** Adds the environment file for `Ports=auto`. It comes last, so that it overrides all others. */
-export function addPortFile(name: string, text: string, directory: string): string {
+export function addPortEnvFile(name: string, text: string, directory: string): string {
   if (!unitFactsOf(name, text).hasAutoPort) return text;
   const path = escapeSpecifiers(portPath(directory, name));
   return `${text}${portFileHeader}[Service]\nEnvironmentFile=${path}\n`;
@@ -47,7 +47,7 @@ function portPath(directory: string, name: string): string {
 }
 
 /** Manages the files for `Ports=auto` below `directory`, musterd's runtime directory. */
-export function openUnitPorts(directory: string): AutoPortFiles {
+export function openAutoPortFiles(directory: string): AutoPortFiles {
   return {
     given: async () => readPorts(directory),
     set: async (name, port) => writePort(directory, name, port),

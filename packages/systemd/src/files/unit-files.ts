@@ -19,7 +19,7 @@ import {
   UnitFileSyntaxError,
 } from '@muster/core';
 import type { UnitFileWriteResult, InstallLink, MachineSpecifiers } from '@muster/core';
-import { runUnitPrefix } from '../dbus/unit-names.ts';
+import { execUnitNamePrefix } from '../dbus/unit-names.ts';
 import { matchesUnitFileHash } from './generated-text.ts';
 import { describeHostUnitConflict, hostUnitConflict } from './host-units.ts';
 import { InstallLinks } from './install-links.ts';
@@ -31,7 +31,7 @@ import {
 } from './lease-binding.ts';
 import { readHostnameAndId } from './locations.ts';
 import { CannotWriteError, replaceFile } from './replace-file.ts';
-import { addPortFile, portFileHeader } from './port-files.ts';
+import { addPortEnvFile, portFileHeader } from './port-files.ts';
 import { addOnceGuardLines, onceGuardHeader } from './run-marks.ts';
 
 const marker = /^# Written by muster, do not edit: it will be overwritten\. sha1=([0-9a-f]{40})\n/;
@@ -287,7 +287,7 @@ export class ManagedUnitFiles {
     const path = join(this.directory, name);
     const hash = readMarker(path);
     if (hash === null)
-      return { hash, isBound: name.startsWith(runUnitPrefix) && isBoundCopy(path) };
+      return { hash, isBound: name.startsWith(execUnitNamePrefix) && isBoundCopy(path) };
     const composed = readFileSync(path).subarray(markerLine(hash).length).toString();
     const text = stripMusterLines(composed);
     // An older musterd may have written the file without all lines that are added today.
@@ -350,7 +350,7 @@ const manualJobsHeader = '\n# Added by muster: it has to start and stop this uni
 /** Returns what follows the first line of a unit file: the original text and what muster adds. */
 export function addMusterLines(name: string, text: string, guardDirectory: string): string {
   const gated = addOnceGuardLines(name, allowManualJobs(text), guardDirectory);
-  return addLeaseBinding(name, addPortFile(name, gated, guardDirectory), guardDirectory);
+  return addLeaseBinding(name, addPortEnvFile(name, gated, guardDirectory), guardDirectory);
 }
 
 /** Returns the original text, without the lines that `addMusterLines` adds. */

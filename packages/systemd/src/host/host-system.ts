@@ -3,7 +3,7 @@ import type { Clock, Log } from '@muster/core';
 import { ReconnectingBus } from '../dbus/bus.ts';
 import type { BusCall } from '../dbus/connection.ts';
 import { asArray, asString } from '../dbus/dbus-values.ts';
-import { checkUnitPrefix, runUnitPrefix } from '../dbus/unit-names.ts';
+import { healthCheckUnitPrefix, execUnitNamePrefix } from '../dbus/unit-names.ts';
 import { UnitListDecoder } from '../dbus/unit-rows.ts';
 import { defaultBusAddress } from '../files/locations.ts';
 import type { Environment } from '../files/locations.ts';
@@ -69,7 +69,7 @@ export class BusOsRebootServices implements OsRebootServices {
     const units = await this.#call(systemd, 'ListUnitsFiltered', 'as', [['failed']]);
     const names = new UnitListDecoder().decode([units]).map(({ unit }) => unit.name);
     return names.filter(
-      (name) => !name.startsWith(checkUnitPrefix) && !name.startsWith(runUnitPrefix),
+      (name) => !name.startsWith(healthCheckUnitPrefix) && !name.startsWith(execUnitNamePrefix),
     );
   }
 

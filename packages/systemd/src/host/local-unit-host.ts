@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { pathBelow } from '@muster/core/files';
 import type { TreeMountHost } from '@muster/core/files';
 import { markAdapted } from '../files/generated-text.ts';
-import { defaultUnitDirectory, machineSpecifiers } from '../files/locations.ts';
+import { defaultUnitDirectory, pathSpecifierValues } from '../files/locations.ts';
 import type { ManagerContext } from '../files/locations.ts';
 import { replaceFile } from '../files/replace-file.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
@@ -25,7 +25,7 @@ export function createTreeMountHost(options: UnitHostOptions): TreeMountHost {
   return {
     isUserManager: manager === 'user',
     get specifiers() {
-      return machineSpecifiers(options);
+      return pathSpecifierValues(options);
     },
     ownDirectories,
     hostsFile,

@@ -1,5 +1,5 @@
 import type { UnitFileWriteResult, LoadedUnit, Revision, Systemd } from '@muster/core';
-import { runUnitPrefix } from '../dbus/unit-names.ts';
+import { execUnitNamePrefix } from '../dbus/unit-names.ts';
 import { isLeaseBound, leaseGuardUnitName } from '../files/lease-binding.ts';
 import { CannotWriteError } from '../files/replace-file.ts';
 import { ManagedUnitFiles } from '../files/unit-files.ts';
@@ -113,7 +113,7 @@ export class LeaseBoundUnits {
   }
 
   forgetFenced(name: string, note?: number): void {
-    if (this.files.bound.has(name) || name.startsWith(runUnitPrefix))
+    if (this.files.bound.has(name) || name.startsWith(execUnitNamePrefix))
       this.#guard.forgetFenced(name, note);
   }
 

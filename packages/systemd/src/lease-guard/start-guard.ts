@@ -12,7 +12,7 @@ const endingIntervalMs = 100;
  * Starts the lease guard. Resolves when it is active or has failed because there is no lease, but
  * after some seconds at the latest.
  */
-export async function startGuard(calls: ManagerCalls, clock: Clock): Promise<void> {
+export async function startLeaseGuard(calls: ManagerCalls, clock: Clock): Promise<void> {
   await calls.job('StartUnit', leaseGuardUnitName);
   const end = clock.monotonic() + timeoutMs;
   while (clock.monotonic() < end) {

@@ -1,7 +1,7 @@
 import type { JobEnd, LoadedUnit } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { memoryLog } from '../testing/fixture.ts';
-import { ExecWaiter } from './exec-waits.ts';
+import { ServiceExecWaiter } from './exec-waits.ts';
 import type { ExecWaiterOptions } from './exec-waits.ts';
 
 const started: JobEnd = { unit: 'a.service', type: 'start', result: 'done' };
@@ -10,7 +10,7 @@ const started: JobEnd = { unit: 'a.service', type: 'start', result: 'done' };
 function setUp(execAtMs: number, options: Partial<ExecWaiterOptions> = {}) {
   const clock = new VirtualClock();
   const reports: string[] = [];
-  const waits = new ExecWaiter({
+  const waits = new ServiceExecWaiter({
     skips: { holds: () => false, wasSkipped: async () => false, release: () => undefined },
     mainPid: async () => 42,
     isBeforeExec: () => clock.monotonic() < execAtMs,

@@ -1,5 +1,5 @@
 import { existsSync, readlinkSync } from 'node:fs';
-import { conditionNotMet } from '@muster/core';
+import { skippedStartResult } from '@muster/core';
 import type { Clock, JobEnd, LoadedUnit, Log } from '@muster/core';
 import { errnoCode } from '../programs/system-errors.ts';
 import type { SkippedStartDetector } from './skipped-starts.ts';
@@ -25,7 +25,7 @@ const limitMs = 2_000;
  * service whose program is missing is active for some milliseconds. The job of a unit with a
  * condition lasts until it is known whether that has skipped it.
  */
-export class ExecWaiter {
+export class ServiceExecWaiter {
   readonly #options: ExecWaiterOptions;
   /** The services whose next job result is to be delayed. */
   readonly #expected = new Set<string>();
@@ -115,7 +115,7 @@ export class ExecWaiter {
     const began = clock.monotonic();
     try {
       if (skips.holds(unit) && (await skips.wasSkipped(unit))) {
-        for (const [i, end] of ends.entries()) ends[i] = { ...end, result: conditionNotMet };
+        for (const [i, end] of ends.entries()) ends[i] = { ...end, result: skippedStartResult };
       }
       const pid = awaitsExec ? await mainPid(unit) : 0;
       while (pid > 0 && isHeld() && isBeforeExec(pid)) {

@@ -1,11 +1,11 @@
 import { statSync } from 'node:fs';
 import { appendFile, mkdir, open, rename, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
-import { conditionNotMet, isDown, SystemdRefusedError } from '@muster/core';
-import type { SystemdTimerStatus, TimerRun, SystemdTimers } from '@muster/core';
+import { skippedStartResult, isDown, SystemdRefusedError } from '@muster/core';
+import type { SystemdTimerStatus, TimerJobRun, SystemdTimers } from '@muster/core';
 import { asArray, asString } from '../dbus/dbus-values.ts';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
-import { readUnitRun, unitInterface } from '../dbus/unit-run.ts';
+import { readInvocationResult, unitInterface } from '../dbus/unit-run.ts';
 import { timerStampDirectory } from '../files/locations.ts';
 import type { SystemdOptions } from './systemd-options.ts';
 
@@ -96,7 +96,7 @@ export class LocalTimers implements SystemdTimers {
     };
   }
 
-  async #run(job: string, triggeredAt = 0): Promise<TimerRun | undefined> {
+  async #run(job: string, triggeredAt = 0): Promise<TimerJobRun | undefined> {
     const get = (property: string) => this.#calls.property(job, unitInterface, property);
     // Read the start time first, so that a new run never gets the result of the previous one.
     const [began = 0, [queued], activeState, subState, ended = 0] = await Promise.all([
@@ -120,11 +120,11 @@ export class LocalTimers implements SystemdTimers {
         get('AssertResult'),
       ]);
       if (checked < triggeredAt) return { at, result: 'dependency' };
-      if (isMet !== true) return { at, result: conditionNotMet };
+      if (isMet !== true) return { at, result: skippedStartResult };
       if (isAsserted !== true) return { at, result: 'assert' };
     }
     const read = (from: string, property: string) => this.#calls.property(job, from, property);
-    const { result, exit } = await readUnitRun(job, read);
+    const { result, exit } = await readInvocationResult(job, read);
     return { at, result: result ?? 'success', exit: exit ?? undefined };
   }
 

@@ -8,8 +8,8 @@ import type {
   JobRunMark,
   InvocationTimes,
   Systemd,
-  UnitDetails,
-  UnitInvocation,
+  SystemdUnitDetails,
+  InvocationResult,
   Unsubscribe,
 } from '@muster/core';
 import { HostUnitError, Listeners, SystemdRefusedError } from '@muster/core';
@@ -19,7 +19,7 @@ import type { BusSignal } from '../dbus/connection.ts';
 import { asArray, asString } from '../dbus/dbus-values.ts';
 import { ManagerCalls, managerSignalMatchRules } from '../dbus/manager-calls.ts';
 import { Semaphore } from '../dbus/semaphore.ts';
-import { checkUnitPrefix } from '../dbus/unit-names.ts';
+import { healthCheckUnitPrefix } from '../dbus/unit-names.ts';
 import { UnitListDecoder } from '../dbus/unit-rows.ts';
 import { hostUnitConflict, hostUnitDirectories } from '../files/host-units.ts';
 import {
@@ -27,12 +27,12 @@ import {
   defaultRuntimeDirectory,
   defaultUnitDirectory,
 } from '../files/locations.ts';
-import { openUnitPorts } from '../files/port-files.ts';
+import { openAutoPortFiles } from '../files/port-files.ts';
 import { readRunMark, writeRunMark } from '../files/run-marks.ts';
 import { LeaseBoundUnits } from '../lease-guard/lease-bound-units.ts';
 import type { FileToWrite } from '../lease-guard/lease-bound-units.ts';
-import { startGuard, waitForOldGuardToEnd } from '../lease-guard/start-guard.ts';
-import { ExecWaiter, isBeforeExec } from './exec-waits.ts';
+import { startLeaseGuard, waitForOldGuardToEnd } from '../lease-guard/start-guard.ts';
+import { ServiceExecWaiter, isBeforeExec } from './exec-waits.ts';
 import { JobTable } from './job-table.ts';
 import { LocalTimers } from './local-timers.ts';
 import { SkippedStartDetector } from './skipped-starts.ts';
@@ -72,7 +72,7 @@ class LocalSystemd implements Systemd {
   readonly #jobPermits: Semaphore;
   readonly #list: UnitListCache;
   readonly #reader: UnitReader;
-  readonly #execWaits: ExecWaiter;
+  readonly #execWaits: ServiceExecWaiter;
   readonly #skips: SkippedStartDetector;
   readonly #jobListeners: Listeners<JobEnd>;
   readonly #changeListeners: Listeners<void>;
@@ -82,7 +82,7 @@ class LocalSystemd implements Systemd {
 
   constructor(options: SystemdOptions) {
     const { manager, clock, log } = options;
-    this.ports = openUnitPorts(options.guardDirectory);
+    this.ports = openAutoPortFiles(options.guardDirectory);
     this.#jobListeners = new Listeners(log);
     this.#changeListeners = new Listeners(log);
     const expiry = { ms: permitExpiryMs, clock };
@@ -116,7 +116,7 @@ class LocalSystemd implements Systemd {
     this.timers = new LocalTimers(this.#calls, options);
     this.#reader = new UnitReader({ ...options, calls: this.#calls, exportDirectory });
     this.#skips = new SkippedStartDetector({ calls: this.#calls, unitDirectory, log });
-    this.#execWaits = new ExecWaiter({
+    this.#execWaits = new ServiceExecWaiter({
       skips: this.#skips,
       mainPid: (unit) => this.#reader.mainPid(unit),
       isBeforeExec,
@@ -151,7 +151,7 @@ class LocalSystemd implements Systemd {
     return units;
   }
 
-  runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitInvocation>> {
+  runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, InvocationResult>> {
     return this.#reader.runs(units);
   }
 
@@ -163,11 +163,11 @@ class LocalSystemd implements Systemd {
     return this.#reader.runTimes(names);
   }
 
-  pastRun(name: string, invocationId: string | null): Promise<UnitInvocation | null> {
+  pastRun(name: string, invocationId: string | null): Promise<InvocationResult | null> {
     return readRunResultFromJournal(this.#options, name, invocationId);
   }
 
-  details(names: readonly string[]): Promise<ReadonlyMap<string, UnitDetails>> {
+  details(names: readonly string[]): Promise<ReadonlyMap<string, SystemdUnitDetails>> {
     return this.#reader.details(names);
   }
 
@@ -227,7 +227,7 @@ class LocalSystemd implements Systemd {
     this.#hostDirectories ??= this.#readHostDirectories();
     return this.#units.write(name, file, {
       hostDirectories: await this.#hostDirectories,
-      startGuard: () => startGuard(this.#calls, this.#options.clock),
+      startGuard: () => startLeaseGuard(this.#calls, this.#options.clock),
     });
   }
 
@@ -365,7 +365,7 @@ class LocalSystemd implements Systemd {
     if (signal.member === 'NameOwnerChanged') this.#onNewPeer();
     if (signal.member !== 'JobRemoved') return;
     const [, path, unit, result] = signal.body;
-    if (asString(unit).startsWith(checkUnitPrefix)) return;
+    if (asString(unit).startsWith(healthCheckUnitPrefix)) return;
     this.timers.jobEnded(asString(unit));
     const ends = this.#jobs.removed(asString(path), asString(unit), asString(result));
     for (const end of ends) this.#execWaits.ended(end);

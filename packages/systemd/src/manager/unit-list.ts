@@ -1,5 +1,5 @@
 import { readlinkSync, statSync } from 'node:fs';
-import { waitsForRestart } from '@muster/core';
+import { isAutoRestartSubState } from '@muster/core';
 import type { Clock, LoadedUnit } from '@muster/core';
 import { unlessMissing } from '../programs/system-errors.ts';
 
@@ -69,7 +69,7 @@ export class UnitListCache {
       BigInt(this.#clock.now() - settledMs) * 1_000_000n > exportsChanged &&
       invalidations === this.#invalidations &&
       units.every((unit) => unit.job === null);
-    const mayGiveUp = units.some(({ subState }) => waitsForRestart(subState));
+    const mayGiveUp = units.some(({ subState }) => isAutoRestartSubState(subState));
     const until = now + (mayGiveUp ? maxAgeBeforeRestartMs : maxAgeMs);
     this.#cached = isSettled ? { units, until, exportsChanged } : null;
     return units;

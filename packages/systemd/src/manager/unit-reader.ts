@@ -1,10 +1,15 @@
-import type { LoadedUnit, InvocationTimes, UnitDetails, UnitInvocation } from '@muster/core';
+import type {
+  LoadedUnit,
+  InvocationTimes,
+  SystemdUnitDetails,
+  InvocationResult,
+} from '@muster/core';
 import { SystemdRefusedError } from '@muster/core';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
 import { asString } from '../dbus/dbus-values.ts';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
 import { busInterfaceWithResult } from '../dbus/unit-names.ts';
-import { readUnitRun, serviceInterface, unitInterface } from '../dbus/unit-run.ts';
+import { readInvocationResult, serviceInterface, unitInterface } from '../dbus/unit-run.ts';
 import type { SystemdOptions } from './systemd-options.ts';
 import { readExportedInvocationId } from './unit-list.ts';
 
@@ -25,7 +30,7 @@ export class UnitReader {
     this.#options = options;
   }
 
-  runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, UnitInvocation>> {
+  runs(units: readonly LoadedUnit[]): Promise<ReadonlyMap<string, InvocationResult>> {
     const active = units.filter(({ activeState }) => activeState === 'active');
     const isActive = new Set(active.map(({ name }) => name));
     const names = units.map(({ name }) => name);
@@ -71,7 +76,7 @@ export class UnitReader {
     return Number(await this.#calls.property(name, serviceInterface, 'MainPID'));
   }
 
-  details(names: readonly string[]): Promise<ReadonlyMap<string, UnitDetails>> {
+  details(names: readonly string[]): Promise<ReadonlyMap<string, SystemdUnitDetails>> {
     return this.#forEach(names, async (name) => {
       const isService = name.endsWith('.service');
       const [, run, fragmentPath, needDaemonReload, mainPid] = await Promise.all([
@@ -91,8 +96,10 @@ export class UnitReader {
     });
   }
 
-  #run(name: string): Promise<UnitInvocation> {
-    return readUnitRun(name, (from, property) => this.#calls.property(name, from, property));
+  #run(name: string): Promise<InvocationResult> {
+    return readInvocationResult(name, (from, property) =>
+      this.#calls.property(name, from, property),
+    );
   }
 
   /**

@@ -19,7 +19,7 @@ const dependencies = ['Requires', 'Requisite', 'BindsTo', 'Wants', 'After', 'Req
  * that units share no file, and does not depend on image services, so that it needs no registry.
  * @param generated - the text of each generated service, including `unit`
  */
-export function mergeGeneratedServices(
+export function inlineQuadletServices(
   unit: string,
   generated: ReadonlyMap<string, string>,
 ): string {

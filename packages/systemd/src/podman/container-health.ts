@@ -15,7 +15,7 @@ const timeoutMs = 10_000;
  * Reads the health of containers from podman, which runs `HealthCmd=` on a timer of its own. Calls
  * that arrive while a `podman ps` is running share its result.
  */
-export class ContainerHealth {
+export class ContainerHealthReader {
   readonly #env: Environment;
   readonly #closed = new AbortController();
   /** The running `podman ps` calls, by global arguments, since these may name another storage. */

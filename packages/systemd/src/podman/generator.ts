@@ -15,11 +15,11 @@ import {
   parseUnitFile,
 } from '@muster/core';
 import type { QuadletSource } from '@muster/core';
-import { markGenerated } from '../files/generated-text.ts';
+import { addGeneratedChecksum } from '../files/generated-text.ts';
 import { withWriteErrorPath } from '../files/replace-file.ts';
 import { runProgram } from '../programs/run-program.ts';
 import type { ProgramOptions } from '../programs/run-program.ts';
-import { mergeGeneratedServices } from './adapt-service.ts';
+import { inlineQuadletServices } from './adapt-service.ts';
 import { PodmanError } from './podman-error.ts';
 
 /** Returns the path of podman's generator, or null if it is missing or masked. */
@@ -51,7 +51,7 @@ export function podmanVersionReader(paths: readonly string[]): () => Promise<str
  * @param options - `directory` is emptied before and removed afterwards
  * @throws {PodmanError}
  */
-export async function generateService(
+export async function runQuadletGenerator(
   { unit, hash, text }: QuadletSource,
   {
     paths,
@@ -80,11 +80,11 @@ export async function generateService(
           `podman made no service of one of ${[...files.keys()].join(', ')}: it may be too old`,
       );
     }
-    const service = mergeGeneratedServices(unit, services);
+    const service = inlineQuadletServices(unit, services);
     if (service.includes(directory)) {
       throw new PodmanError('it names a relative path: write the full path that it has here');
     }
-    return markGenerated(service, hash);
+    return addGeneratedChecksum(service, hash);
   } finally {
     remove();
   }

@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { Mutex, neededImages, parseUnitFile, quadletGeneratorPaths } from '@muster/core';
 import type { ContainerRuntime, NeededImage, QuadletSource } from '@muster/core';
 import { treeImageRepository } from '@muster/core/files';
-import { machineSpecifiers } from '../files/locations.ts';
+import { pathSpecifierValues } from '../files/locations.ts';
 import type { ManagerContext } from '../files/locations.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
-import { generateService } from './generator.ts';
+import { runQuadletGenerator } from './generator.ts';
 import { ImagePuller, pullFailureReason } from './image-pulls.ts';
 import { PodmanError } from './podman-error.ts';
 import type { ProgramOptions, ProgramResult } from '../programs/run-program.ts';
@@ -44,7 +44,7 @@ export class Podman implements ContainerRuntime {
     const directory = join(this.#options.directory, 'quadlet');
     const { signal } = this.#closed;
     const options = { paths, directory, env, signal, timeoutMs: commandTimeoutMs };
-    return this.#turns.run(() => generateService(source, options));
+    return this.#turns.run(() => runQuadletGenerator(source, options));
   }
 
   async provideImages(
@@ -53,7 +53,7 @@ export class Podman implements ContainerRuntime {
     signal: AbortSignal,
   ): Promise<void> {
     // systemd expands no specifiers in the transient service of a pull.
-    const specifiers = machineSpecifiers(this.#options);
+    const specifiers = pathSpecifierValues(this.#options);
     for (const image of neededImages(parseUnitFile(text), unit, specifiers)) {
       const { source, policy } = image;
       if (source === storedImage?.name) {

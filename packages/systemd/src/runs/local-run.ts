@@ -5,26 +5,26 @@ import {
   messageOf,
   SystemdRefusedError,
 } from '@muster/core';
-import type { ExecHandle, ExecRequest, ExecResult, UnitInvocation } from '@muster/core';
+import type { ExecHandle, ExecRequest, ExecResult, InvocationResult } from '@muster/core';
 import { readRunResultFromJournal } from '../commands/journal-result.ts';
-import { followRunJournal } from './run-journal.ts';
-import { saveRunState } from './run-notes.ts';
-import type { RunStopReason, SavedRunState } from './run-notes.ts';
-import { runHelperUnitName, withRunSupervision } from './run-services.ts';
-import type { RunServices } from './run-services.ts';
+import { followExecJournal } from './run-journal.ts';
+import { saveExecState } from './run-notes.ts';
+import type { ExecStopReason, SavedExecState } from './run-notes.ts';
+import { execHelperUnitName, addExecServiceOptions } from './run-services.ts';
+import type { ExecServiceUnits } from './run-services.ts';
 import {
   stdinKeeperScopeName,
   keepInputSocketOpen,
   openTerminal,
-  removeRunSockets,
-  RunStreams,
+  removeExecSockets,
+  ExecStdioStreams,
 } from './run-streams.ts';
 import type { PseudoTerminal } from './run-streams.ts';
-import type { RunDependencies } from './run-units.ts';
+import type { ExecDependencies } from './run-units.ts';
 
 interface Start {
   readonly request: ExecRequest;
-  readonly services: RunServices | undefined;
+  readonly services: ExecServiceUnits | undefined;
 }
 
 const toJournal = ['StandardInput=null', 'StandardOutput=journal', 'StandardError=journal'];
@@ -34,15 +34,15 @@ const endOfText = Uint8Array.of(4);
  * One execution of `musterctl run`. Only the musterd that took the request starts it, with a call
  * that is never retried. All later steps follow from the saved note, so any musterd can do them.
  */
-export class LocalRun {
+export class ExecSession {
   /** Resolves when systemd has been asked to start the service, or when it never will be. */
   readonly begun: Promise<void>;
   /** Resolves when the run has ended and been cleaned up, or when musterd shuts down. */
   readonly result: Promise<ExecResult>;
-  readonly #parts: RunDependencies;
+  readonly #parts: ExecDependencies;
   readonly #directory: string;
-  #note: SavedRunState;
-  #streams: RunStreams | undefined;
+  #note: SavedExecState;
+  #streams: ExecStdioStreams | undefined;
   #terminal: PseudoTerminal | undefined;
   #inputHeld: Promise<void> | undefined;
   #pause = new AbortController();
@@ -55,7 +55,7 @@ export class LocalRun {
   #since: number;
 
   /** @param start - omitted when taking over a run from an earlier musterd */
-  constructor(parts: RunDependencies, directory: string, note: SavedRunState, start?: Start) {
+  constructor(parts: ExecDependencies, directory: string, note: SavedExecState, start?: Start) {
     this.#parts = parts;
     this.#directory = directory;
     this.#note = note;
@@ -65,11 +65,11 @@ export class LocalRun {
     this.result = this.begun.then(() => this.#follow());
   }
 
-  get note(): SavedRunState {
+  get note(): SavedExecState {
     return this.#note;
   }
 
-  stop(reason: RunStopReason): void {
+  stop(reason: ExecStopReason): void {
     this.#streams?.dropInput();
     if ((this.#note.stopped ?? this.#note.result) === undefined) this.#update({ stopped: reason });
     this.wake();
@@ -93,7 +93,7 @@ export class LocalRun {
     return {
       unit,
       isNew: isFirst && this.#note.isJoined !== true,
-      output: streams?.output ?? followRunJournal(this.#parts, reading),
+      output: streams?.output ?? followExecJournal(this.#parts, reading),
       result: this.result,
       write: async (data) => streams?.write(data),
       endInput: () => void (this.#terminal ? streams?.write(endOfText) : streams?.endInput()),
@@ -134,13 +134,16 @@ export class LocalRun {
     this.#since = Number(await units.ofUnit(service, 'InactiveExitTimestamp')) / 1000 - 100;
   }
 
-  async #prepareCopy(request: ExecRequest, { copy, prepare, remove }: RunServices): Promise<void> {
+  async #prepareCopy(
+    request: ExecRequest,
+    { copy, prepare, remove }: ExecServiceUnits,
+  ): Promise<void> {
     const { units } = this.#parts;
     const { service } = this.#note;
-    units.write(service, withRunSupervision(copy, request, await this.#openStreams(request)));
-    if (remove !== undefined) units.write(runHelperUnitName(service, 'remove'), remove);
+    units.write(service, addExecServiceOptions(copy, request, await this.#openStreams(request)));
+    if (remove !== undefined) units.write(execHelperUnitName(service, 'remove'), remove);
     if (prepare !== undefined) {
-      const name = runHelperUnitName(service, 'prepare');
+      const name = execHelperUnitName(service, 'prepare');
       units.write(name, prepare);
       await units.start(name);
       await units.untilEnded(name);
@@ -152,7 +155,7 @@ export class LocalRun {
 
   async #openStreams({ nohup, terminal }: ExecRequest): Promise<readonly string[]> {
     if (nohup === true) return toJournal;
-    this.#streams = new RunStreams(() => this.wake());
+    this.#streams = new ExecStdioStreams(() => this.wake());
     if (terminal === undefined) {
       const { service } = this.#note;
       return this.#streams.listen(this.#directory, async (socket) => {
@@ -160,7 +163,7 @@ export class LocalRun {
         await (this.#inputHeld = keepInputSocketOpen(this.#parts, service, socket));
       });
     }
-    const holder = runHelperUnitName(this.#note.service, 'terminal');
+    const holder = execHelperUnitName(this.#note.service, 'terminal');
     this.#terminal = await openTerminal(this.#parts, holder, terminal, this.#streams);
     return this.#terminal.lines;
   }
@@ -234,10 +237,10 @@ export class LocalRun {
       await units.remove(service);
       await this.#removeContainer();
       for (const role of ['prepare', 'remove', 'terminal'] as const)
-        await units.remove(runHelperUnitName(service, role));
+        await units.remove(execHelperUnitName(service, role));
       await this.#inputHeld;
       await units.remove(stdinKeeperScopeName(service));
-      removeRunSockets(this.#directory);
+      removeExecSockets(this.#directory);
     }
     if (this.#isHeld) await units.release(service);
     this.#update({ clearedAt: Math.ceil(clock.monotonic()) });
@@ -245,7 +248,7 @@ export class LocalRun {
 
   async #removeContainer(): Promise<void> {
     const { units, log } = this.#parts;
-    const name = runHelperUnitName(this.#note.service, 'remove');
+    const name = execHelperUnitName(this.#note.service, 'remove');
     if (this.#note.kind === 'job' || !units.has(name)) return;
     try {
       await units.start(name);
@@ -269,10 +272,10 @@ export class LocalRun {
   }
 
   /** Updates the note. A failed write, as on a full /run, must not prevent a stop or a cleanup. */
-  #update(change: Partial<SavedRunState>): void {
+  #update(change: Partial<SavedExecState>): void {
     this.#note = { ...this.#note, ...change };
     try {
-      saveRunState(this.#directory, this.#note);
+      saveExecState(this.#directory, this.#note);
     } catch (err) {
       this.#parts.log.warn({ err }, 'cannot save the state of a run for the next musterd');
     }
@@ -286,8 +289,8 @@ export class LocalRun {
  * (`isExecuted`), and the service is no longer active (`isDown`)
  */
 function deriveRunResult(
-  { service, kind, stopped: ordered }: SavedRunState,
-  end: UnitInvocation | null,
+  { service, kind, stopped: ordered }: SavedExecState,
+  end: InvocationResult | null,
   seen: Readonly<Record<'isWatched' | 'isExecuted' | 'isDown', boolean>>,
 ): ExecResult {
   const notStarted = (why: string): ExecResult => ({

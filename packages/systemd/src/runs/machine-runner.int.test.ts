@@ -10,22 +10,22 @@ import { eventually, memoryLog } from '../testing/fixture.ts';
 import { uptimeClock } from '../testing/uptime-clock.ts';
 import { noUserManagerReason, startUserManager } from '../testing/user-manager.ts';
 import type { UserManager } from '../testing/user-manager.ts';
-import { MachineRunner, removeRuns } from './machine-runner.ts';
-import { saveRunState } from './run-notes.ts';
-import { RunStreams } from './run-streams.ts';
-import { RunUnitManager } from './run-units.ts';
+import { LocalExecRunner, removeAllExecs } from './machine-runner.ts';
+import { saveExecState } from './run-notes.ts';
+import { ExecStdioStreams } from './run-streams.ts';
+import { ExecSystemdClient } from './run-units.ts';
 
 jest.setTimeout(120_000);
 
 let manager: UserManager;
-let runner: MachineRunner;
+let runner: LocalExecRunner;
 
 /** The clock of the runner is this far ahead. */
 let laterMs = 0;
 
-function openRunner(): MachineRunner {
+function openRunner(): LocalExecRunner {
   const options = { manager: 'user', env: manager.env, directory: manager.scratch } as const;
-  return new MachineRunner({
+  return new LocalExecRunner({
     ...options,
     bootId: 'boot',
     clock: { ...uptimeClock, monotonic: () => uptimeClock.monotonic() + laterMs },
@@ -80,10 +80,10 @@ type Step = 'hold' | 'start' | 'stop' | 'remove' | 'release';
 // oxlint-disable jest/no-restricted-jest-methods -- The real steps run, and the spies only halt them.
 /** The runner does nothing more after this step, and loses its connections, as if it were killed. */
 async function dieAfter(step: Step, first: ExecRequest): Promise<void> {
-  const listen = jest.spyOn(RunStreams.prototype, 'listen');
-  const units = await new Promise<RunUnitManager>((resolve, reject) => {
-    const spy = jest.spyOn(RunUnitManager.prototype, step);
-    spy.mockImplementation(async function (this: RunUnitManager, name: string): Promise<void> {
+  const listen = jest.spyOn(ExecStdioStreams.prototype, 'listen');
+  const units = await new Promise<ExecSystemdClient>((resolve, reject) => {
+    const spy = jest.spyOn(ExecSystemdClient.prototype, step);
+    spy.mockImplementation(async function (this: ExecSystemdClient, name: string): Promise<void> {
       spy.mockRestore();
       await this[step](name);
       resolve(this);
@@ -92,7 +92,8 @@ async function dieAfter(step: Step, first: ExecRequest): Promise<void> {
     runner.open(first).catch(reject);
   });
   await units.close();
-  for (const streams of listen.mock.contexts) if (streams instanceof RunStreams) streams.close();
+  for (const streams of listen.mock.contexts)
+    if (streams instanceof ExecStdioStreams) streams.close();
   listen.mockRestore();
   runner = openRunner();
 }
@@ -203,7 +204,7 @@ function suite(): void {
     await finish(run);
     await runner.close();
     const note = { unit: first.unit, service: run.unit, kind: 'nohup', credentials: [] } as const;
-    saveRunState(path(`runs/${first.id}`), note);
+    saveExecState(path(`runs/${first.id}`), note);
     runner = openRunner();
     expect(await (await runner.open(first)).result).toMatchObject({ type: 'unknown' });
     expect(readFileSync(path('noted'), 'utf8')).toBe('\n');
@@ -277,7 +278,7 @@ function suite(): void {
     await runner.open(request(['sleep', '600'], { nohup: true }));
     await runner.close();
     const { env, scratch: directory } = manager;
-    await removeRuns({ manager: 'user', env, directory, clock: uptimeClock, log: memoryLog() });
+    await removeAllExecs({ manager: 'user', env, directory, clock: uptimeClock, log: memoryLog() });
     expect(existsSync(path('runs'))).toBe(false);
   });
 

@@ -6,15 +6,15 @@ import type { ExecHandle, ExecRunner, ExecRequest, Unsubscribe } from '@muster/c
 import type { CheckCommandOptions } from '../commands/check-commands.ts';
 import { templateOf } from '../dbus/unit-names.ts';
 import type { LogindInhibitor } from '../host/host-system.ts';
-import { LocalRun } from './local-run.ts';
-import { planRun, validateRunRequest } from './plan-run.ts';
-import type { RunPlanDependencies } from './plan-run.ts';
-import { readSavedRunState, saveRunState } from './run-notes.ts';
-import type { SavedRunState } from './run-notes.ts';
-import { runStopTimeoutMs } from './run-services.ts';
-import { RunUnitManager } from './run-units.ts';
+import { ExecSession } from './local-run.ts';
+import { planExec, validateExecRequest } from './plan-run.ts';
+import type { ExecPlanDependencies } from './plan-run.ts';
+import { readSavedExecState, saveExecState } from './run-notes.ts';
+import type { SavedExecState } from './run-notes.ts';
+import { execStopTimeoutMs } from './run-services.ts';
+import { ExecSystemdClient } from './run-units.ts';
 
-interface RunnerOptions extends Omit<RunPlanDependencies, 'units'> {
+interface RunnerOptions extends Omit<ExecPlanDependencies, 'units'> {
   readonly bootId: string;
   /** Called repeatedly while musterd's shutdown waits for attached runs to end. */
   readonly whileStopping: () => void;
@@ -26,10 +26,10 @@ const maxRunsOfProject = 2;
 const resultKeptMs = 10 * 60_000;
 
 /** Manages this machine's `musterctl run` commands. Each gets a directory before it starts. */
-export class MachineRunner implements ExecRunner {
-  readonly #parts: RunPlanDependencies & RunnerOptions;
+export class LocalExecRunner implements ExecRunner {
+  readonly #parts: ExecPlanDependencies & RunnerOptions;
   readonly #directory: string;
-  readonly #runs = new Map<string, LocalRun>();
+  readonly #runs = new Map<string, ExecSession>();
   /** Admits requests one at a time, so that two with the same id cannot both start a run. */
   readonly #admissions = new Mutex();
   readonly #ends = new Listeners();
@@ -38,16 +38,16 @@ export class MachineRunner implements ExecRunner {
 
   /** Takes over the runs of an earlier musterd. */
   constructor(options: RunnerOptions) {
-    this.#parts = { ...options, units: new RunUnitManager(options) };
+    this.#parts = { ...options, units: new ExecSystemdClient(options) };
     this.#directory = join(options.directory, 'runs');
     // Each finished run listens to this signal for as long as its result is kept.
     setMaxListeners(Infinity, this.#parts.units.closed);
     for (const id of existsSync(this.#directory) ? readdirSync(this.#directory) : []) {
       const directory = join(this.#directory, id);
       try {
-        const note = readSavedRunState(directory);
+        const note = readSavedExecState(directory);
         if (note === null) this.#forget(id);
-        else void this.#keep(id, new LocalRun(this.#parts, directory, note));
+        else void this.#keep(id, new ExecSession(this.#parts, directory, note));
       } catch (err) {
         options.log.warn({ err }, 'cannot take over a run of an earlier musterd');
       }
@@ -55,7 +55,7 @@ export class MachineRunner implements ExecRunner {
   }
 
   async open(request: ExecRequest): Promise<ExecHandle> {
-    const problem = validateRunRequest(request);
+    const problem = validateExecRequest(request);
     if (problem !== null) throw new ExecRefusedError('invalid-run', problem);
     if (request.bootId !== this.#parts.bootId)
       throw new ExecRefusedError('other-boot', 'the machine has rebooted since the request');
@@ -117,14 +117,14 @@ export class MachineRunner implements ExecRunner {
     const { clock, units, whileStopping } = this.#parts;
     const runs = this.#going().filter(({ note }) => note.kind === 'attached');
     for (const run of runs) run.stop('hangup');
-    const deadline = clock.monotonic() + 2 * runStopTimeoutMs;
+    const deadline = clock.monotonic() + 2 * execStopTimeoutMs;
     while (runs.some(({ note }) => note.clearedAt === undefined) && clock.monotonic() < deadline) {
       whileStopping();
       await clock.sleep(50, units.closed);
     }
   }
 
-  async #admit(request: ExecRequest): Promise<LocalRun> {
+  async #admit(request: ExecRequest): Promise<ExecSession> {
     const { id, timeoutMs } = request;
     const directory = join(this.#directory, id);
     if (request.attachOnly === true || existsSync(directory))
@@ -136,7 +136,7 @@ export class MachineRunner implements ExecRunner {
     const short = id.slice(0, 8);
     const isTaken = [...this.#runs.keys()].some((other) => other.startsWith(short));
     try {
-      const plan = await planRun(this.#parts, request, isTaken ? `${id}-2` : short);
+      const plan = await planExec(this.#parts, request, isTaken ? `${id}-2` : short);
       this.#assertRoomFor(plan.note);
       if (this.#ending !== undefined || this.#goesDown())
         throw new ExecRefusedError('going-down', 'the machine or its musterd goes down: try later');
@@ -144,8 +144,11 @@ export class MachineRunner implements ExecRunner {
       const limit = timeoutMs === undefined ? {} : { deadline: Math.ceil(now + timeoutMs) };
       const note = { ...plan.note, ...limit };
       mkdirSync(directory, { recursive: true, mode: 0o700 });
-      saveRunState(directory, note);
-      const run = new LocalRun(this.#parts, directory, note, { request, services: plan.services });
+      saveExecState(directory, note);
+      const run = new ExecSession(this.#parts, directory, note, {
+        request,
+        services: plan.services,
+      });
       void this.#keep(id, run);
       return run;
     } catch (error) {
@@ -156,7 +159,7 @@ export class MachineRunner implements ExecRunner {
   }
 
   /** Limits a confined project's runs, jobs included, so that it leaves room for admins. */
-  #assertRoomFor({ project }: SavedRunState): void {
+  #assertRoomFor({ project }: SavedExecState): void {
     const runs = this.#going().filter(({ note }) => note.project === project);
     if (project === undefined || runs.length < maxRunsOfProject) return;
     throw new ExecRefusedError(
@@ -165,7 +168,7 @@ export class MachineRunner implements ExecRunner {
     );
   }
 
-  async #keep(id: string, run: LocalRun): Promise<void> {
+  async #keep(id: string, run: ExecSession): Promise<void> {
     const { clock, units } = this.#parts;
     this.#runs.set(id, run);
     await run.result;
@@ -184,19 +187,19 @@ export class MachineRunner implements ExecRunner {
     }
   }
 
-  #going(): LocalRun[] {
+  #going(): ExecSession[] {
     return [...this.#runs.values()].filter(({ note }) => note.clearedAt === undefined);
   }
 }
 
 /** Stops and forgets all runs, for a machine that leaves its cluster. musterd must not run. */
-export async function removeRuns(options: CheckCommandOptions): Promise<void> {
+export async function removeAllExecs(options: CheckCommandOptions): Promise<void> {
   const all = join(options.directory, 'runs');
-  const parts = { ...options, units: new RunUnitManager(options) };
+  const parts = { ...options, units: new ExecSystemdClient(options) };
   const ends = (existsSync(all) ? readdirSync(all) : []).map(async (id) => {
-    const note = readSavedRunState(join(all, id));
+    const note = readSavedExecState(join(all, id));
     if (note === null) return;
-    await new LocalRun(parts, join(all, id), { ...note, stopped: 'request' }).result;
+    await new ExecSession(parts, join(all, id), { ...note, stopped: 'request' }).result;
   });
   try {
     await Promise.all(ends);

@@ -13,18 +13,18 @@ import { unitType } from '../dbus/unit-names.ts';
 import { isGenerated } from '../files/generated-text.ts';
 import { isLeaseBound } from '../files/lease-binding.ts';
 import { readManagedUnitFile } from '../files/unit-files.ts';
-import { quadletFileForRun, splitContainerServices } from './run-container.ts';
-import type { SavedRunState } from './run-notes.ts';
+import { quadletFileForExec, splitContainerServices } from './run-container.ts';
+import type { SavedExecState } from './run-notes.ts';
 import {
-  deriveRunService,
-  runHelperUnitName,
+  deriveExecService,
+  execHelperUnitName,
   leaseBindingOptions,
-  runServiceName,
+  execServiceName,
 } from './run-services.ts';
-import type { RunServices } from './run-services.ts';
-import type { RunDependencies, RunUnitManager } from './run-units.ts';
+import type { ExecServiceUnits } from './run-services.ts';
+import type { ExecDependencies, ExecSystemdClient } from './run-units.ts';
 
-export interface RunPlanDependencies extends RunDependencies {
+export interface ExecPlanDependencies extends ExecDependencies {
   readonly containers: Pick<ContainerRuntime, 'generate'>;
   /** Returns the stored text of a container, with the paths that its files have here. */
   readonly quadletText: (unit: string, hash: string) => Promise<string>;
@@ -36,9 +36,9 @@ export interface RunPlanDependencies extends RunDependencies {
 }
 
 /** What a `musterctl run` will execute. `services` is omitted if it starts an existing job. */
-export interface RunPlan {
-  readonly note: SavedRunState;
-  readonly services?: RunServices;
+export interface ExecPlan {
+  readonly note: SavedExecState;
+  readonly services?: ExecServiceUnits;
 }
 
 /** The longest command. A unit file's line has at most 1 MiB, and quoting quadruples a byte. */
@@ -46,7 +46,7 @@ const maxCommandBytes = 200_000;
 const maxNameLength = 250;
 
 /** Returns an error message if the request is invalid on any machine, otherwise null. */
-export function validateRunRequest(request: ExecRequest): string | null {
+export function validateExecRequest(request: ExecRequest): string | null {
   const { id, unit, work, terminal, nohup } = request;
   if (!/^[0-9a-f]{8,32}$/.test(id)) return 'the id of a run has 8 to 32 digits of 0-9a-f';
   if (!/^[\w:.@\\-]+\.[a-z]+$/.test(unit) || /@\.[a-z]+$/.test(unit))
@@ -65,11 +65,11 @@ export function validateRunRequest(request: ExecRequest): string | null {
  * Works out what a request runs, from the unit's file on this machine. It changes nothing.
  * @param tag - makes the name of the copy unique
  */
-export async function planRun(
-  parts: RunPlanDependencies,
+export async function planExec(
+  parts: ExecPlanDependencies,
   request: ExecRequest,
   tag: string,
-): Promise<RunPlan> {
+): Promise<ExecPlan> {
   const { units } = parts;
   const isTimer = unitType(request.unit) === 'timer';
   const named = ownFile(units, request.unit);
@@ -92,8 +92,8 @@ export async function planRun(
     return { note: { ...common, kind: 'job', service: unit, credentials: [], before } };
   }
   const text = isGenerated(written) ? await parts.quadletText(unit, hash) : written;
-  const service = runServiceName(unit, tag);
-  if (runHelperUnitName(service, 'terminal').length > maxNameLength)
+  const service = execServiceName(unit, tag);
+  if (execHelperUnitName(service, 'terminal').length > maxNameLength)
     refuse(`the name of ${unit} leaves no room for that of a copy: choose a shorter instance`);
   const services = await derive(parts, request, { unit, hash, text, service });
   const lease = isLeaseBound(unit, text) ? leaseBindingOptions(unit, parts.directory) : [];
@@ -106,28 +106,28 @@ export async function planRun(
 }
 
 async function derive(
-  { units, containers }: RunPlanDependencies,
+  { units, containers }: ExecPlanDependencies,
   request: ExecRequest,
   { unit, hash, text, service }: Record<'unit' | 'hash' | 'text' | 'service', string>,
-): Promise<RunServices> {
+): Promise<ExecServiceUnits> {
   const file = parseUnitFile(text);
   const read = (property: string): Promise<string> => units.ofService(unit, property);
   const [user, slice] = await Promise.all([read('User'), read('Slice')]);
   const original = { unit, file, user, slice };
   const type = quadletTypeIn(file);
   if (type === null) {
-    const copy = deriveRunService(original, request);
+    const copy = deriveExecService(original, request);
     if (lastOption(copy, 'Service', 'ExecStart') === null) refuse(`${unit} has no ExecStart=`);
     return { copy };
   }
   if (type !== 'container') refuse(`${unit} comes from a .${type} file: name a container`);
-  const source = serializeUnitFile(quadletFileForRun(original, request, service));
+  const source = serializeUnitFile(quadletFileForExec(original, request, service));
   const generated = await containers.generate({ unit: service, hash, text: source });
   return splitContainerServices(parseUnitFile(generated), request, service);
 }
 
 async function checkJob(
-  units: RunUnitManager,
+  units: ExecSystemdClient,
   unit: string,
   { text, isTimer }: { readonly text: string; readonly isTimer: boolean },
 ): Promise<void> {
@@ -140,7 +140,7 @@ async function checkJob(
     refuse(`${unit} has RemainAfterExit=yes and is still active: musterctl stop ${unit} first`);
 }
 
-function ownFile(units: RunUnitManager, unit: string): { hash: string; text: string } {
+function ownFile(units: ExecSystemdClient, unit: string): { hash: string; text: string } {
   const file = readManagedUnitFile(units.pathOf(unit));
   if (file !== null) return file;
   throw new ExecRefusedError('not-here', `${unit} is not loaded on this machine: load it first`);

@@ -1,5 +1,5 @@
 import { optionValues, parseUnitFile } from '@muster/core';
-import { quadletFileForRun } from './run-container.ts';
+import { quadletFileForExec } from './run-container.ts';
 
 test.each([
   ['PodmanArgs', '-p 80:80 -p81:81 --publish=82:82 -P --pids-limit 9', '--pids-limit 9'],
@@ -18,6 +18,6 @@ test.each([
   const unit = 'web.service';
   const file = parseUnitFile(`[Container]\n${name}=${value}\n`);
   const request = { id: '', bootId: '', unit, work: { type: 'own-command' } } as const;
-  const source = quadletFileForRun({ unit, file, user: '', slice: '' }, request, 'copy.service');
+  const source = quadletFileForExec({ unit, file, user: '', slice: '' }, request, 'copy.service');
   expect(optionValues(source, 'Container', name)[0]).toBe(expected);
 });

@@ -4,7 +4,7 @@ import { withSharedSelinuxLabel } from '@muster/core/files';
 import { deriveService, expandNameSpecifiers } from '../commands/service-copy.ts';
 import type { OriginalService } from '../commands/service-copy.ts';
 import { mountDependenciesOf, parseOptionLines, quoteExecWords } from './run-services.ts';
-import type { RunServices } from './run-services.ts';
+import type { ExecServiceUnits } from './run-services.ts';
 
 /** The options that a run does not inherit: those unique to one container, and supervision. */
 const ownOptions =
@@ -14,7 +14,7 @@ const ownArgument =
 const ownSwitch = /^(?:-[Pdit]+|--(?:publish-all|detach|tty|interactive)(?:=.*)?)$/;
 
 /** Returns the Quadlet file from which podman's generator makes the service `copy`. */
-export function quadletFileForRun(
+export function quadletFileForExec(
   original: OriginalService,
   request: ExecRequest,
   copy: string,
@@ -77,7 +77,7 @@ export function splitContainerServices(
   generated: UnitFile,
   { work }: ExecRequest,
   copy: string,
-): RunServices {
+): ExecServiceUnits {
   const shared = [
     ...mountDependenciesOf(generated),
     ...generated.options.filter(

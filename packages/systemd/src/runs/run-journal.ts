@@ -13,7 +13,7 @@ interface Reading {
 }
 
 /** Follows what a unit's processes log. After their end, a second reading gets the last lines. */
-export async function* followRunJournal(
+export async function* followExecJournal(
   { manager, env }: CheckCommandOptions,
   { unit, since, ended, detached }: Reading,
 ): AsyncGenerator<ExecOutput> {

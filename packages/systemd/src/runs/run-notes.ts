@@ -5,10 +5,10 @@ import type { JsonFields, ExecResult } from '@muster/core';
 import { replaceFile } from '../files/replace-file.ts';
 
 const stopReasons = ['request', 'timeout', 'hangup'] as const;
-export type RunStopReason = (typeof stopReasons)[number];
+export type ExecStopReason = (typeof stopReasons)[number];
 
 /** The saved state of a `musterctl run`, for the next musterd. Times are ms on the boot clock. */
-export interface SavedRunState {
+export interface SavedExecState {
   /** The unit that the request has named. */
   readonly unit: string;
   /** The service in which the command runs. */
@@ -23,22 +23,22 @@ export interface SavedRunState {
   /** Whether the job was already running. The deadline then ends the wait, but not the job. */
   readonly isJoined?: boolean;
   readonly invocation?: string;
-  readonly stopped?: RunStopReason;
+  readonly stopped?: ExecStopReason;
   readonly result?: ExecResult;
   /** When the run's units and sockets were removed, leaving only this note. */
   readonly clearedAt?: number;
 }
 
-export function saveRunState(directory: string, note: SavedRunState): void {
+export function saveExecState(directory: string, note: SavedExecState): void {
   const path = join(directory, 'note');
   replaceFile(path, JSON.stringify(note), { temporary: `${path}.new`, mode: 0o600 });
 }
 
 /** Reads a run's note. Null means that nothing was started. @throws if it cannot be read */
-export function readSavedRunState(directory: string): SavedRunState | null {
+export function readSavedExecState(directory: string): SavedExecState | null {
   const path = join(directory, 'note');
   if (!existsSync(path)) return null;
-  const parsed = parseRecord(readFileSync(path, 'utf8'), (f): SavedRunState => ({
+  const parsed = parseRecord(readFileSync(path, 'utf8'), (f): SavedExecState => ({
     unit: f.text('unit'),
     service: f.text('service'),
     kind: f.oneOf('kind', ['attached', 'nohup', 'job'] as const),
@@ -53,7 +53,7 @@ export function readSavedRunState(directory: string): SavedRunState | null {
   return parsed.record;
 }
 
-function readStop(f: JsonFields): Pick<SavedRunState, 'stopped'> {
+function readStop(f: JsonFields): Pick<SavedExecState, 'stopped'> {
   return f.optionalText('stopped') ? { stopped: f.oneOf('stopped', stopReasons) } : {};
 }
 

@@ -2,26 +2,26 @@ import { lastOption, optionValues, parseUnitFile, parseUnitName } from '@muster/
 import type { ExecRequest, UnitFile, UnitOption } from '@muster/core';
 import { derivedServiceName, deriveService } from '../commands/service-copy.ts';
 import type { OriginalService } from '../commands/service-copy.ts';
-import { runUnitPrefix } from '../dbus/unit-names.ts';
+import { execUnitNamePrefix } from '../dbus/unit-names.ts';
 import { epochFilePath, escapeSpecifiers, leaseGuardUnitName } from '../files/lease-binding.ts';
 
 /** The services of a run. A container also has oneshots that create its volumes and remove it. */
-export interface RunServices {
+export interface ExecServiceUnits {
   readonly copy: UnitFile;
   readonly prepare?: UnitFile;
   readonly remove?: UnitFile;
 }
 
 /** The time that a command gets between SIGTERM and SIGKILL. */
-export const runStopTimeoutMs = 10_000;
+export const execStopTimeoutMs = 10_000;
 
-export function runServiceName(unit: string, id: string): string {
+export function execServiceName(unit: string, id: string): string {
   const prefix = parseUnitName(unit).prefix.slice(0, 64);
-  return derivedServiceName(unit, `${runUnitPrefix}${prefix}-${id}`);
+  return derivedServiceName(unit, `${execUnitNamePrefix}${prefix}-${id}`);
 }
 
 /** Returns the name of a helper unit of a run's service. It has the same instance. */
-export function runHelperUnitName(copy: string, role: 'prepare' | 'remove' | 'terminal'): string {
+export function execHelperUnitName(copy: string, role: 'prepare' | 'remove' | 'terminal'): string {
   return derivedServiceName(copy, `${parseUnitName(copy).prefix}-${role}`);
 }
 
@@ -38,8 +38,8 @@ export function quoteExecWords(words: readonly string[]): string {
     .join(' ');
 }
 
-/** Derives the service that runs the command, without what `withRunSupervision` adds. */
-export function deriveRunService(original: OriginalService, { work }: ExecRequest): UnitFile {
+/** Derives the service that runs the command, without what `addExecServiceOptions` adds. */
+export function deriveExecService(original: OriginalService, { work }: ExecRequest): UnitFile {
   const { file } = original;
   const commands =
     work.type === 'command'
@@ -89,7 +89,7 @@ export function leaseBindingOptions(unit: string, directory: string): UnitOption
  * that any musterd can read the exit status.
  * @param streams - the lines that say where its input and output are
  */
-export function withRunSupervision(
+export function addExecServiceOptions(
   copy: UnitFile,
   { unit, timeoutMs }: ExecRequest,
   streams: readonly string[],
@@ -100,7 +100,7 @@ export function withRunSupervision(
     `Type=${isList ? 'oneshot' : 'exec'}`,
     'RemainAfterExit=yes',
     'IgnoreSIGPIPE=no',
-    `TimeoutStopSec=${runStopTimeoutMs}ms`,
+    `TimeoutStopSec=${execStopTimeoutMs}ms`,
     // musterd enforces the timeout itself. This slightly longer one applies if musterd is down.
     ...(timeoutMs === undefined ? [] : [`${limit}=${Math.ceil(timeoutMs) + 1000}ms`]),
     ...streams,

@@ -10,7 +10,7 @@ import { parseUnitName, SystemdUnavailableError } from '@muster/core';
 import type { ExecOutput, ExecRequest, TerminalSize } from '@muster/core';
 import { escapeSpecifiers } from '../files/lease-binding.ts';
 import { commandTimeoutMs, runProgram, startProgram } from '../programs/run-program.ts';
-import type { RunDependencies } from './run-units.ts';
+import type { ExecDependencies } from './run-units.ts';
 import { readErrorOutput } from '../manager/journalctl.ts';
 
 /** How long to wait for output after the end, since another process may keep the socket open. */
@@ -23,12 +23,12 @@ const names = [
 ] as const;
 
 /** Removes the sockets of a run, which a musterd that has crashed leaves behind. */
-export function removeRunSockets(directory: string): void {
+export function removeExecSockets(directory: string): void {
   for (const [name] of names) rmSync(join(directory, name), { force: true });
 }
 
 /** Carries the input and output of a command, with backpressure: it buffers only a few chunks. */
-export class RunStreams {
+export class ExecStdioStreams {
   readonly #input = new PassThrough();
   readonly #output = new Readable({ objectMode: true, highWaterMark: 4, read: () => this.#flow() });
   readonly #sources = new Set<Readable>();
@@ -161,7 +161,7 @@ export function stdinKeeperScopeName(copy: string): string {
  * input still arrives, because it is a shutdown(2). Never rejects.
  */
 export function keepInputSocketOpen(
-  { manager, env, log }: RunDependencies,
+  { manager, env, log }: ExecDependencies,
   copy: string,
   socket: Socket,
 ): Promise<void> {
@@ -194,10 +194,10 @@ const openLimitMs = 30_000;
  * terminal.
  */
 export async function openTerminal(
-  { manager, env, clock, units }: RunDependencies,
+  { manager, env, clock, units }: ExecDependencies,
   holder: string,
   first: NonNullable<ExecRequest['terminal']>,
-  streams: RunStreams,
+  streams: ExecStdioStreams,
 ): Promise<PseudoTerminal> {
   const args = [`--${manager}`, '--pty', '--quiet', '--collect', `--unit=${holder}`];
   const command = ['--service-type=forking', '/bin/sh', '-c', 'trap "" HUP; sleep infinity &'];

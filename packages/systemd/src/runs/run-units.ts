@@ -1,25 +1,30 @@
 import { existsSync, rmSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { backoffMs, serializeUnitFile } from '@muster/core';
-import type { UnitFile, UnitInvocation } from '@muster/core';
+import type { UnitFile, InvocationResult } from '@muster/core';
 import type { CheckCommandOptions } from '../commands/check-commands.ts';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
 import { asString } from '../dbus/dbus-values.ts';
 import { ManagerCalls } from '../dbus/manager-calls.ts';
 import { UnitListDecoder } from '../dbus/unit-rows.ts';
-import { readUnitRun, serviceInterface, toProcessExit, unitInterface } from '../dbus/unit-run.ts';
+import {
+  readInvocationResult,
+  serviceInterface,
+  toProcessExit,
+  unitInterface,
+} from '../dbus/unit-run.ts';
 import { defaultBusAddress, defaultUnitDirectory } from '../files/locations.ts';
 import { replaceFile } from '../files/replace-file.ts';
 
-export interface RunDependencies extends CheckCommandOptions {
-  readonly units: RunUnitManager;
+export interface ExecDependencies extends CheckCommandOptions {
+  readonly units: ExecSystemdClient;
 }
 
 /** A unit's progress. It is `waiting` if a job is queued, and `exited` if it remains active. */
 type Phase = 'waiting' | 'running' | 'exited' | 'down';
 
 /** The systemd operations that `musterctl run` needs. It connects to D-Bus on first use. */
-export class RunUnitManager {
+export class ExecSystemdClient {
   readonly #options: CheckCommandOptions;
   readonly #closed = new AbortController();
   /** The units kept loaded with RefUnit, once for each run. They are renewed after a reconnect. */
@@ -100,12 +105,12 @@ export class RunUnitManager {
     return Buffer.isBuffer(id) ? id.toString('hex') : '';
   }
 
-  /** Like `readUnitRun`, but also returns the exit status or signal of a successful run. */
-  async end(name: string): Promise<UnitInvocation> {
+  /** Like `readInvocationResult`, but also returns the exit status or signal of a successful run. */
+  async end(name: string): Promise<InvocationResult> {
     const read = (from: string, property: string): Promise<unknown> =>
       this.#calls().property(name, from, property);
     const [run, code, status] = await Promise.all([
-      readUnitRun(name, read),
+      readInvocationResult(name, read),
       read(serviceInterface, 'ExecMainCode'),
       read(serviceInterface, 'ExecMainStatus'),
     ]);

@@ -4,7 +4,7 @@ import type {
   DrainProgressBody,
   MachineBody,
   MachinesBody,
-  StatesBody,
+  UnitStatesBody,
   UnitBody,
   UnitsBody,
   UnitStateBody,
@@ -51,7 +51,7 @@ export class ClusterFetcher {
     const query = `?afterRevision=${revision}`;
     const keepsOthers = isOnlyStates && performance.now() < this.#othersDueAt;
     const [states, others, summary, { projects }, causes, updates] = await Promise.all([
-      requestJson<StatesBody>(`v1/states${query}&since=${this.#states.revision}`),
+      requestJson<UnitStatesBody>(`v1/states${query}&since=${this.#states.revision}`),
       keepsOthers
         ? null
         : Promise.all([

@@ -1,10 +1,10 @@
 import type {
-  CausesBody,
+  ClusterProblemsBody,
   ClusterBody,
   DrainProgressBody,
   MachineBody,
   ProjectsBody,
-  StatesBody,
+  UnitStatesBody,
   UnitBody,
   UnitStateBody,
   OsUpdatesBody,
@@ -18,10 +18,10 @@ export type LastKnownMachine = Pick<MachineBody, 'hostname' | 'metadata' | 'addr
 
 /** The API responses from which the page is built. */
 export interface ClusterResponses
-  extends Pick<StatesBody, 'states' | 'pending'>, Pick<ProjectsBody, 'projects'> {
+  extends Pick<UnitStatesBody, 'states' | 'pending'>, Pick<ProjectsBody, 'projects'> {
   readonly summary: ClusterBody;
   /** Null if musterd is too old to report causes. */
-  readonly causes: CausesBody | null;
+  readonly causes: ClusterProblemsBody | null;
   readonly machines: readonly MachineBody[];
   readonly units: readonly UnitBody[];
   readonly updates: Pick<OsUpdatesBody, 'groups' | 'machines'>;

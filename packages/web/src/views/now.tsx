@@ -1,6 +1,6 @@
 import { useMemo } from 'preact/hooks';
 import { shortList, describeQuorum } from '@muster/core/browser';
-import type { CausesBody } from '@muster/protocol';
+import type { ClusterProblemsBody } from '@muster/protocol';
 import { fetchLastLogLine } from '../live/journal.ts';
 import type { Cluster } from '../model/cluster.ts';
 import { epochMinuteOf, groupEventsIntoLines } from '../model/events.ts';
@@ -16,7 +16,7 @@ import { InProgressCard } from '../parts/step-card.tsx';
 import { Age, LinkedText, StatusIcon, Text } from '../parts/text.tsx';
 import { getUrlParam } from '../parts/url-hash.ts';
 
-type Cause = CausesBody['causes'][number];
+type Cause = ClusterProblemsBody['causes'][number];
 
 export function OverviewView({ verdict }: { verdict: string }) {
   const { cluster } = usePage();

@@ -1,6 +1,6 @@
 import { useMemo, useRef, useState } from 'preact/hooks';
 import { groupBy, shortList } from '@muster/core/browser';
-import type { ExplanationBody, UnitDetailBody } from '@muster/protocol';
+import type { PlacementExplainBody, UnitDetailBody } from '@muster/protocol';
 import { unitApiPath } from '../live/requests.ts';
 import { machineName } from '../model/cluster.ts';
 import type { Copy, Unit } from '../model/cluster.ts';
@@ -121,7 +121,7 @@ function JournalSection({ unit, copies }: { unit: string; copies: readonly Copy[
 }
 
 /** The label of each placement verdict, in display order. */
-const verdicts: Readonly<Record<ExplanationBody['machines'][number]['verdict'], string>> = {
+const verdicts: Readonly<Record<PlacementExplainBody['machines'][number]['verdict'], string>> = {
   holds: 'here',
   takes: 'next',
   leaves: 'leaving',
@@ -136,7 +136,7 @@ const verdicts: Readonly<Record<ExplanationBody['machines'][number]['verdict'], 
 function WhyHere({ unit: { body, status } }: { unit: Unit }) {
   const key = `${body.revision} ${status} ${body.machines.length} ${body.machines[0]?.machine}`;
   const path = `${unitApiPath(body.name)}/explanation`;
-  const { value, problem } = usePolledJson<ExplanationBody>(path, key, 15_000);
+  const { value, problem } = usePolledJson<PlacementExplainBody>(path, key, 15_000);
   const order = Object.keys(verdicts);
   const machineOf = ({ machine }: { machine: string }): string => machine;
   const lines = [

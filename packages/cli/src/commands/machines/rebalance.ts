@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
-import type { RebalanceBody, RebalancePlanBody } from '@muster/protocol';
+import type { RebalanceProgressBody, RebalancePlanBody } from '@muster/protocol';
 import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import { parseCount } from '../../args/option-values.ts';
 import type { CommandContext } from '../../connection/context.ts';
@@ -92,7 +92,7 @@ function limited(plan: RebalancePlanBody, max: number | null): RebalancePlanBody
   return max === null ? plan : { ...plan, moves: plan.moves.slice(0, max) };
 }
 
-type End = RebalanceBody['end'];
+type End = RebalanceProgressBody['end'];
 
 interface Waiting extends WaitContext {
   readonly machineOf: (id: string) => string;

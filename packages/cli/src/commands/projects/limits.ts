@@ -1,9 +1,9 @@
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import { formatBytes, parseByteAmount, parseMilliCpus, shortList } from '@muster/core';
-import { formatPortSpan, projectPrefix } from '@muster/core/confinement';
+import { formatPortSpan, projectNamePrefix } from '@muster/core/confinement';
 import type { PortSpan } from '@muster/core/confinement';
-import type { LimitsBody, LimitsRequest } from '@muster/protocol';
+import type { ProjectLimitsBody, LimitsRequest } from '@muster/protocol';
 import { UsageError } from '../../args/errors.ts';
 import { parseCount } from '../../args/option-values.ts';
 import { assertFreshResponse, throwUpgradeHint } from '../../connection/api-errors.ts';
@@ -14,7 +14,7 @@ import { escapeControls } from '../../output/plain-text.ts';
 import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 
-type Row = LimitsBody['limits'][number];
+type Row = ProjectLimitsBody['limits'][number];
 
 interface SetOptions extends OutputOptions, Omit<LimitsRequest, 'memoryBytes' | 'milliCpus'> {
   readonly memory?: number;
@@ -87,7 +87,7 @@ async function set(context: CommandContext, project: string, options: SetOptions
   const body = await connect()
     .setLimits(project, { ...Object.fromEntries(given), ...(force && { force }) })
     .catch(throwUpgradeHint);
-  const text = `Project ${project} is confined. Its names begin with ${projectPrefix(project)}.`;
+  const text = `Project ${project} is confined. Its names begin with ${projectNamePrefix(project)}.`;
   if (output === 'text') terminal.print(text);
   else await printData(terminal, output, body);
   warn(context, [...body.warnings, ...machineWarnings(body.limits === null ? [] : [body.limits])]);

@@ -2,7 +2,7 @@ import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { nullOnErrorCode } from '@muster/client';
 import { projectNamePattern } from '@muster/core';
-import type { ChangeRetryBody } from '@muster/protocol';
+import type { RolloutRetryBody } from '@muster/protocol';
 import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import { parseProjectName } from '../../args/option-values.ts';
 import { assertFreshResponse, throwUpgradeHint } from '../../connection/api-errors.ts';
@@ -134,7 +134,7 @@ async function retryRollout(
   const { terminal } = context;
   const client = context.connect();
   const mayBeProject = projectNamePattern.test(target);
-  const unless = (asked: Promise<ChangeRetryBody>) =>
+  const unless = (asked: Promise<RolloutRetryBody>) =>
     asked.catch(nullOnErrorCode('not-found')).catch(throwUpgradeHint);
   const ofProject = mayBeProject ? await unless(client.retryProject(target)) : null;
   const name = ofProject === null ? unitNameOf(target) : target;

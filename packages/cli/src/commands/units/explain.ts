@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { ExplanationBody } from '@muster/protocol';
+import type { PlacementExplainBody } from '@muster/protocol';
 import { CommandFailedError } from '../../args/errors.ts';
 import { expandBraces } from '../../args/expand-braces.ts';
 import type { CommandContext } from '../../connection/context.ts';
@@ -26,7 +26,7 @@ export function addExplainCommand(program: Command, context: CommandContext): vo
     .action(async (args: string[], options: Options) => {
       const client = context.connect();
       const problems: string[] = [];
-      const found: ExplanationBody[] = [];
+      const found: PlacementExplainBody[] = [];
       for (const name of await namesOf(client, args, problems)) {
         try {
           found.push(await client.explain(name));
@@ -66,7 +66,7 @@ async function namesOf(
 
 async function print(
   { terminal, connect }: CommandContext,
-  explanations: readonly ExplanationBody[],
+  explanations: readonly PlacementExplainBody[],
   { output, full = false }: Options,
 ): Promise<void> {
   if (output !== 'text') return printData(terminal, output, explanations);
