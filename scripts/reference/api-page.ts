@@ -9,8 +9,8 @@ import {
 } from '../../packages/api/src/v1/openapi.ts';
 import type { Operation, OperationsByPath } from '../../packages/api/src/v1/openapi.ts';
 import { errorCodes, errorResponse } from '../../packages/protocol/src/schemas/error-codes.ts';
-import { listQuery } from '../../packages/protocol/src/schemas/queries.ts';
-import { runRequest } from '../../packages/protocol/src/schemas/run-schemas.ts';
+import { listFreshnessQuery } from '../../packages/protocol/src/schemas/queries.ts';
+import { execStartRequest } from '../../packages/protocol/src/schemas/run-schemas.ts';
 import { describeParameters, describeSchema } from './schema-tables.ts';
 import type { LinkTo, Schema } from './schema-tables.ts';
 import { blocks, code, codeList, inSections, table } from './server-markdown.ts';
@@ -57,8 +57,8 @@ export function apiParts(): Record<string, string> {
       blocks(overview(some), ...some.map((each) => describeEndpoint(each, linkTo))),
     ),
     pathParameters: describeParameters(pathParameters),
-    listParameters: describeParameters(listQuery.properties),
-    runRequest: describeSchema(runRequest),
+    listParameters: describeParameters(listFreshnessQuery.properties),
+    runRequest: describeSchema(execStartRequest),
     objects: blocks(...objects),
     errors: describeErrors(),
   };
@@ -98,7 +98,7 @@ function describeEndpoint({ name, method, operation }: Endpoint, linkTo: LinkTo)
   const general: readonly string[] = [...commonErrors, ...storeErrors, ...bodyErrors];
   const errors = errorCodesOf(method, operation).filter((each) => !general.includes(each));
   const all = Object.entries<Schema>({ ...query?.properties, ...headers?.properties });
-  const own = all.filter(([parameter]) => !(parameter in listQuery.properties));
+  const own = all.filter(([parameter]) => !(parameter in listFreshnessQuery.properties));
   const facts = [
     `- Roles: ${roles.join(', ')}`,
     ...(own.length < all.length

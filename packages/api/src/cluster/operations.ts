@@ -11,8 +11,8 @@ export const clusterOperations = {
     ),
     PATCH: {
       summary: 'Changes the given settings of the cluster.',
-      body: requests.policyPatch,
-      responses: { 200: cluster.policyResponse },
+      body: requests.schedulerPolicyPatch,
+      responses: { 200: cluster.schedulerPolicyResponse },
       errors: ['conflict', 'store-full'],
     },
   },

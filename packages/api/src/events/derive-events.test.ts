@@ -1,7 +1,7 @@
 import type {
   Assignment,
   RemovalAuditEntry,
-  CheckState,
+  HealthCheckState,
   Leader,
   Machine,
   OperatorMetadata,
@@ -124,7 +124,7 @@ function summarize(...changes: RecordChange[]): string | null {
 }
 
 test('a check has an event for each verdict, and none for another answer', () => {
-  const checked = (status: CheckState['status'], answer = '500'): UnitState =>
+  const checked = (status: HealthCheckState['status'], answer = '500'): UnitState =>
     state({
       check: { status, hasPassed: false, fault: { code: 'status', question: 'GET /up', answer } },
     });

@@ -1,4 +1,4 @@
-import { listQuery } from '@muster/protocol/schemas/queries';
+import { listFreshnessQuery } from '@muster/protocol/schemas/queries';
 import * as schemas from '@muster/protocol/schemas/tree-schemas';
 import { binaryContentType } from '../http/transfer.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
@@ -12,7 +12,7 @@ export const fileOperations = {
       roles: machines,
       deployers: 'caller',
       summary: 'Lists the file bundles, their replicas and the units that use them.',
-      query: listQuery,
+      query: listFreshnessQuery,
       responses: { 200: schemas.treesResponse },
     },
   },
@@ -20,7 +20,7 @@ export const fileOperations = {
     GET: {
       roles: machines,
       summary: 'Returns one file bundle, and the machines that have it.',
-      query: listQuery,
+      query: listFreshnessQuery,
       responses: { 200: schemas.treeResponse },
       errors: ['not-found'],
     },
@@ -52,7 +52,7 @@ export const fileOperations = {
       roles: machines,
       deployers: 'tree',
       summary: 'Returns the manifest of a file bundle.',
-      query: schemas.treeQuery,
+      query: schemas.localTreeQuery,
       contentType: binaryContentType,
       responses: { 200: schemas.gzippedManifestBody },
       errors: ['machine-unreachable', 'not-found'],
@@ -64,7 +64,7 @@ export const fileOperations = {
       isReadOnly: true,
       deployers: 'caller',
       summary: 'Selects the files of a manifest that an upload must include. Nothing is stored.',
-      query: schemas.treeQuery,
+      query: schemas.localTreeQuery,
       body: schemas.gzippedManifestBody,
       bodyType: binaryContentType,
       contentType: binaryContentType,
@@ -80,7 +80,7 @@ export const fileOperations = {
       summary: 'Downloads selected files of a bundle.',
       description:
         'A machine sends four streams at a time to workers, at most three of them to the same one, and four to all other callers. Further requests fail with `busy`.',
-      query: schemas.treeQuery,
+      query: schemas.localTreeQuery,
       body: schemas.fileSelectionBitmap,
       bodyType: binaryContentType,
       contentType: binaryContentType,

@@ -6,7 +6,7 @@ export const limitsOperations = {
   '/v1/limits': {
     GET: snapshotGetOperation(
       'Lists the limits of all projects that have any, and their usage.',
-      schemas.limitsResponse,
+      schemas.projectLimitsResponse,
     ),
   },
   '/v1/limits/{project}': {

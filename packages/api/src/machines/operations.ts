@@ -1,8 +1,12 @@
 import * as Type from '@sinclair/typebox';
-import { homesResponse } from '@muster/protocol/schemas/discovery-schemas';
+import { stickyHomesResponse } from '@muster/protocol/schemas/discovery-schemas';
 import * as machines from '@muster/protocol/schemas/machine-responses';
 import * as moves from '@muster/protocol/schemas/move-responses';
-import { drainQuery, listQuery, incrementalListQuery } from '@muster/protocol/schemas/queries';
+import {
+  drainQuery,
+  listFreshnessQuery,
+  incrementalListQuery,
+} from '@muster/protocol/schemas/queries';
 import * as requests from '@muster/protocol/schemas/requests';
 import { snapshotGetOperation } from '../v1/openapi.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
@@ -57,7 +61,7 @@ export const machineOperations = {
     GET: {
       roles: ['reader'],
       summary: 'Returns the progress of a drain, or what a drain would do.',
-      query: Type.Object({ ...listQuery.properties, ...drainQuery.properties }),
+      query: Type.Object({ ...listFreshnessQuery.properties, ...drainQuery.properties }),
       responses: { 200: moves.drainProgressResponse },
     },
     PUT: {
@@ -80,7 +84,7 @@ export const machineOperations = {
   '/v1/homes': {
     GET: snapshotGetOperation(
       'Lists the machines to which sticky units are pinned, including destroyed units.',
-      homesResponse,
+      stickyHomesResponse,
     ),
   },
   '/v1/brake': {

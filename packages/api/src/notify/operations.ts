@@ -6,24 +6,24 @@ export const notifyOperations = {
   '/v1/notify': {
     GET: snapshotGetOperation(
       'Returns the alert settings without their URLs, and what is not delivered yet.',
-      schemas.notifySettingsResponse,
+      schemas.alertSettingsResponse,
     ),
     PATCH: {
       summary: 'Turns alerts on, or changes their settings.',
-      body: schemas.notifySettingsPatch,
-      responses: { 200: schemas.notifySettingsResponse },
+      body: schemas.alertSettingsPatch,
+      responses: { 200: schemas.alertSettingsResponse },
       errors: ['conflict', 'older-version', 'store-full'],
     },
     DELETE: {
       summary: 'Turns alerts off, and removes the URLs and all unsent changes.',
-      responses: { 200: schemas.notifySettingsResponse },
+      responses: { 200: schemas.alertSettingsResponse },
       errors: ['conflict'],
     },
   },
   '/v1/notify/test': {
     POST: {
       summary: 'Sends a test message from this machine, and calls the heartbeat.',
-      responses: { 200: schemas.notifyTestResponse },
+      responses: { 200: schemas.alertTestResponse },
       errors: ['conflict'],
     },
   },

@@ -39,7 +39,7 @@ export const projectOperations = {
   '/v1/projects/{project}/revisions': {
     GET: snapshotGetOperation(
       'Lists the stored revisions of a project.',
-      projects.revisionsResponse,
+      projects.projectRevisionsResponse,
       ['not-found'],
     ),
     POST: {

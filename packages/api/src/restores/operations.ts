@@ -30,7 +30,7 @@ export const restoreOperations = {
   '/v1/machines/{id}/kept-files': {
     GET: {
       summary: 'Fetches the unit files that a machine has kept since a restore.',
-      responses: { 200: schemas.keptFilesResponse },
+      responses: { 200: schemas.keptUnitFilesResponse },
       errors: ['machine-absent', 'machine-unreachable'],
     },
   },
@@ -38,7 +38,7 @@ export const restoreOperations = {
     GET: {
       roles: ['server'],
       summary: 'Returns the unit files that this machine has kept since a restore.',
-      responses: { 200: schemas.keptFilesResponse },
+      responses: { 200: schemas.keptUnitFilesResponse },
       isLocal: true,
     },
   },

@@ -71,7 +71,7 @@ export const unitOperations = {
   '/v1/units/{name}/explanation': {
     GET: snapshotGetOperation(
       'Explains why a unit is on its machines, or on none.',
-      units.explanationResponse,
+      units.placementExplainResponse,
       ['not-found'],
     ),
   },

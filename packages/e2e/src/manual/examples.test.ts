@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { Command } from 'commander';
-import { checkUnitFile, parseUnitFile, unknownFleetOptions } from '@muster/core';
+import { checkUnitFile, parseUnitFile, unknownOptionWarnings } from '@muster/core';
 import { createCommandContext } from '../../../cli/src/connection/create-context.ts';
 import { openTerminal } from '../../../cli/src/output/terminal.ts';
 import { defineProgram } from '../../../cli/src/program.ts';
@@ -38,7 +38,7 @@ test('muster accepts each unit file of the manual', () => {
   );
   expect(units.length).toBeGreaterThan(10);
   const problems = units.flatMap(({ page, name, file }) =>
-    [...checkUnitFile(file, name).problems, ...unknownFleetOptions(file)].map(
+    [...checkUnitFile(file, name).problems, ...unknownOptionWarnings(file)].map(
       (problem) => `${page}: ${name}: ${problem}`,
     ),
   );

@@ -32,7 +32,7 @@ export const versionResponse = Type.Object(
   { title: 'Version' },
 );
 
-export const policyResponse = Type.Object(
+export const schedulerPolicyResponse = Type.Object(
   {
     placement: enumOf(packingStrategies, {
       description:
@@ -136,7 +136,7 @@ export const clusterResponse = Type.Object(
       unhealthy: optionalUint('Units that fail their health check on some machine. Omitted if 0.'),
       routes: optionalUint('The number of routes. Omitted if 0.'),
     }),
-    policy: policyResponse,
+    policy: schedulerPolicyResponse,
     rebalance,
     brake: brakeResponse,
     absent: Type.Array(absentMachine, { description: 'Sorted by ID.' }),
@@ -200,7 +200,7 @@ const cause = Type.Object(
   { title: 'Cause', description: 'One problem.' },
 );
 
-export const causesResponse = Type.Object(
+export const clusterProblemsResponse = Type.Object(
   {
     revision,
     total: uint({ description: 'The number of problems. 0: all is well.' }),

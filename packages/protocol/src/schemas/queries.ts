@@ -79,7 +79,7 @@ export const rebootQuery = Type.Object({
   ),
 });
 
-export const listQuery = Type.Object({
+export const listFreshnessQuery = Type.Object({
   afterRevision: optionalUint(
     'The response is at least as new as this revision, or has status 503 after 5 s.',
   ),
@@ -89,7 +89,7 @@ export const listQuery = Type.Object({
 });
 
 export const incrementalListQuery = Type.Object({
-  ...listQuery.properties,
+  ...listFreshnessQuery.properties,
   since: optionalUint(
     'The `revision` of an earlier response. Only changes are sent, if musterd still knows them.',
   ),

@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import {
   checkStatuses,
-  conditions,
+  copyConditions,
   desiredStates,
   processExitKinds,
   pendingUnitCodes,
@@ -147,7 +147,7 @@ export const unitStateResponse = Type.Object(
     unit,
     machine,
     condition: Type.Optional(
-      enumOf(conditions, {
+      enumOf(copyConditions, {
         description:
           'The state of the instance, compared with its desired state. `failed`, `flapping`, `unhealthy` (it is active, but fails its health check), `ended` (it should stay up, but has exited without an error) and `unknown` (it ended while musterd was not running) are problems. `skipped`: a condition of its unit file is not met. `idle`: it is only loaded. Older versions omit this field, and later ones may add values.',
       }),
@@ -356,7 +356,7 @@ const explanation = Type.Object(
   { title: 'Explanation' },
 );
 
-export const explanationResponse = Type.Object(
+export const placementExplainResponse = Type.Object(
   { revision, ...explanation.properties, silentSince },
   { title: 'ExplanationAnswer' },
 );
