@@ -60,7 +60,7 @@ export const journalQuery = Type.Object({
 });
 
 export const unitStatusQuery = Type.Object({
-  machine: Type.Optional({
+  machine: Type.Optional<Type.TString>({
     ...machineId,
     description: 'A machine ID. It is required if the unit is on several machines.',
   }),
