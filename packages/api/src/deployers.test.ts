@@ -4,8 +4,8 @@ import { rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createApiClient, joinCluster, startRemoteExec } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { makeManifest, selectFiles } from '@muster/core/files';
-import type { JournalRequest, ProjectApplyRequest } from '@muster/protocol';
+import { makeManifest, buildSelection } from '@muster/core/files';
+import type { MergedJournalRequest, ProjectApplyRequest } from '@muster/protocol';
 import { createKey } from '@muster/trust';
 import { remove } from '../../registry/src/store/store.ts';
 import { apiOperations } from './operations.ts';
@@ -218,7 +218,7 @@ test('a certificate gains nothing from a restore, or at a machine set up by hand
   expect(answers).toMatchObject(answers.map(() => ({ reason: forbidden })));
 });
 
-async function journalOf(client: ApiClient, request: JournalRequest): Promise<unknown[]> {
+async function journalOf(client: ApiClient, request: MergedJournalRequest): Promise<unknown[]> {
   const messages = [];
   for await (const lines of client.mergedJournal(request, new AbortController().signal)) {
     messages.push(
@@ -232,7 +232,7 @@ async function journalOf(client: ApiClient, request: JournalRequest): Promise<un
 test('patterns and resumed journals reach only its own units', async () => {
   const followed = { units: [other, own, 'shop-host.service'], last: null };
   const position = { machine: workerId, from: 0, followed, added: null };
-  const resumed = (more: object): JournalRequest => ({
+  const resumed = (more: object): MergedJournalRequest => ({
     follow: true,
     resume: { beganAt: 1, positions: [{ ...position, ...more }] },
   });
@@ -286,7 +286,7 @@ test('its files stand for a URL only in its project, and have a budget', async (
   const send = () =>
     ci.putTree(
       large,
-      { selection: selectFiles(large, () => true), chunks: (async function* () {})() },
+      { selection: buildSelection(large, () => true), chunks: (async function* () {})() },
       {},
     );
   await expect(send()).rejects.not.toMatchObject({ code: 'over-budget' });

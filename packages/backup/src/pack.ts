@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { pipeline, Readable } from 'node:stream';
 import { createGzip } from 'node:zlib';
-import { selectFiles } from '@muster/core/files';
+import { buildSelection } from '@muster/core/files';
 import type { Manifest, FileSelection } from '@muster/core/files';
 import { inflate } from '@muster/files';
 import { Header } from 'tar/header';
@@ -75,7 +75,7 @@ async function* archiveOf(
     yield* small(archiveEntryNames.treeManifest(digest), encoded);
     const { files, bytes } = index.add(tree.manifest);
     const wanted = new Set(files);
-    const selection = selectFiles(tree.manifest, (entry) => wanted.has(entry));
+    const selection = buildSelection(tree.manifest, (entry) => wanted.has(entry));
     const contents = inflate(tree.send(selection), files, signal);
     yield* file(archiveEntryNames.treeContents(digest), bytes, contents);
   }

@@ -5,7 +5,7 @@ import type {
   EtcdMaintenanceBody,
   PlacementExplainBody,
   JournalLine,
-  JournalRequest,
+  MergedJournalRequest,
   AlertSettingsBody,
   AlertSettingsPatch,
   AlertTestResultBody,
@@ -211,7 +211,10 @@ function clientOver(
       return streamResponseBody(transport, call, journal.onBegin);
     },
     /** Yields the lines of a merged journal, in the batches in which they arrive. */
-    async *mergedJournal(body: JournalRequest, signal: AbortSignal): AsyncGenerator<JournalLine[]> {
+    async *mergedJournal(
+      body: MergedJournalRequest,
+      signal: AbortSignal,
+    ): AsyncGenerator<JournalLine[]> {
       const call = { method: 'POST', path: '/v1/journal', body, responseMs: timeoutMs, signal };
       const chunks = streamResponseBody(transport, { ...call, silenceMs: journalSilenceMs });
       for await (const lines of splitLines(chunks, Infinity)) {

@@ -30,7 +30,7 @@ export {
   pathExpander,
   unescapeUnitNamePart,
 } from './files/paths.ts';
-export { selectedFiles, selectFiles } from './files/selection.ts';
+export { selectedFiles, buildSelection } from './files/selection.ts';
 export type { FileSelection } from './files/selection.ts';
 export { downloadKey, fileSourceName, readFileSources } from './files/sources.ts';
 export type { FileSource } from './files/sources.ts';

@@ -40,7 +40,7 @@ export { decodeLeniently, decodeText } from './text/decode-text.ts';
 export { firstFewSentences, shortList } from './text/first-few.ts';
 export { compileGlob, escapeGlob, globMatches } from './text/glob.ts';
 export type { Glob } from './text/glob.ts';
-export { groupByReason, representativeReason, summarizeRefusals } from './text/group-reasons.ts';
+export { groupByReason, formatGroupReason, summarizeRefusals } from './text/group-reasons.ts';
 export { parseRecord } from './text/json-fields.ts';
 export type { JsonFields, ParseResult } from './text/json-fields.ts';
 export { escapeControls } from './text/printable.ts';

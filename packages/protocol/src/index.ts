@@ -34,7 +34,7 @@ export type {
   JournalEntry,
   JournalLine,
   JournalPosition,
-  JournalRequest,
+  MergedJournalRequest,
   LocalJournalLine,
 } from './journal.ts';
 export { formatSse, parseSse, sseKeepAlive, sseRetry } from './sse.ts';

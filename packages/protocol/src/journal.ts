@@ -1,7 +1,7 @@
 import type * as schemas from './schemas/journal-schemas.ts';
 import type { BodyOf } from './schemas/schema.ts';
 
-export type JournalRequest = BodyOf<typeof schemas.journalRequest>;
+export type MergedJournalRequest = BodyOf<typeof schemas.journalRequest>;
 export type JournalPosition = BodyOf<typeof schemas.journalPosition>;
 export type JournalLine = BodyOf<typeof schemas.journalLine>;
 export type JournalEntry = Extract<JournalLine, { type: 'entry' }>;

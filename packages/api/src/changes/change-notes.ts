@@ -17,7 +17,7 @@ type ChangeNote = Pick<UnitWriteResultBody, 'failedChange' | 'getsGoodFile'>;
  * if there is such a unit.
  * @param units - the units as they will be after the request
  */
-export async function failedChangeNotes(
+export async function failedChangeFields(
   registry: UnitRegistry,
   changes: ReadonlyMap<string, RollingChange>,
   units: readonly Pick<Unit, 'name' | 'hash' | 'rolling' | 'desiredState'>[],

@@ -8,7 +8,7 @@ import {
 import type { ApiClient } from '@muster/client';
 import { messageOf, NotFoundError } from '@muster/core';
 import type { Machine } from '@muster/core';
-import { selectedFiles, selectFiles, treeLimits } from '@muster/core/files';
+import { selectedFiles, buildSelection, treeLimits } from '@muster/core/files';
 import type { Digest, Manifest, TreeStore } from '@muster/core/files';
 import { treeDigest, localTreeQuery, treeUploadQuery } from '@muster/protocol/schemas/tree-schemas';
 import { addAuditFields } from '../http/audit.ts';
@@ -129,7 +129,7 @@ async function sendMissing(request: TreeRequest): Promise<void> {
   if (request.isLocal) return transfer.send([await ownStore(request).missing(manifest)]);
   const keepers = rankKeepersForUpload((await units.cluster()).snapshot(), digest, self.machineId);
   // A plan must work without keepers. Report all files as missing, which suits any later keeper.
-  if (keepers.length === 0) return transfer.send([selectFiles(manifest, () => true)]);
+  if (keepers.length === 0) return transfer.send([buildSelection(manifest, () => true)]);
   const question: TreeOperation<Uint8Array> = {
     here: (store) => store.missing(manifest),
     there: (client) => client.missingFiles(manifest, signal),

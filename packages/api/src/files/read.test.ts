@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { gunzipSync } from 'node:zlib';
 import type { ApiClient } from '@muster/client';
-import { selectFiles } from '@muster/core/files';
+import { buildSelection } from '@muster/core/files';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { createPeers } from '../http/peers.ts';
 import { TestTree } from '../testing/keepers.ts';
@@ -12,7 +12,7 @@ import { firstId, TrustedCluster } from '../testing/trusted-cluster.ts';
 const shop = new TestTree({ web: 'program', 'shop.yaml': 'workers: 2' });
 
 async function readWeb(client: ApiClient): Promise<string> {
-  const selection = selectFiles(await client.treeManifest(shop.digest), (f) => f.path === 'web');
+  const selection = buildSelection(await client.treeManifest(shop.digest), (f) => f.path === 'web');
   return gunzipSync(await buffer(client.readTree(shop.digest, selection))).toString();
 }
 
@@ -47,7 +47,7 @@ describe('without certificates', () => {
     const large = new TestTree({ noise: randomBytes(24 * 1024 ** 2) });
     await large.upload(cluster().at(first));
     const peer = cluster().at(first, { isPeer: true });
-    const selection = selectFiles(large.manifest, () => true);
+    const selection = buildSelection(large.manifest, () => true);
     const streams = [1, 2, 3, 4].map(() => peer.readTree(large.digest, selection));
     for (const stream of streams) await stream.next();
     await expect(readWeb(peer)).rejects.toMatchObject({ status: 503, code: 'busy' });
@@ -85,7 +85,7 @@ describe('with certificates', () => {
     for (const tree of [shop, large]) await tree.upload(cluster.root);
     const slow = cluster.client(await cluster.enrol('worker', second));
     const other = cluster.client(await cluster.enrol('worker', third));
-    const selection = selectFiles(large.manifest, () => true);
+    const selection = buildSelection(large.manifest, () => true);
     const streams = [slow, slow, slow, other].map((each) => each.readTree(large.digest, selection));
     for (const stream of streams.slice(0, 3)) await stream.next();
     await expect(readWeb(slow)).rejects.toMatchObject({ code: 'busy' });

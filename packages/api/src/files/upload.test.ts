@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { connect } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { createApiClient } from '@muster/client';
-import { selectedFiles, selectFiles } from '@muster/core/files';
+import { selectedFiles, buildSelection } from '@muster/core/files';
 import type { TreeContentStream } from '@muster/core/files';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { TestTree } from '../testing/keepers.ts';
@@ -11,7 +11,7 @@ import { first, second, third, useKeepingCluster } from '../testing/keeping-clus
 const cluster = useKeepingCluster();
 const shop = new TestTree({ web: 'program', 'shop.yaml': 'workers: 2' });
 const large = new TestTree({ noise: randomBytes(24 * 1024 ** 2) });
-const all = (tree: TestTree) => tree.stream(selectFiles(tree.manifest, () => true));
+const all = (tree: TestTree) => tree.stream(buildSelection(tree.manifest, () => true));
 const recorded = () =>
   until('the record', async () => (await cluster().at(first).tree(shop.digest)) !== null);
 const nobodyListens = 'http://127.0.0.1:1';
@@ -204,7 +204,7 @@ describe.each([
   });
 
   test('too few files', async () => {
-    const selection = selectFiles(large.manifest, () => false);
+    const selection = buildSelection(large.manifest, () => false);
     await expect(put({ ...all(large), selection })).rejects.toMatchObject({ code: 'tree-missing' });
   });
 

@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import type { Clock, ClusterSnapshot } from '@muster/core';
-import type { JournalPosition, JournalRequest } from '@muster/protocol';
+import type { JournalPosition, MergedJournalRequest } from '@muster/protocol';
 import { journalRequest } from '@muster/protocol/schemas/journal-schemas';
 import { projectOwnsUnitName, wasUnitOnMachine } from '../access/deployer-rights.ts';
 import { projectScopedContext } from '../http/project-scoped-context.ts';
@@ -82,8 +82,8 @@ async function sendLines(
 function narrowToProject(
   snapshot: ClusterSnapshot,
   project: string,
-  request: JournalRequest,
-): JournalRequest {
+  request: MergedJournalRequest,
+): MergedJournalRequest {
   if ((request.project ?? project) !== project) {
     throw new HttpError(403, 'forbidden', `a deployer of ${project} reads only its journals`);
   }

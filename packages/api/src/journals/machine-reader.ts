@@ -1,6 +1,11 @@
 import { messageOf, MusterError } from '@muster/core';
 import { journalPositionAfter } from '@muster/protocol';
-import type { JournalEntry, JournalLine, JournalPosition, JournalRequest } from '@muster/protocol';
+import type {
+  JournalEntry,
+  JournalLine,
+  JournalPosition,
+  MergedJournalRequest,
+} from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
 import { readMachineJournal } from './read-machine-journal.ts';
 import type { UnitDepartureTimes } from './sources.ts';
@@ -16,7 +21,7 @@ export interface SizedJournalLine {
 
 export interface JournalReadContext {
   readonly context: ApiContext;
-  readonly request: JournalRequest;
+  readonly request: MergedJournalRequest;
   /** When the client first asked, in ms since the epoch. */
   readonly beganAt: number;
   readonly signal: AbortSignal;

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { InvalidInputError, MusterError } from '@muster/core';
 import type { Clock, ClusterSnapshot } from '@muster/core';
-import type { JournalLine, JournalRequest } from '@muster/protocol';
+import type { JournalLine, MergedJournalRequest } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
 import { JournalLineMerger } from './line-merger.ts';
 import { jsonLines } from './local-journal.ts';
@@ -19,7 +19,7 @@ const rescanIntervalMs = 500;
  */
 export async function* streamMergedJournal(
   context: ApiContext,
-  request: JournalRequest,
+  request: MergedJournalRequest,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   const { clock, units } = context;

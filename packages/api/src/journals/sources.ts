@@ -6,7 +6,7 @@ import {
   templateOf,
 } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
-import type { JournalRequest } from '@muster/protocol';
+import type { MergedJournalRequest } from '@muster/protocol';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import { HttpError } from '../http/http-error.ts';
 
@@ -21,7 +21,7 @@ type Records = Pick<ClusterSnapshot, 'units' | 'placements' | 'states'>;
 /** Returns the machines whose journals to read. Those that have one of the units now come first. */
 export function journalSourceMachines(
   records: Records,
-  request: JournalRequest,
+  request: MergedJournalRequest,
   now: number,
 ): ReadonlyMap<string, UnitDepartureTimes> {
   const sources = new Map<string, Map<string, number | null>>();
@@ -47,7 +47,7 @@ export function journalSourceMachines(
 /** Throws if a new request names an unknown unit, or units on no machine or on too many. */
 export function validateJournalSelection(
   records: Records,
-  request: JournalRequest,
+  request: MergedJournalRequest,
   sources: ReadonlyMap<string, UnitDepartureTimes>,
 ): void {
   const { units = [], project, machine, follow } = request;
@@ -71,7 +71,7 @@ export function validateJournalSelection(
 }
 
 /** Includes units that have only a state, as those kept after a restore may. */
-function namesIn({ units, states }: Records, { project }: JournalRequest): string[] {
+function namesIn({ units, states }: Records, { project }: MergedJournalRequest): string[] {
   const all = [...new Set([...units.keys(), ...states.keys()])];
   return all.filter((name) => project === undefined || units.get(name)?.project?.name === project);
 }

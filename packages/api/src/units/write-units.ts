@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { unitFactsOf, StoreFullError } from '@muster/core';
 import type { Origin, Unit, UnitRegistry } from '@muster/core';
 import type { UnitWriteRequest, UnitWriteResultBody } from '@muster/protocol';
-import { failedChangeNotes } from '../changes/change-notes.ts';
+import { failedChangeFields } from '../changes/change-notes.ts';
 import { readApplicableChanges } from '../changes/failed-file.ts';
 import { protectTreesFromGc, withTreeGcGuard, unitFilesOfWrites } from '../files/check-texts.ts';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
@@ -208,7 +208,7 @@ async function notesOf(
     return unitAfter(each, new Map()).unit;
   });
   const notes = new Map<string, Partial<UnitWriteResultBody>>(
-    await failedChangeNotes(registry, changes, units),
+    await failedChangeFields(registry, changes, units),
   );
   const asked = new Set(requests.filter(({ rolling }) => rolling).map(({ name }) => name));
   for (const { name, rolling } of units)

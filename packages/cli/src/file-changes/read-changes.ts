@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { structuredPatch } from 'diff';
 import type { ApiClient } from '@muster/client';
-import { selectedFiles, selectFiles } from '@muster/core/files';
+import { selectedFiles, buildSelection } from '@muster/core/files';
 import type { Digest, FileEntry, Manifest } from '@muster/core/files';
 import { inflate, gzipFileStream } from '@muster/files';
 import { notIgnoredByGit } from '../directory/read-commit.ts';
@@ -92,7 +92,7 @@ async function contentsOf(
   { local, cluster, signal }: PlanTreeSources,
 ): Promise<Map<string, Buffer>> {
   if (paths.size === 0 || signal.aborted) return new Map();
-  const selection = selectFiles(manifest, ({ path }) => paths.has(path));
+  const selection = buildSelection(manifest, ({ path }) => paths.has(path));
   const files = selectedFiles(manifest, selection);
   const read = local.get(manifest.digest)?.read;
   try {

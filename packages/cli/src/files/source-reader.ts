@@ -4,7 +4,7 @@ import { createGunzip } from 'node:zlib';
 import { nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { templateOf } from '@muster/core';
-import { downloadKey, makeManifest, selectFiles } from '@muster/core/files';
+import { downloadKey, makeManifest, buildSelection } from '@muster/core/files';
 import type { Digest, FileEntry, FileSource } from '@muster/core/files';
 import type { TreesBody } from '@muster/protocol';
 import type { Terminal } from '../output/terminal.ts';
@@ -116,7 +116,7 @@ export class FileSourceReader {
       .catch(nullIfForbidden);
     if (manifest === null) return null;
     const read = ({ path }: FileEntry): AsyncIterable<Uint8Array> => {
-      const selection = selectFiles(manifest, (each) => each.path === path);
+      const selection = buildSelection(manifest, (each) => each.path === path);
       // The callback can ignore errors, because they destroy the stream and reach its reader.
       return pipeline(client.readTree(digest, selection, signal), createGunzip(), () => undefined);
     };

@@ -1,7 +1,7 @@
 import { buffer } from 'node:stream/consumers';
 import { ApiError, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { FilesMismatchError, selectedFiles, selectFiles } from '@muster/core/files';
+import { FilesMismatchError, selectedFiles, buildSelection } from '@muster/core/files';
 import type { Digest, FileEntry, FileSelection } from '@muster/core/files';
 import { gzipFileStream } from '@muster/files';
 import type { TreeStoredBody } from '@muster/protocol';
@@ -102,7 +102,7 @@ async function isOnSomeDisk(
   { client, signal }: UploadContext,
   { manifest }: LocalTree,
 ): Promise<boolean> {
-  const nothing = selectFiles(manifest, () => false);
+  const nothing = buildSelection(manifest, () => false);
   try {
     await buffer(client.readTree(manifest.digest, nothing, signal));
     return true;

@@ -1,4 +1,4 @@
-import { groupByReason, representativeReason, machineVerdicts } from '@muster/core';
+import { groupByReason, formatGroupReason, machineVerdicts } from '@muster/core';
 import type { PlacementExplainBody } from '@muster/protocol';
 import { withMachineLabels } from './machine-label.ts';
 import { formatTable } from './table.ts';
@@ -29,7 +29,7 @@ export function explanationLines(
       const { length } = group.items;
       if (length > maxSeparateLines && !full) {
         return [
-          { cells: [`${length} machines`, verdict, representativeReason(group)], machines: length },
+          { cells: [`${length} machines`, verdict, formatGroupReason(group)], machines: length },
         ];
       }
       return group.items.map(({ machine, reason: why }) => {

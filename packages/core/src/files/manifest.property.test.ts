@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { InvalidInputError } from '../runtime/errors.ts';
 import { comparePaths, makeManifest, parseManifest, treeLimits } from './manifest.ts';
 import type { Manifest, ManifestEntry } from './manifest.ts';
-import { selectedFiles, selectFiles } from './selection.ts';
+import { selectedFiles, buildSelection } from './selection.ts';
 
 const sha256 = 'a'.repeat(64);
 const folder = (path: string): ManifestEntry => ({ type: 'folder', path });
@@ -49,7 +49,7 @@ test('a manifest is read as it was made, in whatever order its entries came', ()
     expect(new Set(manifest.entries)).toEqual(new Set(entries));
     expect(makeManifest(entries.toReversed()).digest).toBe(manifest.digest);
     const isOdd = (entry: ManifestEntry): boolean => entry.type === 'file' && entry.size % 2 === 1;
-    const selected = selectedFiles(manifest, selectFiles(manifest, isOdd));
+    const selected = selectedFiles(manifest, buildSelection(manifest, isOdd));
     expect(selected).toEqual(manifest.entries.filter(isOdd));
   });
   fc.assert(property);

@@ -5,7 +5,7 @@ import type { FileEntry, Manifest } from './manifest.ts';
 export type FileSelection = Uint8Array;
 
 /** Builds a selection. `isWanted` is called for each file, in the order of the manifest. */
-export function selectFiles(
+export function buildSelection(
   { entries }: Manifest,
   isWanted: (file: FileEntry) => boolean,
 ): FileSelection {
@@ -27,7 +27,7 @@ export function selectedFiles(manifest: Manifest, selection: FileSelection): Fil
       entry.type === 'file' && ((selection[i >> 3] ?? 0) & (1 << (i & 7))) !== 0,
   );
   const found = new Set(files);
-  const again = selectFiles(manifest, (file) => found.has(file));
+  const again = buildSelection(manifest, (file) => found.has(file));
   if (Buffer.compare(again, selection) === 0) return files;
   throw new InvalidInputError('the selection of files does not fit the manifest');
 }

@@ -98,13 +98,13 @@ export interface ProxyReport {
   /** Credentials whose present values HAProxy has refused. Their last good values stay in use. */
   readonly refused: readonly { readonly credential: string; readonly message: string }[];
   /** The backend copies to which this machine cannot connect. Absent if there are none. */
-  readonly unreachable?: readonly UnreachableCopy[] | undefined;
+  readonly unreachable?: readonly UnconnectableCopy[] | undefined;
   /** The reason why musterd cannot keep the proxy up to date, as one sentence. */
   readonly problem?: string | undefined;
   readonly modRevision: Revision;
 }
 
-export interface UnreachableCopy {
+export interface UnconnectableCopy {
   readonly unit: string;
   readonly machine: string;
   readonly port: number;

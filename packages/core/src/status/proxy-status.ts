@@ -1,5 +1,5 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
-import type { ProxyReport, UnreachableCopy } from '../model/route.ts';
+import type { ProxyReport, UnconnectableCopy } from '../model/route.ts';
 import { shortList } from '../text/first-few.ts';
 import { isServing } from './condition.ts';
 
@@ -14,7 +14,7 @@ export const proxyStates = ['up', 'down', 'away', 'absent'] as const;
 
 export interface ProxyStatus extends Pick<ProxyReport, 'machine' | 'refused'> {
   /** The copies that are up, but that the proxy cannot connect to. Absent if there are none. */
-  readonly unreachable?: readonly UnreachableCopy[];
+  readonly unreachable?: readonly UnconnectableCopy[];
   readonly state: (typeof proxyStates)[number];
   readonly problem: string | null;
   /** Human-readable sentences on why the proxy is not up, or not up to date. */
@@ -43,7 +43,7 @@ export function proxyStatus(snapshot: ClusterSnapshot, unit: string, machine: st
   return unreachable.length === 0 ? status : { ...status, unreachable };
 }
 
-export function describeUnreachablePorts(copies: readonly UnreachableCopy[]): string {
+export function describeUnreachablePorts(copies: readonly UnconnectableCopy[]): string {
   return shortList(
     copies.map(({ unit, machine, port }) => `port ${port} of ${unit} on ${machine}`),
   );

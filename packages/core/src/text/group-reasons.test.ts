@@ -1,4 +1,4 @@
-import { groupByReason, representativeReason, summarizeRefusals } from './group-reasons.ts';
+import { groupByReason, formatGroupReason, summarizeRefusals } from './group-reasons.ts';
 
 test('the most frequent reason comes first, then the order is alphabetical', () => {
   const items = ['b', 'a', 'c', 'c'].map((reason, i) => ({ reason, i }));
@@ -27,7 +27,7 @@ test('reasons that differ only in numbers and machine ids are one group', () => 
     [true, 2],
     [false, 1],
   ]);
-  expect(groups.map(representativeReason)).toEqual([
+  expect(groups.map(formatGroupReason)).toEqual([
     `it ends on ${'1a'.repeat(16)}, or the like`,
     'web@1 is there, or the like',
     'x1',

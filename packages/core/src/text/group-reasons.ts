@@ -23,7 +23,7 @@ export function groupByReason<T extends { readonly reason: string }>(
 }
 
 /** Returns one reason for the whole group. */
-export function representativeReason({
+export function formatGroupReason({
   reason,
   isMixed,
 }: Omit<ReasonGroup<unknown>, 'items'>): string {
@@ -41,5 +41,5 @@ export function summarizeRefusals(refusals: readonly { readonly reason: string }
   const others = refusals.length - length;
   const machines = length === 1 ? '1 machine' : `${length} machines`;
   const rest = others === 0 ? '' : `; ${others} more for other reasons`;
-  return `${machines}: ${representativeReason(first)}${rest}`;
+  return `${machines}: ${formatGroupReason(first)}${rest}`;
 }

@@ -1,6 +1,6 @@
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import { makeManifest, selectedFiles, selectFiles } from '@muster/core/files';
+import { makeManifest, selectedFiles, buildSelection } from '@muster/core/files';
 import { add, collect, digestAt, never, noise, treeOf, useStores } from '../testing/test-store.ts';
 
 const stores = useStores();
@@ -19,7 +19,7 @@ test.each(['send', 'verify'])('after %s has found a rotten file, no tree gets it
   let changes = 0;
   store.onChange(() => (changes += 1));
   overwrite(`${store.pathOf(a.digest)}/lib/big`, 'rot');
-  const all = selectFiles(a.manifest, () => true);
+  const all = buildSelection(a.manifest, () => true);
   const found =
     call === 'send' ? collect(store.send(a.digest, all)) : store.verify(a.digest, never);
   const failure: unknown = await found.catch((error: unknown) => error);
@@ -48,7 +48,7 @@ test('a repair asks for all rotten files at once, though a sender has met only t
   const [store, tree] = [stores.open(), treeOf(shared)];
   await add(store, tree);
   for (const name of ['big', 'small']) overwrite(`${store.pathOf(tree.digest)}/lib/${name}`, 'x');
-  const first = selectFiles(tree.manifest, ({ path }) => path === 'lib/big');
+  const first = buildSelection(tree.manifest, ({ path }) => path === 'lib/big');
   await expect(collect(store.send(tree.digest, first))).rejects.toThrow('"lib/big" differs');
   expect(selectedFiles(tree.manifest, await store.missing(tree.manifest))).toHaveLength(2);
   await Promise.all([add(store, tree), add(store, tree)]);
@@ -143,7 +143,7 @@ test('a manifest with a wrong size gets no object, and harms no tree', async () 
 test('a tree that is removed while it is sent counts as not found', async () => {
   const [store, tree] = [stores.open(), treeOf({ a: noise(1, 20_000_000) })];
   await add(store, tree);
-  const all = selectFiles(tree.manifest, () => true);
+  const all = buildSelection(tree.manifest, () => true);
   const chunks = store.send(tree.digest, all)[Symbol.asyncIterator]();
   await chunks.next();
   await store.remove(tree.digest, () => Promise.resolve(true));

@@ -1,7 +1,7 @@
 import { Listeners, NotFoundError } from '@muster/core';
 import type { Clock, Unsubscribe } from '@muster/core';
 import { FilesMismatchError, FilesNoSpaceError } from '@muster/core/files';
-import { selectedFiles, selectFiles } from '@muster/core/files';
+import { selectedFiles, buildSelection } from '@muster/core/files';
 import type { AddTreeOptions, Digest, FileEntry, TreeContentStream } from '@muster/core/files';
 import type { Manifest, FileSelection, TreeStore } from '@muster/core/files';
 
@@ -89,7 +89,7 @@ export class MemoryTreeStore implements TreeStore {
 
   async missing(manifest: Manifest): Promise<FileSelection> {
     const seen = new Set(this.#objects.keys());
-    return selectFiles(manifest, ({ sha256 }) => !seen.has(sha256) && Boolean(seen.add(sha256)));
+    return buildSelection(manifest, ({ sha256 }) => !seen.has(sha256) && Boolean(seen.add(sha256)));
   }
 
   async add(

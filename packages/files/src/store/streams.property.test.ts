@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { InvalidInputError } from '@muster/core';
-import { parseManifest, selectedFiles, selectFiles } from '@muster/core/files';
+import { parseManifest, selectedFiles, buildSelection } from '@muster/core/files';
 import type { Manifest, TreeStore } from '@muster/core/files';
 import { gzipFileStream } from '../index.ts';
 import { add, chunksOf, collect, digestAt, never, noise } from '../testing/test-store.ts';
@@ -32,7 +32,7 @@ const trees = fc
   );
 const cuts = fc.array(fc.nat(), { maxLength: 5 });
 
-const everything = ({ manifest }: TestTree) => selectFiles(manifest, () => true);
+const everything = ({ manifest }: TestTree) => buildSelection(manifest, () => true);
 const streamOf = async (tree: TestTree) => collect((await tree.open(everything(tree))).chunks);
 
 function addFrom(store: TreeStore, tree: TestTree, chunks: AsyncIterable<Uint8Array>) {
@@ -121,7 +121,7 @@ test.each([
 
 test('a stream that lacks a file is refused, and a failed source keeps its error', async () => {
   const [store, tree] = [stores.open(), treeOf({ a: 'a', b: 'b', c: 'c' })];
-  const onlyA = selectFiles(tree.manifest, ({ path }) => path === 'a');
+  const onlyA = buildSelection(tree.manifest, ({ path }) => path === 'a');
   await expect(add(store, { ...tree, open: () => tree.open(onlyA) })).rejects.toThrow('lacks "b"');
   async function* failing(): AsyncGenerator<Uint8Array> {
     yield gzipSync('abc', { level: 0 }).subarray(0, -9);

@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { selectedFiles, selectFiles } from '@muster/core/files';
+import { selectedFiles, buildSelection } from '@muster/core/files';
 import { add, digestAt, never, noise, treeOf, useStores } from '../testing/test-store.ts';
 
 const stores = useStores();
@@ -72,7 +72,7 @@ test('the same bytes travel once, also with another path or mode', async () => {
 test('a stream may bring more files than are missing', async () => {
   const [store, tree] = [stores.open(), treeOf(shop)];
   await add(store, treeOf({ a: 'workers: 2\n' }));
-  await add(store, { ...tree, open: () => tree.open(selectFiles(tree.manifest, () => true)) });
+  await add(store, { ...tree, open: () => tree.open(buildSelection(tree.manifest, () => true)) });
   expect(digestAt(store.pathOf(tree.digest))).toBe(tree.digest);
 });
 

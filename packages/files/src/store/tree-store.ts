@@ -5,7 +5,7 @@ import {
   FilesMismatchError,
   FilesNoSpaceError,
   selectedFiles,
-  selectFiles,
+  buildSelection,
 } from '@muster/core/files';
 import type {
   AddTreeOptions,
@@ -356,7 +356,7 @@ function bytesOf(files: readonly FileEntry[]): number {
 
 function selectionOf(manifest: Manifest, files: readonly FileEntry[]): FileSelection {
   const chosen = new Set(files);
-  return selectFiles(manifest, (file) => chosen.has(file));
+  return buildSelection(manifest, (file) => chosen.has(file));
 }
 
 function notFound(digest: Digest): NotFoundError {

@@ -1,4 +1,4 @@
-import { selectFiles } from '@muster/core/files';
+import { buildSelection } from '@muster/core/files';
 import type { Manifest } from '@muster/core/files';
 import { MemoryTreeStore } from '@muster/files';
 import { day, hour, minute, TreeCluster, treeOf } from '../testing/tree-cluster.ts';
@@ -11,7 +11,7 @@ let k: TreeMachine;
 let w: TreeMachine;
 
 const upload = (to: TreeMachine, tree: Manifest): Promise<void> => {
-  const all = selectFiles(tree, () => true);
+  const all = buildSelection(tree, () => true);
   const open = async () => MemoryTreeStore.stream(tree, all);
   return to.process.trees.served.add(tree, open, { signal });
 };

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { mkdtempSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createApiClient } from '@muster/client';
-import { makeManifest, selectFiles } from '@muster/core/files';
+import { makeManifest, buildSelection } from '@muster/core/files';
 import { gzipFileStream } from '@muster/files';
 import { noUserManagerReason, startUserManager } from '@muster/systemd/testing';
 import { startEtcd } from '../../../registry/src/testing/etcd.ts';
@@ -26,7 +26,7 @@ etcd: { endpoints: ["${etcd.endpoint}"] }
 agent: { manager: user }
 machine: { reserve: { disk: "${disk}" } }`);
     const client = createApiClient({ endpoint: `unix:${daemon.socket}` });
-    const selection = selectFiles(manifest, () => true);
+    const selection = buildSelection(manifest, () => true);
     const upload = () =>
       client.putTree(manifest, { selection, chunks: gzipFileStream([file], () => [content]) });
     try {

@@ -19,7 +19,7 @@ import { hostLacksResources } from '../constraints/resources.ts';
 import { keepReleasedCopy, resolveReleasedCopies } from '../placement/released.ts';
 import { planReschedules } from '../placement/failures.ts';
 import { applyTurns, decideTurns } from '../turns/turns.ts';
-import type { CredentialUserCache } from '../turns/credential-user-cache.ts';
+import type { CredentialRestartCache } from '../turns/credential-user-cache.ts';
 import { decideCheckRestarts } from '../turns/check-restarts.ts';
 import { continueMoves } from '../moves/move-progress.ts';
 import { prepareRenamedUnit } from '../moves/successors.ts';
@@ -35,7 +35,7 @@ import { CopyUptimeTimer } from '../placement/up-timer.ts';
 export function planPlacements(
   model: Model,
   options: PlanOptions,
-  steady: CredentialUserCache | null = null,
+  steady: CredentialRestartCache | null = null,
 ): Plan {
   const relocations = unfinishedRelocations(model, options.relocations ?? new Map());
   const { now, observedConditions } = options;

@@ -7,7 +7,7 @@ import type { Plan, PlanOptions } from '../placement/plan.ts';
 import type { Model } from '../model/model.ts';
 import { planPlacements } from './plan-placements.ts';
 import { AddressPlanner } from '../addresses/address-planner.ts';
-import { CredentialUserCache } from '../turns/credential-user-cache.ts';
+import { CredentialRestartCache } from '../turns/credential-user-cache.ts';
 
 /** The most units for a full self-check. Planning this many takes well under a second. */
 const maxFullCheck = 20_000;
@@ -25,7 +25,7 @@ export class Planner {
   #checkedTo = 0;
   /** Null before the first read, and after a read or a self-check has failed. */
   #incremental: IncrementalModel | null = null;
-  #steady: CredentialUserCache | null = null;
+  #steady: CredentialRestartCache | null = null;
 
   /** @param cache - may be reused with the next view */
   constructor(view: Pick<ClusterView, 'snapshot' | 'changed'>, cache: UnitSpecCache) {
@@ -46,7 +46,7 @@ export class Planner {
     const records = known === null ? allRecordsAsChanged(snapshot) : changed;
     const model = incremental.update(snapshot, records);
     this.addresses.note(model, records);
-    this.#steady = CredentialUserCache.update(this.#steady, model, records);
+    this.#steady = CredentialRestartCache.update(this.#steady, model, records);
     const stored = known === null ? snapshot.timers.keys() : [];
     for (const names of [stored, records.units, records.states.keys()])
       for (const name of names) if (name.endsWith('.timer')) this.openTimers.add(name);

@@ -40,7 +40,7 @@ interface Users {
  * it has a single, healthy copy. Only the first waiting one can get a turn, and one available unit
  * represents all the updated ones. This is only a cache: plans are the same without it.
  */
-export class CredentialUserCache {
+export class CredentialRestartCache {
   readonly #instances = new Map<string, Record<keyof TemplateInstances, Set<string>>>();
   readonly #unsteadyOutdated = new Set<string>();
   readonly #lines = new Map<string, Line>();
@@ -55,10 +55,10 @@ export class CredentialUserCache {
 
   /** Updates the cache after a model update. Returns null while no unit awaits a credential. */
   static update(
-    known: CredentialUserCache | null,
+    known: CredentialRestartCache | null,
     model: Model,
     changed: ChangedRecords,
-  ): CredentialUserCache | null {
+  ): CredentialRestartCache | null {
     if (model.credentials.outdated.size === 0) return null;
     const { isAll, credentials, files, changes, units, addresses, assignments, states } = changed;
     const concernsMany = isAll || credentials.size + files.size + changes.size > 0;
@@ -67,7 +67,7 @@ export class CredentialUserCache {
       concernsMany ||
       !isDeepStrictEqual(known.#corrupt, model.snapshot.corrupt)
     )
-      return new CredentialUserCache(model);
+      return new CredentialRestartCache(model);
     const names = new Set([...units, ...addresses, ...assignments.keys(), ...states.keys()]);
     for (const id of changed.machines)
       for (const name of model.assigned.get(id) ?? []) names.add(name);

@@ -24,7 +24,7 @@ import {
 import { routedCopyStopBlocker } from '../moves/entry-machines.ts';
 import { decideGlobalUnitTurns } from './global-turns.ts';
 import { successorFirstBlocker } from './only-instance.ts';
-import type { CredentialUserCache } from './credential-user-cache.ts';
+import type { CredentialRestartCache } from './credential-user-cache.ts';
 import { decideUnhealthyUpdate } from './unhealthy-turns.ts';
 import {
   changeFailureBlocker,
@@ -67,7 +67,7 @@ interface Waiting {
  */
 export function decideTurns(
   plan: PlanState,
-  steady: CredentialUserCache | null,
+  steady: CredentialRestartCache | null,
 ): RollingMoveDemands {
   const { model, activeMoves, turns, canaries } = plan;
   if (model.pending.size + model.credentials.outdated.size === 0)

@@ -23,7 +23,7 @@ import { machineDnsName } from '@muster/trust';
 import { checkPortIsFree, configuredAddress, defaultAddress } from '../setup/checks.ts';
 import { connectToEtcd } from '../setup/connection.ts';
 import type { EtcdConnection } from '../setup/connection.ts';
-import { ownEtcdAddress, wasRefusedAsDuplicate } from '../setup/find-duplicate.ts';
+import { ownEtcdAddress, hasDuplicateIdMarker } from '../setup/find-duplicate.ts';
 import { startMusterd, withMusterdStopped } from '../setup/services.ts';
 import { SetupError, waitFor } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
@@ -117,7 +117,7 @@ async function check(setup: Setup, move: Move): Promise<void> {
       `machine.address is ${from} in musterd's configuration; change that first`,
     );
   }
-  if ((await wasRefusedAsDuplicate(setup)) || (await hasOriginal(setup, move))) {
+  if ((await hasDuplicateIdMarker(setup)) || (await hasOriginal(setup, move))) {
     throw new SetupError(
       'another machine has the machine-id of this one; if this one is a copy, run "musterctl leave --force" here',
     );

@@ -31,7 +31,7 @@ import {
 import { configuredAddress } from '../setup/checks.ts';
 import { connectToEtcd } from '../setup/connection.ts';
 import type { EtcdConnection } from '../setup/connection.ts';
-import { findDuplicateMachine, wasRefusedAsDuplicate } from '../setup/find-duplicate.ts';
+import { findDuplicateMachine, hasDuplicateIdMarker } from '../setup/find-duplicate.ts';
 import { withMusterdStopped } from '../setup/services.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
@@ -144,7 +144,7 @@ async function findStore(
   });
   const isLeaving = roster.departures.get(former.machine) === 'remove';
   if (isLeaving || (await readOwnCertRecord(setup, connection)).role !== former.role) throw unknown;
-  const original = (await wasRefusedAsDuplicate(setup))
+  const original = (await hasDuplicateIdMarker(setup))
     ? 'another machine'
     : await findDuplicateMachine(setup, connection, former);
   if (original !== null) {

@@ -5,7 +5,7 @@ import type { EtcdConnection } from './connection.ts';
 import type { Setup } from './setup.ts';
 
 /** Whether musterd has found in this boot that another machine with this machine-id is alive. */
-export async function wasRefusedAsDuplicate({ config, facts, log }: Setup): Promise<boolean> {
+export async function hasDuplicateIdMarker({ config, facts, log }: Setup): Promise<boolean> {
   return (await new DuplicateIdMarkerFile(config.runtime, log).load(facts.bootId)) === facts.bootId;
 }
 

@@ -25,7 +25,7 @@ import type { Setup } from './setup.ts';
 import { connectToEtcd } from './connection.ts';
 import type { EtcdConnection } from './connection.ts';
 import { drainSelf } from './drain-self.ts';
-import { findDuplicateMachine, ownEtcdAddress, wasRefusedAsDuplicate } from './find-duplicate.ts';
+import { findDuplicateMachine, ownEtcdAddress, hasDuplicateIdMarker } from './find-duplicate.ts';
 import { handOverTrees } from './hand-over-trees.ts';
 import { evaluateLeave } from './evaluate-leave.ts';
 import type { LeaveVerdict } from './evaluate-leave.ts';
@@ -243,7 +243,7 @@ async function survey(
   setup: Setup,
   membership: Membership,
 ): Promise<Survey | { readonly original: string }> {
-  if (await wasRefusedAsDuplicate(setup)) return { original: 'Another machine' };
+  if (await hasDuplicateIdMarker(setup)) return { original: 'Another machine' };
   const connection = await connectToEtcd(setup, membership);
   const roster = await connection.roster.read();
   const original = await findDuplicateMachine(setup, connection, membership);

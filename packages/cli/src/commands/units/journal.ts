@@ -4,7 +4,7 @@ import { ApiError, UnreachableError } from '@muster/client';
 import type { ApiClient, JournalOptions } from '@muster/client';
 import { realTimer } from '@muster/core';
 import { journalPositionAfter } from '@muster/protocol';
-import type { JournalLine, JournalPosition, JournalRequest } from '@muster/protocol';
+import type { JournalLine, JournalPosition, MergedJournalRequest } from '@muster/protocol';
 import { InterruptedError, CommandFailedError, UsageError } from '../../args/errors.ts';
 import { expandBraces } from '../../args/expand-braces.ts';
 import { parseCount } from '../../args/option-values.ts';
@@ -166,7 +166,7 @@ function parseFormat(text: string): string {
 const retryMs = 1000;
 
 interface Plan {
-  readonly request: JournalRequest & { readonly lines: number | null };
+  readonly request: MergedJournalRequest & { readonly lines: number | null };
   readonly format: string;
   readonly signal: AbortSignal;
 }
@@ -210,7 +210,7 @@ async function* resumedLines(
   let beganAt: number | null = null;
   let isReported = false;
   while (!signal.aborted) {
-    const next: JournalRequest =
+    const next: MergedJournalRequest =
       beganAt === null
         ? request
         : { ...request, resume: { beganAt, positions: [...positions.values()] } };
