@@ -232,6 +232,9 @@ test('unread minutes are hatched, and are read when somebody goes there', async 
   await sees(page, '.events', 'instances of');
   await go(page, '#/events');
   await sees(page, '.choices', 'all 3,005 problems 0 users 1,000 machines 5');
+  // Bookmarks of version 0.2.0 have this name of the filter.
+  await go(page, '#/events?show=people');
+  await sees(page, '.choices [aria-pressed="true"]', 'users 1,000');
 });
 
 test('a hidden tab closes its streams, and misses nothing', async () => {

@@ -11,7 +11,7 @@ export interface ProjectRevisionSwitch {
   readonly revision: Omit<ProjectRevision, 'createRevision'> | null;
   /** The numbers of old revisions to delete. */
   readonly expired: readonly number[];
-  /** The write is allowed even during the hold after a restore, until the restore is accepted. */
+  /** Allows the write during the hold that follows a restore. */
   readonly passesHold?: boolean;
   /** The mod revision of the limits that the revision was checked against, if there are any. */
   readonly limitsRevision?: Revision | undefined;

@@ -22,6 +22,9 @@ export function SearchField({ name, label, hint }: { name: string; label: string
 /** Returns the filter that is selected with the `FilterButtons` buttons. */
 export const selectedFilter = (): string => getUrlParam('show') || 'all';
 
+/** The names of filters are in people's bookmarks, so they stay when their labels change. */
+const filterLabels: Readonly<Record<string, string>> = { wrong: 'problems', people: 'users' };
+
 /** A group of filter buttons, each with the number of items that it selects. */
 export function FilterButtons({ lists }: { lists: ReadonlyMap<string, readonly unknown[]> }) {
   return (
@@ -31,7 +34,7 @@ export function FilterButtons({ lists }: { lists: ReadonlyMap<string, readonly u
           aria-pressed={selectedFilter() === name}
           onClick={() => setUrlParam('show', name === 'all' ? '' : name)}
         >
-          {name} <small>{formatNumber(length)}</small>
+          {filterLabels[name] ?? name} <small>{formatNumber(length)}</small>
         </button>
       ))}
     </div>

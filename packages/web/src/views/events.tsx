@@ -69,8 +69,8 @@ function search(
 function byFilter(entries: readonly EventEntry[]): Map<string, readonly EventEntry[]> {
   return new Map([
     ['all', entries],
-    ['problems', entries.filter(({ kind }) => kind === 'wrong')],
-    ['users', entries.filter(({ kind }) => kind === 'people')],
+    ['wrong', entries.filter(({ kind }) => kind === 'wrong')],
+    ['people', entries.filter(({ kind }) => kind === 'people')],
     ['machines', entries.filter(({ unit, machine }) => unit === null && machine !== null)],
   ]);
 }

@@ -54,7 +54,7 @@ function summaryOf({ answers, copies, machines }: Cluster): string {
     .map(({ id }) => id);
   return joinWithDots(
     pluralize(answers.machines.length, 'machine'),
-    `${pluralize(copies.filter(({ status }) => status === 'up').length, 'unit')} up`,
+    `${pluralize(copies.filter(({ status }) => status === 'up').length, 'instance')} up`,
     changing > 0 && `${formatNumber(changing)} changing`,
     counts.away > 0 && `agent stopped on ${pluralize(counts.away, 'machine')}`,
     gone.length > 0 && `${shortList(gone, 2)} ${gone.length === 1 ? 'has' : 'have'} left`,

@@ -83,9 +83,9 @@ function search(cluster: Cluster, words: readonly string[]): Map<string, Unit[]>
       !inUse.has(unit.body.name) && (words.length === 0 || containsAllWords(textOf(unit), words)),
   );
   const byFilter = groupBy(found, ({ status }) =>
-    isProblemStatus(status) ? 'problems' : statusLabel(status),
+    isProblemStatus(status) ? 'wrong' : statusLabel(status),
   );
-  const filters = ['problems', 'changing', 'up', 'not running'];
+  const filters = ['wrong', 'changing', 'up', 'not running'];
   return new Map([
     ['all', found],
     ...filters.map((name): [string, Unit[]] => [name, byFilter.get(name) ?? []]),
