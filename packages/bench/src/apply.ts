@@ -54,6 +54,7 @@ async function planRows(bench: DirectoryBench, add: AddRows): Promise<void> {
     measured: String(writes),
     floor: null,
     ratio: null,
+    hasFailed: writes !== 0,
   });
   bench.commit();
   add(timed('all changed', ['plan']));

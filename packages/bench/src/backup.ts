@@ -124,6 +124,7 @@ async function memoryRow(cluster: Cluster, what: string, options: string): Promi
     measured: `${growth.toFixed(0)} MB (from ${before.peakMb.toFixed(0)} MB), ${lost} leases lost`,
     floor: null,
     ratio: null,
+    hasFailed: lost !== 0,
   };
 }
 

@@ -52,7 +52,8 @@ async function startRow(cluster: Cluster): Promise<Row> {
   const ms = await timed(() => cluster.launch(units));
   const reloads = await countReloads(cluster.lab, 2);
   await cluster.destroy(units.map(({ name }) => name));
-  return row(`20 new containers up on one machine, ${reloads} daemon-reloads`, ms);
+  const what = `20 new containers up on one machine, ${reloads} daemon-reloads`;
+  return { ...row(what, ms), hasFailed: reloads !== 0 };
 }
 
 async function conversionRows(cluster: Cluster): Promise<Row[]> {

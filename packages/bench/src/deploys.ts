@@ -58,7 +58,7 @@ async function measureChanges(shop: Shop, size: string, add: AddRows): Promise<v
 }
 
 export function rowOf(what: string, seen: Observation, status = 0): Row {
-  const { errors, ran } = seen;
+  const { requests, errors, ran } = seen;
   for (const error of new Set(errors)) say(`a request failed with: ${error}`);
   if (ran.status !== status) say(`the command said:\n${ran.stdout}${ran.stderr}`);
   const showsStatus = status !== 0 || ran.status !== 0;
@@ -68,6 +68,7 @@ export function rowOf(what: string, seen: Observation, status = 0): Row {
     measured: `${summary(seen)}${showsStatus ? `, exit status ${ran.status}${expected}` : ''}`,
     floor: null,
     ratio: null,
+    hasFailed: requests === 0 || errors.length > 0 || ran.status !== status,
   };
 }
 

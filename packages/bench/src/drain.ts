@@ -51,5 +51,6 @@ export async function drainRow(
     measured: seconds(took) + failed,
     floor: null,
     ratio: null,
+    hasFailed: failures.length > 0,
   };
 }

@@ -68,6 +68,7 @@ export function lossRow(
     measured: `${times.length === 1 ? seconds(worst) : spread}; others harmed in ${harmed}`,
     floor: `${seconds(floorMs)} (end of its lease)`,
     ratio: worst / floorMs,
+    hasFailed: harmed > 0,
   };
 }
 
@@ -100,5 +101,6 @@ async function commandsRow({ lab, machines }: Cluster, loss: ServerLoss): Promis
     measured: `${seconds(total(runs))}; ${failed.length} failed; at most ${seconds(delayMs)} slower than usual`,
     floor: `${seconds(total(floor))} (all servers on)`,
     ratio: total(runs) / total(floor),
+    hasFailed: failed.length > 0,
   };
 }

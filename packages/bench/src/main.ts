@@ -8,6 +8,7 @@ import { besideNomad } from './nomad/beside-nomad.ts';
 import { casesOfAll, describeOwnCase, measureOwnCase } from './own-cases.ts';
 import { elapsed, say, step } from './progress.ts';
 import { printTable, renderLine, report } from './report.ts';
+import { exitStatusOf } from './row.ts';
 import type { AddRows, Row } from './row.ts';
 import { bootShape, nodeOfMusterd, shapeTexts } from './shape.ts';
 import { measureCluster, measureSharedCase } from './shared-cases.ts';
@@ -26,6 +27,7 @@ async function main(args: readonly string[]): Promise<void> {
     rows.push(...more);
   });
   report(rows, subject, options);
+  process.exitCode = exitStatusOf(rows);
 }
 
 async function compareBuilds(other: string, options: Arguments): Promise<void> {

@@ -34,6 +34,7 @@ export async function nameOutageRows(lab: Lab, add: AddRows): Promise<void> {
     what: `musterd killed in ${kills} writes of /etc/hosts, ${early} of them unfinished`,
     measured: `${faults.length} damaged`,
     ...noFloor,
+    hasFailed: faults.length > 0,
   });
 }
 
@@ -67,5 +68,6 @@ function failureRow(during: string, attempts: readonly Attempt[]): Row {
     what: `failed connections to a name during ${during}`,
     measured: `${failed} of ${attempts.length}`,
     ...noFloor,
+    hasFailed: failed > 0,
   };
 }

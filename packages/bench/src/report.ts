@@ -3,16 +3,17 @@ import { cpus } from 'node:os';
 import { nomadParts } from './arguments.ts';
 import type { Arguments } from './arguments.ts';
 import { elapsed } from './progress.ts';
-import { renderTable } from './row.ts';
+import { renderMeasured, renderTable } from './row.ts';
 import type { Row } from './row.ts';
 
 /** Where the benchmarks save their tables. git ignores it. */
 export const resultsFolder = 'test-results/bench';
 
 /** Renders a row as one line, which can be read without the head of a table. */
-export function renderLine({ what, measured, floor, ratio }: Row): string {
+export function renderLine(row: Row): string {
+  const { what, floor, ratio } = row;
   const parts = [
-    `${what}: ${measured}`,
+    `${what}: ${renderMeasured(row)}`,
     ...(floor === null ? [] : [`baseline ${floor}`]),
     ...(ratio === null ? [] : [`ratio ${ratio.toFixed(2)}`]),
   ];

@@ -102,7 +102,10 @@ export async function restRows(
     ...cpu.map(({ name, percent }) =>
       plain(`CPU ${at}: ${name}`, `${percent.toFixed(2)} % of a core`),
     ),
-    plain(`etcd writes ${at}, ${forSeconds} s`, `${writes} (and ${renewals} lease renewals)`),
+    {
+      ...plain(`etcd writes ${at}, ${forSeconds} s`, `${writes} (and ${renewals} lease renewals)`),
+      hasFailed: writes !== 0,
+    },
     ...memory.map((each) => memoryRow(at, each)),
   ];
 }

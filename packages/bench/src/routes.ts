@@ -111,7 +111,7 @@ async function measureOutage(site: Site, add: AddRows): Promise<void> {
     );
     const count = answers.filter(({ status }) => status === 'fulfilled').length;
     const measured = `${count} of ${entries.length} proxies answer after ${seconds(monotonicMs() - began)}`;
-    add({ what, measured, floor: null, ratio: null });
+    add({ what, measured, floor: null, ratio: null, hasFailed: count < entries.length });
   }
 }
 
@@ -151,9 +151,10 @@ async function measureChanges(
       site.observeProxies(() => site.addHost('blog.test', 1)),
     ),
   );
-  const measured = (await site.isChatOpen()) ? 'open' : 'closed';
+  const isOpen = await site.isChatOpen();
+  const measured = isOpen ? 'open' : 'closed';
   const what = `${title}: a WebSocket to another unit, after all these`;
-  add({ what, measured, floor: null, ratio: null });
+  add({ what, measured, floor: null, ratio: null, hasFailed: !isOpen });
 }
 
 async function measure(

@@ -7,6 +7,17 @@ export interface Row {
   readonly floor: string | null;
   /** measured / floor; null: there is no floor. */
   readonly ratio: number | null;
+  /** muster did something wrong, such as losing a request. Time and memory never count. */
+  readonly hasFailed?: boolean;
+}
+
+/** Returns what was measured, with a mark if the row has failed. */
+export function renderMeasured({ measured, hasFailed = false }: Row): string {
+  return hasFailed ? `FAILED: ${measured}` : measured;
+}
+
+export function exitStatusOf(rows: readonly Row[]): number {
+  return rows.some(({ hasFailed = false }) => hasFailed) ? 1 : 0;
 }
 
 /** Reports rows as soon as they are measured. */
@@ -22,7 +33,7 @@ export function percentile(samples: readonly number[], part: number): number {
 export function renderTable(rows: readonly Row[]): string {
   const cells = rows.map((row) => [
     row.what,
-    row.measured,
+    renderMeasured(row),
     row.floor ?? '-',
     row.ratio === null ? '-' : row.ratio.toFixed(2),
   ]);

@@ -33,6 +33,7 @@ export async function runRows(lab: Lab, add: AddRows): Promise<void> {
       measured: `${isSame ? 'unchanged' : 'changed'} in ${took}; ${growth.toFixed(0)} MB`,
       floor: null,
       ratio: null,
+      hasFailed: !isSame,
     });
   }
 }

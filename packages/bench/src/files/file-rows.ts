@@ -122,6 +122,7 @@ async function memoryRows(cluster: Cluster, bench: Workbench, add: AddRows): Pro
         what: `${who}, lost leases`,
         measured: String(after.lost - lost),
         ...alone,
+        hasFailed: after.lost !== lost,
       },
     );
   }

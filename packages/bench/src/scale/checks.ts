@@ -3,6 +3,7 @@ import type { Row } from '../row.ts';
 
 const checksPerMachine = 5;
 const hourMs = 3_600_000;
+const mostFlapWrites = 40;
 const plain = { floor: null, ratio: null };
 
 /** The units have no names, because one process could not hold all addresses for each machine. */
@@ -46,6 +47,7 @@ export async function restRow(
     ...plain,
     what: `checks at rest, ${machines} machines: writes in ${forMs / 1000} simulated s`,
     measured: `${writes} (${passing} passing checks, ${probes} probes)`,
+    hasFailed: writes !== 0 || passing !== machines * checksPerMachine || probes <= passing,
     writes,
     probes,
     passing,
@@ -62,6 +64,7 @@ export async function flapRow(seconds: number): Promise<Row & Counted> {
     ...plain,
     what: `a check that changes every ${seconds} s: writes of its state in a simulated hour`,
     measured: `${writes} (${probes} probes)`,
+    hasFailed: writes === 0 || writes > mostFlapWrites,
     writes,
     probes,
   };

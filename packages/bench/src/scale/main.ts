@@ -1,7 +1,7 @@
 import { loadavg } from 'node:os';
 import { readCommandLine } from '@muster/sim/command-line';
 import { resultsFolder } from '../report.ts';
-import { renderTable } from '../row.ts';
+import { exitStatusOf, renderTable } from '../row.ts';
 import type { Row } from '../row.ts';
 import { readArguments, usage } from './arguments.ts';
 import type { Arguments } from './arguments.ts';
@@ -62,6 +62,7 @@ async function main(args: readonly string[]): Promise<void> {
   const about = `${describeRun(loadBefore)}, ${options.shape}${options.isQuick ? ', quick' : ''}`;
   process.stdout.write(`\n${about}\n\n${renderTable(results.rows)}\n`);
   if (options.isComplete) writeResults(resultsFolder, about, results);
+  process.exitCode = exitStatusOf(results.rows);
 }
 
 main(process.argv.slice(2)).catch((error: unknown) => {

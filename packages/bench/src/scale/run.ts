@@ -1,7 +1,7 @@
 import { total } from '@muster/lab/prometheus';
 import { listRow } from '../list.ts';
 import { bundledMusterctl } from '../musterctl.ts';
-import { percentile, seconds } from '../row.ts';
+import { percentile, renderMeasured, seconds } from '../row.ts';
 import type { Row } from '../row.ts';
 import type { Arguments } from './arguments.ts';
 import { churn } from './cases/churn.ts';
@@ -116,7 +116,7 @@ class Run {
 
   #add(...rows: readonly Row[]): void {
     for (const row of rows) {
-      this.#options.say(`${row.what}: ${row.measured}`);
+      this.#options.say(`${row.what}: ${renderMeasured(row)}`);
     }
     this.#options.rows.push(...rows);
   }

@@ -47,5 +47,6 @@ export async function failoverRow(cluster: SimulatedCluster, ttlSeconds: number)
     measured: `${seconds(took)}; ${otherLeases} other leases lost, ${elected} elections`,
     floor: null,
     ratio: null,
+    hasFailed: otherLeases + elected !== 0,
   };
 }

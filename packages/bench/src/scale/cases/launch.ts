@@ -93,6 +93,7 @@ export function launchRows(
       ...plain,
       what: `${label}: ${size}, all active`,
       measured: seconds(activeMs),
+      hasFailed: cost.etcd.lostLeases + cost.elections !== 0,
     },
     {
       ...plain,

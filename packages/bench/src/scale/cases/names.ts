@@ -113,5 +113,6 @@ async function restRow(cluster: SimulatedCluster, what: string, ms: number): Pro
     ...plain,
     what: `${what}, at rest for ${ms / 1000} s`,
     measured: `${etcd.writes} writes to etcd, the hosts file is ${isSame ? 'untouched' : 'written'}`,
+    hasFailed: etcd.writes !== 0 || !isSame,
   };
 }

@@ -28,6 +28,7 @@ export function restRows(cost: Cost, size: string): Row[] {
       ...plain,
       what: `at rest, ${size}: etcd writes in ${(ms / 1000).toFixed(0)} s`,
       measured: `${etcd.writes} (and ${etcd.renewals} lease renewals, ${reads} reads)`,
+      hasFailed: etcd.writes !== 0,
     },
     {
       ...plain,
