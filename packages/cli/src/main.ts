@@ -29,11 +29,8 @@ async function main(): Promise<void> {
   process.stderr.on('error', () => {});
   const programName = programNameOf(process.argv[1]);
   const program = new Command();
-  const context = createCommandContext(program, {
-    terminal,
-    environment: process.env,
-    programName,
-  });
+  const environment = process.env;
+  const context = createCommandContext(program, { terminal, environment, programName });
   try {
     await defineProgram(program, context, process.argv.slice(2));
     const words = normalizeArguments(program, process.argv.slice(2), programName);

@@ -49,6 +49,7 @@ export {
   parseByteAmount,
   parseCpuNumbers,
   parseMilliCpus,
+  pluralize,
 } from './text/quantities.ts';
 export type { ResourceAmount } from './text/quantities.ts';
 export { closestWordWithin, closestWord } from './text/suggestions.ts';
@@ -190,7 +191,7 @@ export type { CopyUsage, CgroupCounters, UsageSample } from './model/usage.ts';
 // What other packages implement.
 export type { AccessRegistry, IdentityView } from './interfaces/access.ts';
 export type { AgentRegistry, AgentSnapshot, StateReport } from './interfaces/agent-registry.ts';
-export { snapshotOrNull, untilSnapshot } from './interfaces/cluster-view.ts';
+export { holderAssignmentsOf, snapshotOrNull, untilSnapshot } from './interfaces/cluster-view.ts';
 export type {
   ByUnitAndMachine,
   ChangedRecords,

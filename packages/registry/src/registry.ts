@@ -122,11 +122,8 @@ export function openRegistry(options: RegistryOptions & EtcdOptions): Registry {
 export function openRegistryOn(bare: Store, options: RegistryOptions): Registry {
   const { clock, log, machineId, observer, machineTtlMs = 0 } = options;
   const keys = createKeyBuilder(options.prefix);
-  const contact = new ConnectivityTracker(
-    clock,
-    observer?.contact,
-    leaseElectionGraceMs(machineTtlMs),
-  );
+  const graceMs = leaseElectionGraceMs(machineTtlMs);
+  const contact = new ConnectivityTracker(clock, observer?.contact, graceMs);
   const closing = new AbortController();
   // Each reader of the history adds a listener to this signal.
   setMaxListeners(0, closing.signal);
@@ -147,12 +144,8 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
   const renewals = observer === undefined ? {} : { onRenewal: observer.leaseRenewal };
   const probe: EtcdMemberProber['probe'] = async () =>
     (await bare.members?.probe(keys.cluster)) ?? [];
-  const presence = new PresenceHeartbeat({
-    ...common,
-    machineId,
-    probeMembers: probe,
-    ...renewals,
-  });
+  const heartbeatOptions = { ...common, machineId, probeMembers: probe, ...renewals };
+  const presence = new PresenceHeartbeat(heartbeatOptions);
   const agent = new EtcdAgentRegistry({ ...common, machineId, presence, ...reads });
   const view = new SharedClusterView({ ...common, ...reads });
   // The history uses the store without the connectivity tracker. Its readers must not affect

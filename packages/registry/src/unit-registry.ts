@@ -244,10 +244,8 @@ export class EtcdUnitRegistry implements UnitRegistry {
 
   async writeMoves(moves: readonly RequestedMove[], expect: number): Promise<UnitWriteResult> {
     const record = moves.length === 0 ? null : moves;
-    return this.#one(
-      recordWrite(this.#options.keys.moves, expect, record, encodeRequestedMoves),
-      true,
-    );
+    const write = recordWrite(this.#options.keys.moves, expect, record, encodeRequestedMoves);
+    return this.#one(write, true);
   }
 
   async writeChange({ name, expect, record }: ChangeWrite): Promise<UnitWriteResult> {
@@ -276,9 +274,8 @@ export class EtcdUnitRegistry implements UnitRegistry {
   }
 
   async releaseKept(releases: readonly KeptReleaseWrite[]): Promise<void> {
-    const outcomes = await this.#write(
-      releases.map((r) => keptCopyReleaseWrite(this.#options.keys, r)),
-    );
+    const writes = releases.map((r) => keptCopyReleaseWrite(this.#options.keys, r));
+    const outcomes = await this.#write(writes);
     if (outcomes.some(({ type }) => type !== 'written')) throw storeReplaced();
   }
 
@@ -308,13 +305,8 @@ export class EtcdUnitRegistry implements UnitRegistry {
     await identity.ensure();
     const fence = identity.fence();
     const guard = changesUnits ? await this.#hold.compare(onlyStops) : undefined;
-    const outcomes = await commitWritesInBatches({
-      store,
-      fence,
-      guard,
-      auditKey: keys.audit,
-      changes,
-    });
+    const auditKey = keys.audit;
+    const outcomes = await commitWritesInBatches({ store, fence, guard, auditKey, changes });
     if (outcomes.every(({ type }) => type !== 'fenced')) return outcomes;
     // `verify` and `read` throw an error that says what is wrong with the store.
     if (guard === undefined) await identity.verify();

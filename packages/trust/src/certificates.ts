@@ -65,11 +65,8 @@ export function backdateCertificate(
   cert: string,
   now: number,
 ): Promise<string> {
-  return reissueWithStartTime(
-    authority,
-    cert,
-    Math.min(certificateStartOf(cert), now - backdateMs),
-  );
+  const from = Math.min(certificateStartOf(cert), now - backdateMs);
+  return reissueWithStartTime(authority, cert, from);
 }
 
 function dnsNamesOf({ name, role, hostname }: Identity): string[] {
@@ -146,9 +143,6 @@ export async function issueTemporaryRootCertificate(
   const key = createKey();
   const names = { commonName: 'root', dnsNames: [], addresses: ['127.0.0.1'] };
   const holder = { role: 'server', generation: 1, publicKey: publicKeyOf(key) };
-  return {
-    ca: authority.cert,
-    cert: await signCertificate(authority, { ...time, ...names, ...holder }),
-    key,
-  };
+  const cert = await signCertificate(authority, { ...time, ...names, ...holder });
+  return { ca: authority.cert, cert, key };
 }

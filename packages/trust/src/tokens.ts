@@ -27,13 +27,8 @@ export function idOfToken(text: string): string {
 
 export function renderToken(token: JoinToken): TokenInfoBody {
   const { hash, name, expiresAt, origin } = token;
-  return {
-    id: shortTokenId(hash),
-    ...roleAndProjectOf(token),
-    name,
-    expiresAt,
-    createdBy: origin.by,
-  };
+  const id = shortTokenId(hash);
+  return { id, ...roleAndProjectOf(token), name, expiresAt, createdBy: origin.by };
 }
 
 type Rights = Pick<JoinToken, 'role' | 'project'>;

@@ -125,12 +125,8 @@ export class CredentialInstaller {
   }
 
   /** Puts the local value where the unit looks for it. Returns whether the unit can start. */
-  async #isAvailable({
-    name,
-    isOptional,
-    isPath,
-    isSecret,
-  }: RequestedCredential): Promise<boolean> {
+  async #isAvailable(need: RequestedCredential): Promise<boolean> {
+    const { name, isOptional, isPath, isSecret } = need;
     if (isSecret) return this.#values.linkSecret(name);
     if ((await this.#values.installed(name)) !== null || isOptional) return true;
     return !isPath && this.#options.files.hostHas(name);

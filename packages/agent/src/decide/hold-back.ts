@@ -83,11 +83,8 @@ function withDependents(
 
 /** Returns whether the running copy is of a unit that has been destroyed and submitted again. */
 function runsDestroyed({ assignment, checkpoint, loaded }: UnitInput): boolean {
-  return (
-    isRunningOrChanging(loaded) &&
-    checkpoint !== null &&
-    checkpoint.incarnation !== assignment?.incarnation
-  );
+  if (!isRunningOrChanging(loaded) || checkpoint === null) return false;
+  return checkpoint.incarnation !== assignment?.incarnation;
 }
 
 /** Reduces a blocked task to its stop. The checkpoint keeps the old hash and the old revision. */

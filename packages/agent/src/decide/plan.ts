@@ -335,11 +335,8 @@ export function checkpointBeforeJob(
 ): UnitCheckpoint | null {
   if (task.job === null || task.checkpoint === null) return previous;
   const { hash, restarts, credentialRevision, providedRevision } = task.checkpoint;
-  const begins = {
-    hash,
-    restarts,
-    ...credentialCheckpointFields(credentialRevision, providedRevision),
-  };
+  const credentials = credentialCheckpointFields(credentialRevision, providedRevision);
+  const begins = { hash, restarts, ...credentials };
   const pending = {
     pending: task.job,
     begins: after === undefined ? begins : { ...begins, after },

@@ -12,10 +12,8 @@ export async function snapshotWithProjectLimits(
   const view = await units.cluster();
   if (view.snapshot().limits.has(project)) return view.snapshot();
   // The limits may have been set a moment ago, so wait for the view to catch up.
-  const snapshot = await view.atLeast(
-    await units.projects.modRevision(project),
-    viewCatchUpTimeoutMs,
-  );
+  const revision = await units.projects.modRevision(project);
+  const snapshot = await view.atLeast(revision, viewCatchUpTimeoutMs);
   return snapshot.limits.has(project) ? snapshot : null;
 }
 

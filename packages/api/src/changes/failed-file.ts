@@ -7,9 +7,9 @@ import {
   blockingFailure,
   knowsFeature,
   unitFactsIn,
+  holderAssignmentsOf,
 } from '@muster/core';
 import type { ChangeFailure, ClusterSnapshot, Unit, UnitRegistry } from '@muster/core';
-import { holderAssignmentsOf } from '../render/current-state.ts';
 
 type Wanted = Pick<Unit, 'name' | 'hash' | 'rolling'>;
 

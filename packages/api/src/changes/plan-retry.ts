@@ -13,6 +13,7 @@ import {
   unitFactsIn,
   waitsForTurn,
   currentProjectRevision,
+  holderAssignmentsOf,
 } from '@muster/core';
 import type {
   Assignment,
@@ -25,7 +26,7 @@ import type {
   UnitWrite,
 } from '@muster/core';
 import { HttpError } from '../http/http-error.ts';
-import { holderAssignmentsOf, isStateUpToDate } from '../render/current-state.ts';
+import { isStateUpToDate } from '../render/current-state.ts';
 
 /** What to retry. An instance selects the change of its whole template. */
 export type ChangeRetryTarget = { readonly project: string } | { readonly unit: string };

@@ -28,11 +28,8 @@ export function clusterHandlers(context: ApiContext): HandlersOf<typeof clusterO
       },
       PATCH: async (exchange) => {
         const patch = await readValidJson(exchange, schedulerPolicyPatch);
-        sendJson(
-          exchange.res,
-          200,
-          await writeSchedulerPolicy(writeContextOf(exchange, context), patch),
-        );
+        const body = await writeSchedulerPolicy(writeContextOf(exchange, context), patch);
+        sendJson(exchange.res, 200, body);
       },
     },
     '/v1/rebalance': {

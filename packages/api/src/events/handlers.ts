@@ -1,19 +1,20 @@
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { HistoryCompactedError, MusterError } from '@muster/core';
+import { compileGlob, HistoryCompactedError, InvalidInputError, MusterError } from '@muster/core';
 import type { ChangeBatch, Clock, HistoryQuery } from '@muster/core';
-import { formatSse, sseKeepAlive, sseRetry } from '@muster/protocol';
-import type { EventBody, EventsEnd, EventsError } from '@muster/protocol';
+import { eventTypes, formatSse, sseKeepAlive, sseRetry } from '@muster/protocol';
+import type { EventBody, EventsEnd, EventsError, EventType } from '@muster/protocol';
+import { eventsQuery } from '@muster/protocol/schemas/event-schemas';
+import { quoted } from '@muster/protocol/schemas/quoted';
 import type { ApiContext } from '../http/context.ts';
 import { endStreamOnClientClose, writeStreamHeaders } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
-import { formatEventCursor } from './cursor.ts';
+import { validateMachineId } from '../v1/read-request.ts';
+import { formatEventCursor, parseEventCursor } from './cursor.ts';
 import type { EventCursor } from './cursor.ts';
 import { deriveEvents } from './derive-events.ts';
-import { readEventsRequest } from './event-query.ts';
-import type { EventsRequest } from './event-query.ts';
 import type { eventOperations } from './operations.ts';
 
 /** Each stream needs its own watch in etcd. */
@@ -171,4 +172,79 @@ class EventOutput {
     await once(this.#res, 'drain', { signal: this.#options.signal });
     this.#isBlocked = false;
   }
+}
+
+interface EventsRequest {
+  /** Where the stream begins. `oldest` means all stored events, and `now` only new ones. */
+  readonly after: EventCursor | 'oldest' | 'now';
+  readonly follow: boolean;
+  readonly isWanted: (event: EventBody) => boolean;
+}
+
+const known = Object.keys(eventsQuery.properties);
+
+/**
+ * @param lastEventId - the header `Last-Event-ID`, which an EventSource sends when it reconnects.
+ *   It takes precedence over `after`.
+ * @throws {InvalidInputError} naming the parameter
+ */
+function readEventsRequest(query: URLSearchParams, lastEventId: string | undefined): EventsRequest {
+  const unknown = [...query.keys()].find((name) => !known.includes(name));
+  if (unknown !== undefined) {
+    throw new InvalidInputError(
+      `unknown parameter ${quoted(unknown)}; known are ${known.join(', ')}`,
+    );
+  }
+  const follow = readFollow(query);
+  return { follow, after: readAfter(query, lastEventId, follow), isWanted: readFilter(query) };
+}
+
+function readFollow(query: URLSearchParams): boolean {
+  const follow = single(query, 'follow') ?? 'true';
+  if (follow === 'true' || follow === 'false') return follow === 'true';
+  throw new InvalidInputError(`follow must be true or false, not ${quoted(follow)}`);
+}
+
+/** By default a following stream has only new events, and any other has all stored events. */
+function readAfter(
+  query: URLSearchParams,
+  lastEventId: string | undefined,
+  follow: boolean,
+): EventsRequest['after'] {
+  const after = single(query, 'after');
+  const name = lastEventId === undefined ? 'after' : 'Last-Event-ID';
+  const text = lastEventId ?? after;
+  if (text === null) return follow ? 'now' : 'oldest';
+  const cursor = parseEventCursor(text);
+  if (cursor === null) {
+    throw new InvalidInputError(`${name} must be REVISION or REVISION.INDEX, not ${quoted(text)}`);
+  }
+  return cursor.revision === 0 ? 'oldest' : cursor;
+}
+
+/** An event has to match one value of each filter that is present. */
+function readFilter(query: URLSearchParams): EventsRequest['isWanted'] {
+  const units = query.getAll('unit').map((pattern) => {
+    const glob = compileGlob(pattern);
+    if (!glob.isMalformed && pattern !== '') return glob;
+    throw new InvalidInputError(`unit ${quoted(pattern)} is not a pattern for unit names`);
+  });
+  const machines = new Set(query.getAll('machine').map(validateMachineId));
+  const types = new Set(query.getAll('type').map(readType));
+  return ({ unit, machine, type }) =>
+    (units.length === 0 || (unit !== null && units.some((glob) => glob.matches(unit)))) &&
+    (machines.size === 0 || (machine !== null && machines.has(machine))) &&
+    (types.size === 0 || types.has(type));
+}
+
+function readType(text: string): EventType {
+  const type = eventTypes.find((each) => each === text);
+  if (type !== undefined) return type;
+  throw new InvalidInputError(`type ${quoted(text)} is none of ${eventTypes.join(', ')}`);
+}
+
+function single(query: URLSearchParams, name: string): string | null {
+  const [first = null, ...others] = query.getAll(name);
+  if (others.length === 0) return first;
+  throw new InvalidInputError(`${name} is given more than once`);
 }

@@ -122,10 +122,8 @@ async function putTree(request: TreeRequest): Promise<void> {
 
 async function sendMissing(request: TreeRequest): Promise<void> {
   const { transfer, digest, signal, self, units } = request;
-  const manifest = await readManifest(
-    request,
-    await transfer.takeUpTo(maxGzippedManifestBytes + 1),
-  );
+  const gzipped = await transfer.takeUpTo(maxGzippedManifestBytes + 1);
+  const manifest = await readManifest(request, gzipped);
   if (request.isLocal) return transfer.send([await ownStore(request).missing(manifest)]);
   const keepers = rankKeepersForUpload((await units.cluster()).snapshot(), digest, self.machineId);
   // A plan must work without keepers. Report all files as missing, which suits any later keeper.

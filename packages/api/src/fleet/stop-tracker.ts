@@ -44,10 +44,8 @@ export class FleetStopTracker {
     if (unit === undefined) return found.currentState;
     this.#units.delete(name);
     if (this.#isTooOld(unit)) return found.currentState;
-    const shown = fleetctlRestartWorkaround(unit.lowering, {
-      ...found,
-      now: this.#clock.monotonic(),
-    });
+    const now = this.#clock.monotonic();
+    const shown = fleetctlRestartWorkaround(unit.lowering, { ...found, now });
     if (shown.lowering !== null) this.#use(name, shown.lowering);
     return shown.currentState;
   }

@@ -28,12 +28,10 @@ export function addSandboxOptions(
   if (
     length > limits.units + maxExcessUnits &&
     length > quotaUsageOfFiles(unitFilesInUse(snapshot, project)).units
-  )
-    throw new HttpError(
-      409,
-      'refused',
-      `${project} would have ${overQuotaPhrase(limits, 'units', length)}`,
-    );
+  ) {
+    const excess = overQuotaPhrase(limits, 'units', length);
+    throw new HttpError(409, 'refused', `${project} would have ${excess}`);
+  }
   const texts = new Map(units.map(({ name, file }) => [name, file]));
   const problems: UnitRefusal[] = [];
   const confined = units.flatMap((unit) => {

@@ -1,3 +1,4 @@
+import type { ClusterSnapshot } from '@muster/core';
 import { listRowKeyFunctions } from '@muster/protocol';
 import type { BrakeStatusBody, CordonRequest, MachinesBody, MetadataBody } from '@muster/protocol';
 import { drainQuery } from '@muster/protocol/schemas/queries';
@@ -40,15 +41,7 @@ export function machineHandlers(
   };
   return {
     '/v1/machines': {
-      GET: incrementalListHandler(
-        context,
-        'machines',
-        listRowKeyFunctions.machines,
-        (s): MachinesBody => {
-          const { revision } = s;
-          return { revision, machines: renderMachines(s), absent: renderAbsentMachines(s) };
-        },
-      ),
+      GET: incrementalListHandler(context, 'machines', listRowKeyFunctions.machines, renderList),
     },
     '/v1/machine-names': {
       GET: async (exchange) => {
@@ -120,4 +113,8 @@ async function deleteMachine(
     if (holder !== null && body.result === 'unknown') body = { ...body, result: 'forgotten' };
   }
   sendJson(exchange.res, body.result === 'pending' ? 202 : 200, body);
+}
+
+function renderList(s: ClusterSnapshot): MachinesBody {
+  return { revision: s.revision, machines: renderMachines(s), absent: renderAbsentMachines(s) };
 }

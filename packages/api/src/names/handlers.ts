@@ -20,11 +20,10 @@ export function dnsNameHandlers(context: ApiContext): HandlersOf<typeof dnsNameO
   return {
     '/v1/names': { GET: snapshotGetHandler(context, renderNames) },
     '/v1/targets': {
-      GET: async (exchange) =>
-        sendList(
-          exchange,
-          toJsonBuffer(renderTargets(await snapshotForRequest(exchange, context))),
-        ),
+      GET: async (exchange) => {
+        const snapshot = await snapshotForRequest(exchange, context);
+        return sendList(exchange, toJsonBuffer(renderTargets(snapshot)));
+      },
     },
   };
 }

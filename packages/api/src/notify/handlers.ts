@@ -27,11 +27,8 @@ export function notifyHandlers(
   const answerWrite = async ({ res }: HttpExchange, revision: Revision | null): Promise<void> => {
     if (revision === null)
       throw new ConflictError('somebody else has just changed the notifications: try again');
-    sendJson(
-      res,
-      200,
-      render(await (await units.cluster()).atLeast(revision, viewCatchUpTimeoutMs)),
-    );
+    const view = await units.cluster();
+    sendJson(res, 200, render(await view.atLeast(revision, viewCatchUpTimeoutMs)));
   };
   return {
     '/v1/notify': {

@@ -59,11 +59,8 @@ export function draftRevision(
   const { adopt = false, reset = false } = request;
   const prune = request.prune === true || request.destroy === true;
   const next = nextRevision(snapshot, project, wanted.units, { prune, adopt, reset });
-  const due = dueUnitWrites(
-    { ...snapshot, files: wanted.files },
-    { ...project, revision: next.number },
-    next,
-  );
+  const withFiles = { ...snapshot, files: wanted.files };
+  const due = dueUnitWrites(withFiles, { ...project, revision: next.number }, next);
   // Without a new revision, the removals of the current one still apply.
   const removals = next.isNeeded ? next.dropped : last?.dropped;
   const destroyed = [...next.dropped.keys()].filter((unit) => {

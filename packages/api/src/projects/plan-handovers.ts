@@ -1,6 +1,5 @@
-import { groupBy, templateOrName, splitHandoverStep } from '@muster/core';
+import { groupBy, templateOrName, splitHandoverStep, holderAssignmentsOf } from '@muster/core';
 import type { ClusterSnapshot, Handover, HandoverStep } from '@muster/core';
-import { holderAssignmentsOf } from '../render/current-state.ts';
 
 /** A copy of a new or changed unit in a preview. */
 export interface PlannedUnitOnMachine {

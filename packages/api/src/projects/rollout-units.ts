@@ -4,6 +4,7 @@ import {
   changeFailureOfFile,
   dueUnitWrites,
   findRolloutBlockers,
+  holderAssignmentsOf,
   isInUnfinishedChange,
   isRolledOut,
   isServing,
@@ -30,7 +31,6 @@ import { keptCopyNote, keptCopyBlocksDestroy } from '@muster/core/recovery';
 import type { RolloutBody } from '@muster/protocol';
 import { leaderSupportsChangeRecords } from '../changes/failed-file.ts';
 import { plannedPlacementOf, pruneHint } from './placements.ts';
-import { holderAssignmentsOf } from '../render/current-state.ts';
 
 export type RolloutUnitProgress = RolloutBody['units'][number] & {
   /** True if the unit makes progress without anybody's intervention. */

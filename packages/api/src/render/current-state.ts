@@ -69,8 +69,3 @@ export function unitWithCopiesIn(snapshot: ClusterSnapshot, unit: Unit): UnitWit
 }
 
 const none: ReadonlyMap<string, never> = new Map<string, never>();
-
-/** Returns the assignments of a unit that have the role `holder`, whatever their incarnation. */
-export function holderAssignmentsOf({ assignments }: ClusterSnapshot, name: string): Assignment[] {
-  return [...(assignments.get(name)?.values() ?? [])].filter(isHolder);
-}

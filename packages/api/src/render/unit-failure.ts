@@ -14,10 +14,6 @@ export function renderRescheduleFailures(
   if (failures === null || failures.unitRevision !== unit.modRevision) return null;
   const { attempts, machines } = failures;
   const limit = unitFactsOf(unit.name, text).requirements.reschedule?.limit ?? 0;
-  return {
-    attempts,
-    limit: limit === Infinity ? null : limit,
-    isExhausted: attempts >= limit,
-    machines,
-  };
+  const isExhausted = attempts >= limit;
+  return { attempts, limit: limit === Infinity ? null : limit, isExhausted, machines };
 }

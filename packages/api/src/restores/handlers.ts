@@ -1,5 +1,14 @@
 import { shortList } from '@muster/core';
-import { isKeptCopyReleased, keptCopiesOf, startsAfterAcceptance } from '@muster/core/recovery';
+import type { ClusterSnapshot } from '@muster/core';
+import {
+  isKeptCopyReleased,
+  isRestorePending,
+  keptCopiesOf,
+  previewRestoreAcceptance,
+  startsAfterAcceptance,
+  strayMachineAddresses,
+  twoClustersRemedy,
+} from '@muster/core/recovery';
 import type {
   AcceptRestoreRequest,
   KeptCopiesReleasedBody,
@@ -13,7 +22,7 @@ import {
 } from '@muster/protocol/schemas/restore-schemas';
 import { addAuditFields, addAuditUnits } from '../http/audit.ts';
 import { writeContextOf } from '../http/context.ts';
-import type { ApiContext, WriteContext } from '../http/context.ts';
+import type { ApiContext, ServerHealthSource, WriteContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { proxyToPeer } from '../http/peers.ts';
@@ -22,7 +31,6 @@ import { snapshotGetHandler } from '../lists/list-handlers.ts';
 import { readValidJson } from '../v1/check-body.ts';
 import { machineIdInPath } from '../v1/read-request.ts';
 import type { restoreOperations } from './operations.ts';
-import { renderRestore, restoreAcceptanceBlocker } from './render-restore.ts';
 import { HttpError } from '../http/http-error.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
 
@@ -117,4 +125,50 @@ function assertNoWorse(
 
 function stale(why: string): HttpError {
   return new HttpError(409, 'stale-plan', `the restore is not accepted, because ${why}`);
+}
+
+const surveyLimitMs = 5000;
+
+/** @param refusal - why the restore cannot be accepted now, or null */
+function renderRestore(snapshot: ClusterSnapshot, refusal: string | null): RestoreStatusBody {
+  const { revision, restore, machines } = snapshot;
+  const { missing, cordoned, rollouts, rolling, undone, ...preview } =
+    previewRestoreAcceptance(snapshot);
+  const copies = preview.copies.map((copy): RestoreStatusBody['copies'][number] => {
+    const own = keptCopiesOf(snapshot, copy.unit).find(({ machine }) => machine === copy.machine);
+    if (own === undefined) return copy;
+    return { ...copy, kept: { hash: own.hash, desiredState: own.kept.desiredState } };
+  });
+  const known = [...(restore?.machines ?? []), ...machines.values()];
+  const common = {
+    revision,
+    restore: restore && {
+      id: restore.id,
+      savedAt: restore.savedAt,
+      at: restore.at,
+      hold: restore.hold,
+    },
+    hostnames: Object.fromEntries(known.map(({ id, hostname }) => [id, hostname])),
+  };
+  const underWay = {
+    cordoned,
+    rollouts,
+    ...(rolling.length === 0 ? {} : { rolling }),
+    ...(undone.length === 0 ? {} : { undone }),
+  };
+  if (isRestorePending(restore)) return { ...common, copies, missing, ...underWay, refusal };
+  const kept = copies.filter((copy) => copy.kept !== undefined);
+  return { ...common, copies: kept, missing: [], cordoned: [], rollouts: [], refusal: null };
+}
+
+/** Returns a refusal if a second copy of the cluster is running, and otherwise null. */
+async function restoreAcceptanceBlocker(
+  servers: ServerHealthSource | undefined,
+): Promise<string | null> {
+  const survey = await servers?.recent(surveyLimitMs);
+  const reports = (survey?.servers ?? []).flatMap(({ health }) => health ?? []);
+  const addresses = strayMachineAddresses(reports, 'two-clusters');
+  if (addresses.length === 0) return null;
+  const remedy = twoClustersRemedy(reports[0]?.address ?? 'ADDRESS');
+  return `another copy of this cluster works on ${shortList(addresses)}, so units would run twice. ${remedy}`;
 }

@@ -1,8 +1,7 @@
-import { NotFoundError, parseUnitName, templateOf } from '@muster/core';
+import { holderAssignmentsOf, NotFoundError, parseUnitName, templateOf } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import type { ExecTargetBody } from '@muster/protocol';
 import { HttpError } from '../http/http-error.ts';
-import { holderAssignmentsOf } from '../render/current-state.ts';
 
 /** Lists the names to try for `web.service`: itself, then `web@.service`, then `web.timer`. */
 export function candidateUnitNames(name: string): readonly string[] {

@@ -4,13 +4,13 @@ import {
   parseUnitName,
   unitFactsIn,
   mergeTimerHistory,
+  holderAssignmentsOf,
 } from '@muster/core';
 import type { ClusterSnapshot, TimerJobRun, Unit } from '@muster/core';
 import type { TimersBody } from '@muster/protocol';
 import type { ApiContext } from '../http/context.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { snapshotGetHandler } from '../lists/list-handlers.ts';
-import { holderAssignmentsOf } from '../render/current-state.ts';
 import type { timerOperations } from './operations.ts';
 
 type Row = TimersBody['timers'][number];

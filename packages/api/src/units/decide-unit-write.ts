@@ -272,10 +272,8 @@ function nextTarget(
   if (typeof restart !== 'boolean') {
     const refused = refuseOnMachines(request, unit, placements);
     if (refused !== null) return refused;
-    return target(
-      'launched',
-      bumpRestartsOnMachines('restarts', unit, { machines: restart, kept }),
-    );
+    const counters = bumpRestartsOnMachines('restarts', unit, { machines: restart, kept });
+    return target('launched', counters);
   }
   if (restart) {
     // A loaded unit may run, because a timer or another unit started it. An inactive unit does not.

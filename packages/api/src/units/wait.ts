@@ -155,12 +155,8 @@ class Wait {
   }
 
   end(): WaitProgressLine {
-    return {
-      type: 'end',
-      done: this.#done,
-      failed: this.#failed,
-      pending: this.#withReasons([...this.#pending]),
-    };
+    const pending = this.#withReasons([...this.#pending]);
+    return { type: 'end', done: this.#done, failed: this.#failed, pending };
   }
 
   /**

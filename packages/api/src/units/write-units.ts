@@ -64,14 +64,8 @@ export async function writeUnits(
     const { stored, changes } = await readStored(registry, remaining);
     const live = remaining.some(({ startFailed }) => startFailed) ? options : null;
     const placements = await readPlacements(registry, unitsToLocate(remaining, stored), live);
-    const decided = decideAll(remaining, templatesOf(checked, stored), {
-      stored,
-      changes,
-      placements,
-      kept,
-      origin,
-      requestId,
-    });
+    const context = { stored, changes, placements, kept, origin, requestId };
+    const decided = decideAll(remaining, templatesOf(checked, stored), context);
     // Only the first attempt can refuse the whole request, because later some units are written. A
     // unit that is refused later was changed by another client, so its result is a conflict.
     if (attempt === 1) {

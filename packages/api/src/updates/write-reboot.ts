@@ -112,11 +112,8 @@ export async function previewReboot(
   // Take a new snapshot after the wait, because the view changes the maps of the old one in place.
   const latest = (await context.units.cluster()).snapshot();
   const others = rebooted.filter((each) => each !== id);
-  const plan = renderDrainProgress(
-    withReboots(latest, others, { writer, isForced }),
-    explainer,
-    asked,
-  );
+  const withOthers = withReboots(latest, others, { writer, isForced });
+  const plan = renderDrainProgress(withOthers, explainer, asked);
   const refusal = machineToRebootOrError(latest, id);
   if (refusal instanceof HttpError) return { ...plan, obstacle: refusal.message };
   if (latest.leader === null) return { ...plan, obstacle: 'there is no leader' };

@@ -198,11 +198,6 @@ export function snapshotGetOperation(
   response: TSchema,
   errors: readonly ErrorCode[] = [],
 ): Operation {
-  return {
-    roles: ['reader'],
-    summary,
-    query: listFreshnessQuery,
-    responses: { 200: response },
-    errors,
-  };
+  const responses = { 200: response };
+  return { roles: ['reader'], summary, query: listFreshnessQuery, responses, errors };
 }

@@ -165,11 +165,8 @@ export function parseBooleanOption(flag: string, value: string): boolean {
 
 /** Returns the same message that commander has for unknown verbs at the top level. */
 function unknownVerb(command: Command, word: string): UsageError {
-  const near = closestWordWithin(
-    word,
-    command.commands.flatMap(namesOf),
-    Math.ceil(word.length / 2),
-  );
+  const verbs = command.commands.flatMap(namesOf);
+  const near = closestWordWithin(word, verbs, Math.ceil(word.length / 2));
   const hint = near === null ? '' : `\n(Did you mean ${near}?)`;
   return new UsageError(`unknown command '${word}'${hint}`);
 }

@@ -13,11 +13,8 @@ export const machineArgHelp = 'host name, address, or the beginning of the id';
 
 /** Adds the option --machine, which can be repeated. */
 export function withMachineOption(command: Command, description: string): Command {
-  return command.option(
-    '--machine <machine>',
-    `${description}: ${machineArgHelp}`,
-    collectRepeatedOption,
-  );
+  const help = `${description}: ${machineArgHelp}`;
+  return command.option('--machine <machine>', help, collectRepeatedOption);
 }
 
 /**

@@ -13,11 +13,8 @@ export interface FilterOptions {
 
 /** Adds the option --state, which can be repeated. @param words - describes the possible states */
 export function withStateFilterOption(command: Command, words: string): Command {
-  return command.option(
-    '--state <states>',
-    `only those in these states: ${words}`,
-    collectRepeatedOption,
-  );
+  const help = `only those in these states: ${words}`;
+  return command.option('--state <states>', help, collectRepeatedOption);
 }
 
 /** Adds the options --machine and --state to a list of units. */

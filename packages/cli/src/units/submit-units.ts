@@ -236,12 +236,8 @@ async function readTexts(
   sources: readonly UnitArgumentSource[],
   replace: boolean,
 ): Promise<{ texts: Map<UnitArgumentSource, string>; trees: LocalTrees }> {
-  const binder = new XFilesDigestWriter({
-    terminal,
-    connect,
-    isProject: false,
-    ...(replace && { isUnchanged: false }),
-  });
+  const options = { terminal, connect, isProject: false, ...(replace && { isUnchanged: false }) };
+  const binder = new XFilesDigestWriter(options);
   const texts = new Map<UnitArgumentSource, string>();
   for (const source of sources) {
     const { name, path, merged } = source;

@@ -36,13 +36,8 @@ export function findAllowedWebRead(path: string): AllowedRead | null {
 export function parseAllowedWebWrite(body: unknown): UnitWriteRequest {
   const { units, ...otherParts } = asPlainObject(body);
   const only: unknown = Array.isArray(units) && units.length === 1 ? units[0] : null;
-  const {
-    name,
-    desiredState,
-    restart = false,
-    startFailed = false,
-    ...others
-  } = asPlainObject(only);
+  const fields = asPlainObject(only);
+  const { name, desiredState, restart = false, startFailed = false, ...others } = fields;
   if (
     Object.keys({ ...otherParts, ...others }).length > 0 ||
     typeof name !== 'string' ||

@@ -1,6 +1,6 @@
+import { holderAssignmentsOf } from '../interfaces/cluster-view.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
-import type { Assignment } from '../model/assignment.ts';
 import { isOnceJobDone } from '../model/job-run.ts';
 import { isCordonedOrDraining } from '../model/maintenance.ts';
 import type { Project } from '../model/project.ts';
@@ -155,7 +155,7 @@ function runsAsUndone(
   undo: DueUnitWrite | undefined,
 ): boolean {
   if (undo?.hash !== copy.hash || undo.desiredState !== copy.kept.desiredState) return false;
-  return holdersOf(snapshot, copy.unit).some(({ machine }) => machine === copy.machine);
+  return holderAssignmentsOf(snapshot, copy.unit).some(({ machine }) => machine === copy.machine);
 }
 
 /** Whether an undo restarts a copy that runs the file of the backup. */
@@ -164,7 +164,7 @@ function goesBack(
   { name, hash, desiredState, current }: DueUnitWrite,
 ): boolean {
   if (desiredState !== 'launched' || wasStoppedDuringHold(snapshot, name)) return false;
-  return holdersOf(snapshot, name).some(({ machine }) => {
+  return holderAssignmentsOf(snapshot, name).some(({ machine }) => {
     const state = snapshot.states.get(name)?.get(machine);
     if (state === undefined || isDown(state) || state.hash === hash) return false;
     return state.kept === undefined || state.hash === current?.hash;
@@ -194,7 +194,7 @@ function dueLaunches(snapshot: ClusterSnapshot, project: Project): string[] {
 function awaitsTurn(snapshot: ClusterSnapshot, name: string): boolean {
   const unit = snapshot.units.get(name);
   if (unit?.rolling === undefined || failureBlockingNewFile(snapshot, unit) !== null) return false;
-  return holdersOf(snapshot, name).some(({ machine, hash }) => {
+  return holderAssignmentsOf(snapshot, name).some(({ machine, hash }) => {
     const state = snapshot.states.get(name)?.get(machine);
     return hash !== unit.hash && state?.kept === undefined;
   });
@@ -202,10 +202,6 @@ function awaitsTurn(snapshot: ClusterSnapshot, name: string): boolean {
 
 function isGlobalUnit(snapshot: ClusterSnapshot, unit: string): boolean {
   return unitFactsIn(snapshot, unit, snapshot.units.get(unit)?.hash ?? '').isGlobal;
-}
-
-function holdersOf({ assignments }: ClusterSnapshot, unit: string): Assignment[] {
-  return [...(assignments.get(unit)?.values() ?? [])].filter(isHolder);
 }
 
 /**
@@ -220,7 +216,7 @@ export function lastLaunchedKeptCopy(snapshot: ClusterSnapshot, unit: string): K
     (a, b) => rankOf(b) - rankOf(a) || b.kept.orderedAt - a.kept.orderedAt,
   );
   if (last === undefined || isGlobalUnit(snapshot, unit)) return null;
-  const [holder] = holdersOf(snapshot, unit);
+  const [holder] = holderAssignmentsOf(snapshot, unit);
   const state = holder && snapshot.states.get(unit)?.get(holder.machine);
   if (holder === undefined || state === undefined) return last;
   const own = copies.find((copy) => copy === state);
@@ -279,7 +275,7 @@ function starts(
 ): CopyOutcomeAfterHold[] {
   const record = snapshot.units.get(unit);
   if (record?.desiredState !== 'launched' || isFinished(snapshot, unit, hash)) return [];
-  const holders = holdersOf(snapshot, unit);
+  const holders = holderAssignmentsOf(snapshot, unit);
   if (holders.length + kept.length === 0) return [starting(snapshot, unit, null, 'starts')];
   const facts = unitFactsIn(snapshot, unit, hash);
   return holders.flatMap(({ machine, modRevision, onPartition }) => {

@@ -56,10 +56,8 @@ export function confineUnit(
     return confineLines(name, [...optionsWithLineNumbers(text)], limits, units);
   } catch (error) {
     if (!(error instanceof UnitFileSyntaxError)) throw error;
-    return refused({
-      ...confinementUnitRefusal(name, 'confined-syntax', error.reason),
-      line: error.line,
-    });
+    const refusal = confinementUnitRefusal(name, 'confined-syntax', error.reason);
+    return refused({ ...refusal, line: error.line });
   }
 }
 

@@ -3,10 +3,8 @@ import type { Metadata } from '../model/machine.ts';
 import { metadataMismatch } from '../options/metadata-expression.ts';
 import { readMetadataConditions } from '../options/metadata.ts';
 
-const readings = new WeakMap<
-  ProjectLimits['machines'],
-  ReturnType<typeof readMetadataConditions>
->();
+type ParsedConditions = ReturnType<typeof readMetadataConditions>;
+const readings = new WeakMap<ProjectLimits['machines'], ParsedConditions>();
 
 /**
  * Returns why a project may not use a machine, or null. The conditions are not merged with the

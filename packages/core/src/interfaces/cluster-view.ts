@@ -1,4 +1,5 @@
 import type { Address } from '../model/address.ts';
+import { isHolder } from '../model/assignment.ts';
 import type { Assignment, Placement } from '../model/assignment.ts';
 import type { RollingChange } from '../model/change.ts';
 import type { Brake, CorruptRecord, Leader, Policy } from '../model/cluster.ts';
@@ -186,4 +187,9 @@ export function snapshotOrNull(view: View): ClusterSnapshot | null {
     if (error instanceof MusterError) return null;
     throw error;
   }
+}
+
+/** Returns the assignments of a unit that have the role `holder`, whatever their incarnation. */
+export function holderAssignmentsOf({ assignments }: ClusterSnapshot, name: string): Assignment[] {
+  return [...(assignments.get(name)?.values() ?? [])].filter(isHolder);
 }

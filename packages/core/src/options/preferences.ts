@@ -55,14 +55,10 @@ export function readPreferences(file: UnitFile, name: string, isFixed: boolean):
   );
   const implied = impliedAvoidance(file, name);
   if (given.length + implied.length === 0) return { preferences: null, problems: [], warnings: [] };
-  const prefer = readMetadataConditions(
-    'PreferMetadata',
-    fleetOptionValues(file, name, 'PreferMetadata'),
-  );
-  const avoid = readMetadataConditions(
-    'AvoidMetadata',
-    fleetOptionValues(file, name, 'AvoidMetadata'),
-  );
+  const conditionsOf = (option: string) =>
+    readMetadataConditions(option, fleetOptionValues(file, name, option));
+  const prefer = conditionsOf('PreferMetadata');
+  const avoid = conditionsOf('AvoidMetadata');
   const avoidUnits = readUnitListOption(file, name, fleetSection, ['AvoidUnits']);
   const spreadUnits = readUnitListOption(file, name, fleetSection, ['SpreadUnits']);
   const key = lastFleetValue(file, name, 'Spread');

@@ -82,3 +82,8 @@ export function parseCpuNumbers(text: string): readonly number[] | null {
 
 /** The highest CPU number, since Linux supports at most 8192 CPUs. */
 const maxCpu = 8_191;
+
+/** Returns `1 unit` or `2 units`. */
+export function pluralize(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`;
+}

@@ -31,6 +31,7 @@ import {
 import type { ConditionalWrite, WriteOutcome } from '../records/conditional-writes.ts';
 import { encodeRollingChange } from '../records/change-codec.ts';
 import { encodeBrake } from '../records/codec.ts';
+import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeLeader } from '../records/leader-codec.ts';
 import { encodeMaintenance } from '../records/maintenance-codec.ts';
 import { encodeRequestedMoves, encodeRebalance } from '../records/move-codec.ts';
@@ -52,7 +53,6 @@ import {
   txnOpCount,
 } from './placement-writes.ts';
 import { routeCertificateStore } from './certificate-store.ts';
-import { removeMachineLossWrites, rebootTaskWrite } from './machine-writes.ts';
 import type { StoreContext } from '../view/store-context.ts';
 
 interface LeadershipOptions extends StoreContext {
@@ -372,4 +372,44 @@ export class EtcdLeadership implements Leadership {
 
 function toResult({ type }: WriteOutcome): CommitResult {
   return ({ written: 'committed', conflict: 'conflict', fenced: 'not-leader' } as const)[type];
+}
+
+function rebootTaskWrite(
+  keys: EtcdKeyBuilder,
+  { record, machineRevision, group, lastCordon }: RebootTaskWrite,
+): ConditionalWrite {
+  const key = keys.maintenance(record.machine);
+  const nonce = newNonce();
+  const isEmpty = (record.cordon ?? record.task ?? record.futileReboots) === undefined;
+  return {
+    expect: new Map([
+      [key, record.modRevision],
+      [keys.machine(record.machine), machineRevision],
+      [keys.updates(group.name), group.modRevision],
+      [keys.lastCordon, lastCordon],
+    ]),
+    ops: [
+      isEmpty ? remove(key) : put(key, encodeMaintenance(record, nonce)),
+      put(keys.lastCordon, JSON.stringify({ nonce })),
+    ],
+    nonce,
+  };
+}
+
+/**
+ * Returns the writes that remove a machine's `MachineLoss` record. The settings of a forgotten machine are
+ * removed with it, but only if the machine is still absent.
+ */
+function removeMachineLossWrites(
+  keys: EtcdKeyBuilder,
+  { machine, isForgotten, modRevision }: MachineLoss,
+): ConditionalWrite[] {
+  const end = removalWrite(keys.loss(machine), modRevision);
+  if (!isForgotten) return [end];
+  const whole: ConditionalWrite = {
+    expect: new Map([...end.expect, [keys.machine(machine), 0]]),
+    ops: [...end.ops, remove(keys.settings(machine)), remove(keys.maintenance(machine))],
+    nonce: null,
+  };
+  return [whole, end];
 }

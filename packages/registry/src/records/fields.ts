@@ -53,11 +53,8 @@ export function tableReader<T>(table: FieldReaderTable<T>): (f: JsonFields, reco
 
 export function readOrigin(f: JsonFields): Origin {
   const commit = f.optionalText('commit');
-  return {
-    by: f.text('by'),
-    ...(commit === undefined ? undefined : { commit }),
-    ...readTimestampField(f),
-  };
+  const by = f.text('by');
+  return { by, ...(commit === undefined ? undefined : { commit }), ...readTimestampField(f) };
 }
 
 /** Reads the optional `at`. This runs for most records, and is faster than `optionalCounts`. */

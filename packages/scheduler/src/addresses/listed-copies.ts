@@ -145,10 +145,8 @@ function mayHaveName(snapshot: ClusterSnapshot, { unit, machine }: KeptCopy): bo
   const { addresses, assignments, restore } = snapshot;
   if ([addresses, assignments].some((records) => records.get(unit)?.has(machine))) return true;
   if (restore === null) return false;
-  return (
-    isRestorePending(restore) ||
-    ![...addresses.keys()].some((each) => nameOf(each) === nameOf(unit))
-  );
+  if (isRestorePending(restore)) return true;
+  return ![...addresses.keys()].some((each) => nameOf(each) === nameOf(unit));
 }
 
 function nameOf(unit: string): string | undefined {

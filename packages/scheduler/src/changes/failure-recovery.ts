@@ -57,8 +57,6 @@ export function mayFailureClearSoon(model: Model, failure: ChangeFailure): boole
   if (hasCrashedLate(model, failure, copy)) return false;
   const unit = model.snapshot.units.get(copy.unit);
   if (unit !== undefined && !hasCurrentCounters(unit, copy)) return true;
-  return (
-    hasReachedDesiredState(model, copy.unit, copy.machine) ||
-    rollingChangeFaultOf(model, copy) === null
-  );
+  if (hasReachedDesiredState(model, copy.unit, copy.machine)) return true;
+  return rollingChangeFaultOf(model, copy) === null;
 }

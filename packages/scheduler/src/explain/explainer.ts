@@ -1,11 +1,12 @@
-import type { ClusterSnapshot, PlacementExplainer, PendingUnit } from '@muster/core';
-import { explainUnit } from './explain-unit.ts';
+import { isHolder, summarizeRefusals } from '@muster/core';
+import type { ClusterSnapshot, PlacementExplainer, PendingUnit, Unit } from '@muster/core';
+import { isWanted } from '../hosts/unit-status.ts';
+import { assignmentVerdicts, explainUnit, pendingReason } from './explain-unit.ts';
 import { dryRun, maxMachinesToExplain } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';
 import { buildModel } from '../planner/incremental-model.ts';
 import type { Model } from '../model/model.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
-import { pendingUnits, unitsWithoutMachine } from './pending.ts';
 import { previewPlacements } from './preview.ts';
 import { explainDrain, explainMove, explainTurns } from './explain-moves.ts';
 import { explainTurnWaits } from './explain-turns.ts';
@@ -88,4 +89,44 @@ function explainReboots(
     return [id, { why, isWaiting: (next ?? task).state === 'waiting' }] as const;
   });
   return new Map(reboots);
+}
+
+/** Lists the wanted units that are on no present machine. This needs no dry run. */
+function unitsWithoutMachine(snapshot: ClusterSnapshot): Unit[] {
+  const units = [...snapshot.units.values()];
+  return units.filter((unit) => isWanted(unit) && !isAssigned(snapshot, unit.name));
+}
+
+function isAssigned({ assignments, machines }: ClusterSnapshot, name: string): boolean {
+  for (const stored of assignments.get(name)?.values() ?? []) {
+    if (isHolder(stored) && machines.has(stored.machine)) return true;
+  }
+  return false;
+}
+
+/** Returns a short reason for each of these units that really has no machine, sorted by unit. */
+function pendingUnits(outcome: DryRun, units: readonly Unit[]): PendingUnit[] {
+  const { unreadableUnits } = outcome.model;
+  const pending: PendingUnit[] = [];
+  for (const { name } of units) {
+    const places = assignmentVerdicts(outcome, name);
+    if (places.some(({ verdict }) => verdict === 'holds')) continue;
+    const machine = places.find(({ verdict }) => verdict === 'absent')?.machine ?? null;
+    const problem = outcome.model.kept.has(name) ? undefined : unreadableUnits.get(name);
+    const { code, reason } =
+      problem === undefined
+        ? pendingReason(outcome, name, places)
+        : { code: 'unreadable' as const, reason: problem };
+    pending.push({ unit: name, machine, code, reason: withRefusals(outcome, name, reason) });
+  }
+  return pending.sort((a, b) => (a.unit < b.unit ? -1 : 1));
+}
+
+function withRefusals(outcome: DryRun, name: string, why: string): string {
+  const refusals = outcome.unplaced.get(name)?.machines ?? [];
+  if (refusals.length === 0) return why;
+  const summary = `${why}: ${summarizeRefusals(refusals)}`;
+  const all = outcome.model.schedulable.length;
+  if (refusals.length < maxMachinesToExplain || refusals.length === all) return summary;
+  return `${summary} (the first ${refusals.length} of ${all} were asked)`;
 }

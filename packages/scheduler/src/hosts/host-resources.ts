@@ -101,10 +101,8 @@ function maxAmounts(hostResources: HostResources, reasons: Allocation['reasons']
   const amounts = { ...none };
   for (const { needs } of reasons.values()) {
     for (const need of needs) {
-      amounts[need.kind] = Math.max(
-        amounts[need.kind],
-        resourceNeedOnMachine(hostResources.total, need),
-      );
+      const amount = resourceNeedOnMachine(hostResources.total, need);
+      amounts[need.kind] = Math.max(amounts[need.kind], amount);
     }
   }
   return amounts;

@@ -152,10 +152,8 @@ export function hasJobFinished(model: WithSpecs, name: string, machine: string):
 /** Like `hasJobFinished`, but also for a job that `RemainAfterExit=yes` keeps active. */
 export function hasJobExited(model: WithSpecs, name: string, machine: string): boolean {
   const state = reportedState(model, name, machine);
-  return (
-    (state !== null && processActivityOf(state) === 'exited') ||
-    hasJobFinished(model, name, machine)
-  );
+  const isExited = state !== null && processActivityOf(state) === 'exited';
+  return isExited || hasJobFinished(model, name, machine);
 }
 
 /** Whether a copy runs, passes its health check, and has no stop or restart pending. */

@@ -100,10 +100,8 @@ export class RestoreController {
     const existed = [...kept].filter((name) => snapshot.units.has(name) || this.#existed.has(name));
     this.#existed = new Set(existed);
     const changing = new Set(plan.changes.map(({ unit }) => unit));
-    const timer = new CopyUptimeTimer({
-      now: this.#context.clock.monotonic(),
-      arrivals: this.#arrivals,
-    });
+    const now = this.#context.clock.monotonic();
+    const timer = new CopyUptimeTimer({ now, arrivals: this.#arrivals });
     this.#arrivals = timer.arrivals;
     return planKeptCopyReleases(model, { changing, existed: this.#existed }, timer);
   }

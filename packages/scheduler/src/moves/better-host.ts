@@ -114,11 +114,8 @@ function findBetter(state: RebalanceSimulation, group: MoveGroup, from: Host): I
   }
   const isImprovement = (host: Host): boolean =>
     host !== from && isWorthwhile(state, group, { here, there: scorer.of(host) });
-  const to = bestHost(
-    [candidateHostsFor({ model }, group)],
-    scorer,
-    (host) => isImprovement(host) && mayTake(model, group, host),
-  );
+  const isEligible = (host: Host): boolean => isImprovement(host) && mayTake(model, group, host);
+  const to = bestHost([candidateHostsFor({ model }, group)], scorer, isEligible);
   if (to === null) return null;
   return { to, gain: gainReason(state, group, { here, there: scorer.of(to) }) };
 }

@@ -26,11 +26,8 @@ export function placeUnit(plan: PlanState, toPlace: UnitToPlace): void {
   const moveReason = absentHolder === null ? null : abandonMachine(plan, wanted, absentHolder);
   releaseReservations(plan, unit.name);
   const successor = plan.successors.get(unit.name)?.to;
-  const endingOn = machinesStillStopping(
-    plan,
-    unit.name,
-    (id) => wanted.has(id) || id === successor,
-  );
+  const isWantedOn = (id: string): boolean => wanted.has(id) || id === successor;
+  const endingOn = machinesStillStopping(plan, unit.name, isWantedOn);
   recordWithdrawalReason(plan, unit, endingOn);
   if (absentHolder === null) recordFailureReason(plan, unit);
   const { best, alsoPlaced = [], refusals } = chooseHost(plan, toPlace, endingOn, reservedHost);

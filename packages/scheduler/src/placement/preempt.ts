@@ -39,11 +39,8 @@ export function checkPreemption(plan: PlanState, unit: UnitSpec, host: Host): Pr
   if (check.type === 'refused') return check;
   const evicted = check.type === 'occupied' ? check.moves.map((move) => move.unit.name) : [];
   const arriving = check.type === 'pending' ? check.units : [];
-  const missing = describeMissingResource(
-    unit,
-    host,
-    new Set([...ending, ...evicted, ...arriving]),
-  );
+  const ignored = new Set([...ending, ...evicted, ...arriving]);
+  const missing = describeMissingResource(unit, host, ignored);
   if (missing !== null) return { type: 'refused', refusal: missing };
   return check.type === 'free' && ending.length > 0 ? { type: 'pending', units: ending } : check;
 }

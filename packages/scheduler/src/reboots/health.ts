@@ -32,12 +32,8 @@ export function unitsFailedBeforeReboot(model: Model, id: string): readonly stri
 
 function systemProblem(system: MachineOsStatus | undefined, task: RebootTask): string | null {
   if (system?.failedUnits === undefined) return 'it has not reported on its system yet';
-  const {
-    version = 'an unknown version',
-    rebootNeed,
-    nextVersion = unknownNextOsVersion,
-    source,
-  } = system;
+  const { rebootNeed, source } = system;
+  const { version = 'an unknown version', nextVersion = unknownNextOsVersion } = system;
   const isOld = system.version === task.version;
   if (task.nextVersion === unknownNextOsVersion) {
     if (isOld) return `still ${version}, a new version was expected`;

@@ -164,11 +164,8 @@ export class RestoreNoticeService implements LocalEtcdStatusApi {
   }
 
   /** While etcd is down, a newer certificate passes: a restore may have undone the revocation. */
-  isRevoked({
-    name,
-    generation,
-    expiresAt,
-  }: Parameters<LocalEtcdStatusApi['isRevoked']>[0]): boolean {
+  isRevoked(certificate: Parameters<LocalEtcdStatusApi['isRevoked']>[0]): boolean {
+    const { name, generation, expiresAt } = certificate;
     const isLater = expiresAt > (this.#holders?.holders().get(name)?.expiresAt ?? Infinity);
     const isStale = this.#storeState() !== 'works';
     return this.#holders?.isRevoked(name, generation) === true && !(isLater && isStale);

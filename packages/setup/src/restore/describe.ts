@@ -1,5 +1,5 @@
 import type { UnpackedBackup } from '@muster/backup';
-import { formatBytes, isMachineRole } from '@muster/core';
+import { formatBytes, isMachineRole, pluralize } from '@muster/core';
 import type { MachineInBackup } from '@muster/core/recovery';
 import type { BackupClusterInfo } from '@muster/registry';
 
@@ -9,10 +9,6 @@ const units = [
   ['minute', 60_000],
   ['second', 1000],
 ] as const;
-
-function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`;
-}
 
 /** Returns `a, b and c`. A long list ends with the number of the others. */
 export function formatList(names: readonly string[]): string {
@@ -34,7 +30,7 @@ export function backupHeadline(
     return `Cluster ${authorities.cluster}, a snapshot of etcd without a date.`;
   const ms = Math.max(0, now - manifest.savedAt);
   const [unit, length] = units.find(([, each]) => ms >= 2 * each) ?? units[3];
-  return `Cluster ${authorities.cluster}, saved ${counted(Math.floor(ms / length), unit)} ago.`;
+  return `Cluster ${authorities.cluster}, saved ${pluralize(Math.floor(ms / length), unit)} ago.`;
 }
 
 /** Returns the lines with which `--dry-run` describes a backup. */
@@ -45,7 +41,7 @@ export function describeBackupContents(saved: BackupClusterInfo, backup: Unpacke
     valid.filter((each) => each.role === role).map(({ hostname, name }) => hostname ?? name);
   const people = valid.filter(({ role }) => !isMachineRole(role)).map(({ name }) => name);
   const bytes = trees.reduce((sum, tree) => sum + tree.bytes, 0);
-  const size = bytes < 1024 ? counted(bytes, 'byte') : formatBytes(bytes);
+  const size = bytes < 1024 ? pluralize(bytes, 'byte') : formatBytes(bytes);
   const origin = manifest && {
     Saved: `${new Date(manifest.savedAt).toISOString()} by muster ${manifest.versions.muster}, etcd ${manifest.versions.etcd}`,
   };
@@ -57,7 +53,7 @@ export function describeBackupContents(saved: BackupClusterInfo, backup: Unpacke
     Logins: formatList(people),
     Units: saved.counts.units,
     Credentials: saved.counts.credentials,
-    Files: trees.length === 0 ? '' : `${counted(trees.length, 'tree')}, ${size}`,
+    Files: trees.length === 0 ? '' : `${pluralize(trees.length, 'tree')}, ${size}`,
   };
   return Object.entries(rows).map(([name, value]) => `  ${name}: ${value || 'none'}`);
 }
@@ -71,7 +67,7 @@ export function missingTreesWarning(
   const lacking = trees.filter((digest) => !have.has(digest)).length;
   if (lacking === 0) return [];
   return [
-    `The backup lacks ${counted(lacking, 'tree')} of Files=. Unless a machine still has the files, apply or start their units again from their sources.`,
+    `The backup lacks ${pluralize(lacking, 'tree')} of Files=. Unless a machine still has the files, apply or start their units again from their sources.`,
   ];
 }
 

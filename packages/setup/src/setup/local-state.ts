@@ -51,15 +51,9 @@ export async function removeOtherClusterState(
 /** Stops all units of the cluster on this machine, and removes them. musterd must not run. */
 export async function removeUnits(setup: Setup): Promise<void> {
   const { config, clock, log } = setup;
-  const guardDirectory = config.runtime;
-  await removeAllExecs({
-    manager: 'system',
-    env: process.env,
-    directory: config.runtime,
-    clock,
-    log,
-  });
-  const systemd = openSystemd({ manager: 'system', env: process.env, guardDirectory, clock, log });
+  const system = { manager: 'system', env: process.env, clock, log } as const;
+  await removeAllExecs({ ...system, directory: config.runtime });
+  const systemd = openSystemd({ ...system, guardDirectory: config.runtime });
   const own = await systemd.files();
   const hint = 'see systemctl list-jobs, and run this command again';
   await waitFor(setup, { what: 'the units here to stop', hint, limitMs: 600_000 }, async () => {

@@ -145,10 +145,8 @@ export class LocalExecRunner implements ExecRunner {
       const note = { ...plan.note, ...limit };
       mkdirSync(directory, { recursive: true, mode: 0o700 });
       saveExecState(directory, note);
-      const run = new ExecSession(this.#parts, directory, note, {
-        request,
-        services: plan.services,
-      });
+      const { services } = plan;
+      const run = new ExecSession(this.#parts, directory, note, { request, services });
       void this.#keep(id, run);
       return run;
     } catch (error) {

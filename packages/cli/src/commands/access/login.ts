@@ -104,10 +104,8 @@ async function readdress(
 ): Promise<void> {
   const named = directory === undefined ? (name ?? cluster) : path.resolve(directory);
   const selected = selectedCluster(environment);
-  const all = new Set([
-    ...(selected === null ? [] : [selected]),
-    ...savedClusterNames(environment),
-  ]);
+  const saved = savedClusterNames(environment);
+  const all = new Set([...(selected === null ? [] : [selected]), ...saved]);
   const candidates = named === undefined ? [...all] : [named];
   if (candidates.length === 0) {
     throw new UsageError('the first login needs a token: "musterctl token create" makes one');
@@ -124,10 +122,8 @@ async function readdress(
       },
     );
     if (answer === null) continue;
-    writeLoginAddresses(found.directory, {
-      servers: answer.servers,
-      urls: addresses.map(urlOfAddress),
-    });
+    const urls = addresses.map(urlOfAddress);
+    writeLoginAddresses(found.directory, { servers: answer.servers, urls });
     if (all.has(candidate)) selectCluster(candidate, environment);
     return terminal.print(`The login ${candidate} uses ${answer.url} now.`);
   }

@@ -61,14 +61,8 @@ async function drain(
     if (output !== 'text') return printData(terminal, output, begun);
     return terminal.print(`${nameOf(machine)} is being drained.`);
   }
-  const waiting = {
-    revision: begun.revision,
-    machine,
-    timeout,
-    nameOf,
-    terminal,
-    isQuiet: output !== 'text',
-  };
+  const isQuiet = output !== 'text';
+  const waiting = { revision: begun.revision, machine, timeout, nameOf, terminal, isQuiet };
   const ended = await waitForDrain(client, waiting);
   if (output !== 'text') await printData(terminal, output, ended);
   else for (const line of resultLines(ended, nameOf)) terminal.print(line);

@@ -103,10 +103,7 @@ async function carryOut(
   const removal = { units: down.waited, afterRevision: destroyed.revision, limitMs };
   await waitForUnits(context, reporter, { ...removal, until: 'absent' });
   const launch = { units: up.waited, afterRevision: started.revision, limitMs };
-  await waitForUnits(context, reporter, {
-    ...launch,
-    until: 'launched',
-    ...rollingWaitField(named),
-  });
+  const rolling = rollingWaitField(named);
+  await waitForUnits(context, reporter, { ...launch, until: 'launched', ...rolling });
   throwOnConflicts([...started.results, ...destroyed.units]);
 }

@@ -65,11 +65,8 @@ export function addVerifyCommand(
       // If muster.yaml is broken, report that instead of the missing project name.
       const isConfined = options.confined && (project !== null || found.problems.length === 0);
       const check = isConfined ? await confinementCheck(project, sources) : () => [];
-      const binder = new XFilesDigestWriter({
-        terminal,
-        connect: null,
-        isProject: project !== null,
-      });
+      const isProject = project !== null;
+      const binder = new XFilesDigestWriter({ terminal, connect: null, isProject });
       const ofTexts = await verifySources(sources, binder, check, environment['PATH']);
       const findings = [
         ...[...found.problems, ...binder.problems].map((each) => findingOf(each, project)),
