@@ -65,7 +65,7 @@ export type {
 export {
   quorumStatusOf,
   isLocalEtcdStopped,
-  isMemberDown,
+  isMemberDownOrCutOff,
   lacksMajority,
   lostAddressRemedy,
   noMajorityRemedy,

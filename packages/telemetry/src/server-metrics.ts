@@ -1,4 +1,8 @@
-import { quorumStatusOf, isMemberDown, tolerableVoterFailures } from '@muster/core/recovery';
+import {
+  quorumStatusOf,
+  isMemberDownOrCutOff,
+  tolerableVoterFailures,
+} from '@muster/core/recovery';
 import type { ServerHealth, ServerSurvey, QuorumStatus } from '@muster/core/recovery';
 import type { GaugeTable, MetricFactory } from './metric-factory.ts';
 
@@ -73,7 +77,7 @@ export function addServerMetrics(
       const servers = read()?.survey?.servers ?? [];
       return new Map(
         servers.flatMap(({ address, member }) =>
-          member === null ? [] : [[address, Number(!isMemberDown(member, servers))]],
+          member === null ? [] : [[address, Number(!isMemberDownOrCutOff(member, servers))]],
         ),
       );
     },

@@ -38,7 +38,7 @@ export interface HealthMonitorOptions extends ProbeLoopsOptions, TreeMountOption
 }
 
 /** What `UnitHealthMonitor` needs from a pass, besides the units' inputs. */
-export interface HealthMonitorInput {
+export interface HealthPassContext {
   /** Units with a job that has ended. */
   readonly ended: ReadonlySet<string>;
   /** Units with a job that has not ended. */
@@ -74,7 +74,7 @@ export class UnitHealthMonitor {
   }
 
   /** Reads the unit files of the services. Call this before `observe`. */
-  async readFiles(inputs: readonly UnitInput[], { texts }: HealthMonitorInput): Promise<void> {
+  async readFiles(inputs: readonly UnitInput[], { texts }: HealthPassContext): Promise<void> {
     if (texts !== null) await this.#files.read(inputs, texts);
   }
 
@@ -121,7 +121,7 @@ export class UnitHealthMonitor {
   }
 
   /** Returns the problem of a service that has lost its mounts, or null. Call `observe` first. */
-  async lostFiles(input: UnitInput, events: HealthMonitorInput): Promise<AssignmentProblem | null> {
+  async lostFiles(input: UnitInput, events: HealthPassContext): Promise<AssignmentProblem | null> {
     return this.#mounted.problemOf(input, events.checkpoints.noteOf(input.unit).active ?? {});
   }
 
@@ -133,7 +133,7 @@ export class UnitHealthMonitor {
   async observe(
     input: UnitInput,
     run: InvocationResult | null,
-    events: HealthMonitorInput,
+    events: HealthPassContext,
   ): Promise<HealthStateFields> {
     const { unit, checkpoint, loaded } = input;
     const file = this.#files.get(input);

@@ -2,7 +2,7 @@ import { isActive, sameTimer, isAutoRestartSubState } from '@muster/core';
 import type { Clock, Log, StateReport, Systemd, InvocationResult } from '@muster/core';
 import type { PendingDownload } from '@muster/core/files';
 import type { AwaitedJob } from '../act/applier.ts';
-import type { HealthMonitorInput, UnitHealthMonitor } from '../checks/unit-health.ts';
+import type { HealthPassContext, UnitHealthMonitor } from '../checks/unit-health.ts';
 import { deriveUnitState, isSameHealth, isSameReport } from '../decide/states.ts';
 import type { AssignmentProblem, HealthStateFields } from '../decide/states.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
@@ -17,7 +17,7 @@ import type { RestartHistory } from './flaps.ts';
 import { TimerTriggerTracker } from './timer-states.ts';
 
 /** The events since the last pass that are not in the inputs. */
-export interface EventsSinceLastPass extends HealthMonitorInput {
+export interface EventsSinceLastPass extends HealthPassContext {
   /** The units that the agent started again because it found them down. */
   readonly healed: ReadonlySet<string>;
   /** Whether the pass has new assignments. The search for restarted services is then postponed. */

@@ -12,7 +12,7 @@ const run = (...args: readonly string[]) =>
 
 test('a few simulated machines run units of every kind, and the table says so', async () => {
   const cases = 'basic,latency,list,conflicts,affinity,global,churn,unschedulable,failing,use';
-  const size = ['--machines', '3', '--units', '12', '--start-ms', '20'];
+  const size = ['--machines', '3', '--units', '12', '--start-ms', '20', '--ttl', '60'];
   const { stdout } = await run('--quick', '--shape', 'own-etcd', '--only', cases, ...size);
   const rows = stdout
     .split('\n')

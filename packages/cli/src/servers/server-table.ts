@@ -4,7 +4,7 @@ import {
   isCertificateExpiring,
   isDatabaseFull,
   isDiskLow,
-  isMemberDown,
+  isMemberDownOrCutOff,
   lacksMajority,
   lostAddressRemedy,
   noMajorityRemedy,
@@ -64,7 +64,7 @@ export function serverColumns(
 }
 
 function etcdCell({ member, health, busy }: Server, servers: readonly Server[]): TableCell {
-  const isDown = member !== null && isMemberDown(member, servers);
+  const isDown = member !== null && isMemberDownOrCutOff(member, servers);
   if (busy !== undefined && (isDown || member === null)) return { text: busy, colour: 'yellow' };
   if (member === null) return '-';
   if (isDown) return redIf(true, member.answers ? 'cut off' : 'down');

@@ -2,7 +2,7 @@ import type { UnitFile } from '../unit-file/parser.ts';
 import { sourcesWithDigests, sourcesForArchitecture } from './tree-lines.ts';
 
 /** The requirements that a unit's `Files=` place on a machine. */
-export interface FileBundleRequirements {
+export interface BundleArchitectures {
   /** Absent if the unit has no `Files=` sources. */
   readonly files?: {
     /** The architectures for which every destination has a source, sorted. Null means any. */
@@ -10,7 +10,7 @@ export interface FileBundleRequirements {
   };
 }
 
-export function readBundleRequirements(file: UnitFile): FileBundleRequirements {
+export function readBundleRequirements(file: UnitFile): BundleArchitectures {
   const sources = sourcesWithDigests(file) ?? [];
   if (sources.length === 0) return {};
   if (sourcesForArchitecture(sources, undefined) !== null)
@@ -24,7 +24,7 @@ export function readBundleRequirements(file: UnitFile): FileBundleRequirements {
 
 /** Explains why the unit's files do not suit an architecture. Null if they do, or it is unknown. */
 export function architectureMismatch(
-  needs: FileBundleRequirements['files'],
+  needs: BundleArchitectures['files'],
   architecture: string | undefined,
 ): string | null {
   const suited = needs?.architectures ?? null;
@@ -35,7 +35,7 @@ export function architectureMismatch(
 
 /** Explains why a machine may not support the unit's `Files=`. Null if it certainly does. */
 export function whyFilesMayBeUnsupported(
-  needs: FileBundleRequirements['files'],
+  needs: BundleArchitectures['files'],
   machine: { readonly knowsFiles: boolean; readonly architecture?: string | undefined },
 ): string | null {
   if (needs === undefined) return null;

@@ -17,7 +17,7 @@ interface MaxUnavailable {
   readonly isDefault?: true;
 }
 
-export const availabilityOptions = ['MaxUnavailable', 'MinReadySec'] as const;
+export const availabilityOptionNames = ['MaxUnavailable', 'MinReadySec'] as const;
 
 export const defaultAvailability: AvailabilityPolicy = {
   maxUnavailable: { amount: 1, isPercent: false, isDefault: true },

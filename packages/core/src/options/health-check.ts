@@ -34,7 +34,7 @@ const timeOptions = [
   'CheckRestartSec',
 ] as const;
 
-export const healthCheckOptions = ['Check', ...timeOptions] as const;
+export const healthCheckOptionNames = ['Check', ...timeOptions] as const;
 
 /** The limit of the time spans. A longer one is probably a mistake. */
 const maxSpanMs = 3_600_000;

@@ -35,7 +35,7 @@ export interface SpreadPreference {
   readonly units: readonly string[];
 }
 
-export const preferenceOptions = [
+export const preferenceOptionNames = [
   'PreferMetadata',
   'AvoidMetadata',
   'AvoidUnits',
@@ -50,7 +50,7 @@ interface ParsedPreferences extends UnitFileFindings {
 
 /** Parses the placement preferences. `isFixed` means that the unit has no choice of machine. */
 export function readPreferences(file: UnitFile, name: string, isFixed: boolean): ParsedPreferences {
-  const given = preferenceOptions.filter((option) =>
+  const given = preferenceOptionNames.filter((option) =>
     file.options.some((o) => o.name === option && o.section === fleetSection),
   );
   const implied = impliedAvoidance(file, name);

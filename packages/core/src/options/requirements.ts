@@ -1,5 +1,5 @@
 import { readBundleRequirements } from '../files/file-needs.ts';
-import type { FileBundleRequirements } from '../files/file-needs.ts';
+import type { BundleArchitectures } from '../files/file-needs.ts';
 import type { OnPartition } from '../model/assignment.ts';
 import { newestQuadletTypeUsed } from '../quadlet/podman-version.ts';
 import type { PodmanRequirements } from '../quadlet/podman-version.ts';
@@ -11,9 +11,9 @@ import type { UnitFileFindings } from '../unit-file/findings.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { reservedNameProblem } from '../unit-file/reserved-names.ts';
 import { parseUnitName, withDefaultSuffix } from '../unit-file/unit-name.ts';
-import { availabilityOptions, availabilityWarnings, readAvailability } from './availability.ts';
+import { availabilityOptionNames, availabilityWarnings, readAvailability } from './availability.ts';
 import type { AvailabilityPolicy } from './availability.ts';
-import { healthCheckOptions, portsDependOnInstance, readHealthCheck } from './health-check.ts';
+import { healthCheckOptionNames, portsDependOnInstance, readHealthCheck } from './health-check.ts';
 import type { HealthCheck } from './health-check.ts';
 import { matchesMachineOf, parseMachineOf } from './machine-of.ts';
 import { readMetadataConditions } from './metadata.ts';
@@ -31,22 +31,22 @@ import {
   lastUnsplitFleetValue,
   unique,
 } from './option-values.ts';
-import { malformedPatternWarnings, preferenceOptions, readPreferences } from './preferences.ts';
+import { malformedPatternWarnings, preferenceOptionNames, readPreferences } from './preferences.ts';
 import type { Preferences } from './preferences.ts';
 import { readDrainAndRollback, drainAndRollbackOptions } from './replacement.ts';
 import type { DrainAndRollbackPolicy } from './replacement.ts';
-import { readReschedule, rescheduleOptions } from './reschedule.ts';
+import { readReschedule, rescheduleOptionNames } from './reschedule.ts';
 import type { ReschedulePolicy } from './reschedule.ts';
-import { readResources, resourceOptions } from './resources.ts';
+import { readResources, resourceOptionNames } from './resources.ts';
 import type { UnitResources } from './resources.ts';
-import { checkImpliedByRoute, readRouting, routingOptions } from './routing.ts';
+import { checkImpliedByRoute, readRouting, routingOptionNames } from './routing.ts';
 import type { UnitRouting } from './routing.ts';
 import { isInactiveWhenDone, isOneshot, readOnceOption } from './service-type.ts';
 import { readStickyOption } from './sticky.ts';
 
 /** What a unit file says about the machines that can run the unit. Specifiers are expanded. */
 export interface Requirements
-  extends MetadataConditions, PodmanRequirements, FileBundleRequirements, UnitRouting {
+  extends MetadataConditions, PodmanRequirements, BundleArchitectures, UnitRouting {
   /** `MachineID=`: a machine-id, or its first 8 digits. Null allows any machine. */
   readonly machineId: string | null;
   /**
@@ -217,14 +217,14 @@ const fleetOptions = [
   'Sticky',
   'Once',
   'Files',
-  ...rescheduleOptions,
+  ...rescheduleOptionNames,
   'OnPartition',
-  ...availabilityOptions,
-  ...healthCheckOptions,
+  ...availabilityOptionNames,
+  ...healthCheckOptionNames,
   ...drainAndRollbackOptions,
-  ...preferenceOptions,
-  ...resourceOptions,
-  ...routingOptions,
+  ...preferenceOptionNames,
+  ...resourceOptionNames,
+  ...routingOptionNames,
 ] as const;
 
 const legacyOptions: readonly string[] = [

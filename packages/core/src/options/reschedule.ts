@@ -28,7 +28,7 @@ const spans = {
   RescheduleResetSec: 'resetMs',
 } as const;
 
-export const rescheduleOptions = [
+export const rescheduleOptionNames = [
   'Reschedule',
   ...(Object.keys(spans) as (keyof typeof spans)[]),
   'RescheduleLimit',
@@ -65,7 +65,9 @@ export function readReschedule(valueOf: (option: string) => string | null): Unit
     const maxDelayMs = Math.max(chosen.delayMs, chosen.maxDelayMs);
     return { reschedule: { ...chosen, maxDelayMs }, problems, warnings: [] };
   }
-  const idle = rescheduleOptions.filter((each) => each !== 'Reschedule' && valueOf(each) !== null);
+  const idle = rescheduleOptionNames.filter(
+    (each) => each !== 'Reschedule' && valueOf(each) !== null,
+  );
   const warnings = idle.map((option) => `${option} has no effect without Reschedule=on-failure`);
   return { reschedule: null, problems, warnings };
 }

@@ -53,7 +53,7 @@ const reservations = {
   DiskReservation: { kind: 'disk', parse: parseByteAmount, like: '20G or 10%' },
 } as const;
 
-export const resourceOptions = [
+export const resourceOptionNames = [
   ...(Object.keys(reservations) as (keyof typeof reservations)[]),
   'Ports',
 ] as const;
@@ -114,7 +114,7 @@ export function readResources(file: UnitFile, name: string): ParsedResources {
 const nothing: ParsedResources = { resources: null, problems: [], warnings: [] };
 
 const relevant: readonly string[] = [
-  ...resourceOptions,
+  ...resourceOptionNames,
   ...limits.map(({ option }) => option),
   'AllowedCPUs',
   'ListenStream',

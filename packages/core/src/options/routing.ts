@@ -8,7 +8,7 @@ import { fleetSection, lastFleetLine } from './option-values.ts';
 import { readRouteLines } from './route-lines.ts';
 import type { RouteParseContext } from './route-lines.ts';
 
-export const routingOptions = ['Route', 'Proxy', 'Certificates'] as const;
+export const routingOptionNames = ['Route', 'Proxy', 'Certificates'] as const;
 
 export interface UnitRouting {
   /** Absent without `Route=`. For a template, routes that depend on the instance are omitted. */

@@ -56,7 +56,7 @@ export function isLocalEtcdStopped({ member, health }: SurveyedServer): boolean 
 }
 
 /** Whether an etcd member is unresponsive, or is cut off from the leader that others have. */
-export function isMemberDown(
+export function isMemberDownOrCutOff(
   member: SurveyedEtcdMember,
   servers: readonly SurveyedServer[],
 ): boolean {
@@ -69,7 +69,7 @@ function hasLeader(servers: readonly SurveyedServer[]): boolean {
 
 export function quorumStatusOf({ servers }: ServerSurvey): QuorumStatus {
   const voters = servers.flatMap(({ member }) => (member?.isLearner === false ? member : []));
-  const answering = voters.filter((member) => !isMemberDown(member, servers)).length;
+  const answering = voters.filter((member) => !isMemberDownOrCutOff(member, servers)).length;
   return { voters: voters.length, answering, hasLeader: hasLeader(servers) };
 }
 

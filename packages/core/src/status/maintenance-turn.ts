@@ -3,7 +3,7 @@ import type { Assignment } from '../model/assignment.ts';
 import { machinesTooOldFor } from '../model/feature-versions.ts';
 import { isRestorePending } from '../recovery/restore.ts';
 import type { DueEtcdMaintenance, EtcdMaintenanceLock } from '../recovery/server-health.ts';
-import { quorumStatusOf, isMemberDown } from '../recovery/servers.ts';
+import { quorumStatusOf, isMemberDownOrCutOff } from '../recovery/servers.ts';
 import type { SurveyedServer } from '../recovery/servers.ts';
 import { isDown } from './activity.ts';
 
@@ -124,7 +124,7 @@ function turnBlocker(
   for (const server of servers) {
     const { machine, name, member, health } = server;
     const isNeeded = isVoter(server) || machine === next;
-    if (isNeeded && (member === null || isMemberDown(member, servers)))
+    if (isNeeded && (member === null || isMemberDownOrCutOff(member, servers)))
       return `the etcd of ${name} does not answer`;
     if (machine === null) continue;
     // An older musterd does not know the turn, and would permit a reboot or leave during it.

@@ -4,7 +4,7 @@ import type { ServerHealth } from '../recovery/server-health.ts';
 import {
   quorumStatusOf,
   isLocalEtcdStopped,
-  isMemberDown,
+  isMemberDownOrCutOff,
   lostAddressRemedy,
   noMajorityRemedy,
   stoppedMemberRemedy,
@@ -46,7 +46,7 @@ export const findDownServers: CauseFinder = (evidence) => {
 function whyDown(server: SurveyedServer, { survey, snapshot }: CauseEvidence): string | null {
   const { member, address } = server;
   if (member === null) return runs(server, snapshot) ? null : 'Its musterd does not report.';
-  if (!isMemberDown(member, survey?.servers ?? [])) return null;
+  if (!isMemberDownOrCutOff(member, survey?.servers ?? [])) return null;
   const how = member.answers ? 'is cut off from the others' : 'does not answer';
   return `Its etcd at ${address} ${how}.`;
 }

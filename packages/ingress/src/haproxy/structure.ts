@@ -61,7 +61,7 @@ export function latestProxyRevision({ routes, credentials }: ProxyConfigInputs):
 }
 
 /** Returns the certificates and directives of a structure by their names. */
-export function proxyCredentialsIn(config: DesiredProxyConfig): Map<string, ProxyCredential> {
+export function credentialsInProxyConfig(config: DesiredProxyConfig): Map<string, ProxyCredential> {
   const { hosts, directives } = config;
   const values = [...hosts.flatMap(({ certificate }) => certificate ?? []), ...directives];
   return new Map(values.map((value) => [value.name, value]));
@@ -74,7 +74,7 @@ export function buildStaticProxyConfig(
   values: ReadonlyMap<string, ProxyCredential>,
 ): StaticProxyConfig {
   const before = new Map(present.hosts.map((each) => [each.host, each]));
-  const [wants, had] = [proxyCredentialsIn(wanted), proxyCredentialsIn(present)];
+  const [wants, had] = [credentialsInProxyConfig(wanted), credentialsInProxyConfig(present)];
   const hosts = wanted.hosts.map(({ host, paths, certificate }) => {
     const old = before.get(host);
     const own = proxyCredentialPrefixes.directives + host;

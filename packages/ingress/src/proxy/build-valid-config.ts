@@ -4,7 +4,7 @@ import { certificateFileName, proxyConfigHash } from '../haproxy/config-file.ts'
 import {
   buildStaticProxyConfig,
   isDirectiveCredential,
-  proxyCredentialsIn,
+  credentialsInProxyConfig,
 } from '../haproxy/structure.ts';
 import type { DesiredProxyConfig } from '../haproxy/structure.ts';
 import type { RefusedCredential, PersistedProxyState } from './haproxy-driver.ts';
@@ -40,9 +40,9 @@ export async function buildValidProxyConfig(
 ): Promise<ValidProxyConfig> {
   const { wanted, directives, runs } = request;
   const onDisk = await parts.host.certificates();
-  const wants = proxyCredentialsIn(wanted);
+  const wants = credentialsInProxyConfig(wanted);
   const has = new Map(
-    [...proxyCredentialsIn(stored.structure)].filter(
+    [...credentialsInProxyConfig(stored.structure)].filter(
       ([name, value]) => isDirectiveCredential(name) || onDisk.has(certificateFileName(value)),
     ),
   );

@@ -11,7 +11,7 @@ import {
   writeFileAtomically,
 } from '@muster/host';
 import { certificateFileName, renderHaproxyConfig, renderCrtList } from '../haproxy/config-file.ts';
-import { proxyCredentialsIn } from '../haproxy/structure.ts';
+import { credentialsInProxyConfig } from '../haproxy/structure.ts';
 import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
 import type { ProxyMachineSettings, StaticProxyConfig } from '../haproxy/config-file.ts';
 import type { BackendTables } from '../haproxy/tables.ts';
@@ -82,7 +82,9 @@ export class LocalHaproxy implements HaproxyDriver {
   }
 
   async prune(structure: StaticProxyConfig): Promise<void> {
-    const used = new Set([...proxyCredentialsIn(structure).values()].map(certificateFileName));
+    const used = new Set(
+      [...credentialsInProxyConfig(structure).values()].map(certificateFileName),
+    );
     used.add(renderCrtList(structure).file);
     for (const file of await this.certificates())
       if (!used.has(file)) await rm(join(this.#certificates, file), { force: true });

@@ -6,7 +6,7 @@ import {
   desiredProxyConfig,
   isDirectiveCredential,
   latestProxyRevision,
-  proxyCredentialsIn,
+  credentialsInProxyConfig,
 } from '../haproxy/structure.ts';
 import { proxyConfigHash } from '../haproxy/config-file.ts';
 import type { StaticProxyConfig } from '../haproxy/config-file.ts';
@@ -192,7 +192,7 @@ export class HaproxyReloader {
 
   async #blame(trial: StaticProxyConfig, message: string): Promise<void> {
     const { structure, refused } = this.#state.stored;
-    const [before, after] = [proxyCredentialsIn(structure), proxyCredentialsIn(trial)];
+    const [before, after] = [credentialsInProxyConfig(structure), credentialsInProxyConfig(trial)];
     const [credential, ...others] = [...new Set([...before.keys(), ...after.keys()])].filter(
       (name) => isDirectiveCredential(name) && before.get(name)?.text !== after.get(name)?.text,
     );

@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/core';
-import { maxRenewalAttempts } from './renewal-times.ts';
+import { maxSendsPerRenewal } from './renewal-times.ts';
 import { sleepUntilAborted } from './sleep.ts';
 import type { LeaseRenewal, Store } from './store.ts';
 
@@ -51,9 +51,9 @@ export function storeWithLeaseRetries(
         dueAt = beganAt;
       }
     };
-    for (let i = 0; i < maxRenewalAttempts && clock.monotonic() - beganAt < deadlineMs; i += 1) {
+    for (let i = 0; i < maxSendsPerRenewal && clock.monotonic() - beganAt < deadlineMs; i += 1) {
       if (isUrgent(lease) || clock.monotonic() >= dueAt) sent.push(send(sent.length));
-      const answer = await firstAnswer(clock, deadlineMs / maxRenewalAttempts, sent, closing);
+      const answer = await firstAnswer(clock, deadlineMs / maxSendsPerRenewal, sent, closing);
       if (answer !== null) return answer;
       if (closing.aborted) break;
     }

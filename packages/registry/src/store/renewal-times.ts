@@ -1,5 +1,5 @@
 /** How many times a renewal may be sent before its deadline, at equal intervals. */
-export const maxRenewalAttempts = 5;
+export const maxSendsPerRenewal = 5;
 
 const maxEveryMs = 2000;
 const minDeadlineMs = 500;

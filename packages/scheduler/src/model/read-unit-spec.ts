@@ -68,7 +68,7 @@ function parseContent(unit: Pick<Unit, 'name' | 'hash'>, text: string): Content 
     const machineKey = machineRequirementsKey(requirements);
     const { resources } = requirements;
     const ports = reachablePorts(unit.name, resources);
-    // A template never runs, so it has no data and loads no credentials.
+    // A template never runs, so it is not sticky and loads no credentials.
     const { isTemplate } = parseUnitName(unit.name);
     const named =
       !isTemplate && mayRequestCredentials(text) ? namedCredentials(file, unit.name) : [];

@@ -1,7 +1,7 @@
 import type { ServerHealthSource } from '@muster/api';
 import { withTimeout } from '@muster/core';
 import type { Clock } from '@muster/core';
-import { isMemberDown } from '@muster/core/recovery';
+import { isMemberDownOrCutOff } from '@muster/core/recovery';
 import type { ServerSurvey } from '@muster/core/recovery';
 
 /** How long a survey is cached. Servers refresh it every 10 s, and other machines on demand. */
@@ -56,5 +56,5 @@ export class ServerStatusCache implements ServerHealthSource {
 }
 
 function hasDownMember({ servers }: ServerSurvey): boolean {
-  return servers.some(({ member }) => member !== null && isMemberDown(member, servers));
+  return servers.some(({ member }) => member !== null && isMemberDownOrCutOff(member, servers));
 }
