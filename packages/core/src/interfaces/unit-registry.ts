@@ -96,7 +96,10 @@ export interface UnitRegistry {
   detail(name: string): Promise<StoredUnitDetail | null>;
   /** Writes units in as few transactions as possible. Returns one result for each, in order. */
   write(writes: readonly UnitWrite[], claim?: RouteClaimWrite): Promise<readonly UnitWriteResult[]>;
-  /** Reads the mod revision of `last-claim` from etcd itself. 0 if there has been no claim. */
+  /**
+   * Reads from etcd itself the revision of the latest claim of a route's host, the proxy or limits,
+   * or 0. Pass it to `write`, so that a concurrent claim causes a conflict.
+   */
   lastClaim(): Promise<Revision>;
   machine(id: string): Promise<Machine | null>;
   /** Replaces a machine's settings. Here and below, `expect` is the expected mod revision, or 0. */

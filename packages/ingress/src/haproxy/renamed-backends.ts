@@ -11,7 +11,7 @@ import type { BackendTable, BackendTables } from './tables.ts';
  * units. Any other path gets the table of the route that now covers it.
  * @param before - the last result
  */
-export function addTablesForRemovedPaths(
+export function keepServingRemovedPaths(
   tables: BackendTables,
   before: BackendTables,
   loaded: StaticProxyConfig,

@@ -7,7 +7,7 @@ import {
   planBackendTables,
 } from '../haproxy/tables.ts';
 import { commandsToSyncServers } from '../haproxy/commands.ts';
-import { addTablesForRemovedPaths } from '../haproxy/renamed-backends.ts';
+import { keepServingRemovedPaths } from '../haproxy/renamed-backends.ts';
 import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
 import type { BackendServer, BackendTables } from '../haproxy/tables.ts';
 import type { ProxyDependencies, SharedProxyState } from './proxy-state.ts';
@@ -130,7 +130,7 @@ export class BackendController {
     const overdueNames = new Set(overdue.map(([backend]) => backend));
     const planned = planBackendTables(records.addresses, this.#tables, overdueNames);
     const { structure, trial } = this.#state.stored;
-    const tables = addTablesForRemovedPaths(planned, this.#tables, structure, records);
+    const tables = keepServingRemovedPaths(planned, this.#tables, structure, records);
     if (trial === null) return tables;
     // Do not empty a backend during a reload, or waiting requests would stay in the old process.
     const emptied = Object.entries(this.#tables).filter(

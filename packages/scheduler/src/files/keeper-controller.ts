@@ -1,6 +1,6 @@
 import { knowsFeature } from '@muster/core';
 import type { ClusterSnapshot, Leadership, Log, Machine, Revision } from '@muster/core';
-import { updateAbsences } from '../liveness/absence.ts';
+import { updateFailedMachineTimes } from '../liveness/absence.ts';
 import { absenceMarginMs } from '../liveness/failure-detector.ts';
 import type { FailureDetectorOptions } from '../liveness/failure-detector.ts';
 import type { FailedMachineTimes } from '../placement/plan.ts';
@@ -76,7 +76,7 @@ export class KeeperController {
     const { contact, machineTtlMs } = this.#parts;
     const absent = new Set(keepers?.machines.filter((id) => !machines.has(id)));
     const matureMs = machineTtlMs + absenceMarginMs;
-    this.#absentSince = updateAbsences(this.#absentSince, {
+    this.#absentSince = updateFailedMachineTimes(this.#absentSince, {
       absent,
       shutDown: new Set(),
       now,

@@ -1,14 +1,14 @@
-import { updateAbsences } from './absence.ts';
+import { updateFailedMachineTimes } from './absence.ts';
 import type { FailedMachineTimes } from '../placement/plan.ts';
-import type { AbsenceInput } from './absence.ts';
+import type { FailedTimesInput } from './absence.ts';
 
 const matureMs = 10_000;
 
 function update(
   before: FailedMachineTimes,
-  input: Partial<AbsenceInput> & { now: number },
+  input: Partial<FailedTimesInput> & { now: number },
 ): FailedMachineTimes {
-  return updateAbsences(before, {
+  return updateFailedMachineTimes(before, {
     absent: new Set(['m1']),
     shutDown: new Set(),
     contactSince: 0,

@@ -1,6 +1,6 @@
 import type { FailedMachineTimes } from '../placement/plan.ts';
 
-export interface AbsenceInput {
+export interface FailedTimesInput {
   /** Machines that have assignments but no presence now. */
   readonly absent: ReadonlySet<string>;
   /** Absent machines that reported their shutdown. They count as failed even in an etcd outage. */
@@ -19,9 +19,9 @@ export interface AbsenceInput {
 /**
  * Updates which absent machines count as failed, and since when. An etcd outage resets the times.
  */
-export function updateAbsences(
+export function updateFailedMachineTimes(
   before: FailedMachineTimes,
-  input: AbsenceInput,
+  input: FailedTimesInput,
 ): FailedMachineTimes {
   const { absent, shutDown, now, contactSince, matureMs } = input;
   const earliest = contactSince === null ? Infinity : contactSince + matureMs;

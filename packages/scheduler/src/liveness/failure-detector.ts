@@ -1,5 +1,5 @@
 import type { StoreConnectivity } from '@muster/core';
-import { updateAbsences } from './absence.ts';
+import { updateFailedMachineTimes } from './absence.ts';
 import type { FailedMachineTimes } from '../placement/plan.ts';
 import { decideBrake, delayBrakeRelease, needsLeaseCheck, readBrakeInput } from './brake.ts';
 import type { BrakeDecision, BrakeInput, BrakeReleaseDelay } from './brake.ts';
@@ -80,7 +80,7 @@ export class FailureDetector {
     const { losses } = model.snapshot;
     const shutDown = new Set([...absent].filter((id) => losses.get(id)?.hasShutDown === true));
     const absences = { absent, shutDown, now, contactSince, matureMs };
-    const absentSince = updateAbsences(this.#absentSince, absences);
+    const absentSince = updateFailedMachineTimes(this.#absentSince, absences);
     this.#absentSince = absentSince;
     const isMature = absentSince.size === absent.size;
     // No record changes when an absence becomes long enough, so a timer has to start the check.

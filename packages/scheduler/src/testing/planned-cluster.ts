@@ -33,7 +33,7 @@ import type {
   UpdateGroup,
 } from '@muster/core';
 import type { RouteHost } from '@muster/core/routes';
-import { updateAbsences } from '../liveness/absence.ts';
+import { updateFailedMachineTimes } from '../liveness/absence.ts';
 import type { FailedMachineTimes } from '../placement/plan.ts';
 import { forgottenMachines } from '../liveness/brake.ts';
 import { findPlanDifference, planFromScratch } from '../planner/full-plan.ts';
@@ -305,7 +305,7 @@ export class PlannedCluster {
   #absences(): FailedMachineTimes {
     const { absent } = buildModel(this.snapshot(), new Map());
     const { now } = this;
-    this.#absentSince = updateAbsences(this.#absentSince, {
+    this.#absentSince = updateFailedMachineTimes(this.#absentSince, {
       absent,
       shutDown: new Set([...absent].filter((id) => this.losses.get(id)?.hasShutDown === true)),
       now,
