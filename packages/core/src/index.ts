@@ -3,7 +3,7 @@ export { backoffMs } from './runtime/backoff.ts';
 export type {
   CallMetricsObserver,
   RemoteCallOutcome,
-  ReconcilePassResult,
+  ReconcilePassMetrics,
 } from './runtime/call-observer.ts';
 export type { Clock, Unsubscribe } from './runtime/clock.ts';
 export { forEachLimited, Mutex } from './runtime/concurrency.ts';

@@ -24,7 +24,7 @@ import type { ProxyRegistry } from '@muster/core/routes';
 import { EtcdAccessRegistry } from './access-registry.ts';
 import { EtcdAgentRegistry } from './agent-registry.ts';
 import { EtcdTreeCopyRegistry } from './discovery/copy-registry.ts';
-import { DiscoveryView } from './discovery/discovery-view.ts';
+import { SharedRecordsView } from './discovery/discovery-view.ts';
 import { EtcdProxyRegistry } from './discovery/proxy-registry.ts';
 import { readLeader, LeaderElector } from './leader/campaign.ts';
 import type { LeaderCandidate } from './leader/campaign.ts';
@@ -152,7 +152,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
   // whether this machine counts as connected.
   const history = new EtcdHistoryReader({ ...common, store: seen, closing: closing.signal });
   const access = new EtcdAccessRegistry(common);
-  const discovery = new DiscoveryView(common);
+  const discovery = new SharedRecordsView(common);
   // These bypass the tracker too: etcd refuses a worker's keys until the leader grants them.
   const own = { ...common, store: seen, machineId, presence, watched: discovery };
   agent.start();

@@ -1,9 +1,9 @@
-import type { ReconcilePassResult, Probe, ProbeResult } from '@muster/core';
+import type { ReconcilePassMetrics, Probe, ProbeResult } from '@muster/core';
 import type { JobType } from '../decide/unit-task.ts';
 
 /** Counts what the agent does, for metrics. Must not throw. */
 export interface AgentObserver {
-  readonly passed: (pass: ReconcilePassResult) => void;
+  readonly passed: (pass: ReconcilePassMetrics) => void;
   /** Called after each task. `job` is `none` if the task only changed files and checkpoints. */
   readonly taskEnded: (job: JobType | 'none', result: 'done' | 'failed') => void;
   readonly probed: (type: Probe['type'], result: ProbeResult['type']) => void;

@@ -11,7 +11,7 @@ export type RemoteCallOutcome = 'ok' | 'refused' | 'unanswered';
 export type CallMetricsObserver = (operation: string) => (result: RemoteCallOutcome) => void;
 
 /** The duration and the result of one pass of a `ReconcileLoop`, for metrics. */
-export interface ReconcilePassResult {
+export interface ReconcilePassMetrics {
   /** How long the pass took, without the pause after it. */
   readonly ms: number;
   readonly isFailed: boolean;

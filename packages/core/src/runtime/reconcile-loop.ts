@@ -1,5 +1,5 @@
 import { backoffMs } from './backoff.ts';
-import type { ReconcilePassResult } from './call-observer.ts';
+import type { ReconcilePassMetrics } from './call-observer.ts';
 import type { Clock } from './clock.ts';
 
 /** Reads the present state, decides and acts. Throws if it could not read or act. */
@@ -24,7 +24,7 @@ export interface ReconcileLoopOptions {
   readonly maxBackoffMs?: number;
   readonly onFailure: (error: unknown, failures: number) => void;
   /** Called after each pass, except for one that was aborted. Must not throw. */
-  readonly onPass?: (pass: ReconcilePassResult) => void;
+  readonly onPass?: (pass: ReconcilePassMetrics) => void;
 }
 
 /**

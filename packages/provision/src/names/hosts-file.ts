@@ -6,7 +6,7 @@ import { errorCode, syncDirectory } from '@muster/host';
 import { runProgram } from '@muster/systemd';
 import { hasMusterLines, mergeLateEdit, musterLinesIn, replaceMusterLines } from './hosts-text.ts';
 import { isFileUnchanged, openHostsFile, readHostsFile, writeHostsInPlace } from './open-hosts.ts';
-import type { HostsFileSnapshot } from './open-hosts.ts';
+import type { OpenedHostsFile } from './open-hosts.ts';
 import type { AddFileWatch } from './watches.ts';
 
 /** Errors after which the file is edited in place: a mount point, no permission, or a full disk. */
@@ -23,7 +23,7 @@ const maxReplaced = 16;
 export class HostsFile {
   readonly path: string;
   readonly #hasLabel: boolean;
-  #replaced: HostsFileSnapshot[] = [];
+  #replaced: OpenedHostsFile[] = [];
 
   /**
    * @param hasLabel - the file has an SELinux label; preserving it takes a call of `cp` for each
@@ -88,9 +88,9 @@ export class HostsFile {
   async #withLateEdits(
     present: string,
     watch: AddFileWatch,
-  ): Promise<{ text: string; replaced: HostsFileSnapshot[] }> {
+  ): Promise<{ text: string; replaced: OpenedHostsFile[] }> {
     let text = present;
-    const replaced: HostsFileSnapshot[] = [];
+    const replaced: OpenedHostsFile[] = [];
     for (const before of this.#replaced) {
       watch(`/proc/self/fd/${before.handle.fd}`);
       const stats = await before.handle.stat();

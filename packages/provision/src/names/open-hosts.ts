@@ -12,7 +12,7 @@ const maxOwnNames = 1_000_000;
 export const containerHostsLimits = { maxMiB: 4, maxLines: 20_000 };
 
 /** An open hosts file, and its content when it was read. */
-export interface HostsFileSnapshot {
+export interface OpenedHostsFile {
   readonly handle: FileHandle;
   readonly stats: Stats;
   readonly text: string;
@@ -25,7 +25,7 @@ export async function openHostsFile(
   path: string,
   access: 'O_RDONLY' | 'O_RDWR',
   maxMiB = maxHostMiB,
-): Promise<HostsFileSnapshot> {
+): Promise<OpenedHostsFile> {
   const handle = await open(path, constants[access] | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   try {
     return await readHostsFile(handle, maxMiB);
@@ -38,7 +38,7 @@ export async function openHostsFile(
 export async function readHostsFile(
   handle: FileHandle,
   maxMiB = maxHostMiB,
-): Promise<HostsFileSnapshot> {
+): Promise<OpenedHostsFile> {
   const stats = await handle.stat();
   if (!stats.isFile()) throw new Error('it is not a regular file');
   if (stats.size > maxMiB * 2 ** 20) throw new Error(`it is larger than ${maxMiB} MiB`);

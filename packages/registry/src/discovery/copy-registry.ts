@@ -13,14 +13,14 @@ import { parseKeepers } from '../records/tree-codec.ts';
 import { inChunks, singleKeyRange, put, remove, unchanged } from '../store/store.ts';
 import type { Compare, KeyRange, StoredKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
-import type { DiscoveryView } from './discovery-view.ts';
+import type { SharedRecordsView } from './discovery-view.ts';
 import { readUnlessStoreWiped } from '../view/store-context.ts';
 import { recordOrNull } from '../records/kind.ts';
 
 interface CopyRegistryOptions extends StoreContext {
   readonly machineId: string;
   readonly presence: Pick<PresenceHeartbeat, 'session' | 'onChange'>;
-  readonly watched: Pick<DiscoveryView, 'keepers' | 'trees'>;
+  readonly watched: Pick<SharedRecordsView, 'keepers' | 'trees'>;
 }
 
 const keysPerTxn = 100;

@@ -28,7 +28,7 @@ const checkDelayMsPerAddress = 10;
  * agent's watch, so that changes on other machines do not wake the agent. The hosts of routes have
  * a watch of their own, which only entry machines open.
  */
-export class DiscoveryView {
+export class SharedRecordsView {
   readonly #addresses = new RecordSet<Address>();
   readonly #credentials = new RecordSet<Credential>();
   readonly #keepers = new RecordSet<Keepers>();

@@ -7,7 +7,7 @@ import type {
   Leadership,
   Log,
   LeaseAgeReader,
-  ReconcilePassResult,
+  ReconcilePassMetrics,
   StoreConnectivity,
 } from '@muster/core';
 import type { KeeperOptions } from '../files/keeper-controller.ts';
@@ -54,7 +54,7 @@ export interface TermContext extends SchedulerOptions {
 
 /** Receives what the scheduler does, for metrics. Must not throw. */
 export interface SchedulerObserver {
-  readonly passed: (pass: ReconcilePassResult) => void;
+  readonly passed: (pass: ReconcilePassMetrics) => void;
   /** Is called when this daemon wins or loses the leadership. */
   readonly leads: (isLeading: boolean) => void;
   readonly planned: (counts: SchedulerGauges) => void;

@@ -22,7 +22,7 @@ import type {
 import { assignmentsOf, failuresToStore } from './plan-state.ts';
 import type { DesiredPlacements, PlanState } from './plan-state.ts';
 import { leavingAssignment, mustAwaitStopReport } from './leaving.ts';
-import { previousMachines } from './left-machines.ts';
+import { nextMachineHistory } from './left-machines.ts';
 import { isWanted, reportedState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { fileChangeNeedsRestart, withAssignedFileHash } from '../model/rolling-units.ts';
@@ -83,7 +83,7 @@ export function addPlacementChange(plan: PlanState, name: string, wanted: Desire
     .sort((a, b) => (a.machine < b.machine ? -1 : 1));
   const failures = failuresToStore(plan, name);
   const hash = machines.length === 0 ? keptContent(plan, unit) : undefined;
-  const left = unit === undefined ? undefined : previousMachines(placement, machines);
+  const left = unit === undefined ? undefined : nextMachineHistory(placement, machines);
   const isSame =
     isSamePlacement(placement, { machines, failures, hash }) &&
     left?.length === placement?.left?.length;

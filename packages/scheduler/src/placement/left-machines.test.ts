@@ -1,4 +1,4 @@
-import { previousMachines } from './left-machines.ts';
+import { nextMachineHistory } from './left-machines.ts';
 
 const left = ['a', 'b', 'c', 'd'].map((machine, at) => ({ machine, at }));
 const machines = [
@@ -8,12 +8,12 @@ const machines = [
 const stored = { unit: 'web.service', machines, left, modRevision: 1 };
 
 test('keeps the last four machines with their times, and no successor', () => {
-  expect(previousMachines(stored, machines)).toEqual(left);
-  expect(previousMachines(stored, [])).toEqual([...left.slice(1), { machine: 'e' }]);
+  expect(nextMachineHistory(stored, machines)).toEqual(left);
+  expect(nextMachineHistory(stored, [])).toEqual([...left.slice(1), { machine: 'e' }]);
 });
 
 test('forgets a machine to which the unit comes back', () => {
-  expect(previousMachines(stored, [{ machine: 'd', role: 'holder' }])).toEqual([
+  expect(nextMachineHistory(stored, [{ machine: 'd', role: 'holder' }])).toEqual([
     ...left.slice(0, 3),
     { machine: 'e' },
   ]);

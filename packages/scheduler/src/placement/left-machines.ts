@@ -3,7 +3,7 @@ import type { Placement } from '@muster/core';
 const maxLeft = 4;
 
 /** Computes `Placement.left`, the last machines that the unit ran on. Successors never ran it. */
-export function previousMachines(
+export function nextMachineHistory(
   stored: Placement | undefined,
   next: Placement['machines'],
 ): Placement['left'] {

@@ -8,7 +8,7 @@ import {
 import type { KeptUnitRelocation } from '@muster/core/recovery';
 import type { Model } from '../model/model.ts';
 import { assignmentFor, sameAssignment } from '../placement/changes.ts';
-import { previousMachines } from '../placement/left-machines.ts';
+import { nextMachineHistory } from '../placement/left-machines.ts';
 
 /**
  * Returns the changes that reconcile the restored records with what the machines run. Once they
@@ -40,7 +40,7 @@ export function planRestoreAcceptance(model: Model): PlacementChange[] {
       .map(({ machine, role }) => ({ machine, role }))
       .sort((a, b) => (a.machine < b.machine ? -1 : 1));
     const left = snapshot.units.has(unit)
-      ? previousMachines(snapshot.placements.get(unit), machines)
+      ? nextMachineHistory(snapshot.placements.get(unit), machines)
       : undefined;
     const reason =
       relocation === undefined
