@@ -1,9 +1,6 @@
-import { InvalidInputError, maxCredentialBytes, shortList } from '@muster/core';
-import type { ClusterSnapshot, Credential, Revision, UnitRegistry } from '@muster/core';
-import { isRestorePending } from '@muster/core/recovery';
-import { certificateFinder, findProxyUnit, isProxyCredential } from '@muster/core/routes';
-import type { RouteHost } from '@muster/core/routes';
-import type { CredentialRestartsBody } from '@muster/protocol';
+import { InvalidInputError, maxCredentialBytes } from '@muster/core';
+import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
+import { isProxyCredential } from '@muster/core/routes';
 import {
   credentialName,
   setCredentialRequest,
@@ -29,8 +26,9 @@ import {
   undoCredential,
 } from './write-credential.ts';
 import type { credentialOperations } from './operations.ts';
-import { domainOfHaproxyCredential, normalizeProxyCredential } from './proxy-values.ts';
+import { normalizeProxyCredential } from './proxy-values.ts';
 import { renderCredentialRestarts, renderCredentials } from './render-credentials.ts';
+import { renderProxyCredentialStatus } from './render-proxy-status.ts';
 import type { SetCredentialRequest } from './write-credential.ts';
 
 export function credentialHandlers(context: ApiContext): HandlersOf<typeof credentialOperations> {
@@ -127,79 +125,4 @@ async function readValue(
   throw new InvalidInputError(
     'the body must be JSON with "value" in base64 on one line, and may have "restart": false or "keepPrevious": false',
   );
-}
-
-type Loading = NonNullable<CredentialRestartsBody['proxy']>;
-type Progress = Pick<Loading['machines'][number], 'state' | 'reason'>;
-
-/**
- * Reports for each entry machine whether its proxy has loaded a credential.
- * @param now - in ms since the epoch
- */
-function renderProxyCredentialStatus(
-  snapshot: ClusterSnapshot,
-  credential: Credential,
-  now: number,
-): Loading {
-  const valueRevision = credential.modRevision;
-  const unused = (reason: string): Loading => ({ valueRevision, unused: reason, machines: [] });
-  if (isRestorePending(snapshot.restore)) return unused('the cluster is on hold after a restore');
-  const proxy = findProxyUnit(snapshot);
-  if (proxy?.unit.desiredState !== 'launched') return unused('no unit with Proxy= is launched');
-  if (proxy.entryMachines.length === 0) return unused(`no machine has ${proxy.unit.name}`);
-  const hosts = hostsThatUse(snapshot, credential, now);
-  if (typeof hosts === 'string') return unused(hosts);
-  // HAProxy gets the value only together with its hosts, whose records may be newer.
-  const revision = Math.max(valueRevision, ...hosts.map(({ modRevision }) => modRevision));
-  const machines = proxy.entryMachines.map((machine) => ({
-    machine,
-    hostname: snapshot.machines.get(machine)?.hostname ?? null,
-    ...progressOf(snapshot, machine, credential.name, revision),
-  }));
-  return { valueRevision, unused: null, machines };
-}
-
-/** Returns the routed hosts that use a credential, or a phrase that says why it is unused. */
-function hostsThatUse(
-  snapshot: ClusterSnapshot,
-  credential: Credential,
-  now: number,
-): RouteHost[] | string {
-  const { name, certificate } = credential;
-  const served = [...snapshot.routes.values()].filter(({ paths }) => paths.length > 0);
-  if (certificate === undefined) {
-    const wanted = domainOfHaproxyCredential(name);
-    const hosts = served.filter(({ host }) => host === wanted);
-    return wanted !== null && hosts.length === 0 ? `no route has the host ${wanted}` : hosts;
-  }
-  const alone = certificateFinder(new Map([[name, credential]]), now);
-  const covered = served.filter(({ host }) => alone(host) !== null);
-  if (covered[0] === undefined)
-    return `no route has one of its hosts (${shortList(certificate.hosts)})`;
-  const chosen = certificateFinder(snapshot.credentials, now);
-  const hosts = covered.filter(({ host }) => chosen(host)?.name === name);
-  const { host } = covered[0];
-  return hosts.length > 0
-    ? hosts
-    : `${host} is served with ${chosen(host)?.name} until you remove that`;
-}
-
-function progressOf(
-  { machines, proxies }: ClusterSnapshot,
-  machine: string,
-  credential: string,
-  revision: Revision,
-): Progress {
-  if (machines.get(machine)?.awaySince !== null)
-    return { state: 'skipped', reason: 'the machine is absent or away' };
-  const report = proxies.get(machine);
-  if (report === undefined) return { state: 'waiting', reason: 'its proxy has not started' };
-  const isCurrent = report.revision >= revision;
-  const refusal = report.refused.find((each) => each.credential === credential);
-  if (isCurrent && refusal !== undefined) return { state: 'refused', reason: refusal.message };
-  if (report.hash === null)
-    return { state: 'waiting', reason: report.problem ?? 'HAProxy does not answer' };
-  return isCurrent
-    ? { state: 'loaded', reason: null }
-    : { state: 'waiting', reason: report.problem ?? null };
 }

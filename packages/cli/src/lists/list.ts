@@ -49,7 +49,7 @@ export function withListOptions(command: Command, fields: readonly string[]): Co
 
 /**
  * Returns the names of the columns to print.
- * @throws {UsageError} for an unknown name; for fleetctl an CommandFailedError, which gives status 1
+ * @throws {UsageError} for an unknown name; for fleetctl a CommandFailedError, which gives status 1
  */
 export function chooseColumns<T>(
   columns: Columns<T>,

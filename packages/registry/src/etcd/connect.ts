@@ -1,4 +1,3 @@
-import { isIP } from 'node:net';
 import { Duplex } from 'node:stream';
 import { ExponentialBackoff, handleWhen, noop, retry } from 'cockatiel';
 import type { IPolicy } from 'cockatiel';
@@ -7,6 +6,7 @@ import type { IOptions } from 'etcd3';
 import { realTimer, withTimeout } from '@muster/core';
 import { isAuthRevisionOutdated, TransportError } from './etcd-errors.ts';
 import { withRawMessages } from './raw-calls.ts';
+import { disableSniForIps } from './server-names.ts';
 
 /** Certificates in PEM. `cert` and `key` belong to the client; set both or neither. */
 export interface EtcdTls {
@@ -113,50 +113,4 @@ export function removeEtcd3ErrorListener(stream: object): asserts stream is Dupl
   if (!(stream instanceof Duplex) || stream.listenerCount('error') !== 1)
     throw new Error('this version of etcd3 handles the errors of a stream in another way');
   stream.removeAllListeners('error');
-}
-
-/** The part of a new connection of grpc-js that is changed here. */
-interface Connector {
-  readonly connectionOptions: { servername?: string };
-}
-
-interface Credentials {
-  _createSecureConnector: (...args: unknown[]) => Connector;
-}
-
-/**
- * Lets a client connect to `https://` and an IP address on Node 26. grpc-js uses the address as TLS
- * server name, which RFC 6066 forbids. Node 26 refuses that; older versions only warn. Without a
- * server name, Node verifies the certificate against the address that it connects to, which is the
- * same.
- * @throws {Error} The internals of etcd3 or grpc-js differ from those known here.
- */
-function disableSniForIps(client: Etcd3): void {
-  // Neither library has an option for this, so a private method is replaced.
-  const credentials = credentialsOf(client);
-  const create = credentials._createSecureConnector.bind(credentials);
-  credentials._createSecureConnector = (...args) => {
-    const connector = create(...args);
-    const { connectionOptions } = connector;
-    if (isIP(connectionOptions.servername ?? '') !== 0) delete connectionOptions.servername;
-    return connector;
-  };
-}
-
-/** All members of a client share the same credentials object. */
-function credentialsOf(client: Etcd3): Credentials {
-  const pool: unknown = Reflect.get(client, 'pool');
-  const hosts: unknown = isObject(pool) ? Reflect.get(pool, 'hosts') : null;
-  const host: unknown = Array.isArray(hosts) ? hosts[0] : null;
-  const credentials: unknown = isObject(host) ? Reflect.get(host, 'channelCredentials') : null;
-  if (isObject(credentials) && isCredentials(credentials)) return credentials;
-  throw new Error('this version of etcd3 keeps its TLS credentials in another place');
-}
-
-function isCredentials(value: object): value is Credentials {
-  return '_createSecureConnector' in value && typeof value._createSecureConnector === 'function';
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === 'object' && value !== null;
 }

@@ -150,8 +150,8 @@ function describeMachine({ id, address, hostname }: MachineBody): string {
   return `${shortId(id)}${address === null ? '' : `/${address}`} (${hostname})`;
 }
 
-const fromTerminal = ['SIGINT', 'SIGQUIT'] as const;
-const fromOthers = ['SIGTERM', 'SIGHUP'] as const;
+const terminalSignals = ['SIGINT', 'SIGQUIT'] as const;
+const forwardedSignals = ['SIGTERM', 'SIGHUP'] as const;
 
 /**
  * Runs ssh on the standard streams of this program.
@@ -167,8 +167,8 @@ function runSsh(args: readonly string[]): Promise<number> {
   // status.
   const ignore = (): void => {};
   const forward = (signal: NodeJS.Signals): void => void child.kill(signal);
-  for (const signal of fromTerminal) process.on(signal, ignore);
-  for (const signal of fromOthers) process.on(signal, forward);
+  for (const signal of terminalSignals) process.on(signal, ignore);
+  for (const signal of forwardedSignals) process.on(signal, forward);
   return new Promise<number>((resolve, reject) => {
     child.once('error', (cause: NodeJS.ErrnoException) => {
       const why = cause.code === 'ENOENT' ? 'there is no program ssh in PATH' : cause.message;
@@ -178,7 +178,7 @@ function runSsh(args: readonly string[]): Promise<number> {
       resolve(status ?? 128 + (signal === null ? 0 : constants.signals[signal]));
     });
   }).finally(() => {
-    for (const signal of fromTerminal) process.off(signal, ignore);
-    for (const signal of fromOthers) process.off(signal, forward);
+    for (const signal of terminalSignals) process.off(signal, ignore);
+    for (const signal of forwardedSignals) process.off(signal, forward);
   });
 }
