@@ -50,7 +50,7 @@ describe.each(usages)('%s', (program, name, usage) => {
 });
 
 test('what an option is given is checked as well', () => {
-  expect(run('sim', '--seeds', '0').err).toBe(
+  expect(run('sim/dist', '--seeds', '0').err).toBe(
     'sim: --seeds 0: it must be a whole number above 0; --help says how it is used\n',
   );
 });
