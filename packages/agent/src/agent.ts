@@ -74,7 +74,7 @@ interface AssignmentSource {
   readonly isHeld: () => boolean;
 }
 
-/** What a pass has read before it lists the units. */
+/** The data that a pass reads before it lists the units. */
 interface Pass {
   readonly source: AssignmentSource;
   readonly signal: AbortSignal;

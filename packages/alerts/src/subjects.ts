@@ -4,7 +4,7 @@ import type { ServerSurvey } from '@muster/core/recovery';
 
 type Cause = ReturnType<typeof causesOf>[number];
 
-/** What an alert is about: a machine, a template or anything else that has a problem. */
+/** The subject of an alert: a machine, a template or anything else that has a problem. */
 export interface AlertSubject extends OngoingAlert {
   readonly why: string;
   /** True if all affected machines are in a planned reboot. The alert neither begins nor ends. */

@@ -6,7 +6,7 @@ export const backupFormatVersion = 1;
 /** The content of `manifest.json`, the first file of a backup. */
 export interface BackupManifest {
   readonly format: number;
-  /** What the backup contains. `files` means that it also has the trees of `Files=`. */
+  /** The contents of the backup. `files` means that it also has the trees of `Files=`. */
   readonly parts: readonly ('etcd' | 'files')[];
   /** The id from the `cluster` record, and the cluster's human-readable name. */
   readonly cluster: { readonly id: string; readonly name: string };

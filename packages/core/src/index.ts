@@ -188,7 +188,7 @@ export type { EtcdMember, MachineOsStatus, UpdateGroup } from './model/update.ts
 export { usageSampleCacheMs, usageBetweenSamples } from './model/usage.ts';
 export type { CopyUsage, CgroupCounters, UsageSample } from './model/usage.ts';
 
-// What other packages implement.
+// The interfaces that other packages implement.
 export type { AccessRegistry, IdentityView } from './interfaces/access.ts';
 export type { AgentRegistry, AgentSnapshot, StateReport } from './interfaces/agent-registry.ts';
 export { holderAssignmentsOf, snapshotOrNull, untilSnapshot } from './interfaces/cluster-view.ts';

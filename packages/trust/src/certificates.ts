@@ -109,7 +109,7 @@ export async function storeClusterAuthorities(
   return stored.api.cert === authorities.api.cert ? 'founded' : 'taken';
 }
 
-/** Who made a request and when. What the request creates is valid from that time. */
+/** The requester and the time of a request. What the request creates is valid from that time. */
 export type RequesterAndTime = Origin & { readonly at: number };
 
 /** Returns the certificate record of the first server, which joins without a token. */

@@ -12,7 +12,7 @@ export interface ProxyUsagePollerOptions {
   readonly log: Log;
 }
 
-/** What is known about the proxies' use of one draining unit. Times are ms on the boot clock. */
+/** The known use of one draining unit by the proxies. Times are ms on the boot clock. */
 interface Wait {
   routes: readonly Route[];
   /** When etcd last said that no proxy uses the copy. */

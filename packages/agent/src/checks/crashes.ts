@@ -7,7 +7,7 @@ import type {
   InvocationResult,
 } from '@muster/core';
 
-/** What a pass has observed of a service that may have crashed. Times are ms on the boot clock. */
+/** A pass's observation of a service that may have crashed. Times are ms on the boot clock. */
 export interface ServiceObservation {
   readonly loaded: LoadedUnit | null;
   /** The unit's current run. Null if systemd was not asked, because the unit has not changed. */

@@ -37,7 +37,7 @@ export interface HealthMonitorOptions extends ProbeLoopsOptions, TreeMountOption
   readonly systemd: Pick<Systemd, 'runTimes' | 'pastRun' | 'fenced' | 'isStopping'>;
 }
 
-/** What `UnitHealthMonitor` needs from a pass, besides the units' inputs. */
+/** The data that `UnitHealthMonitor` needs from a pass, besides the units' inputs. */
 export interface HealthPassContext {
   /** Units with a job that has ended. */
   readonly ended: ReadonlySet<string>;

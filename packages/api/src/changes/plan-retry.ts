@@ -28,7 +28,7 @@ import type {
 import { HttpError } from '../http/http-error.ts';
 import { isStateUpToDate } from '../render/current-state.ts';
 
-/** What to retry. An instance selects the change of its whole template. */
+/** The target of a retry. An instance selects the change of its whole template. */
 export type ChangeRetryTarget = { readonly project: string } | { readonly unit: string };
 
 /** The remaining steps of a retry, in order. A completed step is missing from the next plan. */

@@ -96,7 +96,7 @@ function cleaned(path: string): string {
   return `/${kept.join('/')}${isDirectory ? '/' : ''}`;
 }
 
-/** What readers may get. fleet's list of units contains the unit files, so it is for admins. */
+/** The resources open to readers. fleet's list of units contains the unit files, so it is for admins. */
 const forReaders: readonly ParsedFleetPath['type'][] = ['discovery', 'machines', 'states', 'state'];
 
 export function fleetPermission(method: string, { type }: ParsedFleetPath): EndpointAccessRule {

@@ -25,7 +25,7 @@ export interface UnitFileCheckResult {
   /** The unit file must not be stored if there are any. */
   readonly problems: readonly UnitRefusal[];
   readonly warnings: readonly string[];
-  /** What systemd would refuse in the file. See `UnitFileCheck`. */
+  /** The errors for which systemd would refuse the file. See `UnitFileCheck`. */
   readonly systemdRefusals: readonly string[];
   readonly isGlobal: boolean;
 }

@@ -4,7 +4,7 @@ import type { UnitInspector, ActiveAndSubState, UnitRegistry, UnitState } from '
 import { findPeerApiUrl, getFromPeer } from '../http/peers.ts';
 import type { PeerContext } from '../http/peers.ts';
 
-/** What is needed to ask machines for unit states. Without `peers`, only this one is asked. */
+/** The options for asking machines for unit states. Without `peers`, only this one is asked. */
 export interface LiveStateOptions extends Partial<PeerContext> {
   readonly units: UnitRegistry;
   readonly inspector: Pick<UnitInspector, 'status'>;

@@ -14,7 +14,7 @@ import type { EndpointAccessRule } from '../http/permission.ts';
 /** One method of one route. */
 export interface Operation extends EndpointAccessRule {
   readonly summary: string;
-  /** What a client has to know beyond the summary and the schemas, in Markdown. */
+  /** Notes for clients beyond the summary and the schemas, in Markdown. */
   readonly description?: string;
   readonly query?: TObject;
   readonly headers?: TObject;

@@ -59,7 +59,7 @@ test('each command of the manual has a verb and options that musterctl knows', a
       ...blocksOf(page, 'sh|shellsession|console'),
       ...(read(page).match(/`musterctl [^`\n]+`/g) ?? []),
     ].join('\n');
-    // What follows ` -- ` is the command of `run` or `ssh`.
+    // The text after ` -- ` is the command of `run` or `ssh`.
     const found = code.matchAll(/\bmusterctl ([a-z][\w-]*)((?:(?! -- | #)[^\n|;&`)])*)/g);
     return [...found].map(([, verb = '', rest = '']) => ({ page, verb, rest }));
   });

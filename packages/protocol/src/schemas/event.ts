@@ -217,7 +217,7 @@ export type EventContent = EventDetails & {
   readonly unit: string | null;
   /** Machine id. */
   readonly machine: string | null;
-  /** Who requested the change. Null if nobody did, or if it is unknown. */
+  /** The requester of the change. Null if there is none, or if it is unknown. */
   readonly by: string | null;
   /** The reason in one phrase for people. Null if there is none, or if it is unknown. */
   readonly reason: string | null;

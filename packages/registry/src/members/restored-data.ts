@@ -15,7 +15,7 @@ import { get, singleKeyRange, put, remove } from '../store/store.ts';
 import type { KeyRange, StoredKey } from '../store/store.ts';
 import { readAllPages } from '../view/read-pages.ts';
 
-/** What a restore has to know about the cluster in a backup. */
+/** The facts about a backup's cluster that a restore needs. */
 export interface BackupClusterInfo {
   readonly clusterId: string;
   readonly authorities: Authorities;

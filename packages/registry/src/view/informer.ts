@@ -24,7 +24,7 @@ import {
 import type { WatchLag } from './watch-lag.ts';
 import type { StoreContext } from './store-context.ts';
 
-/** What the owner of an informer needs to create it. */
+/** The dependencies for creating an informer. */
 export interface WatchContext extends StoreContext {
   /** Reports the store's revision after every response, which reveals a lagging watch. */
   readonly contact: Pick<ConnectivityTracker, 'onRevision'>;

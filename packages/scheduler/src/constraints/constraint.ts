@@ -5,7 +5,7 @@ import type { MachineOfGraph } from './affinity-graph.ts';
 import type { ConflictIndex } from './conflict-index.ts';
 import type { ReplacementGraph } from './replacement-graph.ts';
 
-/** What constraints may read of the rest of the cluster. */
+/** The parts of the cluster that constraints may read. */
 export interface ConstraintContext {
   readonly snapshot: ClusterSnapshot;
   readonly affinity: Pick<MachineOfGraph, 'of' | 'peersOf' | 'unmatched'>;

@@ -39,7 +39,7 @@ type Reason = 'placed' | 'terminating' | 'assigned' | 'running';
 export interface HostResources {
   /** The machine's full capacity, to which percentages refer. Infinity if unknown. */
   readonly total: ResourceAmounts;
-  /** What all units together may use. Infinity if there is no limit. */
+  /** The resources that all units together may use. Infinity if there is no limit. */
   readonly allocatable: ResourceAmounts;
   /** The CPUs that are online. Null if unknown, in which case every CPU is assumed to exist. */
   readonly cpus: { readonly numbers: ReadonlySet<number>; readonly list: string } | null;

@@ -44,7 +44,7 @@ export interface SchedulerOptions extends KeeperOptions {
   readonly observer?: SchedulerObserver;
 }
 
-/** What all parts of the leader share during one term of its leadership. */
+/** The context that all parts of the leader share during one term of its leadership. */
 export interface TermContext extends SchedulerOptions {
   readonly view: ClusterView;
   readonly leadership: Leadership;

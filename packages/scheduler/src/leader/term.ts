@@ -99,7 +99,7 @@ export class LeaderTerm {
   readonly #keepers: KeeperController;
   readonly #rebalancer = new Rebalancer();
   readonly #pace = new PassPacer();
-  /** What the previous plan hands on to the next one. */
+  /** The state that the previous plan hands on to the next one. */
   #previous: Pick<PlanOptions, 'relocations' | 'observedConditions' | 'arrivals'> = {};
   /** For each unit, the number of consecutive passes in which etcd has refused its change. */
   #conflicts: ReadonlyMap<string, number> = new Map();

@@ -13,7 +13,7 @@ import { SetsByKey } from '../collections/sets-by-key.ts';
 
 type Mismatches = readonly (PlacementRefusal & { readonly machine: string })[];
 
-/** What narrows or widens the search of `mayTake`. */
+/** Options that narrow or widen the search of `mayTake`. */
 interface Search {
   /** Units that have to be on the host already. */
   readonly follows?: readonly string[];

@@ -89,7 +89,7 @@ export interface Plan {
   readonly arrivals: UpSinceTimes;
 }
 
-/** What the rolling changes of a plan mean for moves. */
+/** The effects of a plan's rolling changes on moves. */
 export interface RollingMoveDemands {
   /** Units that were just updated, and count as down until they have lasted `MinReadySec=`. */
   readonly settling: ReadonlySet<string>;
@@ -100,7 +100,7 @@ export interface RollingMoveDemands {
   readonly toMove: readonly string[];
 }
 
-/** What this leader has observed of each unit with `Reschedule=on-failure`. It is not stored. */
+/** This leader's observations of each unit with `Reschedule=on-failure`, kept in memory. */
 export type RescheduleObservations = ReadonlyMap<string, RescheduleObservation>;
 
 export interface RescheduleObservation {

@@ -2,7 +2,7 @@ import type { Clock, Log } from '@muster/core';
 import type { Membership } from '@muster/host';
 import type { EtcdAdmin, Registry } from '@muster/registry';
 
-/** What the loops of a machine that has joined a cluster share. */
+/** The context shared by the loops of a machine that has joined a cluster. */
 export interface MemberContext {
   readonly membership: Membership;
   /** The state directory. */

@@ -35,7 +35,7 @@ export interface ExecPlanDependencies extends ExecDependencies {
   ) => Promise<string | null>;
 }
 
-/** What a `musterctl run` will execute. `services` is omitted if it starts an existing job. */
+/** The plan of one `musterctl run`. `services` is omitted if it starts an existing job. */
 export interface ExecPlan {
   readonly note: SavedExecState;
   readonly services?: ExecServiceUnits;
