@@ -61,3 +61,19 @@ test('each operation and each of its parameters has a description, which the man
   expect(texts.length).toBeGreaterThan(100);
   expect(texts.filter(({ text }) => text?.endsWith('.') !== true)).toEqual([]);
 });
+
+test('a parameter of a query is required if its schema requires it', () => {
+  expect(buildOpenApi(apiOperations, '1.2.3')).toMatchObject({
+    paths: {
+      '/v1/local/runs': { delete: { parameters: [{ name: 'unit', required: true }] } },
+      '/v1/units/{name}/runs': {
+        delete: {
+          parameters: [
+            { name: 'name', required: true },
+            { name: 'machine', required: false },
+          ],
+        },
+      },
+    },
+  });
+});

@@ -92,8 +92,8 @@ function describeOperation(
     description: operation.description,
     'x-roles': rolesOf(operation),
     parameters: [
-      ...parameters('path', inPath, components),
-      ...parameters('query', query?.properties ?? {}, components),
+      ...parameters('path', inPath, components, Object.keys(inPath)),
+      ...parameters('query', query?.properties ?? {}, components, query?.required),
       ...parameters('header', headers?.properties ?? {}, components),
     ],
     ...(body && {
@@ -139,10 +139,11 @@ function parameters(
   where: 'path' | 'query' | 'header',
   schemas: Readonly<Record<string, TSchema | undefined>>,
   components: Components,
+  required: readonly string[] = [],
 ): Json[] {
   return Object.entries(schemas).map(([name, schema = {}]) => {
     const { description: about, ...rest } = components.toJson(schema);
-    return { name, in: where, required: where === 'path', description: about, schema: rest };
+    return { name, in: where, required: required.includes(name), description: about, schema: rest };
   });
 }
 
