@@ -121,7 +121,7 @@ async function memoryRow(cluster: Cluster, what: string, options: string): Promi
   const [growth, lost] = [after.peakMb - before.peakMb, after.lost - before.lost];
   return {
     what: `backup of ${what}, in ${seconds(ms)}: growth of musterd`,
-    measured: `${growth.toFixed(0)} MB (from ${before.peakMb.toFixed(0)} MB), ${lost} leases lost`,
+    measured: `${growth.toFixed(0)} MiB (from ${before.peakMb.toFixed(0)} MiB), ${lost} leases lost`,
     floor: null,
     ratio: null,
     hasFailed: lost !== 0,

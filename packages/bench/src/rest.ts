@@ -121,7 +121,7 @@ export async function idleMemoryRows(cluster: Cluster): Promise<Row[]> {
 function memoryRow(when: string, { name, rssMb, privateMb }: AtRest['memory'][number]): Row {
   return plain(
     `memory ${when}: largest RSS of ${name}`,
-    `${rssMb.toFixed(1)} MB (${privateMb.toFixed(1)} private)`,
+    `${rssMb.toFixed(1)} MiB (${privateMb.toFixed(1)} private)`,
   );
 }
 

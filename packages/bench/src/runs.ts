@@ -30,7 +30,7 @@ export async function runRows(lab: Lab, add: AddRows): Promise<void> {
     const took = seconds(performance.now() - began);
     add({
       what: `run: 1 GB through cat in a ${kind}; growth of musterd while the reader stalls`,
-      measured: `${isSame ? 'unchanged' : 'changed'} in ${took}; ${growth.toFixed(0)} MB`,
+      measured: `${isSame ? 'unchanged' : 'changed'} in ${took}; ${growth.toFixed(0)} MiB`,
       floor: null,
       ratio: null,
       hasFailed: !isSame,

@@ -115,7 +115,7 @@ async function memoryRows(cluster: Cluster, bench: Workbench, add: AddRows): Pro
     add(
       {
         what: `${who}, growth of musterd`,
-        measured: `${growth.toFixed(0)} MB (from ${peakMb.toFixed(0)} MB)`,
+        measured: `${growth.toFixed(0)} MiB (from ${peakMb.toFixed(0)} MiB)`,
         ...alone,
       },
       {

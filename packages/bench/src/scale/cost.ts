@@ -92,8 +92,8 @@ export function describeCost(cost: Cost): string {
     `${seconds(cpuMs)} of CPU (${((cpuMs / ms) * 100).toFixed(0)} %)`;
   const perSecond = (count: number): string => (count / (ms / 1000)).toFixed(0);
   return [
-    `leader ${cpu(leaderCpuMs)}, ${leaderRssMb.toFixed(0)} MB`,
-    `etcd ${cpu(etcd.cpuMs)}, ${etcd.rssMb.toFixed(0)} MB`,
+    `leader ${cpu(leaderCpuMs)}, ${leaderRssMb.toFixed(0)} MiB`,
+    `etcd ${cpu(etcd.cpuMs)}, ${etcd.rssMb.toFixed(0)} MiB`,
     `machines ${cpu(machinesCpuMs)}`,
     `${etcd.writes} writes, ${etcd.transactions - etcd.writes} reads, ${etcd.events} events`,
     `${perSecond(etcd.transactions)} transactions/s, ${perSecond(etcd.renewals)} renewals/s`,

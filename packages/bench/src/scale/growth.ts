@@ -56,7 +56,7 @@ export function renderGrowth(points: readonly GrowthPoint[]): string {
       },
       {
         title: 'memory',
-        unit: 'MB',
+        unit: 'MiB',
         series: [
           line('leader', (point) => point.leaderRssMb),
           line('etcd', (point) => point.etcdRssMb),

@@ -33,12 +33,12 @@ export function restRows(cost: Cost, size: string): Row[] {
     {
       ...plain,
       what: `at rest, ${size}: RSS of the leader`,
-      measured: `${leaderRssMb.toFixed(0)} MB (heap in use: ${leaderHeapMb.toFixed(0)} MB)`,
+      measured: `${leaderRssMb.toFixed(0)} MiB (heap in use: ${leaderHeapMb.toFixed(0)} MiB)`,
     },
     {
       ...plain,
       what: `at rest, ${size}: etcd, ${etcd.watchStreams} watch streams`,
-      measured: `${((etcd.cpuMs / ms) * 100).toFixed(1)} % of a core, ${etcd.rssMb.toFixed(0)} MB`,
+      measured: `${((etcd.cpuMs / ms) * 100).toFixed(1)} % of a core, ${etcd.rssMb.toFixed(0)} MiB`,
     },
   ];
 }
