@@ -151,7 +151,7 @@ test('sops sets a credential, and only a new value restarts its unit', async () 
   await copyFiles('sops', ['set-secrets.sh']);
   const state = (): Promise<string> =>
     work('systemctl show -P MainPID user; cat /run/credstore/shop-password');
-  await work(`${block('sops', 'mkdir')}${block('sops', 'printf')}sh set-secrets.sh`);
+  await work(`${block('sops', 'export')}${block('sops', 'printf')}sh set-secrets.sh`);
   await work('musterctl start user.service');
   const first = await state();
   expect(first).toMatch(/^[1-9]\d*\n[\da-f]{48}$/);
