@@ -113,6 +113,7 @@ test('the time limit for connecting does not end a run', async () => {
 
 test.each([
   [404, 'no-such-path', {}, 'older-version'],
+  [404, 'not-from-musterd', {}, 'machine-unreachable'],
   [403, 'forbidden', {}, 'older-version'],
   [403, 'forbidden', { '/v1/local/runs': {} }, 'machine-unreachable'],
 ])('a machine that answers %i %s and has the paths %j is %s', async (status, code, paths, told) => {

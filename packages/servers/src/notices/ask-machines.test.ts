@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
+import { runInNewContext, runInThisContext } from 'node:vm';
 import { createAuthorities } from '@muster/trust';
 import { fetchEtcdReport, sendRestoreNotice } from './ask-machines.ts';
 import type { MachineCallOptions } from './ask-machines.ts';
@@ -35,3 +35,21 @@ test.each(Object.entries(calls))(
     }
   },
 );
+
+test('many concurrent calls with one signal cause no warning about listeners', async () => {
+  const { api } = await createAuthorities('c', Date.now());
+  const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  // The `process` of a test is a copy, and Node warns through the original.
+  const warn = jest.spyOn(runInThisContext('process') as NodeJS.Process, 'emitWarning');
+  const { signal } = new AbortController();
+  const options = { tls: { ...api, ca: api.cert }, port, limitMs: 30_000, signal };
+  try {
+    await Promise.all(Array.from({ length: 20 }, () => fetchEtcdReport('127.0.0.1', options)));
+    expect(warn).not.toHaveBeenCalled();
+  } finally {
+    warn.mockRestore();
+    server.close();
+  }
+});
