@@ -59,8 +59,10 @@ async function forget(
 }
 
 function refusalText({ id, awaySince }: MachineBody): string {
-  const how = awaySince === null ? 'is there' : 'is away after an orderly stop of its musterd';
-  return `machine ${id} ${how}: only a machine that is absent can be forgotten`;
+  const rule = 'only a machine that is absent can be forgotten';
+  return awaySince === null
+    ? `machine ${id} is there: ${rule}. If it has just failed, try again when \`musterctl list-machines\` shows it as absent`
+    : `machine ${id} is away after an orderly stop of its musterd: ${rule}`;
 }
 
 function resultText({ machine, result }: MachineForgottenBody): string {
