@@ -137,7 +137,7 @@ groups:
         annotations:
           summary: etcd will soon take no writes
       - alert: MusterDiskLow
-        expr: muster_server_disk_free_bytes < 3 * muster_server_database_bytes
+        expr: muster_server_disk_free_bytes < 4 * muster_server_database_bytes + 128 * 2^20
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -151,12 +151,12 @@ groups:
         expr: muster_server_backup_failing > 0
         labels: { severity: warning }
         annotations:
-          summary: an hourly backup has failed
+          summary: an automatic backup has failed
       - alert: MusterBackupOld
         expr: time() - muster_server_backup_timestamp_seconds > 3 * 3600
         labels: { severity: warning }
         annotations:
-          summary: the hourly backups have paused
+          summary: the automatic backups have paused
       - alert: MusterAddressLost
         expr: muster_server_address_lost > 0
         for: 1m

@@ -50,7 +50,9 @@ const meanings: Readonly<Record<ConfigKey, string>> = {
   'updates.needed':
     'A command that adds to the [built-in detection](../../guides/maintenance.md#how-muster-detects-that-a-reboot-is-needed) of needed reboots. It must exit with status 0 if the machine needs a reboot, and with 1 if not.',
   'updates.reboot': 'A command that reboots the machine. By default, musterd asks logind.',
-  'backups.enabled': 'Whether this server saves hourly [backups](../../guides/backup.md).',
+  'backups.enabled':
+    'Whether this server saves [automatic backups](../../guides/backup.md#automatic-backups).',
+  'backups.recipients': 'The public keys of age for which it encrypts them.',
   'log.level': 'The least severe level that musterd logs.',
   state:
     'The directory for data that survives a reboot. The default is `/var/lib/muster`, or with `--user`, `muster` in `$XDG_STATE_HOME` (`~/.local/state`).',

@@ -19,9 +19,10 @@ const meanings: Readonly<Record<CauseCode, string>> = {
   'records-corrupt': 'Some records in etcd cannot be parsed.',
   'compaction-refused': 'etcd does not allow the leader to compact it, and will fill up.',
   'database-full': `A server's database has reached 80% of its quota. ${fix('etcd-is-full')}`,
-  'disk-low': 'The free disk space of a server is less than three times the size of its database.',
+  'disk-low':
+    'A machine with an agent has less free disk space than `machine.reserve.disk`, or a server less than a backup needs: four times its database plus 128 MiB.',
   'certificate-expiring': `A server's certificate expires within 30 days, which means that its renewal has failed. ${fix('certificates-and-clocks')}`,
-  'backup-failing': 'The last hourly backup of a server failed.',
+  'backup-failing': 'The last automatic backup of a server failed.',
   'notify-failing': 'The last [alert](../../guides/monitoring.md#alerts) could not be delivered.',
   'maintenance-waits':
     'A restart or defragmentation of etcd has failed or waits for `musterctl servers maintain`, or space in a full etcd cannot be freed yet.',
@@ -46,6 +47,8 @@ const meanings: Readonly<Record<CauseCode, string>> = {
   'proxy-refuses': 'HAProxy rejects the value of a secret. The last working value stays in use.',
   'route-certificate-missing':
     'A host has no certificate, and either an order has failed or its units and the proxy were started more than 2 minutes ago.',
+  'route-certificate-wrong-ca':
+    'A host still has the certificate of another CA, because an order at the one in `Certificates=` has failed.',
   'route-certificate-expired': 'The certificate of a host has expired.',
   'route-certificate-expiring':
     'The certificate of a host has less than a sixth of its lifetime left.',

@@ -14,14 +14,16 @@ import { isRestorePending, rebootsAsPlanned } from '@muster/core/recovery';
 import { createExplainer } from '@muster/scheduler';
 import type { ServerStatusCache } from '@muster/servers';
 import type { Metrics } from '@muster/telemetry';
+import { MajorityAlerts } from './majority-alerts.ts';
 import { emptyAlertState } from './plan-changes.ts';
 import type { ProblemSnapshot } from './plan-changes.ts';
 import { runAlertLoop } from './reporter.ts';
 import { createAlertSender } from './sender.ts';
+import type { AlertSenderOptions } from './sender.ts';
 import { groupCausesBySubject, replaceServerNamesWithIds } from './subjects.ts';
 import { absentMachineCauses } from './absent-machines.ts';
 
-interface AlertsOptions extends Pick<Parameters<typeof createAlertSender>[0], 'runUnit'> {
+interface AlertsOptions extends Pick<AlertSenderOptions, 'runUnit'> {
   readonly units: UnitRegistry;
   /** Null if the cluster was configured by hand, without `musterctl init`. */
   readonly access: AccessRegistry | null;
@@ -44,6 +46,8 @@ export interface AlertsComponent {
   readonly test: TestWebhookSender;
   /** Reports the causes, and exports them as a metric, until the signal aborts. Never rejects. */
   whileLeading(access: Leading, signal: AbortSignal): Promise<void>;
+  /** Reports a lost majority of etcd from this server, until the signal aborts. Never rejects. */
+  watchMajority(server: { machine: string; state: string }, signal: AbortSignal): Promise<void>;
 }
 
 const surveyTimeoutMs = 1000;
@@ -52,8 +56,12 @@ export function createAlerts(options: AlertsOptions): AlertsComponent {
   const { units, access, servers, metrics, runUnit, clock, log } = options;
   const clusterName = async (): Promise<string> =>
     (await access?.authorities())?.cluster ?? (await units.cluster()).snapshot().clusterId;
-  const sender = createAlertSender({ registry: units.notify, clusterName, runUnit });
+  const sending = { registry: units.notify, clusterName, runUnit };
+  const sender = createAlertSender(sending);
+  const recentSurvey = () => servers.recent(surveyTimeoutMs);
   return {
+    watchMajority: (server, signal) =>
+      new MajorityAlerts({ ...server, ...sending, survey: recentSurvey, clock, log }).run(signal),
     test: async (signal) => {
       const { hasWebhook, unit, hasHeartbeat } = (await units.notify.read())?.settings ?? {};
       const { open } = (await units.cluster()).snapshot().notified ?? emptyAlertState;

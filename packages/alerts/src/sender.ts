@@ -4,7 +4,7 @@ import { messageOf } from '@muster/core';
 import type { AlertState, AlertSettingsRegistry, ExecResult } from '@muster/core';
 import { formatAlertBody } from './message.ts';
 
-interface SenderOptions {
+export interface AlertSenderOptions {
   readonly registry: Pick<AlertSettingsRegistry, 'read'>;
   readonly clusterName: () => Promise<string>;
   readonly runUnit: (command: UnitCommandRequest) => Promise<ExecResult>;
@@ -27,7 +27,11 @@ const contentTypes = {
 /**
  * The sender reads its URLs from etcd for each call, so a heartbeat also proves that etcd works.
  */
-export function createAlertSender({ registry, clusterName, runUnit }: SenderOptions): AlertSender {
+export function createAlertSender({
+  registry,
+  clusterName,
+  runUnit,
+}: AlertSenderOptions): AlertSender {
   const send: AlertSender['send'] = async (record, signal) => {
     const stored = await registry.read();
     if (stored === null) return 'notifications are off';

@@ -32,3 +32,4 @@ export { rankKeepersForUpload } from './files/holders.ts';
 export { storeAndReplicateTree } from './files/keep-tree.ts';
 export { collectUsage } from './use/collect-usage.ts';
 export type { ServerHealthSource } from './http/context.ts';
+export type { MachineInOutage } from './http/peers.ts';

@@ -2,6 +2,7 @@ import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { linkSignals, StoreUnavailableError } from '@muster/core';
 import type { Log, ExecResult } from '@muster/core';
+import { lacksMajority, quorumStatusOf } from '@muster/core/recovery';
 import { caFingerprintOf } from '@muster/trust';
 import { DeployerGate } from './access/deployer-scopes.ts';
 import { AccessGate } from './access/gate.ts';
@@ -143,7 +144,7 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
       if (status >= 500 && shouldLog && !res.destroyed && !closing.signal.aborted) {
         log.warn({ method, path, status, err: error }, 'request failed');
       }
-      const shown = withReason(error, options.outageReason?.() ?? null);
+      const shown = withReason(error, options);
       sendError(res, shown, target === null ? undefined : fleetErrorBody);
     } finally {
       const { statusCode: status } = res;
@@ -193,7 +194,12 @@ function signalOf(res: ServerResponse, closing: AbortSignal): AbortSignal {
   return signal;
 }
 
-function withReason(error: unknown, reason: string | null): unknown {
-  if (reason === null || !(error instanceof StoreUnavailableError)) return error;
-  return new StoreUnavailableError(`${error.message}; ${reason}`);
+function withReason(error: unknown, { outageReason, servers }: ApiServerOptions): unknown {
+  if (!(error instanceof StoreUnavailableError)) return error;
+  const reason = outageReason?.() ?? null;
+  if (reason !== null) return new StoreUnavailableError(`${error.message}; ${reason}`);
+  const votes = servers?.last && quorumStatusOf(servers.last);
+  if (!votes || votes.answering === 0 || !lacksMajority(votes)) return error;
+  const count = `${votes.answering} of ${votes.voters} voting servers`;
+  return new StoreUnavailableError(`etcd has no majority, only ${count} (${error.message})`);
 }

@@ -28,7 +28,7 @@ export async function backupRows(lab: Lab, add: AddRows): Promise<void> {
   await memoryRows(await bootServer(lab), add);
 }
 
-/** The first hourly backup would disturb a measurement. */
+/** The first automatic backup would disturb a measurement. */
 async function bootServer(lab: Lab): Promise<Cluster> {
   const cluster = await Cluster.up(1, { servers: 1 }, lab);
   await untilText(() => lab.sh(1, 'ls /var/lib/muster/backups; true'), /\.backup$/);

@@ -47,6 +47,7 @@ export {
 } from './recovery/restore.ts';
 export type { RestoreHoldState, MachineInBackup, Restore } from './recovery/restore.ts';
 export {
+  diskBytesForBackup,
   isCertificateExpiring,
   isDatabaseFull,
   isDiskLow,

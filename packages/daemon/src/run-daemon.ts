@@ -116,6 +116,19 @@ function createServices(
   return { files, health, member, runner, meter, alerts, api };
 }
 
+/** Alerts about a lost majority if this machine is a server of muster's etcd. */
+async function watchMajority(
+  { config: { membership, state }, admission }: DaemonContext,
+  { alerts }: Services,
+  signal: AbortSignal,
+): Promise<void> {
+  if (membership?.role !== 'server' || membership.etcd !== null) return;
+  const server = { machine: membership.machine, state };
+  const watching = admission.whileAdmitted((until) => alerts.watchMajority(server, until), signal);
+  // A request to an unresponsive etcd must not delay musterd's stop.
+  await Promise.race([watching, untilAborted(signal)]);
+}
+
 /** Creates agent and scheduler, and runs all loops until the signal aborts or one of them fails. */
 async function runLoops(
   context: DaemonContext,
@@ -148,6 +161,7 @@ async function runLoops(
     watchMachineProblems(context, { ...services, updateMachine }, stop),
     agent?.run(stop),
     member?.run(offlineStart, stop),
+    watchMajority(context, services, stop),
     admission.whileAdmitted((admitted) => scheduler?.run(admitted) ?? untilAborted(admitted), stop),
   ]);
   // A failure has to stop the other loops at once, even before `loops` is awaited below.

@@ -10,7 +10,7 @@ import type { MachineRecordUpdater } from '@muster/host';
 import type { MachineSelfReport } from '@muster/registry';
 import { fallbackAddress, watchForAddressLoss } from '@muster/setup';
 import { watchClockSkew } from './presence/clock-watch.ts';
-import { watchDiskWritable } from './presence/disk-watch.ts';
+import { hasLessFreeSpace, watchDiskWritable } from './presence/disk-watch.ts';
 import { watchSystemChanges } from './presence/facts-watch.ts';
 import type { ApiComponents } from './create-api.ts';
 import type { DaemonApi } from './daemon-api.ts';
@@ -30,6 +30,12 @@ export async function watchMachineProblems(
   const disks = {
     directories: [running.config.state, running.config.runtime],
     onProblem: (diskProblem: string | undefined) => updateMachine({ diskProblem }),
+    onChecked: async () => {
+      const reserve = running.machine.capacity.reserved?.diskBytes ?? 0;
+      const isBelow = (await hasLessFreeSpace(running.config.state, reserve)) || undefined;
+      if (isBelow !== running.machine.isBelowDiskReserve)
+        updateMachine({ isBelowDiskReserve: isBelow });
+    },
     catchUp: async () => {
       await Promise.all([
         knownStore.catchUp(),

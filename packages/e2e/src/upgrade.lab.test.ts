@@ -8,6 +8,7 @@ import { Lab, longLease, untilText } from '@muster/lab/lab';
 import { buildOf, currentBuild, makeLeader } from '@muster/lab/releases';
 import { SharedFile } from '@muster/lab/shared-file';
 import { sequenceIn } from '@muster/lab/testing/sequence';
+import { identity, recipient } from './install/restore-lab.ts';
 
 // The last release sets up a cluster with files, routes, limits and a job. The machines are then
 // upgraded one after the other. packaging/old-releases.release.test.ts has the earlier releases.
@@ -187,6 +188,10 @@ test('each version can read a backup of the other', async () => {
     const listed = await musterctl(to, 'restore /var/lib/muster/other.backup --dry-run');
     expect(listed).toMatch(/Files: [1-9]\d* trees/);
   }
+  // An encrypted backup is a plain one inside age, so its restore below covers both kinds.
+  await musterctl(oldServer, `backup /var/lib/muster/own.age --recipient ${recipient}`);
+  await lab.net('cp', `${lab.stateOf(oldServer)}/own.age`, `${lab.stateOf(newServer)}/other.age`);
+  await lab.sh(newServer, `echo ${identity} >/root/key.txt`);
 });
 
 test('the upgrade of the other servers, and the way back, restart no unit and repeat no job', async () => {
@@ -195,7 +200,7 @@ test('the upgrade of the other servers, and the way back, restart no unit and re
   expect(await (await cluster.api(oldServer)).cluster()).toMatchObject({ corrupt: [] });
 });
 
-test('the new version restores the backup of the old one, whole and without a restart', async () => {
+test('the new version restores an encrypted backup of the old one, whole and without a restart', async () => {
   const stored = (): Promise<string> =>
     lab.sh(
       newServer,
@@ -203,7 +208,10 @@ test('the new version restores the backup of the old one, whole and without a re
       musterctl credential list --fields=name,bytes; musterctl rollout history shop -o json`,
     );
   const before = { stored: await stored(), processes: await processes() };
-  await musterctl(newServer, 'restore /var/lib/muster/other.backup --force --yes');
+  await musterctl(
+    newServer,
+    'restore /var/lib/muster/other.age --identity /root/key.txt --force --yes',
+  );
   for (const machine of [oldServer, otherOldServer]) {
     await untilText(
       () => lab.sh(machine, 'systemctl show -P StatusText musterd'),

@@ -5,9 +5,10 @@ import type { TreeStore, TreeProvider } from '@muster/core/files';
 import type { ComponentContext, Config } from '@muster/host';
 import { serviceUrl } from '@muster/host';
 import type { EtcdAdmin, Registry } from '@muster/registry';
+import { AutomaticBackups } from './backups/automatic-backups.ts';
 import { createBackupStreamer } from './backups/backup-maker.ts';
-import type { BackupDependencies } from './backups/backup-maker.ts';
-import { HourlyBackups } from './backups/hourly-backups.ts';
+import type { BackupDependencies, BackupTreeSource } from './backups/backup-maker.ts';
+import { trackFullBackupTime } from './backups/full-backup-time.ts';
 import type { LocalServerHealth } from './health/local-server-health.ts';
 import type { ClusterAdmissionState } from './notices/admission.ts';
 
@@ -33,18 +34,20 @@ export interface BackupApiDependencies extends StoreOptions {
 export function backupApiOptions(
   context: BackupContext,
   { files: { trees }, ...store }: BackupApiDependencies,
+  health: Pick<LocalServerHealth, 'report'>,
 ): { backups?: BackupStreamFactory } {
   if (context.config.membership?.etcd !== null) return {};
   const parts = backupParts(context, store);
   if (parts === null) return { backups: () => refuseOnWorker(store.admin) };
-  const backups = createBackupStreamer(parts, {
+  const source: BackupTreeSource = {
     provide: (digest, signal) => trees.provide(digest, () => undefined, signal),
     send: (digest, selection) => trees.served.send(digest, selection),
-  });
-  return { backups };
+  };
+  const onFullBackup = trackFullBackupTime(parts.state, health, parts.log);
+  return { backups: createBackupStreamer(parts, source, onFullBackup) };
 }
 
-/** Returns the loop that saves hourly backups, or null unless this machine runs muster's etcd. */
+/** Returns the loop that saves automatic backups, or null unless this machine runs muster's etcd. */
 export function createBackupLoop(
   context: ComponentContext & StoreOptions & { readonly admission: ClusterAdmissionState },
   health: LocalServerHealth,
@@ -52,16 +55,16 @@ export function createBackupLoop(
   const { running, registry, admin, admission } = context;
   const parts = backupParts(context, { registry, admin });
   if (parts === null) return null;
-  const hourly = new HourlyBackups({
+  const backups = new AutomaticBackups({
     ...parts,
     // A refused machine may have the data of a cluster that was restored elsewhere.
     knownRevision: () => (admission.refusal === null ? parts.knownRevision() : null),
-    isEnabled: () => running.config.backups.enabled,
+    settings: () => running.config.backups,
     report: (backup) => health.report({ backup }),
   });
   return new ReconcileLoop({
     clock: parts.clock,
-    pass: (signal) => hourly.pass(signal),
+    pass: (signal) => backups.pass(signal),
     resyncMs: pollMs,
     onFailure: (err) => parts.log.warn({ err }, 'cannot save a backup'),
   });

@@ -11,6 +11,7 @@ import { createJoinAndRevokeHooks } from './members/machine-hooks.ts';
 import type { MemberContext } from './members/member-context.ts';
 import { renewCertificatesIfDue } from './members/renew-certificates.ts';
 import { RosterWatcher } from './members/server-list-controller.ts';
+import { machinesInOutage } from './notices/known-machines.ts';
 import { RestoreNoticeService } from './notices/restore-notice-service.ts';
 import type { RestoreNoticeOptions } from './notices/restore-notice-service.ts';
 
@@ -24,7 +25,10 @@ const deniedReason =
 
 /** The background loops and API hooks of a machine that `musterctl init` or `join` has set up. */
 export interface MembershipComponent {
-  readonly apiOptions: Pick<ApiServerOptions, 'access' | 'backups' | 'localStore'>;
+  readonly apiOptions: Pick<
+    ApiServerOptions,
+    'access' | 'backups' | 'localStore' | 'machinesInOutage'
+  >;
   readonly notices: Pick<RestoreNoticeService, 'begin' | 'objection'>;
   /** Returns the servers' machine ids, as `SchedulerOptions.servers`. Absent with external etcd. */
   readonly servers: (() => readonly string[] | null) | undefined;
@@ -84,8 +88,9 @@ export function createMembershipComponent(
   return {
     apiOptions: {
       access: clusterAccess(context, membership),
-      ...backupApiOptions(context, { registry, admin, files }),
+      ...backupApiOptions(context, { registry, admin, files }, health.own),
       localStore: notices,
+      machinesInOutage: () => machinesInOutage(health.watch.last, registry.access, state),
     },
     notices,
     servers: membership.etcd === null ? () => roster.servers : undefined,

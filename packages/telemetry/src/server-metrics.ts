@@ -39,11 +39,11 @@ const ofOwn: GaugeTable<ServerHealth> = {
     (h) => seconds(h.certificateExpiresAt),
   ],
   backup_timestamp_seconds: [
-    'When the newest hourly backup was last up to date.',
+    'When the newest automatic backup was last up to date.',
     (h) => seconds(h.backup?.savedAt),
   ],
   backup_failing: [
-    'Whether the last hourly backup has failed: 0 or 1.',
+    'Whether the last automatic backup has failed: 0 or 1.',
     (h) => h.backup && Number(h.backup.problem !== undefined),
   ],
   address_lost: [

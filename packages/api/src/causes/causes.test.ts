@@ -39,6 +39,11 @@ describe('machines', () => {
     expect(await causes()).toEqual([]);
   });
 
+  test('a worker whose disk is below its reserve is named', async () => {
+    made.setMachine(1, { isBelowDiskReserve: true });
+    expect(await causes()).toMatchObject([{ code: 'disk-low', machines: [idOf(1)] }]);
+  });
+
   test("a clock that differs from the leader's is named, or the leader's if most differ", async () => {
     const clockSkew = { leader: idOf(0), ms: 200 * 24 * 3_600_000 + 900, isBehind: true } as const;
     made.setMachine(1, { clockSkew });

@@ -36,7 +36,7 @@ test('a keeper that lacks a tree is a cause only when it has had time to fetch i
   expect(await causes()).toMatchObject([
     {
       code: 'files-few-copies',
-      title: '1 tree of files has too few copies',
+      title: '1 file bundle has too few replicas',
       why: `${idOf(2)} has not yet fetched web@.service:/opt/shop`,
       machines: [idOf(2)],
     },
@@ -58,7 +58,7 @@ test('a keeper that is full or absent gets no time', async () => {
   expect(cause?.why.split('\n').sort()).toEqual(
     [
       `${idOf(1)} has no room for web@.service:/opt/shop`,
-      `${idOf(2)} is absent, and keeps web@.service:/opt/shop`,
+      `${idOf(2)} is absent, and stores web@.service:/opt/shop`,
     ].sort(),
   );
 });

@@ -122,7 +122,7 @@ test.each<[string, Partial<ServerHealth>, Partial<ServerHealth>]>([
     { member: { ...wellMember, databaseBytes: 1638 * mebi } },
     { member: { ...wellMember, databaseBytes: 1639 * mebi } },
   ],
-  ['disk-low', { freeBytes: 36 * mebi }, { freeBytes: 35 * mebi }],
+  ['disk-low', { freeBytes: 176 * mebi }, { freeBytes: 175 * mebi }],
   [
     'certificate-expiring',
     { certificateExpiresAt: Date.now() + 31 * day },

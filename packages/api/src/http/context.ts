@@ -24,6 +24,8 @@ import type { PeerContext } from './peers.ts';
 export interface ServerHealthSource {
   /** True if muster runs etcd, and false if the operator does. */
   readonly isManaged: boolean;
+  /** The cached survey, if it is at most 20 s old. */
+  readonly last?: ServerSurvey | null;
   /**
    * Polls the servers, which takes seconds if one is down.
    * @throws {StoreUnavailableError}

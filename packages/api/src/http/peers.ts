@@ -29,8 +29,17 @@ export interface TlsMaterial {
 /** Returns a client for another machine's API. Its tree requests are never forwarded. */
 export type Peers = (machine: string, apiUrl: string) => Promise<ApiClient>;
 
+/** What a server knows about a machine without etcd. */
+export interface MachineInOutage {
+  readonly id: string;
+  readonly names: string[];
+  readonly apiUrl: string;
+}
+
 export interface PeerContext {
   readonly peers: Peers;
+  /** Lists the last known machines while etcd has no leader. The list is empty while it has one. */
+  readonly machinesInOutage?: () => Promise<readonly MachineInOutage[]>;
   readonly access?: { readonly role: MachineRole } | undefined;
   /** The confined project on whose behalf other machines are called. See `projectScopedContext`. */
   readonly confinedTo?: string;
@@ -156,7 +165,8 @@ export async function proxyToPeer(
   context: PeerContext & { readonly units: UnitRegistry },
   { machine, path, follow = false }: { machine: string; path: string; follow?: boolean },
 ): Promise<void> {
-  const apiUrl = await findPeerApiUrl(machine, context.units);
+  const known = (await context.machinesInOutage?.())?.find(({ id }) => id === machine);
+  const apiUrl = known?.apiUrl ?? (await findPeerApiUrl(machine, context.units));
   const { signal } = exchange;
   const { body, ...head } = await getFromPeer(context, { machine, apiUrl, path, signal });
   await sendStream(exchange, body, { ...head, follow });

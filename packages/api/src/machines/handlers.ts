@@ -23,7 +23,7 @@ import {
   unitNameInPath,
 } from '../v1/read-request.ts';
 import { renderHomes } from './homes.ts';
-import { renderMachineNames } from './machine-names.ts';
+import { machineNamesWithoutEtcd, renderMachineNames } from './machine-names.ts';
 import { requestUnitMove } from './move-unit.ts';
 import type { machineOperations } from './operations.ts';
 import { drainRefusal, writeCordon, requestDrain } from './write-maintenance.ts';
@@ -45,6 +45,8 @@ export function machineHandlers(
     },
     '/v1/machine-names': {
       GET: async (exchange) => {
+        const known = await machineNamesWithoutEtcd(context);
+        if (known !== null) return sendJson(exchange.res, 200, known);
         const holders = (await access?.registry.follow())?.holders().values() ?? [];
         await snapshotGetHandler(context, (s) => renderMachineNames(s, holders))(exchange);
       },

@@ -1,6 +1,25 @@
+import { withTimeout } from '@muster/core';
 import type { ClusterSnapshot, Identity } from '@muster/core';
 import type { MachineNamesBody } from '@muster/protocol';
+import type { ApiContext } from '../http/context.ts';
 import { isMachineAbsent, renderAbsentMachines } from '../render/absent-machines.ts';
+
+/** Records that are in memory are returned at once, so a longer wait means that they are not. */
+const cacheWaitMs = 500;
+
+/** Returns the last known names if etcd has no leader and its records are not cached. Else null. */
+export async function machineNamesWithoutEtcd(
+  context: ApiContext,
+): Promise<MachineNamesBody | null> {
+  const known = (await context.machinesInOutage?.()) ?? [];
+  if (known.length === 0) return null;
+  const view = await withTimeout(context.units.cluster(), cacheWaitMs, context.clock).catch(
+    () => null,
+  );
+  if (view !== null) return null;
+  const machines = known.map(({ id, names }) => ({ id, names, state: 'absent' as const }));
+  return { revision: 0, machines: machines.sort((a, b) => (a.id < b.id ? -1 : 1)) };
+}
 
 /**
  * Collects every host name and address that any record has of a machine. An absent machine has no

@@ -133,3 +133,16 @@ test('a certificate is a cause in the last sixth of its life, and after it', asy
     { code: 'route-certificate-expiring', remedy: has('credential set route-tls.shop') },
   ]);
 });
+
+test('a failed order is a cause at once if the served certificate is from another CA', async () => {
+  const source = 'https://ca.test/directory';
+  routed.serveShop();
+  routed.setHost({ order: { ...failedOrder, source } });
+  expect(await causes()).toEqual([]);
+  routed.certify(89, 'internal');
+  expect(await causes()).toMatchObject([
+    { code: 'route-certificate-wrong-ca', why: has('no A record'), remedy: has('port 80') },
+  ]);
+  routed.setHost({ order: { ...failedOrder, source, problem: undefined } });
+  expect(await causes()).toEqual([]);
+});

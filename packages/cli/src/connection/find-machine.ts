@@ -29,6 +29,14 @@ export async function findMachine(client: ApiClient, text: string): Promise<stri
   return id;
 }
 
+/** Works like `findMachine`, but also while etcd has no majority. */
+export async function findMachineWithoutEtcd(client: ApiClient, text: string): Promise<string> {
+  const known = isCompleteId(idIn(text)) ? [] : await knownMachines(client);
+  const present = known.filter(({ state }) => state === 'present');
+  const members = known.filter(({ state }) => state !== 'former');
+  return choose([text], [present, members, known])[0] ?? text;
+}
+
 /**
  * Resolves several names as `findMachine` does, and returns each id once.
  * @param present - the present machines, if the caller has read them already

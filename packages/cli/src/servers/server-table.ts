@@ -51,13 +51,16 @@ export function serverColumns(
       if (backup === undefined) return 'off';
       return backup.problem === undefined ? ageText(backup.savedAt, now) : redIf(true, 'failing');
     }),
+    'full-backup': reported(({ fullBackupAt = null }) => ageText(fullBackupAt, now)),
     used: reported(({ member }) => (member === null ? '-' : formatBytes(member.usedBytes))),
     due: reported(({ due }) => due?.work ?? '-'),
     machine: ({ machine }) => (machine === null ? '-' : machineLabel(machine, null, isFull)),
     member: ({ member }) => member?.id ?? '-',
   };
   const first = ['server', 'address', 'vote', 'etcd'];
-  const rest = isManaged ? ['muster', 'database', 'free', 'certificate', 'backup'] : ['database'];
+  const rest = isManaged
+    ? ['muster', 'database', 'free', 'certificate', 'backup', 'full-backup']
+    : ['database'];
   const more = isManaged ? ['used', 'due', 'machine', 'member'] : ['member'];
   const normal = [...first, ...rest];
   return { cells, normal, wide: [...normal, ...more], nameOf: ({ name }: Server) => name };

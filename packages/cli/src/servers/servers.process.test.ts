@@ -22,6 +22,7 @@ test('servers shows a row for each, and status the same last line', async () => 
   const times = {
     certificateExpiresAt: Date.now() + 301.5 * 86_400_000,
     backup: { savedAt: Date.now() - 2.5 * 3_600_000 },
+    fullBackupAt: Date.now() - 3.5 * 86_400_000,
   };
   const servers = [
     seenServer(1, {}, { health: healthOf(1, times) }),
@@ -39,11 +40,11 @@ test('servers shows a row for each, and status the same last line', async () => 
   const ended = await musterctl('servers');
   expect(ended).toMatchObject({ status: 0, err: '' });
   expect(ended.out.trimEnd().split('\n')).toEqual([
-    'SERVER  ADDRESS   VOTE  ETCD     MUSTER  DATABASE  FREE  CERTIFICATE  BACKUP',
-    'm1      10.0.0.1  yes   3.5.30   0.2.0   12M/2G    31G   301d         2h',
-    'm2      10.0.0.2  yes   3.5.30   -       12M       -     -            -',
-    'm3      10.0.0.3  yes   down     -       -         -     -            -',
-    'm4      10.0.0.4  no    cut off  0.2.0   12M/2G    31G   expired      failing',
+    'SERVER  ADDRESS   VOTE  ETCD     MUSTER  DATABASE  FREE  CERTIFICATE  BACKUP   FULL BACKUP',
+    'm1      10.0.0.1  yes   3.5.30   0.2.0   12M/2G    31G   301d         2h       3d',
+    'm2      10.0.0.2  yes   3.5.30   -       12M       -     -            -        -',
+    'm3      10.0.0.3  yes   down     -       -         -     -            -        -',
+    'm4      10.0.0.4  no    cut off  0.2.0   12M/2G    31G   expired      failing  -',
     '3 servers vote, 2 answer, no more may fail.',
   ]);
   expect(JSON.parse((await musterctl('servers', '-o', 'json')).out)).toEqual(servers);

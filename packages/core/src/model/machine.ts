@@ -81,6 +81,8 @@ export interface Machine {
   readonly hostsProblem?: string | undefined;
   /** Why musterd cannot write to its state or runtime directory. Absent if it can. */
   readonly diskProblem?: string | undefined;
+  /** The disk of the state directory has less free space than `machine.reserve.disk`. */
+  readonly isBelowDiskReserve?: true | undefined;
   /**
    * The IP address with which the machine joined, if it has lost that address. The machine keeps
    * its units but gets no new ones, and `address` is then one that it does have.

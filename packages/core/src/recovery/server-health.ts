@@ -32,8 +32,10 @@ export interface EtcdMemberHealth {
 export interface ExtraServerHealth {
   /** The machine no longer has `address`, so that its etcd cannot start. */
   readonly lacksAddress?: true | undefined;
-  /** Absent if hourly backups are off. */
+  /** Absent if automatic backups are off. */
   readonly backup?: BackupHealth | undefined;
+  /** When the server last sent a backup with its file bundles. Absent if it never has. */
+  readonly fullBackupAt?: number | undefined;
   /** The pending restart or defragmentation of the server's etcd member, if any. */
   readonly due?: DueEtcdMaintenance | undefined;
   /** The first few machines that the server found not to follow a restore. Absent if none. */
@@ -78,10 +80,18 @@ export function isDatabaseFull({
   return member !== null && member.databaseBytes >= 0.8 * member.quotaBytes;
 }
 
-/** Whether the disk has less room than a backup, a defragmentation and a restore need together. */
+/** The disk space for etcd's write-ahead log, which is preallocated in files of 64 MB. */
+const logBytes = 128 * 1024 ** 2;
+
+/** Returns the free disk space with which a backup leaves etcd enough room. */
+export function diskBytesForBackup(databaseBytes: number): number {
+  return 4 * databaseBytes + logBytes;
+}
+
+/** Whether the disk has less room than a backup needs. */
 export function isDiskLow(health: Pick<ServerHealth, 'member' | 'freeBytes'>): boolean {
-  const { member, freeBytes } = health;
-  return member !== null && freeBytes !== null && freeBytes < 3 * member.databaseBytes;
+  const { member, freeBytes: free } = health;
+  return member !== null && free !== null && free < diskBytesForBackup(member.databaseBytes);
 }
 
 /** Whether the server's certificate expires within 30 days. */

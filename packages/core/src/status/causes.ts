@@ -25,6 +25,7 @@ import {
   findProxyProblems,
   findRefusedProxyCredentials,
   findUnreachableCopies,
+  findWrongIssuerRouteCerts,
 } from './route-causes.ts';
 import {
   findDownServers,
@@ -111,6 +112,7 @@ const finders = {
   'proxy-cannot-connect': findUnreachableCopies,
   'proxy-refuses': findRefusedProxyCredentials,
   'route-certificate-missing': findMissingRouteCerts,
+  'route-certificate-wrong-ca': findWrongIssuerRouteCerts,
   'route-certificate-expired': findExpiredRouteCerts,
   'route-certificate-expiring': findExpiringRouteCerts,
   'units-kept': findKeptUnits,
@@ -176,6 +178,7 @@ export const hiddenInHold: ReadonlySet<string> = new Set<CauseCode>([
   'files-few-copies',
   'proxy-down',
   'route-certificate-missing',
+  'route-certificate-wrong-ca',
   'route-certificate-expired',
   'route-certificate-expiring',
   'job-failed',

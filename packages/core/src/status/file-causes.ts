@@ -66,9 +66,9 @@ export const findUnderReplicatedTrees: CauseFinder = (evidence) => {
   });
   const few = [...new Set(lacks.flatMap(({ lacked }) => lacked))];
   if (few.length === 0) return [];
-  const count = few.length === 1 ? '1 tree of files has' : `${few.length} trees of files have`;
+  const count = few.length === 1 ? '1 file bundle has' : `${few.length} file bundles have`;
   return {
-    title: `${count} too few copies`,
+    title: `${count} too few replicas`,
     why: lacks.map(({ id, lacked, why }) => `${id} ${why} ${placesOf(lacked)}`).join('\n'),
     remedy: [...new Set(lacks.map(({ remedy }) => remedy))].join('\n'),
     machines: lacks.map(({ id }) => id),
@@ -78,8 +78,8 @@ export const findUnderReplicatedTrees: CauseFinder = (evidence) => {
 function reasonOf({ machines }: ClusterSnapshot, id: string): { why: string; remedy: string } {
   const machine = machines.get(id);
   if (machine === undefined) {
-    const remedy = 'Bring it back. After 10 minutes it no longer counts as a keeper.';
-    return { why: 'is absent, and keeps', remedy };
+    const remedy = 'Bring it back. After 10 minutes it no longer counts as a bundle replica.';
+    return { why: 'is absent, and stores', remedy };
   }
   if (machine.lacksRoomForTrees === true) {
     const remedy = "Make room on the disk of musterd's state directory.";

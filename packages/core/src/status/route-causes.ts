@@ -97,6 +97,16 @@ export const findMissingRouteCerts: CauseFinder = (evidence) => {
   return certificatesThatAre('missing', overdue, 'There is no certificate for');
 };
 
+/** Finds hosts that keep the certificate of another CA, because the order at the wanted one fails. */
+export const findWrongIssuerRouteCerts: CauseFinder = (evidence) => {
+  const failing = statusOf(evidence).routes.filter(({ host, certificate }) => {
+    const { problem, source } = evidence.snapshot.routes.get(host)?.order ?? {};
+    if (problem === undefined || source === undefined) return false;
+    return certificate?.source !== source && certificate?.source !== 'own';
+  });
+  return certificatesThatAre('valid', failing, 'The new CA has issued no certificate for');
+};
+
 export const findExpiredRouteCerts: CauseFinder = (evidence) =>
   certificatesThatAre('expired', statusOf(evidence).routes, 'The certificate has expired for');
 

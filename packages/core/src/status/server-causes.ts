@@ -1,5 +1,10 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
-import { isCertificateExpiring, isDatabaseFull, isDiskLow } from '../recovery/server-health.ts';
+import {
+  diskBytesForBackup,
+  isCertificateExpiring,
+  isDatabaseFull,
+  isDiskLow,
+} from '../recovery/server-health.ts';
 import type { ServerHealth } from '../recovery/server-health.ts';
 import {
   quorumStatusOf,
@@ -99,15 +104,28 @@ export const findFullDatabases = inReports((health) => {
   };
 });
 
-export const findLowDisks = inReports((health) => {
+const diskRemedy = 'Make room on the file system of /var/lib/muster there.';
+
+const findLowServerDisks = inReports((health) => {
   const { hostname, member, freeBytes } = health;
   if (member === null || freeBytes === null || !isDiskLow(health)) return null;
   return {
     title: `The disk of the server ${hostname} has little room`,
-    why: `${formatBytes(freeBytes)} are free, less than three times its database of ${formatBytes(member.databaseBytes)}. It saves no backups, and its etcd stops when the disk is full.`,
-    remedy: 'Make room on the file system of /var/lib/muster there.',
+    why: `${formatBytes(freeBytes)} are free, and a backup needs ${formatBytes(diskBytesForBackup(member.databaseBytes))}. Its etcd stops when the disk is full.`,
+    remedy: diskRemedy,
   };
 });
+
+export const findLowDisks: CauseFinder = (evidence) => {
+  const servers = [findLowServerDisks(evidence)].flat();
+  const others = [...evidence.snapshot.machines.values()].flatMap(({ id, isBelowDiskReserve }) => {
+    if (!isBelowDiskReserve || servers.some(({ subject }) => subject === id)) return [];
+    const title = `The disk of ${id} has little room`;
+    const why = 'Less than machine.reserve.disk is free, so it takes no new file bundles.';
+    return { subject: id, title, why, remedy: diskRemedy, machines: [id] };
+  });
+  return [...servers, ...others];
+};
 
 export const findExpiringServerCerts = inReports((health, now) => {
   const { hostname, certificateExpiresAt: end } = health;
@@ -126,7 +144,7 @@ export const findExpiringServerCerts = inReports((health, now) => {
 export const findFailingBackups = inReports(({ hostname, backup }) => {
   if (backup?.problem === undefined) return null;
   return {
-    title: `The hourly backup of ${hostname} fails`,
+    title: `The automatic backup of ${hostname} fails`,
     why: backup.problem,
     remedy: 'Remove the reason there. Until then, save one yourself: musterctl backup FILE',
   };

@@ -12,6 +12,8 @@ interface DiskWatchOptions {
   readonly log: Log;
   /** Called when `Machine.diskProblem` changes. */
   readonly onProblem: (problem: string | undefined) => void;
+  /** Called after each check, for other checks of the disks. It must not reject. */
+  readonly onChecked: () => Promise<void>;
   /** Retries earlier writes that have failed. It is called before each check. */
   readonly catchUp: () => Promise<void>;
 }
@@ -28,7 +30,7 @@ export async function watchDiskWritable(
   options: DiskWatchOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const { directories, clock, log, onProblem, catchUp } = options;
+  const { directories, clock, log, onProblem, onChecked, catchUp } = options;
   let found: readonly (string | null)[] = [];
   let reported = '';
   while (!signal.aborted) {
@@ -42,8 +44,15 @@ export async function watchDiskWritable(
       onProblem(problem === '' ? undefined : problem);
       reported = problem;
     }
+    await onChecked();
     await clock.sleep(everyMs, signal);
   }
+}
+
+/** Whether a disk has less free space than this. False if that cannot be determined. */
+export async function hasLessFreeSpace(directory: string, bytes: number): Promise<boolean> {
+  const disk = await statfs(directory).catch(() => null);
+  return disk !== null && disk.bavail * disk.bsize < bytes;
 }
 
 /** Returns why a new file of this size cannot be written in the directory, or null if it can. */

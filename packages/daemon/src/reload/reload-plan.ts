@@ -61,6 +61,7 @@ const valueOf: Readonly<Record<ConfigKey, (config: Config) => unknown>> = {
   'updates.needed': ({ updates }) => updates.needed,
   'updates.reboot': ({ updates }) => updates.reboot,
   'backups.enabled': ({ backups }) => backups.enabled,
+  'backups.recipients': ({ backups }) => backups.recipients,
   'log.level': ({ log }) => log.level,
   state: ({ state }) => state,
   runtime: ({ runtime }) => runtime,

@@ -1,10 +1,13 @@
-// lab: 50 s
-// needs: root:bare-trixie deb
+// lab: 90 s
+// needs: restic root:bare-trixie deb
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
+import { execFileSync } from 'node:child_process';
+import { copyFile } from 'node:fs/promises';
 import { Cluster } from '@muster/lab/cluster';
 import { putFiles } from '@muster/lab/fixtures/podman-cluster';
 import { Lab, untilText } from '@muster/lab/lab';
 import { sequenceIn } from '@muster/lab/testing/sequence';
+import { identity, recipient } from './restore-lab.ts';
 
 // A server and a worker have the .deb, so these verbs meet TLS, a worker's rights and the packaged Node.
 
@@ -44,6 +47,31 @@ test('a run by hand replaces the failed result of a timer', async () => {
   await lab.sh(2, 'touch /srv/mended');
   await musterctl('run job');
   await until('list-timers', /^job\.timer .* success /m);
+});
+
+test('the example copies a full backup to restic, and automatic backups are encrypted', async () => {
+  const root = `/proc/${(await lab.machine(1)).pid}/root`;
+  const restic = execFileSync('sh', ['-c', 'command -v restic'], { encoding: 'utf8' }).trim();
+  await copyFile(restic, `${root}/usr/bin/restic`);
+  await putFiles(lab, 1, {
+    '/srv/restic.env': "RESTIC_REPOSITORY=/srv/repository\nRESTIC_PASSWORD='two words'\n",
+    '/srv/key.txt': identity,
+    '/etc/muster/musterd.yaml': `backups:\n  recipients: [${recipient}]\n`,
+  });
+  const withRestic = (script: string): Promise<string> =>
+    lab.sh(1, `set -ae; cd /srv; . ./restic.env; ${script}`);
+  await withRestic('systemctl reload musterd; restic init');
+  const age = 'servers --fields full-backup --no-legend';
+  expect(await musterctl(age)).toBe('-');
+  await musterctl('credential set restic.env restic.env');
+  await musterctl('apply --yes /usr/share/muster/examples/backup');
+  await until('list-timers', /^backup\.timer .* success /m);
+  expect(await musterctl(age)).toMatch(/^\d+[sm]$/);
+  await withRestic('restic dump latest cluster.backup >cluster.backup');
+  const contents = /Units: 5\b.*The backup is whole/s;
+  expect(await musterctl('restore --dry-run cluster.backup')).toMatch(contents);
+  const newest = '$(ls /var/lib/muster/backups/*.backup.age | tail -1)';
+  await until(`restore --dry-run --identity key.txt ${newest}`, contents);
 });
 
 test('a unit is told of a worker that has lost its power', async () => {

@@ -1,9 +1,10 @@
-// lab: 160 s, busy
+// lab: 240 s, busy
 // needs: root:bare-trixie deb
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Cluster } from '@muster/lab/cluster';
 import { runAllCommands } from '@muster/lab/fixtures/all-commands';
 import type { CommandRun } from '@muster/lab/fixtures/all-commands';
+import { putFiles } from '@muster/lab/fixtures/podman-cluster';
 import { ServerLoss } from '@muster/lab/fixtures/server-loss';
 import type { Loss } from '@muster/lab/fixtures/server-loss';
 import { Lab, untilText } from '@muster/lab/lab';
@@ -85,6 +86,37 @@ test('while the leading server is off, all commands work and the others are unha
 test("etcd's leader hangs and continues, and the others are unharmed", async () => {
   const found = await loss.round({ fault: 'hang', victim: 'etcd', units: 5 });
   expect(brokenPromises(found)).toEqual([]);
+});
+
+test('a lost majority and its return are sent to the webhook, and a login still reads journals', async () => {
+  const [first, last] = await Promise.all([lab.machine(1), lab.machine(worker)]);
+  const asKim = (command: string): Promise<string> =>
+    lab.sh(worker, `HOME=/root/kim ${command} 2>&1; true`);
+  const invitation = await lab.sh(1, 'musterctl token create admin kim');
+  await asKim(/musterctl login .*/.exec(invitation)?.[0] ?? 'false');
+  await putFiles(lab, worker, {
+    '/root/receive': String.raw`printf 'HTTP/1.0 204 OK\r\n\r\n'; cat >>/root/told`,
+  });
+  await lab.sh(worker, 'systemd-run systemd-socket-activate -a --inetd -l 8099 sh /root/receive');
+  await lab.sh(
+    1,
+    `echo http://${last.address}:8099/ >/root/url
+    musterctl notify set --webhook /root/url --format text --after 0`,
+  );
+  for (const server of [1, 2, 3])
+    await untilText(() => lab.sh(server, 'cat /var/lib/muster/alerts.json'), /:8099/);
+  await Promise.all([2, 3].map((server) => lab.sh(server, 'systemctl stop muster-etcd')));
+
+  const musterctl = `musterctl --cluster ${first.name} --endpoint https://${first.address}:7450`;
+  await untilText(() => asKim(`${musterctl} servers`), /etcd has no majority/);
+  for (const { name } of [first, last])
+    expect(await asKim(`${musterctl} journal --machine ${name} musterd`)).toContain(` ${name} `);
+  expect(await asKim(`${musterctl} journal idle`)).toMatch(/^error: etcd has no majority/);
+
+  const told = (): Promise<string> => lab.sh(worker, 'grep -o ".*no majority" /root/told');
+  await untilText(told, /Began/);
+  await Promise.all([2, 3].map((server) => lab.sh(server, 'systemctl start muster-etcd')));
+  await untilText(told, 'Began: etcd has no majority\nEnded: etcd has no majority');
 });
 
 test('after a boot without a majority, a reader still sees the servers', async () => {

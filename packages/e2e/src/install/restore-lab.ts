@@ -3,7 +3,8 @@ import { untilText } from '@muster/lab/lab';
 import type { Lab, MachineStatus } from '@muster/lab/lab';
 
 /** The key of age whose bytes are all 0x42. */
-const identity = 'AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX';
+export const identity =
+  'AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX';
 export const recipient = 'age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj';
 
 type Role = 'server' | 'worker';

@@ -52,6 +52,7 @@ test('with a full state directory, units are stopped and the files stay current'
   const lease = await sh(`cat ${state}/lease.json`);
   await sh(`cat /dev/zero >${state}/fill 2>/dev/null; systemctl restart musterd`);
   await until(`cannot write ${state}: no space left on device`, status);
+  await until('Less than machine.reserve.disk is free', status);
   expect(await sh(`cat ${state}/lease.json`)).not.toBe(lease);
   await expectToStop('full.service');
   // A graceful stop writes the last assignments.

@@ -1,5 +1,6 @@
 import { closestWord } from '@muster/core';
 import {
+  ageRecipientFormat,
   booleanFormat,
   byteAmountFormat,
   cpuCountFormat,
@@ -98,6 +99,7 @@ export const configKeys = {
   'updates.needed': one(shellCommandFormat),
   'updates.reboot': one(shellCommandFormat),
   'backups.enabled': one(booleanFormat, 'true'),
+  'backups.recipients': several('list', ageRecipientFormat),
   'log.level': one(enumFormat('debug', 'info', 'warn', 'error'), 'info'),
   state: one(directoryPathFormat),
   runtime: one(directoryPathFormat),

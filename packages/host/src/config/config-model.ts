@@ -56,8 +56,8 @@ export interface Config {
     readonly offlineMs: number | null;
     readonly manager: 'system' | 'user';
   };
-  /** Whether a server saves a backup each hour. */
-  readonly backups: { readonly enabled: boolean };
+  /** Whether a server saves backups by itself, and the keys of age for which it encrypts them. */
+  readonly backups: { readonly enabled: boolean; readonly recipients: readonly string[] };
   readonly scheduler: { readonly enabled: boolean };
   readonly api: {
     readonly listen: readonly ListenAddress[];

@@ -41,6 +41,11 @@ export const shellCommandFormat: ValueFormat<string> = {
   parse: (text) => (text.trim() === '' || text.includes('\0') ? null : text),
 };
 
+export const ageRecipientFormat: ValueFormat<string> = {
+  expected: 'public keys of age, which begin with age1; "age-keygen -y KEYFILE" prints one',
+  parse: (text) => (/^age1[a-z\d]{58,}$/.test(text) ? text : null),
+};
+
 export const ipAddressFormat: ValueFormat<string> = {
   expected: 'an IP address',
   parse: (text) => (isIP(text) === 0 ? null : text),

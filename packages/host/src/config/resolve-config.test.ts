@@ -53,12 +53,13 @@ const defaults = {
     tokenLimit: 100,
   },
   updates: { needed: null, reboot: null },
-  backups: { enabled: true },
+  backups: { enabled: true, recipients: [] },
   log: { level: 'info' },
   state: '/var/lib/muster',
   runtime: '/run/muster',
 };
 
+const recipient = 'age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj';
 const everything = `
 etcd:
   endpoints: [https://10.0.0.1:2379, "https://[fd00::1]:2379/"]
@@ -82,7 +83,7 @@ api:
   tls: { ca: /pki/ca.pem, cert: /pki/api.pem, key: /pki/api.key }
   tokenlimit: 7
 updates: { needed: 'test -e /a,b', reboot: reboot }
-backups: { enabled: false }
+backups: { enabled: false, recipients: [${recipient}] }
 log: { level: debug }
 state: /srv/muster
 runtime: /run/m
@@ -132,7 +133,7 @@ describe('what a configuration says', () => {
         tokenLimit: 7,
       },
       updates: { needed: 'test -e /a,b', reboot: 'reboot' },
-      backups: { enabled: false },
+      backups: { enabled: false, recipients: [recipient] },
       log: { level: 'debug' },
       state: '/srv/muster',
       runtime: '/run/m',
@@ -170,6 +171,7 @@ describe('what a configuration says', () => {
       MUSTER_UPDATES_NEEDED: 'test -e /a,b',
       MUSTER_UPDATES_REBOOT: 'reboot',
       MUSTER_BACKUPS_ENABLED: 'false',
+      MUSTER_BACKUPS_RECIPIENTS: recipient,
       MUSTER_LOG_LEVEL: 'debug',
       MUSTER_STATE: '/srv/muster',
       MUSTER_RUNTIME: '/run/m',
@@ -249,6 +251,11 @@ describe('what is wrong with a file', () => {
       'a text where a list belongs',
       'etcd:\n  endpoints: http://127.0.0.1:2379',
       `${inFile}:2: etcd.endpoints is "http://127.0.0.1:2379"; expected a list of addresses of the form http://HOST:PORT, https://HOST:PORT or unix:/PATH`,
+    ],
+    [
+      'a recipient that is no key of age',
+      'backups: { recipients: [key.txt] }',
+      expect.stringContaining('expected public keys of age'),
     ],
     [
       'a list with nothing in it',

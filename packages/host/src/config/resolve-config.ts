@@ -132,7 +132,10 @@ function readConfig(reader: Reader, input: RawConfigSources): Config {
       offlineMs: reader.unlessOff('agent.offline'),
       manager,
     },
-    backups: { enabled: reader.get('backups.enabled') },
+    backups: {
+      enabled: reader.get('backups.enabled'),
+      recipients: reader.get('backups.recipients'),
+    },
     scheduler: { enabled: reader.get('scheduler.enabled') },
     api: readApi(reader, runtime),
     updates: { needed: reader.get('updates.needed'), reboot: reader.get('updates.reboot') },

@@ -31,8 +31,13 @@ const report = Type.Object(
           savedAt: time('When its newest backup was last up to date'),
           problem: Type.Optional(reason),
         },
-        { description: 'Omitted if hourly backups are off.' },
+        { description: 'Omitted if automatic backups are off.' },
       ),
+    ),
+    fullBackupAt: Type.Optional(
+      Type.Number({
+        description: 'When it last sent a backup with all file bundles, in ms since the epoch.',
+      }),
     ),
     due: Type.Optional(
       Type.Object(

@@ -2,6 +2,7 @@ import { EtcdStore } from '../etcd/etcd-store.ts';
 import type { EtcdStoreOptions } from '../etcd/etcd-store.ts';
 import { EtcdMaintenance } from './etcd-maintenance.ts';
 import { EtcdUsers } from './etcd-users.ts';
+import { readImportantRecordsVersion } from './important-records.ts';
 import { MemberStatusPoller } from './member-survey.ts';
 import { RestoreNoticeReader } from './notice-records.ts';
 import { MemberDataReader } from './member-data.ts';
@@ -25,6 +26,7 @@ export function openEtcdAdmin(options: EtcdStoreOptions & { readonly prefix: str
     notices: new RestoreNoticeReader(store, prefix),
     turns: new MaintenanceTurnStore(store, prefix),
     users: new EtcdUsers(store, prefix),
+    importantRecordsVersion: () => readImportantRecordsVersion(store, prefix),
     /** Opens a reader for the data of the member with this client URL. */
     dataAt: (endpoint: string) => new MemberDataReader(store.connectTo(endpoint), endpoint, prefix),
   };

@@ -218,6 +218,7 @@ export const parseServerHealth: (f: JsonFields) => ServerHealth = field.tableRea
   freeBytes: field.nullable(field.amount),
   certificateExpiresAt: field.nullable(field.count),
   lacksAddress: field.trueOrAbsent,
+  fullBackupAt: field.optional(field.amount),
   strays: field.optional(
     field.objects({ reason: field.oneOf(strayMachineReasons), address: field.text }),
   ),

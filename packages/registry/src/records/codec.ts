@@ -234,6 +234,7 @@ const machineFields: field.FieldReaderTable<Omit<Machine, 'id' | 'modRevision'>>
   lacksPortFilter: field.trueOrAbsent,
   hostsProblem: field.optional(field.text),
   diskProblem: field.optional(field.text),
+  isBelowDiskReserve: field.trueOrAbsent,
   lostAddress: field.optional(field.text),
   clockSkew: field.optional(
     field.object({ leader: field.text, ms: field.count, isBehind: field.trueOrAbsent }),

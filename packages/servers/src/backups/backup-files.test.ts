@@ -40,6 +40,16 @@ test('the last six stay, and the last one of each of seven days', async () => {
   expect(statSync(join(backupDirectory(state), names()[0] ?? '')).mode & 0o777).toBe(0o600);
 });
 
+test('a burst of changes does not push out the backups from before it', async () => {
+  await saveDays();
+  await save('2026-03-19T14:02Z');
+  await save('2026-03-19T14:25Z');
+  const before = names();
+  for (let minute = 30; minute < 60; minute += 1) await save(`2026-03-19T14:${minute}Z`);
+  expect(names()).toEqual(expect.arrayContaining(before));
+  expect(names()).toHaveLength(before.length + 8);
+});
+
 test.each(['1970', '2099'])(
   'a clock that says %s displaces no more than a new day',
   async (year) => {

@@ -1,8 +1,9 @@
 import { mkdir, mkdtemp, open, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { groupBy } from '@muster/core';
 import { syncDirectory, fallbackOnErrorCodes } from '@muster/host';
 
-/** An hourly backup. Its name is like `000017-2026-03-01T14.05Z.backup`. */
+/** An automatic backup, named like `000017-2026-03-01T14.05Z.backup`, plus `.age` if encrypted. */
 export interface SavedBackup {
   readonly name: string;
   /** The sequence number. Backups are ordered by it, because the clock may have been wrong. */
@@ -11,18 +12,27 @@ export interface SavedBackup {
   readonly savedAt: number;
 }
 
-const keep = { last: 6, days: 7 };
-const dayMs = 86_400_000;
+const keptNewest = 6;
+/**
+ * Besides the newest backups, one stays for each of the last periods that have any. An hour keeps
+ * its oldest, so that a burst of changes cannot replace the backup that came before it.
+ */
+const keptPeriods = [
+  { ms: 600_000, count: 6, keeps: 'newest' },
+  { ms: 3_600_000, count: 6, keeps: 'oldest' },
+  { ms: 86_400_000, count: 7, keeps: 'newest' },
+] as const;
 
 export function backupDirectory(state: string): string {
   return join(state, 'backups');
 }
 
-/** Lists the hourly backups, newest first. It ignores other files, which are the operator's. */
+/** Lists the automatic backups, newest first. It ignores other files, which are the operator's. */
 export async function listBackups(state: string): Promise<SavedBackup[]> {
   const names = await readdir(backupDirectory(state)).catch(fallbackOnErrorCodes(['ENOENT'], []));
   const backups = names.flatMap((name) => {
-    const [, number, time = ''] = /^(\d{6,15})-([\d-]{10}T\d\d\.\d\dZ)\.backup$/.exec(name) ?? [];
+    const [, number, time = ''] =
+      /^(\d{6,15})-([\d-]{10}T\d\d\.\d\dZ)\.backup(?:\.age)?$/.exec(name) ?? [];
     const savedAt = Date.parse(time.replace('.', ':'));
     return Number.isNaN(savedAt) ? [] : [{ name, number: Number(number), savedAt }];
   });
@@ -30,18 +40,15 @@ export async function listBackups(state: string): Promise<SavedBackup[]> {
 }
 
 /**
- * Returns the backups to delete, given all of them newest first. It retains the last six, and the
- * last one of each of the last seven days that have any. The current time is not used, so a wrong
- * clock cannot expire them all.
+ * Returns the backups to delete, given all of them newest first. The current time is not used, so
+ * a wrong clock cannot expire them all.
  */
 function expiredBackups(backups: readonly SavedBackup[]): SavedBackup[] {
-  const days = new Set<number>();
-  return backups.filter(({ savedAt }, position) => {
-    const day = Math.floor(savedAt / dayMs);
-    const isLastOfDay = !days.has(day) && days.size < keep.days;
-    days.add(day);
-    return position >= keep.last && !isLastOfDay;
+  const kept = keptPeriods.flatMap(({ ms, count, keeps }) => {
+    const periods = [...groupBy(backups, ({ savedAt }) => Math.floor(savedAt / ms)).values()];
+    return periods.slice(0, count).map((period) => period.at(keeps === 'newest' ? 0 : -1));
   });
+  return backups.slice(keptNewest).filter((backup) => !kept.includes(backup));
 }
 
 /** Saves a backup and returns its file name. Older ones are deleted only after it is on disk. */
@@ -49,11 +56,13 @@ export async function saveBackup(
   state: string,
   chunks: AsyncIterable<Uint8Array>,
   now: number,
+  { isEncrypted = false } = {},
 ): Promise<string> {
   const directory = backupDirectory(state);
   const [newest] = await listBackups(state);
   const number = String((newest?.number ?? 0) + 1).padStart(6, '0');
-  const name = `${number}-${new Date(now).toISOString().slice(0, 16).replace(':', '.')}Z.backup`;
+  const time = new Date(now).toISOString().slice(0, 16).replace(':', '.');
+  const name = `${number}-${time}Z.backup${isEncrypted ? '.age' : ''}`;
   // With a fixed name, the next backup overwrites a partial file that a crash has left.
   const partial = join(directory, '.partial');
   await mkdir(directory, { recursive: true, mode: 0o700 });
@@ -75,7 +84,7 @@ export async function saveBackup(
 }
 
 /**
- * Deletes the hourly backups of a cluster that this machine leaves, or archives them.
+ * Deletes the automatic backups of a cluster that this machine leaves, or archives them.
  * @param mayBeLast - no other machine is known to have the cluster's data, so they are archived
  * @returns the directory of the archived backups, or null if none are left
  */

@@ -9,10 +9,11 @@ import type { BackupManifest, MissingTree, TreeToPack } from '@muster/backup';
 import { messageOf, StoreUnavailableError, version } from '@muster/core';
 import type { Clock, Log, Revision } from '@muster/core';
 import type { Digest, Manifest, TreeStore } from '@muster/core/files';
+import { diskBytesForBackup } from '@muster/core/recovery';
 import type { EtcdAdmin, EtcdSnapshot, MemberDataReader, MemberStatus } from '@muster/registry';
 
 export interface BackupDependencies {
-  readonly admin: Pick<EtcdAdmin, 'store' | 'dataAt'> & {
+  readonly admin: Pick<EtcdAdmin, 'store' | 'dataAt' | 'importantRecordsVersion'> & {
     readonly maintenance: Pick<EtcdAdmin['maintenance'], 'status'>;
   };
   /** The client URL of this server's member of etcd. */
@@ -42,13 +43,10 @@ interface EndpointStatus {
   readonly status: MemberStatus;
 }
 
-/** The disk space for etcd's write-ahead log, which is preallocated in files of 64 MB. */
-const logBytes = 128 * 1024 ** 2;
-
 /** Returns how many more free bytes the disk needs to take a copy of the database safely. */
 export async function missingDiskBytes(state: string, databaseBytes: number): Promise<number> {
   const { bavail, bsize } = await statfs(state);
-  return Math.max(0, 4 * databaseBytes + logBytes - bavail * bsize);
+  return Math.max(0, diskBytesForBackup(databaseBytes) - bavail * bsize);
 }
 
 /**
@@ -78,7 +76,7 @@ export async function openSnapshotSource(parts: BackupDependencies): Promise<Sna
   );
   if (best === undefined) {
     throw new StoreUnavailableError(
-      `no member of etcd can give a backup (${messageOf(failures[0])}); the hourly ones are in ${join(parts.state, 'backups')}`,
+      `no member of etcd can give a backup (${messageOf(failures[0])}); the automatic ones are in ${join(parts.state, 'backups')}`,
     );
   }
   return { data: admin.dataAt(best.endpoint), status: best.status };
@@ -94,10 +92,14 @@ export async function* packBackupWithoutTrees(
   yield* packBackup({ manifest, snapshot: await takeSnapshot(origin), trees: [] }, signal);
 }
 
-/** Returns the function that streams the response body of `GET /v1/backup`. */
+/**
+ * Returns the function that streams the response body of `GET /v1/backup`.
+ * @param onFullBackup - gets the time of each backup that was sent whole, with all needed trees
+ */
 export function createBackupStreamer(
   parts: BackupDependencies,
   trees: BackupTreeSource,
+  onFullBackup: (savedAt: number) => Promise<void>,
 ): BackupStreamFactory {
   return async function* (files, signal) {
     const origin = await openSnapshotSource(parts);
@@ -120,6 +122,8 @@ export function createBackupStreamer(
         present = found.present;
       }
       yield* packBackup({ manifest, snapshot, trees: toPack(present, trees, signal) }, signal);
+      const lacksTrees = manifest.missingTrees?.some(({ units }) => units.length > 0) ?? false;
+      if (files !== 'none' && !lacksTrees) await onFullBackup(manifest.savedAt);
     } finally {
       origin.data.close();
       await spool?.close();

@@ -19,19 +19,24 @@ import { startEtcdCluster } from '../../../registry/src/testing/etcd-cluster.ts'
 import type { TestEtcdCluster } from '../../../registry/src/testing/etcd-cluster.ts';
 import type { EtcdConnectionConfig } from '../../../host/src/config/membership.ts';
 import { backupApiOptions } from '../create-backups.ts';
+import { AutomaticBackups } from './automatic-backups.ts';
 import { backupDirectory, listBackups } from './backup-files.ts';
 import { createBackupStreamer } from './backup-maker.ts';
 import type { BackupDependencies, BackupTreeSource } from './backup-maker.ts';
-import { HourlyBackups } from './hourly-backups.ts';
+import { trackFullBackupTime } from './full-backup-time.ts';
 
 const stores = useStores();
 const at = (name: string): string => join(stores.folder(), name);
+/** The key of age whose bytes are all 0x42. */
+const identity = 'AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX';
+const recipient = 'age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj';
 const hourMs = 3_600_000;
 const ignore = (): void => undefined;
 
 let etcd: TestEtcdCluster;
 let admin: EtcdAdmin;
 let elapsedMs = 0;
+const onFullBackup = jest.fn(async (_at: number) => {});
 let knownRevision: number | null = null;
 
 /** Returns when this server's own member has the write, too. */
@@ -72,7 +77,7 @@ function treesFrom(...elsewhere: TestTree[]): BackupTreeSource {
 }
 
 async function save(files: 'all' | 'available' | 'none', trees = treesFrom()) {
-  await writeFile(at('b'), createBackupStreamer(parts(), trees)(files, never));
+  await writeFile(at('b'), createBackupStreamer(parts(), trees, onFullBackup)(files, never));
   return checkBackup({ path: at('b'), identities: [] });
 }
 
@@ -99,6 +104,7 @@ beforeAll(async () => {
 }, 60_000);
 beforeEach(() => {
   [elapsedMs, knownRevision] = [0, 1];
+  onFullBackup.mockClear();
 });
 afterAll(async () => {
   await admin.store.close();
@@ -139,6 +145,16 @@ test('a tree that a unit needs is not left out silently', async () => {
   const withUsed = await save('all', treesFrom(used));
   expect(withUsed.manifest?.missingTrees).toEqual([{ digest: earlier.digest, units: [] }]);
   expect(await save('none')).toMatchObject({ manifest: { parts: ['etcd'] }, trees: [] });
+  // Only one of these backups had all that the units need.
+  expect(onFullBackup.mock.calls).toEqual([[Date.UTC(2026, 2, 1)]]);
+});
+
+test('the time of the last full backup outlasts a restart', async () => {
+  await trackFullBackupTime(stores.folder(), { report: ignore }, parts().log)(17);
+  const reported = new Promise((report) => {
+    trackFullBackupTime(stores.folder(), { report }, parts().log);
+  });
+  expect(await reported).toEqual({ fullBackupAt: 17 });
 });
 
 test('a worker names the servers, and a cluster with its own etcd has no backups', () => {
@@ -150,26 +166,28 @@ test('a worker names the servers, and a cluster with its own etcd has no backups
     return backupApiOptions(
       { config: { membership, state: stores.folder() }, clock, log: { ...log, child: () => log } },
       { admin, registry: { revision: () => 1 }, files: { trees } },
+      { report: ignore },
     );
   };
   expect(() => accessWith(null).backups?.('all', never)).toThrow(/is a worker.*on 127\.0\.0\.1/);
   expect(accessWith({ endpoints: etcd.endpoints, ca: null, cert: null, key: null })).toEqual({});
 });
 
-describe('hourly backups', () => {
+describe('automatic backups', () => {
   let isEnabled = true;
+  let recipients: string[] = [];
   let health: BackupHealth | undefined;
-  const start = (more: Partial<BackupDependencies> = {}): HourlyBackups =>
-    new HourlyBackups({
+  const start = (more: Partial<BackupDependencies> = {}): AutomaticBackups =>
+    new AutomaticBackups({
       ...parts(),
       ...more,
-      isEnabled: () => isEnabled,
+      settings: () => ({ enabled: isEnabled, recipients }),
       report: (reported) => void (health = reported),
     });
   /** Lets the time pass. @returns how many backups there are after a pass */
-  const after = async (ms: number, hourly: HourlyBackups): Promise<number> => {
+  const after = async (ms: number, backups: AutomaticBackups): Promise<number> => {
     elapsedMs += ms;
-    await hourly.pass(never);
+    await backups.pass(never);
     return (await listBackups(stores.folder())).length;
   };
   const restoreRecord = (hold: RestoreHoldState): string => {
@@ -187,28 +205,67 @@ describe('hourly backups', () => {
   };
 
   test('come at once, and then each hour in which more than a report of health has changed', async () => {
-    const hourly = start();
-    expect(await after(0, hourly)).toBe(1);
+    const backups = start();
+    expect(await after(0, backups)).toBe(1);
     const [first] = await listBackups(stores.folder());
     const path = join(backupDirectory(stores.folder()), first?.name ?? '');
     expect((await checkBackup({ path, identities: [] })).manifest?.parts).toEqual(['etcd']);
 
     await write('/muster/roster/health/a', '{}');
-    expect(await after(hourMs, hourly)).toBe(1);
+    expect(await after(hourMs, backups)).toBe(1);
     expect(health).toEqual({ savedAt: Date.UTC(2026, 2, 1, 1) });
 
     await write('/muster.credentials/key', 'secret');
     await write('/muster/roster/health/a', '{ }');
-    expect(await after(hourMs - 1, hourly)).toBe(1);
-    expect(await after(1, hourly)).toBe(2);
+    expect(await after(hourMs - 30_000, backups)).toBe(1);
+    expect(await after(30_000, backups)).toBe(2);
     await write('/muster.credentials/key', null);
-    expect(await after(hourMs, hourly)).toBe(3);
+    expect(await after(hourMs, backups)).toBe(3);
 
     rmSync(backupDirectory(stores.folder()), { recursive: true });
-    expect(await after(hourMs, hourly)).toBe(1);
+    expect(await after(hourMs, backups)).toBe(1);
   });
 
-  test('are not added by restarts of musterd, and not put off by one from the future', async () => {
+  test.each(['unit/a.service', 'project/a', 'credential/a', 'certificate/a', 'home/a.service'])(
+    'follow within a minute when %s is written or removed, but not a change of state',
+    async (key) => {
+      const backups = start();
+      expect(await after(0, backups)).toBe(1);
+      await write('/muster/state/m/a.service', '{}');
+      expect(await after(30_000, backups)).toBe(1);
+      await write(`/muster/${key}`, '{}');
+      expect(await after(5000, backups)).toBe(1);
+      expect(await after(25_000, backups)).toBe(2);
+      await write(`/muster/${key}`, null);
+      expect(await after(30_000, backups)).toBe(3);
+      expect(await after(30_000, backups)).toBe(3);
+    },
+  );
+
+  test('follow a change that came just before a restart of musterd', async () => {
+    expect(await after(0, start())).toBe(1);
+    await write('/muster/credential/late', '{}');
+    const restarted = start();
+    expect([await after(0, restarted), await after(30_000, restarted)]).toEqual([1, 2]);
+  });
+
+  test('are encrypted as soon as there is a recipient, and never plain if it is wrong', async () => {
+    const backups = start();
+    expect(await after(0, backups)).toBe(1);
+    recipients = [`${recipient.slice(0, -1)}q`];
+    expect(await after(30_000, backups)).toBe(1);
+    expect(health?.problem).toContain('is not a public key of age');
+    recipients = [recipient];
+    expect(await after(hourMs / 12, backups)).toBe(2);
+    recipients = [];
+    const [{ name } = { name: '' }] = await listBackups(stores.folder());
+    expect(name).toMatch(/^000002-.*\.backup\.age$/);
+    const path = join(backupDirectory(stores.folder()), name);
+    await expect(checkBackup({ path, identities: [] })).rejects.toThrow('is encrypted');
+    expect((await checkBackup({ path, identities: [identity] })).manifest?.cluster.id).toBe('c1');
+  });
+
+  test('are not added by quick restarts of musterd, and not put off by one from the future', async () => {
     elapsedMs = 100 * hourMs;
     expect(await after(0, start())).toBe(1);
     expect(await after(hourMs / 2, start())).toBe(1);
@@ -217,16 +274,16 @@ describe('hourly backups', () => {
   });
 
   test('wait while they are off, the store is not trusted, or a restore is held', async () => {
-    const hourly = start();
+    const backups = start();
     isEnabled = false;
-    expect([await after(0, hourly), health]).toEqual([0, undefined]);
+    expect([await after(0, backups), health]).toEqual([0, undefined]);
     [isEnabled, knownRevision] = [true, null];
-    expect([await after(0, hourly), health]).toEqual([0, { savedAt: null }]);
+    expect([await after(0, backups), health]).toEqual([0, { savedAt: null }]);
     knownRevision = 1;
     await write('/muster/restore', restoreRecord('held'));
-    expect([await after(0, hourly), health]).toEqual([0, { savedAt: null }]);
+    expect([await after(0, backups), health]).toEqual([0, { savedAt: null }]);
     await write('/muster/restore', restoreRecord('over'));
-    expect(await after(hourMs / 12, hourly)).toBe(1);
+    expect(await after(hourMs / 12, backups)).toBe(1);
   });
 
   test('report a disk with too little room, until it has enough', async () => {
@@ -237,11 +294,11 @@ describe('hourly backups', () => {
         databaseBytes,
       }),
     };
-    const hourly = start({ admin: { ...admin, maintenance } });
-    expect(await after(0, hourly)).toBe(0);
+    const backups = start({ admin: { ...admin, maintenance } });
+    expect(await after(0, backups)).toBe(0);
     expect(health?.problem).toContain('has too little room');
     databaseBytes = 1;
-    expect(await after(hourMs / 12, hourly)).toBe(1);
+    expect(await after(hourMs / 12, backups)).toBe(1);
     expect(health).toEqual({ savedAt: expect.any(Number) });
   });
 });
@@ -258,9 +315,11 @@ describe('with a database that no buffer takes', () => {
   });
 
   test('a client that stalls does not hold up etcd, and one that goes leaves nothing', async () => {
-    const chunks = createBackupStreamer(parts(), treesFrom())('none', never)[
-      Symbol.asyncIterator
-    ]();
+    const chunks = createBackupStreamer(
+      parts(),
+      treesFrom(),
+      onFullBackup,
+    )('none', never)[Symbol.asyncIterator]();
     await chunks.next();
     await defragment();
     await chunks.return?.();

@@ -30,10 +30,11 @@ test.each<[string, Partial<ServerHealth>, Partial<ServerHealth>, boolean]>([
   ['a twentieth more', sized(200), sized(210), false],
   ['a tenth more', sized(200), sized(220), true],
   ['a little that makes the database full', sized(1638), sized(1639), true],
-  ['a little that makes the disk low', { freeBytes: 36 * mebi }, { freeBytes: 35 * mebi }, true],
+  ['a little that makes the disk low', { freeBytes: 176 * mebi }, { freeBytes: 175 * mebi }, true],
   ['a member that stops', sized(1), { member: null }, true],
   ['a promotion', { member: { ...wellMember, isLearner: true } }, {}, true],
   ['a lost address', {}, { lacksAddress: true }, true],
+  ['a full backup', {}, { fullBackupAt: 1 }, true],
   ['a failed backup', {}, { backup: { savedAt: 0, problem: 'no room' } }, true],
   ['due maintenance', {}, { due: { work: 'restart', problem: 'it did not start' } }, true],
 ])('after %s', async (_, before, after, isWritten) => {

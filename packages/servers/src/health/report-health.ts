@@ -62,7 +62,7 @@ function sizesOf({ member, freeBytes }: ServerHealth): number[] {
 function statesOf(health: ServerHealth): string {
   const { hostname, address, version, member, certificateExpiresAt, backup, due } = health;
   return JSON.stringify([
-    [hostname, address, version, certificateExpiresAt, health.lacksAddress],
+    [hostname, address, version, certificateExpiresAt, health.lacksAddress, health.fullBackupAt],
     member && [member.version, member.isLearner, member.quotaBytes],
     backup && [backup.savedAt, backup.problem],
     due && [due.work, due.problem],

@@ -1,9 +1,12 @@
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import type { MachineInOutage } from '@muster/api';
 import { isMachineRole, parseRecord } from '@muster/core';
-import type { Identity, JsonFields, Machine } from '@muster/core';
-import { certificateHostOfUrl, StateFile } from '@muster/host';
+import type { AccessRegistry, Identity, JsonFields, Machine } from '@muster/core';
+import { quorumStatusOf } from '@muster/core/recovery';
+import type { ServerSurvey } from '@muster/core/recovery';
+import { certificateHostOfUrl, serviceUrl, StateFile } from '@muster/host';
 
 export interface MachineAddress {
   readonly id: string;
@@ -31,6 +34,21 @@ export function lastKnownAddresses(
       address: (role === 'worker' ? latest.get(id) : undefined) ?? address ?? '',
     }))
     .filter(({ address }) => isIP(address) !== 0);
+}
+
+/** Returns the machines as this server last knew them if etcd has no leader, and else none. */
+export async function machinesInOutage(
+  survey: ServerSurvey | null,
+  access: Pick<AccessRegistry, 'follow'>,
+  state: string,
+): Promise<MachineInOutage[]> {
+  if (survey === null || quorumStatusOf(survey).hasLeader) return [];
+  const holders = (await access.follow().catch(() => null))?.holders();
+  return (await new MachineAddressFile(state).load()).map(({ id, address }) => {
+    const surveyed = survey.servers.find(({ machine }) => machine === id);
+    const hostname = surveyed?.name ?? holders?.get(id)?.hostname ?? address;
+    return { id, names: [hostname, address], apiUrl: serviceUrl(address, 'api') };
+  });
 }
 
 export function readMachineAddresses(f: JsonFields): MachineAddress[] {

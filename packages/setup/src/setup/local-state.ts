@@ -19,6 +19,8 @@ const clusterFiles = [
   'known-store.json',
   'notice.json',
   'machines.json',
+  'alerts.json',
+  'full-backup.json',
 ];
 
 export async function removeStateFiles(

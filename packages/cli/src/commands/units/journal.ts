@@ -10,7 +10,7 @@ import { expandBraces } from '../../args/expand-braces.ts';
 import { parseCount } from '../../args/option-values.ts';
 import { isUnavailableError } from '../../connection/api-errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
-import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
+import { findMachineWithoutEtcd, machineArgHelp } from '../../connection/find-machine.ts';
 import { followJournal } from '../../connection/follow-journal.ts';
 import { hostNameRefresher } from '../../connection/host-names.ts';
 import { isUnitGlob, unitNameOf } from '../../directory/file-names.ts';
@@ -78,7 +78,7 @@ async function showJournal(
   const client = context.connect();
   const query: Query = {
     ...texts,
-    ...(machine === undefined ? {} : { machine: await findMachine(client, machine) }),
+    ...(machine === undefined ? {} : { machine: await findMachineWithoutEtcd(client, machine) }),
     lines: lines === 'all' ? null : (lines ?? (texts.grep === undefined ? fewLines : null)),
   };
   const isMerged = merge || project !== undefined || args.length > 1 || args.some(isUnitGlob);

@@ -1,0 +1,145 @@
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { machineDisplayNames, ReconcileLoop, warnOnce } from '@muster/core';
+import type { AlertEvent, AlertSettingsRegistry, Clock, Log, OngoingAlert } from '@muster/core';
+import { describeQuorum, noMajorityRemedy, quorumStatusOf } from '@muster/core/recovery';
+import type { ServerSurvey } from '@muster/core/recovery';
+import { isJsonObject, StateFile } from '@muster/host';
+import { emptyAlertState } from './plan-changes.ts';
+import { createAlertSender } from './sender.ts';
+import type { AlertSenderOptions } from './sender.ts';
+
+interface MajorityAlertOptions extends AlertSenderOptions {
+  /** The id of this server. */
+  readonly machine: string;
+  readonly state: string;
+  readonly survey: () => Promise<ServerSurvey | null>;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** The content of `alerts.json`, which has all that a server needs to send alerts without etcd. */
+interface SavedAlerts {
+  readonly cluster: string;
+  /** Null if notifications are off. */
+  readonly target: Awaited<ReturnType<AlertSettingsRegistry['read']>>;
+  readonly open: readonly OngoingAlert[];
+  readonly unsent: readonly AlertEvent[];
+}
+
+const alertsOff: SavedAlerts = { cluster: '', target: null, open: [], unsent: [] };
+const passMs = 5000;
+/** A change has to last this long, so that an election or a restart of etcd is not reported. */
+const settleMs = 20_000;
+const retryMs = 30_000;
+const maxUnsent = 20;
+
+/**
+ * Alerts when etcd has lost its majority, and when it is back. The leader cannot do so, because
+ * there is none without etcd. So every server runs this, with a copy of the settings on its disk.
+ */
+export class MajorityAlerts {
+  readonly #options: MajorityAlertOptions;
+  readonly #file: StateFile<SavedAlerts>;
+  #saved = alertsOff;
+  /** The result of the last survey, and since when it holds, in boot-clock ms. */
+  #seen: { readonly hasLeader: boolean; readonly since: number } | null = null;
+  #nextSendAt = 0;
+
+  constructor(options: MajorityAlertOptions) {
+    this.#options = options;
+    this.#file = new StateFile(join(options.state, 'alerts.json'), (value) =>
+      isSavedAlerts(value) ? value : null,
+    );
+  }
+
+  /** Runs until the signal aborts. Never rejects. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#options;
+    // A damaged file is replaced as soon as etcd answers.
+    this.#saved = (await this.#file.load().catch(() => null)) ?? alertsOff;
+    const onFailure = warnOnce(log, 'cannot prepare the alert about a lost majority', 5);
+    const pass = (): Promise<void> => this.pass(signal);
+    const loop = { clock, pass, resyncMs: passMs, maxBackoffMs: passMs, onFailure };
+    await new ReconcileLoop(loop).run(signal);
+  }
+
+  async pass(signal: AbortSignal): Promise<void> {
+    const survey = await this.#options.survey();
+    if (survey === null) return;
+    await this.#queueChange(survey);
+    await this.#send(signal);
+    if (quorumStatusOf(survey).hasLeader) await this.#copySettings();
+    await this.#file.catchUp();
+  }
+
+  async #queueChange(survey: ServerSurvey): Promise<void> {
+    const { machine, clock } = this.#options;
+    const { hasLeader } = quorumStatusOf(survey);
+    if (this.#seen?.hasLeader !== hasLeader) this.#seen = { hasLeader, since: clock.monotonic() };
+    const { target, open, unsent } = this.#saved;
+    if (target === null || hasLeader === (open.length === 0)) return;
+    // Of several surviving servers, only the one with the lowest id begins an alert.
+    if (!hasLeader && survey.servers.some(({ health }) => health && health.machine < machine))
+      return;
+    const waitMs = Math.max(settleMs, hasLeader ? 0 : target.settings.afterMs);
+    if (clock.monotonic() - this.#seen.since < waitMs) return;
+    const alert = open[0] ?? lostMajorityAlert(survey, machine);
+    const at = Math.round(clock.now());
+    const why = `${describeQuorum(quorumStatusOf(survey))}. ${noMajorityRemedy}`;
+    const state = hasLeader ? 'ended' : 'began';
+    const event: AlertEvent = {
+      id: `${machine}.${at}`,
+      state,
+      ...alert,
+      why: hasLeader ? '' : why,
+      at,
+    };
+    await this.#save({
+      open: hasLeader ? [] : [alert],
+      unsent: [...unsent, event].slice(-maxUnsent),
+    });
+  }
+
+  async #send(signal: AbortSignal): Promise<void> {
+    const { runUnit, clock, log } = this.#options;
+    const { cluster, target, open, unsent } = this.#saved;
+    if (unsent.length === 0 || clock.monotonic() < this.#nextSendAt) return;
+    const registry = { read: async () => target };
+    const sender = createAlertSender({ registry, clusterName: async () => cluster, runUnit });
+    const failure = await sender.send({ ...emptyAlertState, open, unsent }, signal);
+    if (failure === null) return this.#save({ unsent: [] });
+    this.#nextSendAt = clock.monotonic() + retryMs;
+    log.warn({ problem: failure }, 'could not send a notification, will try again');
+  }
+
+  async #copySettings(): Promise<void> {
+    const { registry, clusterName } = this.#options;
+    const stored = await registry.read();
+    const target = stored?.settings.hasWebhook || stored?.settings.unit ? stored : null;
+    if (isDeepStrictEqual(target, this.#saved.target)) return;
+    await this.#save(target === null ? alertsOff : { target, cluster: await clusterName() });
+  }
+
+  /** A full disk must not stop the alert, so a failed write is only retried at the end of a pass. */
+  async #save(changes: Partial<SavedAlerts>): Promise<void> {
+    this.#saved = { ...this.#saved, ...changes };
+    await this.#file.save(this.#saved).catch(() => undefined);
+  }
+}
+
+/** The title names the server, because it may only be cut off from a majority that still works. */
+function lostMajorityAlert({ servers }: ServerSurvey, machine: string): OngoingAlert {
+  const hostname = servers.find((server) => server.machine === machine)?.name ?? null;
+  const name = machineDisplayNames([{ id: machine, hostname }]).get(machine) ?? machine;
+  const title = `etcd has no majority, as seen from ${name}`;
+  return { key: `no-majority/${machine}`, code: 'no-majority', title };
+}
+
+function isSavedAlerts(value: unknown): value is SavedAlerts {
+  if (!isJsonObject(value)) return false;
+  const { target, open, unsent } = value;
+  const hasTarget =
+    isJsonObject(target) && [target['settings'], target['urls']].every(isJsonObject);
+  return (target === null || hasTarget) && Array.isArray(open) && Array.isArray(unsent);
+}

@@ -1,0 +1,126 @@
+import { mkdir } from 'node:fs/promises';
+import { createBackupEncryption } from '@muster/backup';
+import { formatBytes, messageOf } from '@muster/core';
+import type { Revision } from '@muster/core';
+import { isRestorePending } from '@muster/core/recovery';
+import type { BackupHealth } from '@muster/core/recovery';
+import type { Config } from '@muster/host';
+import { backupDirectory, listBackups, saveBackup } from './backup-files.ts';
+import type { SavedBackup } from './backup-files.ts';
+import { missingDiskBytes, openSnapshotSource, packBackupWithoutTrees } from './backup-maker.ts';
+import type { BackupDependencies } from './backup-maker.ts';
+
+interface AutomaticBackupOptions extends BackupDependencies {
+  readonly settings: () => Config['backups'];
+  /** Receives the state of the automatic backups, or undefined if they are disabled. */
+  readonly report: (health: BackupHealth | undefined) => void;
+}
+
+const intervalMs = 3_600_000;
+const retryMs = 300_000;
+const checkMs = 30_000;
+/** A check begins no sooner than this multiple of the last one's duration, which limits the load. */
+const pauseFactor = 5;
+
+/** Saves a backup to this server's disk soon after an important change, and hourly after others. */
+export class AutomaticBackups {
+  readonly #parts: AutomaticBackupOptions;
+  /** When the next check is due, in boot-clock ms. Null until the existing backups are listed. */
+  #checkAt: number | null = null;
+  #hourlyAt = 0;
+  /** The version of the important records in the last backup. A restart of musterd forgets it. */
+  #savedVersion: string | null = null;
+  #health: BackupHealth = { savedAt: null };
+  /** The last backup that this process saved, and the fingerprint of etcd's data just before. */
+  #last: { readonly name: string; readonly fingerprint: string } | null = null;
+
+  constructor(parts: AutomaticBackupOptions) {
+    this.#parts = parts;
+  }
+
+  /** Saves a backup if one is due. It may be called at any time, and reports failures itself. */
+  async pass(signal: AbortSignal): Promise<void> {
+    const { clock, log, state, settings, knownRevision, report } = this.#parts;
+    if (!settings().enabled) return report(undefined);
+    try {
+      this.#checkAt ??= this.#resume(await listBackups(state));
+      // Skip the backup until the store is verified: a foreign store's backups would displace ours.
+      if (clock.monotonic() >= this.#checkAt && knownRevision() !== null) await this.#check(signal);
+    } catch (error) {
+      if (signal.aborted) return;
+      const problem = messageOf(error);
+      if (problem !== this.#health.problem) log.warn({ err: error }, 'cannot save a backup');
+      this.#health = { ...this.#health, problem };
+      this.#checkAt = clock.monotonic() + retryMs;
+    }
+    report(this.#health);
+  }
+
+  /** Delays the first check if there is a recent backup, so that quick restarts add none. */
+  #resume([newest]: readonly SavedBackup[]): number {
+    const { clock } = this.#parts;
+    this.#health = { savedAt: newest?.savedAt ?? null };
+    const age = clock.now() - (newest?.savedAt ?? -Infinity);
+    return clock.monotonic() + (age >= 0 && age < intervalMs ? checkMs : 0);
+  }
+
+  /** Saves a backup if an important record or the recipients have changed, or an hour is over. */
+  async #check(signal: AbortSignal): Promise<void> {
+    const { admin, clock } = this.#parts;
+    const beganAt = clock.monotonic();
+    const recipients = this.#parts.settings().recipients;
+    // Without a majority this read fails, but then nothing changes either.
+    const records = await admin.importantRecordsVersion().catch(() => null);
+    const version = records && [records.version, ...recipients].join();
+    const hasChanged = version !== null && version !== this.#savedVersion;
+    if (hasChanged || beganAt >= this.#hourlyAt) {
+      const isSaved = await this.#save(records?.revision ?? 0, recipients, signal);
+      if (isSaved) [this.#savedVersion, this.#hourlyAt] = [version, beganAt + intervalMs];
+    }
+    const tookMs = clock.monotonic() - beganAt;
+    this.#checkAt = beganAt + Math.max(checkMs, tookMs * pauseFactor);
+  }
+
+  /** Ensures that the newest backup has this revision. Returns false if a restore forbids that. */
+  async #save(
+    revision: Revision,
+    recipients: readonly string[],
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const { clock, log, state } = this.#parts;
+    const knownRevision = (): Revision => Math.max(revision, this.#parts.knownRevision() ?? 0);
+    const origin = await openSnapshotSource({ ...this.#parts, knownRevision });
+    try {
+      // Until a restore is accepted, new backups must not rotate out those from before it.
+      if (isRestorePending(await origin.data.restore())) {
+        this.#health = { savedAt: this.#health.savedAt };
+        return false;
+      }
+      const savedAt = Math.round(clock.now());
+      const fingerprint = [await origin.data.fingerprint(), ...recipients].join();
+      const [newest] = await listBackups(state);
+      if (this.#last?.fingerprint !== fingerprint || this.#last.name !== newest?.name) {
+        await assertDiskSpace(backupDirectory(state), origin.status.databaseBytes);
+        const isEncrypted = recipients.length > 0;
+        const encryption = isEncrypted ? await createBackupEncryption(recipients) : null;
+        const plain = packBackupWithoutTrees(this.#parts, origin, signal);
+        const chunks = encryption?.encrypt(plain) ?? plain;
+        const name = await saveBackup(state, chunks, savedAt, { isEncrypted });
+        this.#last = { name, fingerprint };
+        log.info({ file: name }, 'saved a backup');
+      }
+      this.#health = { savedAt };
+      return true;
+    } finally {
+      origin.data.close();
+    }
+  }
+}
+
+/** Checks the free space in the backup directory itself, which may be a separate file system. */
+async function assertDiskSpace(directory: string, databaseBytes: number): Promise<void> {
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  const lack = await missingDiskBytes(directory, databaseBytes);
+  if (lack === 0) return;
+  throw new Error(`the disk of ${directory} has too little room: free ${formatBytes(lack)} there`);
+}
