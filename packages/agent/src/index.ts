@@ -9,6 +9,7 @@ export { CredentialInstaller } from './credentials/credential-controller.ts';
 export { credentialFetcherForEtcd } from './credentials/local-credentials.ts';
 export { AddressRecordWatcher } from './act/own-addresses.ts';
 export { KeptUnitFileCollector } from './outages/kept-files.ts';
+export { MachineNoteKeeper } from './outages/note-keeper.ts';
 export { checkConfinedUnit } from './prepare/confinement.ts';
 export type { ConfinedHostClashCheck } from './prepare/confinement.ts';
 export { resolveUnitTreePaths } from './prepare/placed-unit.ts';

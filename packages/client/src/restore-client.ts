@@ -18,8 +18,8 @@ export function restoreHoldClient({ json, longPoll }: RequestFunctions) {
     acceptRestore: (request: AcceptRestoreRequest) =>
       json<RestoreAcceptedBody>('POST', '/v1/restore/accept', request),
     /** Releases copies kept since a restore, so that the records apply again. Does not wait. */
-    releaseKept: (copies: KeptCopiesReleasedBody['copies']) =>
-      json<KeptCopiesReleasedBody>('POST', '/v1/kept/release', { copies }),
+    releaseKept: (copies: KeptCopiesReleasedBody['copies'], credentials?: readonly string[]) =>
+      json<KeptCopiesReleasedBody>('POST', '/v1/kept/release', { copies, credentials }),
     keptFiles: (machine: string) =>
       json<KeptUnitFilesBody>('GET', `/v1/machines/${encodeURIComponent(machine)}/kept-files`),
   };

@@ -19,6 +19,7 @@ export type {
   RestoreRequest,
   SetAddressRequest,
 } from './interfaces/setup.ts';
+export type { HomeNote, MachineNotes, RevisionNote } from './model/machine-notes.ts';
 export type { KeptUnitInfo } from './model/unit-state.ts';
 export { keptUnitFileExcerpt } from './recovery/kept.ts';
 export type {
@@ -28,6 +29,7 @@ export type {
   KeptCopyRelease,
   KeptReleaseWrite,
 } from './recovery/kept.ts';
+export { isUndoneByRestore, readMachineNotes } from './recovery/machine-notes.ts';
 export { isSameRestore, evaluateRestoreNotice, restoreNoticeOutcomes } from './recovery/notice.ts';
 export type {
   NoticeReceiverState,
@@ -35,17 +37,24 @@ export type {
   RestoreNotice,
   RestoreNoticeOutcome,
   RestoreIdentity,
+  Revocation,
   SignedRestoreNotice,
   LocalEtcdReport,
   EtcdAvailability,
 } from './recovery/notice.ts';
 export {
+  describeRevocations,
   restoreHoldStates,
   isRestorePending,
   keptCopyNote,
   RestoreHeldError,
 } from './recovery/restore.ts';
-export type { RestoreHoldState, MachineInBackup, Restore } from './recovery/restore.ts';
+export type {
+  RestoreHoldState,
+  MachineInBackup,
+  Restore,
+  RestoredRevocations,
+} from './recovery/restore.ts';
 export {
   diskBytesForBackup,
   isCertificateExpiring,
@@ -95,5 +104,15 @@ export {
   planEtcdMaintenance,
 } from './status/maintenance-turn.ts';
 export type { EtcdMaintenanceInput, EtcdMaintenanceDecision } from './status/maintenance-turn.ts';
-export { strayMachineAddresses, twoClustersRemedy } from './status/restore-causes.ts';
+export {
+  jobsWithForgottenRun,
+  keptCredentials,
+  newerHomeNotes,
+  noteAgainstHome,
+} from './status/noted-records.ts';
+export {
+  keepCredentialRemedy,
+  strayMachineAddresses,
+  twoClustersRemedy,
+} from './status/restore-causes.ts';
 export { rebootsAsPlanned } from './status/server-causes.ts';

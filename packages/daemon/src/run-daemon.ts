@@ -17,6 +17,7 @@ import {
 import { createAgent } from './create-agent.ts';
 import { createApi } from './create-api.ts';
 import type { ApiComponents } from './create-api.ts';
+import { createNoteKeeper } from './create-note-keeper.ts';
 import { createOfflineStart, openAssignmentFile } from './create-offline-start.ts';
 import { createExecRunner } from './create-runner.ts';
 import { createScheduler } from './create-scheduler.ts';
@@ -154,12 +155,14 @@ async function runLoops(
     running.machine = { ...running.machine, ...changes };
     void agent?.publish(running.machine);
   };
+  const notes = agent && (await createNoteKeeper(context, updateMachine));
   const names = createHostsFileController(context, updateMachine);
   const loops = Promise.all([
     names.run(stop),
     files.run(updateMachine, stop),
     watchMachineProblems(context, { ...services, updateMachine }, stop),
     agent?.run(stop),
+    notes?.run(stop),
     member?.run(offlineStart, stop),
     watchMajority(context, services, stop),
     admission.whileAdmitted((admitted) => scheduler?.run(admitted) ?? untilAborted(admitted), stop),

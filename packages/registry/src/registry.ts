@@ -12,6 +12,7 @@ import type {
   LeaseAgeReader,
   Maintenance,
   Revision,
+  StickyHome,
   StoreConnectivity,
   EtcdIdentityRecord,
   EtcdIdentityStore,
@@ -57,6 +58,7 @@ export interface Registry {
   readonly addresses: WatchedRecords<Address>;
   /** The records of credentials without their values, which `units.credentials` reads. */
   readonly credentials: WatchedRecords<Credential>;
+  readonly homes: WatchedRecords<StickyHome>;
   readonly copies: TreeReplicaRegistry;
   readonly proxy: ProxyRegistry;
   readonly contact: StoreConnectivity;
@@ -161,6 +163,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     agent,
     addresses: discovery.addresses,
     credentials: discovery.credentials,
+    homes: discovery.homes,
     copies: new EtcdTreeCopyRegistry(own),
     proxy: new EtcdProxyRegistry(own),
     units: new EtcdUnitRegistry({ ...common, view, history }),

@@ -192,3 +192,13 @@ test.each([true, false])(
     expect([cluster.where(), homeOf(world)]).toEqual([{ [db]: ['m3'] }, 'm3']);
   },
 );
+
+test('without a home, the unit goes to the machine that has a note of its data', () => {
+  const cluster = new PlannedCluster().machine('m1').machine('m2').unit(db, 'Sticky=yes');
+  const notes = { homes: [{ unit: db, machine: 'm2', revision: 900 }], credentials: [], runs: [] };
+  for (const [id, machine] of cluster.machines)
+    if (id === 'm2') cluster.machines.set(id, { ...machine, notes });
+  expect(cluster.plan().changes).toMatchObject([
+    { assign: [{ machine: 'm2', reason: 'its data are there' }], home: { machine: 'm2' } },
+  ]);
+});

@@ -36,3 +36,5 @@ export { lastKnownAddresses, MachineAddressFile } from './notices/known-machines
 export { stepDownMarkerFile, steppedDownMessage } from './notices/notice-files.ts';
 export { createRestoreNotice } from './notices/server-rounds.ts';
 export { etcdLivenessWindowMs } from './notices/store-watch.ts';
+export { RevocationFile } from './notices/revocation-file.ts';
+export type { VerifiedEtcdReport } from './notices/ask-machines.ts';

@@ -18,6 +18,7 @@ import type {
   Unsubscribe,
   WatchedRecords,
 } from '@muster/core';
+import { isUndoneByRestore } from '@muster/core/recovery';
 import { lastRequestedState } from '../decide/kept.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 import { InstalledCredentials } from './local-credentials.ts';
@@ -39,7 +40,7 @@ const idleMs = 24 * 3_600_000;
  * Installs the credentials that this machine's units name. `provide` runs before each start that
  * the agent requests. The loop keeps the files current for systemd's own starts, and removes unused
  * ones. No file changes if a read fails or during the hold after a restore, nor those of kept
- * units.
+ * units, nor those that are newer than the restored backup.
  */
 export class CredentialInstaller {
   readonly #options: CredentialControllerOptions;
@@ -194,10 +195,14 @@ export class CredentialInstaller {
     return new Set(needs.map(({ name }) => name));
   }
 
-  /** Whether the record is from the backup, and must not replace the value that a kept unit has. */
+  /** Whether the record is from the backup, and must not replace a newer value or a kept unit's. */
   async #isKept({ name, modRevision }: Credential, ofKept: ReadonlySet<string>): Promise<boolean> {
-    if (!ofKept.has(name) || modRevision > (this.#acceptedAt ?? 0)) return false;
-    return (await this.#values.installed(name)) !== null;
+    const acceptedAt = this.#acceptedAt ?? 0;
+    if (modRevision > acceptedAt) return false;
+    const installed = await this.#values.installed(name);
+    if (installed === null || ofKept.has(name)) return installed !== null;
+    const { keepsUnits = false } = this.#options.registry.snapshot();
+    return keepsUnits && isUndoneByRestore(installed, modRevision, acceptedAt);
   }
 
   async #pass(): Promise<void> {
@@ -218,7 +223,11 @@ export class CredentialInstaller {
     const wanted = new Set(assigned.flatMap(({ name }) => records.get(name) ?? []));
     const secrets = new Set(assigned.filter(({ isSecret }) => isSecret).map(({ name }) => name));
     await Promise.all([
-      ...unused.map((name) => this.#values.remove(name, () => units === this.#units)),
+      ...unused.map(async (name) => {
+        const record = records.get(name);
+        if (record !== undefined && (await this.#isKept(record, untouched))) return;
+        await this.#values.remove(name, () => units === this.#units);
+      }),
       ...[...wanted].map(async (record) => {
         const { name } = record;
         if (!(await this.#isKept(record, untouched))) await this.#values.update(record);

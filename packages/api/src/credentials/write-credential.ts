@@ -1,6 +1,7 @@
 import { ConflictError, NotFoundError } from '@muster/core';
 import type { ClusterSnapshot, Credential, CredentialWrite, UnitRegistry } from '@muster/core';
 import { hasProjectPrefix } from '@muster/core/confinement';
+import { keptCredentials } from '@muster/core/recovery';
 import { isProxyCredential } from '@muster/core/routes';
 import type { CredentialWrittenBody } from '@muster/protocol/schemas/discovery-schemas';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
@@ -37,12 +38,14 @@ export async function setCredential(
   const warnings = credentialSizeWarnings(snapshot, name, value.length);
   const about = { name, ...(warnings.length === 0 ? {} : { warnings }) };
   const mayBeTried = restartsUnits && canTrialNewCredential(snapshot, name);
+  // Machines keep a newer value than a restored one until the record is written again.
+  const isKept = keptCredentials(snapshot).some((kept) => kept.name === name);
   const body = await retryOnConflict<CredentialWrittenBody>(async () => {
     const stored = await registry.credentials.read(name);
     const previous = stored?.credential ?? null;
     // An older musterd stores a certificate without its hosts and dates, so it is written again.
     const lacksFacts = write.certificate !== undefined && !previous?.certificate;
-    if (stored?.value.equals(value) === true && !lacksFacts) {
+    if (stored?.value.equals(value) === true && !lacksFacts && !isKept) {
       const revision = await confirmValue(registry, stored, keepsPrevious);
       return revision === null ? null : { revision, ...about, result: 'unchanged' };
     }

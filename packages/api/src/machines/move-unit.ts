@@ -6,6 +6,7 @@ import {
   parseUnitName,
 } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
+import { noteAgainstHome } from '@muster/core/recovery';
 import type { MoveBegunBody, MoveRequest } from '@muster/protocol';
 import { unitsRolledBackByMove } from '../changes/failed-file.ts';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
@@ -31,7 +32,10 @@ export async function requestUnitMove(
   consent: Pick<MoveRequest, 'leaveData'> = {},
 ): Promise<MoveBegunBody> {
   const attempt = (snapshot: ClusterSnapshot): Promise<MoveBegunBody | null> => {
-    const write = isStickyAndUnplaced(snapshot, name) ? writeHome : writeMove;
+    // Writing a disputed home again records that the operator has chosen it.
+    const confirmsHome =
+      snapshot.homes.get(name)?.machine === machine && noteAgainstHome(snapshot, name) !== null;
+    const write = confirmsHome || isStickyAndUnplaced(snapshot, name) ? writeHome : writeMove;
     return write(writer, snapshot, { name, machine, ...consent });
   };
   return retryWithSnapshot(writer, 'many units are being moved, try again', attempt, maxAttempts);

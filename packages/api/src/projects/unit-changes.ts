@@ -212,6 +212,18 @@ function withOnceNotes(
       const warning = `this content has run as ${former}, and runs again under the new name: Once=yes remembers runs by name`;
       return { ...change, warnings: [...warnings, warning] };
     }
+    const { restore } = draft.snapshot;
+    const isFirstSinceRestore =
+      restore?.fileHash != null && (draft.last?.createRevision ?? 0) < restore.firstRevision;
+    if (
+      facts.isOnce &&
+      run === undefined &&
+      isFirstSinceRestore &&
+      !hasKeptResult(draft, unit, hashes.get(unit))
+    ) {
+      const warning = `the cluster was restored from a backup of ${new Date(restore.savedAt).toISOString()}: if this job has run since, it runs again`;
+      return { ...change, warnings: [...warnings, warning] };
+    }
     if (!facts.mayRunAgainUnasked) return change;
     followers ??= followersOf(draft);
     const follower = followers.get(unit) ?? facts.order.before.find((u) => draft.next.units.has(u));
@@ -219,6 +231,11 @@ function withOnceNotes(
     const warning = `${follower} comes after it, and it runs again at each reboot, move or failover: Once=yes in [X-Fleet] runs it once for each content, and Once=no says that it may be repeated`;
     return { ...change, warnings: [...warnings, warning] };
   });
+}
+
+/** Whether a machine keeps the job with this file since a restore, so that its result counts. */
+function hasKeptResult({ snapshot }: RevisionDraft, unit: string, hash?: string): boolean {
+  return keptCopiesOf(snapshot, unit).some((copy) => copy.hash === hash);
 }
 
 /** Finds a dropped job that ran the same content and is no instance of the same template. */

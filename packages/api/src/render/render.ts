@@ -194,7 +194,8 @@ function renderState(
   return {
     unit: state.unit,
     machine,
-    condition: conditionOf(state, desiredState, facts),
+    // The backup may lack a kept unit's file, but only a job has a mark.
+    condition: conditionOf(state, desiredState, state.mark ? { endsWhenDone: true } : facts),
     loadState,
     activeState,
     subState,

@@ -3,12 +3,17 @@ import type { ClusterSnapshot } from '@muster/core';
 import {
   isKeptCopyReleased,
   isRestorePending,
+  jobsWithForgottenRun,
   keptCopiesOf,
+  keptCredentials,
+  newerHomeNotes,
+  noteAgainstHome,
   previewRestoreAcceptance,
   startsAfterAcceptance,
   strayMachineAddresses,
   twoClustersRemedy,
 } from '@muster/core/recovery';
+import type { KeptUnitRelocation } from '@muster/core/recovery';
 import type {
   AcceptRestoreRequest,
   KeptCopiesReleasedBody,
@@ -20,6 +25,7 @@ import {
   acceptRestoreRequest,
   releaseKeptCopiesRequest,
 } from '@muster/protocol/schemas/restore-schemas';
+import { setCredential } from '../credentials/write-credential.ts';
 import { addAuditFields, addAuditUnits } from '../http/audit.ts';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext, ServerHealthSource, WriteContext } from '../http/context.ts';
@@ -68,6 +74,13 @@ async function postRelease(exchange: HttpExchange, context: ApiContext): Promise
   addAuditUnits(exchange.req, [...new Set(kept.map(({ unit }) => unit))]);
   const due = [...new Set(kept)].filter((copy) => !isKeptCopyReleased(snapshot, copy));
   await units.releaseKept(due.map(({ unit, machine }) => ({ unit, machine, origin })));
+  for (const { name } of keptCredentials(snapshot)) {
+    const stored = request.credentials?.includes(name) ? await units.credentials.read(name) : null;
+    if (stored === null) continue;
+    addAuditFields(exchange.req, { credentials: request.credentials });
+    const same = { name, value: stored.value, certificate: stored.credential.certificate };
+    await setCredential(units, { ...same, origin, restartsUnits: true, keepsPrevious: true });
+  }
   const body: KeptCopiesReleasedBody = {
     copies: kept.map(({ unit, machine }) => ({ unit, machine })),
   };
@@ -149,16 +162,36 @@ function renderRestore(snapshot: ClusterSnapshot, refusal: string | null): Resto
       hold: restore.hold,
     },
     hostnames: Object.fromEntries(known.map(({ id, hostname }) => [id, hostname])),
+    credentials: keptCredentials(snapshot),
   };
   const underWay = {
     cordoned,
     rollouts,
     ...(rolling.length === 0 ? {} : { rolling }),
     ...(undone.length === 0 ? {} : { undone }),
+    stickyData: renderStickyData(snapshot, preview.relocations),
+    jobs: jobsWithForgottenRun(snapshot),
+    ...(restore?.revocations && { revocations: restore.revocations }),
   };
   if (isRestorePending(restore)) return { ...common, copies, missing, ...underWay, refusal };
   const kept = copies.filter((copy) => copy.kept !== undefined);
   return { ...common, copies: kept, missing: [], cordoned: [], rollouts: [], refusal: null };
+}
+
+/** Lists the sticky units whose data are on another machine than the backup says. */
+function renderStickyData(
+  snapshot: ClusterSnapshot,
+  relocations: readonly KeptUnitRelocation[],
+): NonNullable<RestoreStatusBody['stickyData']> {
+  const following = new Map(
+    relocations.filter((each) => each.setsHome).map((each) => [each.unit, each]),
+  );
+  const units = new Set([...following.keys(), ...newerHomeNotes(snapshot).keys()]);
+  return [...units].sort().flatMap((unit) => {
+    const machine = (following.get(unit) ?? noteAgainstHome(snapshot, unit))?.machine;
+    const inBackup = snapshot.homes.get(unit)?.machine ?? null;
+    return machine === undefined ? [] : { unit, machine, inBackup, follows: following.has(unit) };
+  });
 }
 
 /** Returns a refusal if a second copy of the cluster is running, and otherwise null. */

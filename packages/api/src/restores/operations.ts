@@ -24,7 +24,7 @@ export const restoreOperations = {
       summary: "Releases kept instances, so that the cluster's records apply to them (202).",
       body: schemas.releaseKeptCopiesRequest,
       responses: { 202: schemas.keptCopiesReleasedResponse },
-      errors: ['store-full'],
+      errors: ['conflict', 'restore-held', 'store-full'],
     },
   },
   '/v1/machines/{id}/kept-files': {

@@ -23,7 +23,7 @@ export const setupHelp = {
   },
   leave: {
     details:
-      'It needs root. Units that cannot move are stopped. It asks if two servers with a vote would remain, or if this is the last machine.',
+      'It needs root. Units that cannot move are stopped. It asks if two servers with a vote would remain, or if this is the last machine. Before it stops a sticky unit, it asks on a terminal and warns otherwise.',
     examples: [['leave', 'drains this machine, and removes its certificates and data']],
   },
   restore: {

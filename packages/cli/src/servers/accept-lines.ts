@@ -113,12 +113,6 @@ export function resumingWorkNotes(body: RestoreStatusBody): string[] {
   ];
 }
 
-/** Warnings that `accept` always prints, because the records do not show whether they apply. */
-export const acceptRestoreCaveats = [
-  'Credentials go back to the backup. Set newer ones first: musterctl credential set --no-restart NAME',
-  'A job with Once=yes that ran since the backup and is not kept runs again at the next apply or sync.',
-];
-
 /** Says that the units of missing machines will start elsewhere. Null if none is missing. */
 export function missingMachinesMessage(body: RestoreStatusBody): string | null {
   if (body.missing.length === 0) return null;
@@ -132,7 +126,7 @@ export function machineDisplayName(
   return machine === null ? '-' : escapeControls(hostnames[machine] ?? machine.slice(0, 8));
 }
 
-function machineList(body: RestoreStatusBody, ids: readonly string[]): string {
+export function machineList(body: RestoreStatusBody, ids: readonly string[]): string {
   return listOf(ids.map((id) => machineDisplayName(body, id)).sort());
 }
 

@@ -13,11 +13,16 @@ import { pollOperationOrThrow } from '../progress/poll-operation.ts';
 import { isRestoreOnHold, waitForEndOfRestoreHold } from '../progress/wait-for-hold.ts';
 import { selectUnits } from '../units/select-units.ts';
 import {
+  forgottenJobLines,
+  keptCredentialLines,
+  revocationLines,
+  stickyDataLines,
+} from './accept-differences.ts';
+import {
   restorePreviewTable,
   keptCopiesTable,
   missingMachinesMessage,
   resumingWorkNotes,
-  acceptRestoreCaveats,
   staysKeptAfterHold,
 } from './accept-lines.ts';
 import type { RestorePreviewRow } from './accept-lines.ts';
@@ -27,7 +32,7 @@ import type { SavedUnitFile } from './save-kept.ts';
 export interface AcceptRestoreOptions extends ConfirmOptions, OutputOptions {
   readonly save?: string;
   readonly replace?: true;
-  /** The kept units that --replace applies to. If empty, it applies to all of them. */
+  /** The kept units and credentials that --replace applies to. If empty, it applies to all. */
   readonly units: readonly string[];
   readonly dryRun?: boolean;
   /** The global option --timeout, in seconds. */
@@ -84,13 +89,30 @@ async function carryOut(run: Run, first: RestoreStatusBody): Promise<RestoreStat
   // Right after the hold ends, stale reports can still show copies as kept, so filter them out.
   const kept = isRestoreOnHold(first) ? body.copies.filter(staysKeptAfterHold) : body.copies;
   if (kept.length > 0) say(...keptCopiesTable(body, kept), ...keptAdvice);
-  else if (isRestoreOnHold(first) || released.length > 0) say('No unit is kept.');
+  else if (isRestoreOnHold(first) || released.length > 0 || first.credentials?.length)
+    say('No unit is kept.');
   else say('There is nothing to accept, and no unit is kept.');
+  body = await revertCredentials(run, body);
+  say(...keptCredentialLines(body));
   return body;
+}
+
+async function revertCredentials(run: Run, body: RestoreStatusBody): Promise<RestoreStatusBody> {
+  const names = replacedCredentials(run.options, body);
+  if (names.length === 0) return body;
+  const list = names.join(', ');
+  await confirm(run.terminal, run.options, `Restart units with the backup's value of ${list}?`);
+  await run.client.releaseKept([], names);
+  run.say(`The units that use ${list} are being restarted with the backup's value.`);
+  return {
+    ...body,
+    credentials: (body.credentials ?? []).filter(({ name }) => !names.includes(name)),
+  };
 }
 
 const keptAdvice = [
   'A kept unit has no failover, and ends with a reboot.',
+  '"musterctl apply" of their current project gives them back to the cluster, with their processes.',
   '"musterctl accept --save DIR" writes out their files, which you can then start.',
   '"musterctl accept --replace" lets the backup win.',
 ];
@@ -140,7 +162,8 @@ function showEffects(
   const marked = all.map((copy) => (chosen.has(copy) ? asReleased(copy) : copy));
   const table = restorePreviewTable(body, marked);
   const missing = missingMachinesMessage(body);
-  say(...table, ...resumingWorkNotes(body), ...(isRestoreOnHold(body) ? acceptRestoreCaveats : []));
+  say(...table, ...resumingWorkNotes(body), ...stickyDataLines(body), ...forgottenJobLines(body));
+  say(...keptCredentialLines(body), ...revocationLines(body));
   const isUnderWay =
     body.rollouts.length > 0 || body.rolling !== undefined || body.undone !== undefined;
   if (missing !== null) say(missing);
@@ -155,13 +178,29 @@ function chosenCopies({ options }: Run, body: RestoreStatusBody): readonly Resto
   const kept = isRestoreOnHold(body) ? body.copies.filter(staysKeptAfterHold) : body.copies;
   if (options.units.length === 0) return kept;
   const candidates = kept.map(({ unit: name }) => ({ name }));
-  const { units, missing } = selectUnits(options.units, candidates);
+  const credentials = replacedCredentials(options, body);
+  const named = options.units.filter((name) => !credentials.includes(name));
+  if (named.length === 0) return [];
+  const { units, missing } = selectUnits(named, candidates);
   if (missing.length > 0)
     throw new CommandFailedError(
       `${missing.join(', ')}: no such unit is kept, so nothing was changed`,
     );
   const names = new Set(units.map(({ name }) => name));
   return kept.filter(({ unit }) => names.has(unit));
+}
+
+/** Returns the kept credentials that --replace names, and of which the backup has a value. */
+function replacedCredentials(
+  { replace, units }: AcceptRestoreOptions,
+  { credentials = [] }: RestoreStatusBody,
+): string[] {
+  return credentials
+    .filter(
+      ({ name, isInBackup }) =>
+        replace && isInBackup && (units.length === 0 || units.includes(name)),
+    )
+    .map(({ name }) => name);
 }
 
 function waitForRelease(

@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
+import { recordVersion } from '@muster/core';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { m1, m2, simple, useCliCluster } from '../testing/cli-cluster.ts';
 
@@ -29,8 +30,6 @@ const table = `UNIT         MACHINE  WILL
 api.service  host-12  be kept: the backup does not know it
 old.service  host-56  start: only the backup has it
 To keep a unit from starting, stop it first: musterctl stop UNIT
-Credentials go back to the backup. Set newer ones first: musterctl credential set --no-restart NAME
-A job with Once=yes that ran since the backup and is not kept runs again at the next apply or sync.
 The units of m3 will start elsewhere.
 `;
 
@@ -117,12 +116,32 @@ test('a sticky unit that starts has a warning', async () => {
   expect((await cli().musterctl('accept', '--dry-run')).out).toMatch(/^db.*its data are old$/m);
 });
 
+test('a newer credential is named with its remedies, and --replace reverts it alone', async () => {
+  const { cluster, kept } = cli();
+  await cluster.restore({ hold: 'over' });
+  const same = { name: 'key', origin: { by: 'ann' }, restartsUnits: true, previous: null };
+  await cluster.units.credentials.set({ ...same, value: Buffer.from('old') });
+  const credentials = [{ name: 'key', revision: cluster.store.revision + 1 }];
+  cluster.addMachine(m1, null, { recordVersion, notes: { homes: [], runs: [], credentials } });
+  await cluster.restore();
+  const { out } = await cli().musterctl('accept');
+  expect(out).toContain('The credential key is newer on host-12');
+  expect(out).toContain('/var/lib/muster/credstore/key | musterctl credential set key\n');
+  expect((await cli().musterctl('accept', '--replace', 'key')).status).toBe(2);
+  expect((await cli().musterctl('accept', '--replace', '--yes', 'key')).out).toContain(
+    'being restarted',
+  );
+  await cluster.restore();
+  expect((await cli().musterctl('accept')).out).not.toContain('credential');
+  expect(kept.isReleased('api.service', m1)).toBe(false);
+});
+
 test('many units are folded', async () => {
   const names = Array.from({ length: 50 }, (_, i) => `web@${i + 1}.service`);
   for (const name of names) await cli().kept.keep(name, m2, newer);
   const { out } = await cli().musterctl('accept', '--dry-run');
   expect(out).toMatch(/^web@\{1\.\.50\}\.service +host-56 +be kept/m);
-  expect(out.split('\n')).toHaveLength(10);
+  expect(out.split('\n')).toHaveLength(8);
 });
 
 test('--save writes private files that start takes, and overwrites none', async () => {

@@ -2,6 +2,7 @@ import { holderAssignmentsOf } from '../interfaces/cluster-view.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
 import { isOnceJobDone } from '../model/job-run.ts';
+import type { HomeNote } from '../model/machine-notes.ts';
 import { isCordonedOrDraining } from '../model/maintenance.ts';
 import type { Project } from '../model/project.ts';
 import type { UnitState } from '../model/unit-state.ts';
@@ -12,6 +13,7 @@ import { wasWrittenDuringHold } from '../recovery/restore.ts';
 import { isDown } from '../status/activity.ts';
 import { failureBlockingNewFile } from '../status/failed-change.ts';
 import { isKeptCopyReleased, keptCopiesOf, keptCopyDifference } from '../status/kept-copies.ts';
+import { newerHomeNotes } from '../status/noted-records.ts';
 import { jobRunContentHash } from '../unit-facts/run-content.ts';
 import { unitFactsOf, unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { undosPendingInHold } from './pending-undos.ts';
@@ -51,7 +53,7 @@ export interface CopyOutcomeAfterHold {
   readonly isReleased?: true;
   /** A job with `Once=yes` will start. If it has run since the backup, it runs a second time. */
   readonly mayRunAgain?: true;
-  /** A sticky unit will start on a machine that lacks it. It may have moved since the backup. */
+  /** A sticky unit will start, and the machines cannot rule out that it has moved elsewhere. */
   readonly mayHaveOldData?: true;
 }
 
@@ -60,7 +62,7 @@ export function startsAfterAcceptance({ outcome }: Pick<CopyOutcomeAfterHold, 'o
   return outcome === 'starts' || outcome === 'starts-elsewhere' || outcome === 'waits';
 }
 
-/** A unit that was last launched on `machine`, while the restored records point elsewhere. */
+/** A unit that last ran or had its data on `machine`, while the records point elsewhere. */
 export interface KeptUnitRelocation {
   readonly unit: string;
   readonly machine: string;
@@ -94,9 +96,16 @@ export function previewRestoreAcceptance(snapshot: ClusterSnapshot): RestoreAcce
   const underWay = [...projects.values()].filter((project) => !isRolledOut(project));
   const undos = undosPendingInHold(snapshot);
   const launches = new Set(underWay.flatMap((project) => dueLaunches(snapshot, project)));
-  for (const unit of [...new Set([...units.keys(), ...states.keys(), ...launches])].sort()) {
+  const known = new Set(restore?.machines.map(({ id }) => id));
+  for (const byMachine of assignments.values()) for (const id of byMachine.keys()) known.add(id);
+  const missing = [...known].filter((id) => !machines.has(id)).sort();
+  const noted = newerHomeNotes(snapshot).keys();
+  for (const unit of [
+    ...new Set([...units.keys(), ...states.keys(), ...launches, ...noted]),
+  ].sort()) {
     const kept = keptCopiesOf(snapshot, unit);
-    const last = lastLaunchedKeptCopy(snapshot, unit);
+    const note = decidingHomeNote(snapshot, unit);
+    const last = note === null ? decidingKeptCopy(snapshot, unit) : null;
     const isGlobal = isGlobalUnit(snapshot, unit);
     const ending = [...(states.get(unit)?.values() ?? [])].filter((each) =>
       stops(snapshot, each, undos),
@@ -111,15 +120,19 @@ export function previewRestoreAcceptance(snapshot: ClusterSnapshot): RestoreAcce
     );
     if (launches.has(unit) && staying.length === 0)
       copies.push(starting(snapshot, unit, null, 'starts'));
-    if (last !== null) relocations.push(...relocationTo(snapshot, last));
-    else if (!endsUnit(undo)) copies.push(...starts(snapshot, unit, kept, undo?.hash));
+    const target = note ?? last;
+    if (target !== null) relocations.push(...relocationTo(snapshot, target));
+    if (last !== null || endsUnit(undo)) continue;
+    copies.push(
+      ...(note === null ? starts(snapshot, unit, kept, undo?.hash) : startsAtData(snapshot, note)),
+    );
   }
-  const known = new Set(restore?.machines.map(({ id }) => id));
-  for (const byMachine of assignments.values()) for (const id of byMachine.keys()) known.add(id);
   return {
-    copies,
+    copies: copies.map((copy) =>
+      mayHaveOldData(snapshot, copy, missing) ? { ...copy, mayHaveOldData: true } : copy,
+    ),
     relocations,
-    missing: [...known].filter((id) => !machines.has(id)).sort(),
+    missing,
     cordoned: [...maintenance.keys()]
       .filter((id) => isCordonedOrDraining(maintenance.get(id)))
       .sort(),
@@ -250,16 +263,61 @@ function keptOutcome(
   };
 }
 
+/**
+ * Returns the note that gives a sticky unit another home than the backup has. Null if there is
+ * none, or a kept copy decides. A note never takes a unit from a home that runs it.
+ */
+function decidingHomeNote(snapshot: ClusterSnapshot, unit: string): HomeNote | null {
+  const note = newerHomeNotes(snapshot).get(unit);
+  if (note === undefined || note.machine === snapshot.homes.get(unit)?.machine) return null;
+  const record = snapshot.units.get(unit);
+  if (record !== undefined && !unitFactsIn(snapshot, unit, record.hash).isSticky) return null;
+  const last = lastLaunchedKeptCopy(snapshot, unit);
+  if (last !== null && (last.machine === note.machine || last.kept.orderedAt > note.revision))
+    return null;
+  const atHome = snapshot.states.get(unit)?.get(snapshot.homes.get(unit)?.machine ?? '');
+  return atHome === undefined || isDown(atHome) ? note : null;
+}
+
+/** Returns the copy that was launched last, unless a home from after the restore is elsewhere. */
+function decidingKeptCopy(snapshot: ClusterSnapshot, unit: string): KeptCopy | null {
+  const [last, home] = [lastLaunchedKeptCopy(snapshot, unit), snapshot.homes.get(unit)];
+  const isDecided = (home?.modRevision ?? 0) > (snapshot.restore?.firstRevision ?? Infinity);
+  return isDecided && home?.machine !== last?.machine ? null : last;
+}
+
+function startsAtData(snapshot: ClusterSnapshot, note: HomeNote): CopyOutcomeAfterHold[] {
+  const { unit, machine } = note;
+  if (snapshot.units.get(unit)?.desiredState !== 'launched') return [];
+  return [starting(snapshot, unit, machine, snapshot.machines.has(machine) ? 'starts' : 'waits')];
+}
+
+/** Whether a sticky unit starts, and its machine has no note of it, or a missing one may have. */
+function mayHaveOldData(
+  snapshot: ClusterSnapshot,
+  { unit, machine, outcome }: CopyOutcomeAfterHold,
+  missing: readonly string[],
+): boolean {
+  const { isSticky } = unitFactsIn(snapshot, unit, snapshot.units.get(unit)?.hash ?? '');
+  if (!isSticky || outcome !== 'starts') return false;
+  const state = snapshot.states.get(unit)?.get(machine ?? '');
+  if (state !== undefined && (state.answers > 0 || state.kept !== undefined)) return false;
+  const notes = snapshot.machines.get(machine ?? '')?.notes?.homes ?? [];
+  return missing.length > 0 || !notes.some((note) => note.unit === unit);
+}
+
 function relocationTo(
   snapshot: ClusterSnapshot,
-  { unit, machine, kept }: KeptCopy,
+  target: KeptCopy | HomeNote,
 ): KeptUnitRelocation[] {
+  const { unit, machine } = target;
   const from = [...(snapshot.assignments.get(unit)?.values() ?? [])]
     .filter((each) => each.machine !== machine || !isHolder(each))
     .map((each) => each.machine)
     .sort();
   const home = snapshot.homes.get(unit)?.machine;
-  const setsHome = home === undefined ? unitFactsOf(unit, kept.excerpt).isSticky : home !== machine;
+  const isSticky = !('kept' in target) || unitFactsOf(unit, target.kept.excerpt).isSticky;
+  const setsHome = home === undefined ? isSticky : home !== machine;
   return from.length === 0 && !setsHome ? [] : [{ unit, machine, from, setsHome }];
 }
 
@@ -315,14 +373,6 @@ function starting(
   machine: string | null,
   outcome: CopyOutcomeAfterHold['outcome'],
 ): CopyOutcomeAfterHold {
-  const { isOnce, isSticky } = unitFactsIn(snapshot, unit, snapshot.units.get(unit)?.hash ?? '');
-  const state = snapshot.states.get(unit)?.get(machine ?? '');
-  const isThere = state !== undefined && (state.answers > 0 || state.kept !== undefined);
-  return {
-    unit,
-    machine,
-    outcome,
-    ...(isOnce ? { mayRunAgain: true } : {}),
-    ...(isSticky && outcome === 'starts' && !isThere ? { mayHaveOldData: true } : {}),
-  };
+  const { isOnce } = unitFactsIn(snapshot, unit, snapshot.units.get(unit)?.hash ?? '');
+  return { unit, machine, outcome, ...(isOnce ? { mayRunAgain: true } : {}) };
 }

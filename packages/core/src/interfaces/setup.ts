@@ -30,6 +30,9 @@ export interface SetAddressRequest {
 export interface LeaveRequest {
   readonly verb: 'leave';
   readonly isForced: boolean;
+  readonly isDryRun: boolean;
+  /** Whether musterctl has a terminal. Without one, sticky units get a warning and no question. */
+  readonly canPrompt: boolean;
 }
 
 export interface RecoverRequest {
@@ -45,6 +48,8 @@ export interface RestoreRequest extends Omit<RecoverRequest, 'verb'> {
   readonly file: string;
   /** The absolute paths of the age key files that decrypt the backup. */
   readonly identityFiles: readonly string[];
+  /** The logins and machines that are revoked before the API opens. */
+  readonly revoke: readonly string[];
   readonly isDryRun: boolean;
 }
 

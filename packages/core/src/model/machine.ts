@@ -1,3 +1,4 @@
+import type { MachineNotes } from './machine-notes.ts';
 import type { Origin, Revision } from './unit.ts';
 import type { MachineOsStatus } from './update.ts';
 
@@ -109,6 +110,11 @@ export interface Machine {
   readonly isRetiring?: true;
   /** Absent if its musterd cannot reboot the machine, as with a user's systemd. */
   readonly system?: MachineOsStatus;
+  /**
+   * What the machine knows and etcd lacks. The notes may also repeat records, and during the hold
+   * after a restore they have all homes and runs. Absent if there are none.
+   */
+  readonly notes?: MachineNotes | undefined;
   /** When this record last changed, in ms since the epoch. Absent if it was not recorded. */
   readonly at?: number;
   readonly modRevision: Revision;

@@ -32,6 +32,12 @@ export interface SignedRestoreNotice {
  */
 export type EtcdAvailability = 'works' | 'unsure' | 'lost';
 
+/** The certificates of `name` are revoked, up to and including this generation. */
+export interface Revocation {
+  readonly name: string;
+  readonly generation: number;
+}
+
 /** The response of `GET /v1/local/store`. */
 export interface LocalEtcdReport {
   /** The cluster id, or null if the machine has never read from etcd. */
@@ -47,6 +53,8 @@ export interface LocalEtcdReport {
   readonly servers: readonly string[];
   /** The cluster's machines as this machine last knew them. Some may be newer than a backup. */
   readonly machines: readonly { readonly id: string; readonly address: string }[];
+  /** The revocations that the machine last knew. Absent if it does not know them. */
+  readonly revocations?: readonly Revocation[] | undefined;
   /** The server's health report, or null on a worker. */
   readonly health: ServerHealth | null;
   /** The log position of the local etcd member. Null if there is none, or it does not respond. */

@@ -21,6 +21,34 @@ export interface MachineInBackup {
   readonly address: string | null;
 }
 
+/** What a restore has learned about the revocations since the backup. */
+export interface RestoredRevocations {
+  /** The names that it has revoked again. */
+  readonly carried: readonly string[];
+  /** The names that only workers call revoked. A worker's word changes no right. */
+  readonly reported: readonly string[];
+  /** Whether a server knew the revocations, or the data are a server's own. */
+  readonly isComplete: boolean;
+}
+
+export function describeRevocations(
+  found: RestoredRevocations | undefined,
+  nameOf: (name: string) => string,
+): string[] {
+  if (found === undefined) return [];
+  const { carried, reported, isComplete } = found;
+  const [again, claimed] = [carried, reported].map((names) => names.map(nameOf).join(', '));
+  return [
+    again ? `Valid in the backup, but revoked: ${again}.` : '',
+    claimed
+      ? `Workers say that these were revoked since the backup: ${claimed}. They have access until you run "musterctl certificate revoke NAME".`
+      : '',
+    isComplete
+      ? ''
+      : 'No server knows which certificates were revoked since the backup. Check "musterctl certificate list".',
+  ].filter(Boolean);
+}
+
 /**
  * The last restore, stored under `restore`. `musterctl restore` and `recover` write it before any
  * musterd sees the data. It stays until the next restore, because a machine may return weeks later.
@@ -41,6 +69,8 @@ export interface Restore {
   readonly machines: readonly MachineInBackup[];
   /** The operator used `--force`, so machines switch to the restored etcd even if theirs works. */
   readonly isForced: boolean;
+  /** Absent if an older version has made the restore. */
+  readonly revocations?: RestoredRevocations;
   readonly hold: RestoreHoldState;
   /** Who confirmed `musterctl accept`. Absent until the restore is accepted. */
   readonly acceptedBy?: Origin;

@@ -12,7 +12,9 @@ import {
 } from './machine-causes.ts';
 import {
   findDuplicateCluster,
+  findKeptCredentials,
   findKeptUnits,
+  findOldStickyData,
   findPendingRestore,
   findStrayMachines,
 } from './restore-causes.ts';
@@ -115,7 +117,9 @@ const finders = {
   'route-certificate-wrong-ca': findWrongIssuerRouteCerts,
   'route-certificate-expired': findExpiredRouteCerts,
   'route-certificate-expiring': findExpiringRouteCerts,
+  'sticky-data-old': findOldStickyData,
   'units-kept': findKeptUnits,
+  'credential-kept': findKeptCredentials,
   'unit-failed': conditionCauseFinder('failed'),
   'unit-refused': conditionCauseFinder('failed', { isRefused: true }),
   'unit-flapping': conditionCauseFinder('flapping'),
@@ -181,6 +185,8 @@ export const hiddenInHold: ReadonlySet<string> = new Set<CauseCode>([
   'route-certificate-wrong-ca',
   'route-certificate-expired',
   'route-certificate-expiring',
+  'sticky-data-old',
+  'credential-kept',
   'job-failed',
   'unit-pending',
   'rebalance-failed',

@@ -18,7 +18,7 @@ export const findAbsentMachines: CauseFinder = (evidence) => {
     const task = reboots.get(id);
     if (snapshot.machines.has(id)) return [];
     if (task?.state === 'rebooting' || task?.problem !== undefined) return [];
-    return { title: `${id} is absent`, ...absence(id, waiting.get(id)) };
+    return { title: `${id} is absent`, ...absence(evidence, id, waiting.get(id)) };
   });
 };
 
@@ -30,7 +30,7 @@ export const findHaltedOsUpdates: CauseFinder = (evidence) => {
     const common = { title: `The update has stopped at ${id}`, since, ...remedy };
     if (evidence.snapshot.machines.has(id))
       return { ...common, subject: id, machines: [id], why: problem };
-    const absent = absence(id, waiting.get(id));
+    const absent = absence(evidence, id, waiting.get(id));
     return { ...common, ...absent, why: `${problem}\n${absent.why}` };
   });
 };
@@ -91,7 +91,11 @@ function waitingUnits({ snapshot, pending }: CauseEvidence): Map<string, Pending
 }
 
 /** Says which units wait for an absent machine, and what can be done for those that cannot move. */
-function absence(id: string, waiting: readonly PendingUnit[] = []): Omit<CauseFinding, 'title'> {
+function absence(
+  { snapshot }: CauseEvidence,
+  id: string,
+  waiting: readonly PendingUnit[] = [],
+): Omit<CauseFinding, 'title'> {
   const names = (...codes: PendingUnitCode[]): string =>
     shortList(waiting.filter(({ code }) => codes.includes(code)).map(({ unit }) => unit));
   const sticky = names('data-absent');
@@ -102,11 +106,15 @@ function absence(id: string, waiting: readonly PendingUnit[] = []): Omit<CauseFi
     staying && `no other machine can take ${staying}`,
     moving && `waiting for another machine: ${moving}`,
   ];
+  const host = [...snapshot.homes.values()].find(({ machine }) => machine === id)?.hostname ?? 'it';
+  const move = `To keep the data, copy them from ${host} first, and run: musterctl move UNIT MACHINE`;
   const forget = `Bring it back, or give it up for good: musterctl machine forget ${id}`;
   return {
     subject: id,
     why: lines.filter(Boolean).join('\n') || 'no unit waits for it',
-    ...(sticky && { remedy: `${forget}\nSticky units then begin elsewhere, without their data.` }),
+    ...(sticky && {
+      remedy: `${forget}\nSticky units then begin elsewhere, without their data.\n${move}`,
+    }),
     units: waiting.map(({ unit }) => unit),
     machines: [id],
   };

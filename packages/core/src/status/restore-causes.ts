@@ -3,6 +3,12 @@ import type { ServerHealth, StrayMachine } from '../recovery/server-health.ts';
 import { shortList } from '../text/first-few.ts';
 import type { CauseEvidence, CauseFinder } from './finding.ts';
 import { isKeptCopyReleased, keptCopies } from './kept-copies.ts';
+import {
+  keptCredentials,
+  newerHomeNotes,
+  noteAgainstHome,
+  unitsWithKeptCredential,
+} from './noted-records.ts';
 
 export const findPendingRestore: CauseFinder = ({ snapshot: { restore, machines } }) => {
   if (restore === null || !isRestorePending(restore)) return [];
@@ -30,11 +36,47 @@ export const findKeptUnits: CauseFinder = ({ snapshot }) => {
     title: `${count} kept from before the restore`,
     why: `The backup would stop or restart ${shortList(units)}.\nA kept unit has no failover, and ends with a reboot.`,
     remedy:
-      'To go on with them: musterctl accept --save DIR, then start those files.\nTo let the backup win: musterctl accept --replace',
+      'To go on with them: apply their project, or musterctl accept --save DIR and start those files.\nTo let the backup win: musterctl accept --replace',
     units,
     machines: [...new Set(copies.map(({ machine }) => machine))],
   };
 };
+
+/** The operator passes the value on, because a worker's word alone must not change a secret. */
+export function keepCredentialRemedy(name: string, machine: string, isOnHold: boolean): string {
+  const read = `musterctl ssh --machine ${machine} sudo cat /var/lib/muster/credstore/${name}`;
+  return `To give it to the cluster: ${read} | musterctl credential set ${isOnHold ? '--no-restart ' : ''}${name}`;
+}
+
+export const findKeptCredentials: CauseFinder = ({ snapshot }) =>
+  keptCredentials(snapshot).map((kept) => {
+    const { name, machines, isInBackup } = kept;
+    const users = shortList(unitsWithKeptCredential(snapshot, kept));
+    const keep = keepCredentialRemedy(name, machines[0] ?? '', false);
+    return {
+      subject: name,
+      title: `The credential ${name} is newer on ${shortList(machines, 2)} than in the backup`,
+      why: `${users && `It is used there by ${users}.\n`}Other machines get ${isInBackup ? 'the old value' : 'no value'}.`,
+      remedy: isInBackup
+        ? `${keep}\nTo let the backup win: musterctl accept --replace ${name}`
+        : keep,
+      machines,
+    };
+  });
+
+export const findOldStickyData: CauseFinder = ({ snapshot }) =>
+  [...newerHomeNotes(snapshot).keys()].sort().flatMap((unit) => {
+    const [note, home] = [noteAgainstHome(snapshot, unit), snapshot.homes.get(unit)?.machine];
+    if (note === null || home === undefined) return [];
+    return {
+      subject: unit,
+      title: `${unit} has newer data on ${note.machine}`,
+      why: `It had moved there since the backup, which has it on ${home}.`,
+      remedy: `Choose the machine whose data count, even if the unit is there: musterctl move ${unit} MACHINE`,
+      units: [unit],
+      machines: [home, note.machine],
+    };
+  });
 
 /** Returns the addresses of the machines that, for this reason, do not follow a restore. */
 export function strayMachineAddresses(

@@ -33,9 +33,31 @@ const copy = Type.Object({
     'A job with `Once=yes`. If it has run since the backup, it runs twice.',
   ),
   mayHaveOldData: optionalTrue(
-    'A sticky unit. If it has moved since the backup, it starts with old data.',
+    'A sticky unit that may have moved since the backup. It then starts with old data.',
   ),
 });
+
+const stickyData = Type.Object({
+  unit: Type.String(),
+  machine,
+  inBackup: nullable(machine, { description: 'Its machine in the backup, if it has one.' }),
+  follows: Type.Boolean({ description: 'false: the unit stays, because it runs on the old data.' }),
+});
+
+const keptCredential = Type.Object({
+  name: Type.String(),
+  machines: stringList('The machines that keep a newer value. The first one has the newest.'),
+  isInBackup: Type.Boolean(),
+});
+
+const revocations = Type.Object(
+  {
+    carried: stringList('The names that the restore has revoked again.'),
+    reported: stringList('The names that are revoked according to workers only, and so were not.'),
+    isComplete: Type.Boolean({ description: 'Whether a server knew the revocations.' }),
+  },
+  { description: 'During the pause: the revocations since the backup.' },
+);
 
 export const restoreStatusResponse = Type.Object(
   {
@@ -68,6 +90,20 @@ export const restoreStatusResponse = Type.Object(
     rolling: Type.Optional(
       stringList('During the pause: the units that a rolling update will restart.'),
     ),
+    stickyData: Type.Optional(
+      Type.Array(stickyData, {
+        description: 'During the pause: the sticky units whose data are not where the backup says.',
+      }),
+    ),
+    jobs: Type.Optional(
+      stringList('During the pause: the jobs with `Once=yes` whose last run is forgotten.'),
+    ),
+    revocations: Type.Optional(revocations),
+    credentials: Type.Optional(
+      Type.Array(keptCredential, {
+        description: 'The secrets that are newer on machines than in the backup.',
+      }),
+    ),
     hostnames: Type.Record(Type.String(), Type.String(), { description: 'By machine ID.' }),
     refusal: nullableString('Why the restore cannot be accepted now.'),
     silentSince,
@@ -91,7 +127,12 @@ export const acceptRestoreRequest = strictObject(
 export const restoreAcceptedResponse = Type.Object({ revision }, { title: 'Accepted' });
 
 export const releaseKeptCopiesRequest = strictObject(
-  { copies: Type.Array(strictObject({ unit: unitName, machine: machineId })) },
+  {
+    copies: Type.Array(strictObject({ unit: unitName, machine: machineId })),
+    credentials: Type.Optional(
+      stringList("Secrets that go back to the backup's value, which restarts their units."),
+    ),
+  },
   { title: 'ReleaseRequest' },
 );
 

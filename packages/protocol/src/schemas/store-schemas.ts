@@ -30,6 +30,11 @@ export const localEtcdStatusResponse = Type.Object({
   machines: Type.Array(Type.Object({ id: Type.String(), address: Type.String() }), {
     description: 'The machines that it last knew.',
   }),
+  revocations: Type.Optional(
+    Type.Array(Type.Object({ name: Type.String(), generation: uint() }), {
+      description: 'The revocations that it last knew, each with the highest revoked generation.',
+    }),
+  ),
   health: nullable(Type.Object({}, { additionalProperties: true })),
   data: nullable(Type.Object({ revision: uint(), raftTerm: uint(), raftIndex: uint() }), {
     description: 'How new the data of its member of etcd is.',

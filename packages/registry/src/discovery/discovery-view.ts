@@ -3,12 +3,13 @@ import type {
   Address,
   Credential,
   ParseResult,
+  StickyHome,
   WatchedRecords,
   RecordCacheSnapshot,
 } from '@muster/core';
 import type { Keepers, Tree } from '@muster/core/files';
 import type { AcmeAccount, RouteHost } from '@muster/core/routes';
-import { parseAddress, parseCredential } from '../records/discovery-codec.ts';
+import { parseAddress, parseCredential, parseHome } from '../records/discovery-codec.ts';
 import { parseAcmeAccount, parseRouteHost } from '../records/route-codec.ts';
 import { parseKeepers, parseTree } from '../records/tree-codec.ts';
 import { singleKeyRange } from '../store/store.ts';
@@ -24,19 +25,21 @@ import type { InformerOptions, WatchContext } from '../view/informer.ts';
 const checkDelayMsPerAddress = 10;
 
 /**
- * Watches all addresses, credentials, keepers and trees for one machine. It is separate from the
- * agent's watch, so that changes on other machines do not wake the agent. The hosts of routes have
- * a watch of their own, which only entry machines open.
+ * Watches all addresses, credentials, homes, keepers and trees for one machine. It is separate from
+ * the agent's watch, so that changes on other machines do not wake the agent. The hosts of routes
+ * have a watch of their own, which only entry machines open.
  */
 export class SharedRecordsView {
   readonly #addresses = new RecordSet<Address>();
   readonly #credentials = new RecordSet<Credential>();
+  readonly #homes = new RecordSet<StickyHome>();
   readonly #keepers = new RecordSet<Keepers>();
   readonly #trees = new RecordSet<Tree>();
   readonly #routes = new RecordSet<RouteHost>();
   readonly #acme = new RecordSet<AcmeAccount>();
   readonly addresses: WatchedRecords<Address>;
   readonly credentials: WatchedRecords<Credential>;
+  readonly homes: WatchedRecords<StickyHome>;
   /** Holds at most one record, which lists the keepers. */
   readonly keepers: WatchedRecords<Keepers>;
   readonly trees: WatchedRecords<Tree>;
@@ -59,6 +62,7 @@ export class SharedRecordsView {
     this.#watches = [common, entry];
     this.addresses = common.add(this.#addresses, keys.range('address'));
     this.credentials = common.add(this.#credentials, keys.range('credential'));
+    this.homes = common.add(this.#homes, keys.range('home'));
     this.keepers = common.add(this.#keepers, singleKeyRange(keys.keepers));
     this.trees = common.add(this.#trees, keys.range('tree'));
     this.routes = entry.add(this.#routes, keys.range('route'));
@@ -78,6 +82,8 @@ export class SharedRecordsView {
       problem = this.#addresses.put(name, stored && parseAddress(path, stored));
     } else if (path.type === 'credential') {
       problem = this.#credentials.put(path.name, stored && parseCredential(path.name, stored));
+    } else if (path.type === 'home') {
+      problem = this.#homes.put(path.unit, stored && parseHome(path.unit, stored));
     } else if (path.type === 'keepers') {
       problem = this.#keepers.put('keepers', stored && parseKeepers(stored));
     } else if (path.type === 'tree') {

@@ -24,6 +24,8 @@ export interface BackupClusterInfo {
   readonly machines: readonly Machine[];
   /** The previous restore, or null if there was none. */
   readonly restore: Restore | null;
+  /** The stored text of the record `notified`, if there is one. */
+  readonly alerts?: string;
   readonly trees: readonly Digest[];
   readonly counts: { readonly units: number; readonly credentials: number };
 }
@@ -64,6 +66,7 @@ export class RestoredEtcdEditor {
     const [authorities] = await all(singleKeyRange(keys.authorities));
     if (cluster === undefined || authorities === undefined) return null;
     const machines = await all(keys.range('machine'));
+    const [alerts] = await all(singleKeyRange(keys.notified));
     const counted = [keys.range('unit'), keys.range('credential')];
     const { gets } = await this.#store.txn({
       success: counted.map((range) => get(range, { limit: 1 })),
@@ -74,6 +77,7 @@ export class RestoredEtcdEditor {
       holders: valid((await all(keys.range('holder'))).map(parseHolder)),
       machines: valid(machines.map((stored) => parseMachine(nameOf(stored), stored))),
       restore: valid((await all(singleKeyRange(keys.restore))).map(parseRestore))[0] ?? null,
+      ...(alerts && { alerts: alerts.value }),
       trees: (await all(keys.range('tree'))).map(nameOf),
       counts: { units: gets[0]?.count ?? 0, credentials: gets[1]?.count ?? 0 },
     };
@@ -98,6 +102,18 @@ export class RestoredEtcdEditor {
         success: [isEmpty ? remove(key) : put(key, encodeMaintenance(rest, newNonce()))],
       });
     }
+  }
+
+  async writeIdentity(holder: Identity): Promise<void> {
+    const key = this.#keys.holder(holder.name);
+    await this.#store.txn({ success: [put(key, encodeIdentity(holder, newNonce()))] });
+  }
+
+  /** Takes over the open alerts of the replaced etcd, so that their end is reported. */
+  async continueAlerts(alerts: string): Promise<void> {
+    const { notify, notified } = this.#keys;
+    if ((await this.#all(singleKeyRange(notify))).length > 0)
+      await this.#store.txn({ success: [put(notified, alerts)] });
   }
 
   /** Writes the record of the restore, and the certificate record of the restoring server. */

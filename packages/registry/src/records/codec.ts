@@ -7,6 +7,7 @@ import {
   recordVersion,
   assignmentRoles,
 } from '@muster/core';
+import { readMachineNotes } from '@muster/core/recovery';
 import type {
   Assignment,
   Brake,
@@ -239,6 +240,7 @@ const machineFields: field.FieldReaderTable<Omit<Machine, 'id' | 'modRevision'>>
   clockSkew: field.optional(
     field.object({ leader: field.text, ms: field.count, isBehind: field.trueOrAbsent }),
   ),
+  notes: field.optional(field.objectWith(readMachineNotes)),
   at: field.optional(field.count),
 };
 const readMachine = field.tableReader(machineFields);

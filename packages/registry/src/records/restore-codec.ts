@@ -20,6 +20,9 @@ export const { encodeWithoutNonce: encodeRestore, parse: parseRestore } = single
     address: field.nullable(field.text),
   }),
   isForced: field.flag,
+  revocations: field.optional(
+    field.object({ carried: field.texts, reported: field.texts, isComplete: field.flag }),
+  ),
   hold: field.oneOf(restoreHoldStates),
   acceptedBy: field.optional(field.origin),
   late: field.optional(field.texts),

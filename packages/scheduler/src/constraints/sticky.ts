@@ -1,5 +1,6 @@
 import { movesUnderWay, previousDataOwners } from '@muster/core';
 import type { ClusterSnapshot, PlacementRefusal } from '@muster/core';
+import { newerHomeNotes, noteAgainstHome } from '@muster/core/recovery';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { refusalBlaming } from './constraint.ts';
 import type { Constraint } from './constraint.ts';
@@ -8,7 +9,8 @@ import type { Constraint } from './constraint.ts';
 export const stickyConstraint: Constraint = {
   reject: (unit, { id }, { snapshot }) => {
     const home = stickyHomeOf(snapshot, unit);
-    if (home === id) return predecessorRefusal(snapshot, unit.name, id);
+    if (home === id)
+      return oldDataRefusal(snapshot, unit.name, id) ?? predecessorRefusal(snapshot, unit.name, id);
     if (home === null || requestedMoveTarget(snapshot, unit.name, home) === id) return null;
     return { reason: describeDataLocation(snapshot, unit.name, home) };
   },
@@ -18,6 +20,17 @@ export const stickyConstraint: Constraint = {
     return home === undefined || home === id ? null : describeDataLocation(snapshot, name, home);
   },
 };
+
+/** A unit waits for an operator if a machine that returns late says that it has moved away. */
+function oldDataRefusal(
+  snapshot: ClusterSnapshot,
+  name: string,
+  machine: string,
+): PlacementRefusal | null {
+  const note = noteAgainstHome(snapshot, name);
+  if (note === null || snapshot.assignments.get(name)?.has(machine) === true) return null;
+  return { reason: `its data have moved to ${note.hostname ?? note.machine} since the backup` };
+}
 
 /** A renamed unit must wait until the old unit with the same data is destroyed and has stopped. */
 function predecessorRefusal(
@@ -37,19 +50,20 @@ function predecessorRefusal(
 
 /**
  * Returns the machine with the data of a sticky unit, or null if any machine may take the unit. A
- * unit that has just become sticky has no home record yet, so its assigned machine counts.
+ * unit that has just become sticky has no home record yet, so its assigned machine counts. Without
+ * either, as in a new cluster on the same machines, their notes count.
  */
 export function stickyHomeOf(snapshot: ClusterSnapshot, unit: UnitSpec): string | null {
   const { name, requirements } = unit;
   if (!requirements.isSticky) return null;
   const stored = snapshot.homes.get(name);
   if (stored !== undefined) return stored.machine;
-  const [first = null] = [...(snapshot.assignments.get(name)?.values() ?? [])]
+  const [first] = [...(snapshot.assignments.get(name)?.values() ?? [])]
     .filter(({ role }) => role === 'holder')
     .map(({ machine }) => machine)
     .filter((machine) => snapshot.losses.get(machine)?.isForgotten !== true)
     .sort();
-  return first;
+  return first ?? newerHomeNotes(snapshot).get(name)?.machine ?? null;
 }
 
 /** Returns the machine to which a user moves the unit from this one, or null. */

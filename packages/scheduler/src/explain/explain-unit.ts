@@ -222,6 +222,7 @@ function notesOn({ model, plan }: DryRun, unit: Unit, holders: PlacementVerdict[
   const home = spec && stickyHomeOf(snapshot, spec);
   if (home !== null && !model.hosts.has(home)) {
     notes.push(
+      `if you have copied the data, musterctl move ${unit.name} MACHINE starts it there`,
       `if the data are lost for good, musterctl machine forget ${home} lets it begin empty elsewhere`,
     );
   }

@@ -1,6 +1,7 @@
 import { isDown, isHolder, unitFactsIn } from '@muster/core';
 import type { Assignment, ClusterSnapshot, DueUnitWrite, PlacementChange } from '@muster/core';
 import {
+  newerHomeNotes,
   undosPendingInHold,
   wasStoppedDuringHold,
   previewRestoreAcceptance,
@@ -24,7 +25,8 @@ export function planRestoreAcceptance(model: Model): PlacementChange[] {
   const relocations = new Map(
     previewRestoreAcceptance(snapshot).relocations.map((r) => [r.unit, r]),
   );
-  return [...new Set([...snapshot.assignments.keys(), ...kept])].sort().flatMap((unit) => {
+  const names = new Set([...snapshot.assignments.keys(), ...kept, ...relocations.keys()]);
+  return [...names].sort().flatMap((unit) => {
     const stored = [...(snapshot.assignments.get(unit)?.values() ?? [])];
     const relocation = relocations.get(unit);
     const isWanted = (snapshot.units.get(unit)?.desiredState ?? 'inactive') !== 'inactive';
@@ -62,12 +64,13 @@ export function planRestoreAcceptance(model: Model): PlacementChange[] {
 }
 
 function homeOf(
-  { homes, machines }: ClusterSnapshot,
+  snapshot: ClusterSnapshot,
   relocation: KeptUnitRelocation | undefined,
 ): Pick<PlacementChange, 'home' | 'homeRevision'> {
   if (relocation?.setsHome !== true) return {};
   const { unit, machine } = relocation;
-  const hostname = machines.get(machine)?.hostname;
+  const { homes, machines } = snapshot;
+  const hostname = machines.get(machine)?.hostname ?? newerHomeNotes(snapshot).get(unit)?.hostname;
   return {
     homeRevision: homes.get(unit)?.modRevision ?? 0,
     home: { machine, ...(hostname === undefined ? {} : { hostname }) },

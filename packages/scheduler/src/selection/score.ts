@@ -6,6 +6,7 @@ import {
   templateOf,
   currentProjectRevision,
 } from '@muster/core';
+import { newerHomeNotes } from '@muster/core/recovery';
 import type { ClusterSnapshot, Preferences, SpreadPreference } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
@@ -232,6 +233,11 @@ export function scoreReason(
 ): string {
   const predecessors = previousDataOwners(model.snapshot, unit.name);
   if (predecessors.length > 0) return `the data of ${predecessors.join(', ')} are there`;
+  if (
+    unit.requirements.isSticky &&
+    newerHomeNotes(model.snapshot).get(unit.name)?.machine === host.id
+  )
+    return 'its data are there';
   const load = describeLoad(host);
   const byLoad = `${isPackingPolicy(model.snapshot) ? 'fullest' : 'least loaded'}${load === null ? '' : ` (${load})`}`;
   const by = [

@@ -30,8 +30,6 @@ export interface EtcdMemberConfig {
 
 /** The etcd of this server: its files below the state directory, and its service. */
 export class LocalEtcd {
-  /** The directory to which `setAside` moves etcd's files. */
-  readonly aside: string;
   /** The file with etcd's keys and values. */
   readonly database: string;
   readonly #state: string;
@@ -43,7 +41,6 @@ export class LocalEtcd {
     this.#directory = join(state, 'etcd');
     this.#environment = join(this.#directory, 'etcd.env');
     this.database = join(this.#directory, 'data/member/snap/db');
-    this.aside = join(state, 'etcd.old');
   }
 
   /** Returns the initial cluster token in `etcd.env`, or null if etcd is not set up. */
@@ -96,7 +93,7 @@ export class LocalEtcd {
     await systemctl('start', '--no-block', etcdService);
   }
 
-  /** Stops etcd and moves its files to `aside`, as `renameToOld` does. */
+  /** Stops etcd and moves its files to `etcd.old`, as `renameToOld` does. */
   async setAside(): Promise<void> {
     if (existsSync(this.#environment)) await systemctl('stop', etcdService);
     await renameToOld(this.#directory);

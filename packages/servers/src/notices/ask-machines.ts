@@ -17,6 +17,7 @@ import { parseServerHealth } from '@muster/registry';
 import { sharedMachineTlsName, serverUrl } from '@muster/trust';
 import { readMachineAddresses } from './known-machines.ts';
 import type { VerifiedNotice } from './notice-files.ts';
+import { readRevocations } from './revocation-file.ts';
 import { verifyRestoreNotice } from './signed-notice.ts';
 
 /** The responding machine, according to its certificate, which may have been revoked. */
@@ -148,6 +149,7 @@ function readReport(f: JsonFields, callee: Callee, ca: string): VerifiedEtcdRepo
     isStoreWorking: f.flag('isStoreWorking'),
     servers: f.listOfTexts('servers').filter((address) => isIP(address) !== 0),
     machines: machines.filter(({ address }) => isIP(address) !== 0),
+    ...(f.has('revocations') && { revocations: readRevocations(f) }),
     health: isServer ? part('health', parseServerHealth) : null,
     data: isServer
       ? part('data', (d) => ({

@@ -20,6 +20,7 @@ import { RestoreNoticeHandler } from './follow-notices.ts';
 import { lastKnownAddresses, MachineAddressFile } from './known-machines.ts';
 import { verifyNoticeWithLocalCa } from './notice-files.ts';
 import { RestoreNoticeSender } from './notice-sender.ts';
+import { RevocationFile } from './revocation-file.ts';
 import { RestoreNoticeLoop } from './server-rounds.ts';
 import { StoreLivenessTracker } from './store-watch.ts';
 
@@ -56,6 +57,7 @@ export class RestoreNoticeService implements LocalEtcdStatusApi {
   readonly #watch: StoreLivenessTracker;
   readonly #follower: RestoreNoticeHandler;
   readonly #machines: MachineAddressFile;
+  readonly #revocations: RevocationFile;
   readonly #sender: RestoreNoticeSender;
   readonly #lastContact: LastStoreContactFile;
   #hooks: MemberHooks | null = null;
@@ -75,6 +77,7 @@ export class RestoreNoticeService implements LocalEtcdStatusApi {
     this.#isServer = membership.role === 'server' && membership.etcd === null;
     this.#watch = new StoreLivenessTracker(clock);
     this.#machines = new MachineAddressFile(state);
+    this.#revocations = new RevocationFile(state);
     this.#sender = new RestoreNoticeSender(clock);
     this.#lastContact = new LastStoreContactFile(options.runtime, options.bootId);
     this.#follower = new RestoreNoticeHandler({
@@ -146,6 +149,7 @@ export class RestoreNoticeService implements LocalEtcdStatusApi {
       isStoreWorking: this.#storeState() === 'works',
       servers: admin.store.endpoints.map(hostOfEndpoint),
       machines: this.#isServer ? await this.#machines.load() : lastKnownAddresses(holders),
+      revocations: await this.#revocations.load(),
       health: health.current(),
       data,
     };
@@ -186,6 +190,9 @@ export class RestoreNoticeService implements LocalEtcdStatusApi {
     // Probe rarely: lease renewals show that etcd works, and a failed probe counts as an outage.
     const isQuiet = registry.agent.session() === null;
     const isHeld = (await registry.identity.known())?.actedOn !== undefined;
+    // A full disk must not block the notices. The next tick tries to save the revocations again.
+    if (this.#holders !== null && this.#storeState() === 'works')
+      await this.#revocations.save(this.#holders.holders().values(), isHeld).catch(() => undefined);
     const isDue = this.#watch.state() === 'works' && (isHeld || this.#storeState() === 'unsure');
     if (this.#isProbing || !(isQuiet || isDue || this.#holders === null)) return;
     this.#isProbing = true;
@@ -199,7 +206,10 @@ export class RestoreNoticeService implements LocalEtcdStatusApi {
     await registry.identity.verify();
     if (this.#holders !== null) return;
     this.#holders = await registry.access.follow();
-    this.#holders.onChange(() => this.kick());
+    this.#holders.onChange(() => {
+      this.kick();
+      this.#loops[0]?.kick();
+    });
     this.kick();
   }
 

@@ -18,7 +18,15 @@ test('a restore on a server that still has its data names recover', () => {
 });
 
 test('recover says so if a worker has seen more than this server has', () => {
-  const report = { restore: null, isStoreWorking: false, servers: [], machines: [] };
+  const report = {
+    machine: 's',
+    role: 'server' as const,
+    generation: 1,
+    restore: null,
+    isStoreWorking: false,
+    servers: [],
+    machines: [],
+  };
   const linesAt = (revision: number): string[] => {
     const own = { ...report, revision: 50, data: { revision: 50, raftTerm: 1, raftIndex: 1 } };
     const worker = { ...report, revision, data: null };

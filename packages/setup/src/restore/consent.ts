@@ -1,10 +1,16 @@
 import type { UnpackedBackup } from '@muster/backup';
-import type { MachineInBackup } from '@muster/core/recovery';
+import type { MachineInBackup, RestoredRevocations } from '@muster/core/recovery';
 import { listStoredTrees } from '@muster/provision';
 import { LocalEtcd } from '@muster/servers';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
-import { backupHeadline, formatHostnames, formatList, missingTreesWarning } from './describe.ts';
+import {
+  backupHeadline,
+  formatHostnames,
+  formatList,
+  missingTreesWarning,
+  revocationNotes,
+} from './describe.ts';
 import { evaluateRestore, highestSeenRevision } from './evaluate-restore.ts';
 import type { PreRestoreSurvey, RestoreParameters, RestoreVerdict } from './evaluate-restore.ts';
 import type { RestoreTargetMachine, RestoredEtcdData } from './stage-snapshot.ts';
@@ -57,6 +63,7 @@ export async function printRestoreSummary(
     staged: RestoredEtcdData;
     backup: UnpackedBackup;
     known: readonly MachineInBackup[];
+    revocations: RestoredRevocations;
   },
 ): Promise<void> {
   const { staged, backup, known, survey, verdict } = found;
@@ -84,6 +91,9 @@ export async function printRestoreSummary(
       `The backup does not know ${formatList([...newer])}. Join these machines again, with a new token.`,
     );
   }
+  for (const line of revocationNotes(saved, found.revocations)) say(line);
+  if (found.revocations.reported.length > 0 || !found.revocations.isComplete)
+    say('With --revoke NAME, a login or machine gets no access at all.');
   const stored = await listStoredTrees(config.state);
   const trees = [...backup.trees.map(({ digest }) => digest), ...stored];
   for (const line of missingTreesWarning(saved, trees)) say(line);
@@ -96,7 +106,7 @@ export function unusedDataWarning(
 ): string[] {
   if (ownStore !== null || !new LocalEtcd(state).hasData()) return [];
   return [
-    'This server still has its own data, which may be newer: "musterctl recover" keeps that.',
+    'This server still has its own data, which may be newer: "musterctl recover" keeps that, unless it is damaged.',
   ];
 }
 

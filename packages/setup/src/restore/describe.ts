@@ -1,6 +1,7 @@
 import type { UnpackedBackup } from '@muster/backup';
 import { formatBytes, isMachineRole, pluralize } from '@muster/core';
-import type { MachineInBackup } from '@muster/core/recovery';
+import { describeRevocations } from '@muster/core/recovery';
+import type { MachineInBackup, RestoredRevocations } from '@muster/core/recovery';
 import type { BackupClusterInfo } from '@muster/registry';
 
 const units = [
@@ -69,6 +70,15 @@ export function missingTreesWarning(
   return [
     `The backup lacks ${pluralize(lacking, 'tree')} of Files=. Unless a machine still has the files, apply or start their units again from their sources.`,
   ];
+}
+
+export function revocationNotes(
+  { holders }: BackupClusterInfo,
+  found?: RestoredRevocations,
+): string[] {
+  const nameOf = (name: string): string =>
+    holders.find((each) => each.name === name)?.hostname ?? name;
+  return describeRevocations(found, nameOf);
 }
 
 /** Returns a line like `w1 is back; m1 and m2 are not.`, or '' if there are no machines. */

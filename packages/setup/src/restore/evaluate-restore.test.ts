@@ -1,5 +1,11 @@
 import type { Restore } from '@muster/core/recovery';
-import { evaluateRestore, highestSeenRevision, quotaForDatabase } from './evaluate-restore.ts';
+import { answerOf, noticeNumber } from '../../../servers/src/testing/machine-answers.ts';
+import {
+  evaluateRestore,
+  highestSeenRevision,
+  interpretReport,
+  quotaForDatabase,
+} from './evaluate-restore.ts';
 import type {
   PreRestoreSurvey,
   SurveyedStoreReport,
@@ -22,7 +28,8 @@ const held: Restore = {
 };
 
 function saying(report: Partial<SurveyedStoreReport>): Pick<PreRestoreSurvey, 'reports'> {
-  const silent = { restore: null, revision: 0, isStoreWorking: false, data: null };
+  const worker = { machine: 'w', role: 'worker', generation: 1 } as const;
+  const silent = { ...worker, restore: null, revision: 0, isStoreWorking: false, data: null };
   return { reports: new Map([[other, { ...silent, servers: [], machines: [], ...report }]]) };
 }
 const dataAt = (revision: number) => saying({ data: { revision, raftTerm: 1, raftIndex: 1 } });
@@ -67,4 +74,16 @@ test('a machine cannot push the revision to where numbers are inexact', () => {
 
 test('a restored database does not begin as a full one', () => {
   expect([1, 1.9, 5].map((size) => quotaForDatabase(size, 2))).toEqual([2, 4, 8]);
+});
+
+test('a machine that takes this server for revoked has a working cluster', () => {
+  const attempt = { self, fileHash: 'other', isForced: false, ownRevision: null };
+  const verdict = (report: Parameters<typeof answerOf>[0], restore: Restore | null = null) => {
+    const reports = new Map([[other, interpretReport(answerOf(report))]]);
+    return evaluateRestore({ reports, majorities: [], ownStore: restore && { restore } }, attempt)
+      .type;
+  };
+  expect(verdict({})).toBe('free');
+  expect(verdict({ cluster: null })).toBe('works');
+  expect(verdict({ cluster: null, notice: noticeNumber(1) }, held)).toBe('free');
 });

@@ -1,8 +1,9 @@
 import type { Revision } from '@muster/core';
 import { isDatabaseFull } from '@muster/core/recovery';
-import type { Restore, LocalEtcdReport } from '@muster/core/recovery';
+import type { Restore } from '@muster/core/recovery';
+import type { VerifiedEtcdReport } from '@muster/servers';
 
-export type SurveyedStoreReport = Omit<LocalEtcdReport, 'notice' | 'health' | 'cluster'>;
+export type SurveyedStoreReport = Omit<VerifiedEtcdReport, 'notice' | 'health' | 'cluster'>;
 
 /** Reported revisions above this are ignored as bogus: no clock yields one before the year 2100. */
 const maxRevision = 2 ** 52;
@@ -14,7 +15,7 @@ export interface PreRestoreSurvey {
   /** The addresses of the other servers whose etcd has a majority. */
   readonly majorities: readonly string[];
   /** The state of this machine's own etcd. Null if it has none, or none with a quorum. */
-  readonly ownStore: { readonly restore: Restore | null } | null;
+  readonly ownStore: { readonly restore: Restore | null; readonly alerts?: string } | null;
 }
 
 export interface RestoreParameters {
@@ -69,6 +70,15 @@ export function evaluateRestore(
   if (isForced && (working ?? newest) !== undefined) return { type: 'forced' };
   if (working !== undefined) return { type: 'works', address: working };
   return newest === undefined ? { type: 'free' } : { type: 'newer', address: newest.address };
+}
+
+/**
+ * A machine sends an empty report if its store has revoked the caller. It believes that of a new
+ * certificate only while the store works, and its notice says which restore has made that store.
+ */
+export function interpretReport(report: VerifiedEtcdReport): SurveyedStoreReport {
+  if (report.cluster !== null || report.servers.length > 0) return report;
+  return { ...report, isStoreWorking: true, restore: report.notice?.restore ?? null };
 }
 
 /** Returns the highest revision that a machine has acted on. */

@@ -60,8 +60,9 @@ export function startEtcdProgram(
     if (child.exitCode === notFoundStatus)
       return new SetupError(`${program} is not installed; muster's Debian package includes it`);
     const lines = stderr.trim().split('\n');
-    // The last line of a Go panic is part of the stack trace, so look for its first line.
-    const why = lines.find((line) => line.startsWith('panic:')) ?? lines.at(-1) ?? '';
+    // The last line of a crash of Go is part of the stack trace, so look for its first line.
+    const crash = lines.find((line) => /^(?:panic|fatal error):/.test(line));
+    const why = crash === undefined ? (lines.at(-1) ?? '') : `it seems damaged: ${crash}`;
     const how = why.slice(0, 400) || (child.signalCode ?? `status ${child.exitCode}`);
     return new SetupError(
       `${program} cannot use this data (${how}); if the disk has room, restore another backup`,

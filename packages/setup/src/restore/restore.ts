@@ -23,6 +23,7 @@ import {
   describeReturnedMachines,
   formatHostnames,
   missingTreesWarning,
+  revocationNotes,
 } from './describe.ts';
 import { withOwnDatabaseCopy } from './own-data.ts';
 import { stageNewServer } from './stage-server.ts';
@@ -73,7 +74,7 @@ async function fromBackup(
   place: RestoreWorkspace,
 ): Promise<void> {
   const { config, membership, clock, step, say } = setup;
-  const { file, isForced } = request;
+  const { file, isForced, revoke } = request;
   const server = await checkRestoreTarget(setup, request.isDryRun ? null : request);
   const identities = await Promise.all(request.identityFiles.map(readAgeKeyFile));
   step('checking the backup');
@@ -88,7 +89,7 @@ async function fromBackup(
   const snapshot = unpacked.snapshotPath;
   if (!request.isDryRun) {
     const backup = { ...unpacked, file };
-    return stageNewServer(setup, place, { snapshot, prefix, server, isForced, backup });
+    return stageNewServer(setup, place, { snapshot, prefix, server, isForced, revoke, backup });
   }
   step('opening the data');
   const now = clock.now();
@@ -159,7 +160,8 @@ async function awaitAndReportRestore(setup: Setup): Promise<void> {
   if (saved === null || saved.restore === null) {
     throw new SetupError('etcd does not have the restored data; see journalctl -u muster-etcd');
   }
-  const { machines, fileHash } = saved.restore;
+  const { revocations } = saved.restore;
+  const machines = saved.restore.machines.filter(({ id }) => !revocations?.carried.includes(id));
   const follows = ({ id, role, address: at }: MachineInBackup): boolean =>
     role === 'worker' && at !== null && !lockedOut.has(id);
   const back = await untilBack(setup, machines.filter(follows));
@@ -179,8 +181,7 @@ async function awaitAndReportRestore(setup: Setup): Promise<void> {
     );
   }
   for (const line of missingTreesWarning(saved, await listStoredTrees(state))) say(line);
-  if (fileHash !== null)
-    say('Revoke again the certificates that you have revoked since the backup.');
+  for (const line of revocationNotes(saved, revocations)) say(line);
 }
 
 /** Waits up to 30 s for the workers to return. Returns the ids of all present machines. */

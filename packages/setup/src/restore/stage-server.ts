@@ -1,11 +1,14 @@
 import { existsSync } from 'node:fs';
 import type { UnpackedBackup } from '@muster/backup';
-import type { MachineInBackup } from '@muster/core/recovery';
+import type { Identity } from '@muster/core';
+import type { MachineInBackup, Restore } from '@muster/core/recovery';
 import { EtcdIdentityFile, writeMembership } from '@muster/host';
 import { treeStoreDirectory, listStoredTrees } from '@muster/provision';
 import { lastActedOnRevision } from '@muster/registry';
-import { trustRestoredEtcd, LocalEtcd } from '@muster/servers';
+import { trustRestoredEtcd, LocalEtcd, RevocationFile } from '@muster/servers';
+import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
+import { carryRevocations } from './carry-revocations.ts';
 import { assertClockAfterBackup, assertSameCluster } from './checks.ts';
 import { confirmRestore, evaluateRestoreOrThrow, printRestoreSummary } from './consent.ts';
 import type { RestoreEvaluation } from './consent.ts';
@@ -13,7 +16,7 @@ import { highestSeenRevision, quotaForDatabase } from './evaluate-restore.ts';
 import type { PreRestoreSurvey } from './evaluate-restore.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
 import { assertDiskSpace, stagedStateDirectory, stageSnapshot } from './stage-snapshot.ts';
-import type { RestoreTargetMachine } from './stage-snapshot.ts';
+import type { RestoreTargetMachine, RestoredEtcdData } from './stage-snapshot.ts';
 import { surveyCluster } from './survey.ts';
 import type { PendingRestore } from './switch-files.ts';
 import {
@@ -30,6 +33,7 @@ interface Source {
   readonly prefix: string;
   readonly server: RestoreTargetMachine;
   readonly isForced: boolean;
+  readonly revoke?: readonly string[];
   /** Null if the data is this server's own. */
   readonly backup: (UnpackedBackup & { readonly file: string }) | null;
 }
@@ -66,9 +70,10 @@ export async function stageNewServer(
         return evaluateRestoreOrThrow(await surveyCluster(options), attempt, known);
       };
       let last = await evaluate();
-      if (last.verdict.type === 'done') return;
+      if (last.verdict.type === 'done') return assertNothingToRevoke(source, last.survey, staged);
       if (!isConfirmed && backup !== null) {
-        await printRestoreSummary(setup, { staged, backup, known, ...last });
+        const { summary: revocations } = await findRevocations(setup, source, staged, last.survey);
+        await printRestoreSummary(setup, { staged, backup, known, revocations, ...last });
         last = (await confirmRestore(setup, server, evaluate)) ?? last;
         isConfirmed = true;
       }
@@ -76,13 +81,7 @@ export async function stageNewServer(
       if (above >= firstRevision) continue;
 
       step('making this machine the only server');
-      const machines = withReportedAddresses(known, last.survey, server);
-      const responding = new Set(last.survey.reports.keys());
-      const lockedOut = workersTooOldForRestore(saved, machines, responding);
-      const fileHash = backup?.fileHash ?? null;
-      const facts = { id: staged.id, fileHash, firstRevision, savedAt, at: clock.now(), isForced };
-      const record = { ...facts, server: server.id, machines, hold: 'held' as const };
-      await makeOnlyServer(staged, { restore: record, server, holder, lockedOut });
+      const record = await takeOver(setup, source, staged, { ...last, holder, savedAt });
       await staged.close();
       if (identity !== null) await new EtcdIdentityFile(files).save(identity);
       await trustRestoredEtcd(files, { clusterId: saved.clusterId, restore: record });
@@ -91,6 +90,62 @@ export async function stageNewServer(
       await staged.close();
     }
   }
+}
+
+/** Makes this machine the only server in the staged data, and returns the record of the restore. */
+async function takeOver(
+  setup: Setup,
+  source: Source,
+  staged: RestoredEtcdData,
+  { survey, holder, savedAt }: { survey: PreRestoreSurvey; holder: Identity; savedAt: number },
+): Promise<Omit<Restore, 'modRevision'>> {
+  const { server, isForced, backup } = source;
+  const { id, saved, firstRevision } = staged;
+  const machines = withReportedAddresses(machinesInBackup(saved, server.id), survey, server);
+  const lockedOut = workersTooOldForRestore(saved, machines, new Set(survey.reports.keys()));
+  const fileHash = backup?.fileHash ?? null;
+  const facts = { id, fileHash, firstRevision, savedAt, at: setup.clock.now(), isForced };
+  const { revoked, summary: revocations } = await findRevocations(setup, source, staged, survey);
+  const record = { ...facts, server: server.id, machines, revocations, hold: 'held' as const };
+  await makeOnlyServer(staged, { restore: record, server, holder, lockedOut, revoked });
+  if (survey.ownStore?.alerts !== undefined)
+    await staged.data.continueAlerts(survey.ownStore.alerts);
+  return record;
+}
+
+async function findRevocations(
+  { config, clock }: Setup,
+  { server, revoke = [], backup }: Source,
+  { saved }: RestoredEtcdData,
+  { reports }: PreRestoreSurvey,
+): Promise<ReturnType<typeof carryRevocations>> {
+  return carryRevocations({
+    holders: saved.holders.filter(({ name }) => name !== server.id),
+    // A server's own data has the revocations that it knows.
+    own: backup === null ? [] : await new RevocationFile(config.state).load(),
+    reports: [...reports.values()],
+    requested: revoke,
+    origin: { by: `root@${server.hostname}`, at: clock.now() },
+  });
+}
+
+/** A repeated restore changes nothing, so it must not seem to carry out a new `--revoke`. */
+function assertNothingToRevoke(
+  { revoke = [] }: Source,
+  { ownStore }: PreRestoreSurvey,
+  { saved }: RestoredEtcdData,
+): void {
+  const carried = ownStore?.restore?.revocations?.carried ?? [];
+  const out = saved.holders.filter(
+    ({ name, revoked }) => revoked !== undefined || carried.includes(name),
+  );
+  const open = revoke.find(
+    (text) => !out.some(({ name, hostname }) => text === name || text === hostname),
+  );
+  if (open !== undefined)
+    throw new SetupError(
+      `this backup is restored already: run "musterctl certificate revoke ${open}"`,
+    );
 }
 
 async function markReady(

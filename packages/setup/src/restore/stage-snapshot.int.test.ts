@@ -183,6 +183,7 @@ test('a snapshot becomes a cluster with one server, which the former machines ca
   const times = { savedAt: now, at: now, firstRevision };
   const restore = { id, fileHash: null, ...times, server: 'new', machines, isForced: false };
   await makeOnlyServer(staged, {
+    revoked: [],
     restore: { ...restore, hold: 'held' },
     server,
     holder,

@@ -4,6 +4,7 @@ import type { Membership } from '@muster/host';
 import { isPermissionDenied, openEtcdAdmin, RestoredEtcdEditor } from '@muster/registry';
 import type { EtcdAdmin } from '@muster/registry';
 import { fetchEtcdReports, readEtcdOptions, etcdLivenessWindowMs } from '@muster/servers';
+import { interpretReport } from './evaluate-restore.ts';
 import type { PreRestoreSurvey, SurveyedStoreReport } from './evaluate-restore.ts';
 
 interface SurveyOptions {
@@ -44,7 +45,8 @@ async function surveyOnce(options: SurveyOptions): Promise<PreRestoreSurvey> {
   const ask = async (addresses: readonly string[]): Promise<void> => {
     for (const address of addresses) asked.add(address);
     const responses = await fetchEtcdReports({ addresses, tls, limitMs: requestTimeoutMs });
-    for (const [address, report] of responses) if (report !== null) reports.set(address, report);
+    for (const [address, report] of responses)
+      if (report !== null) reports.set(address, interpretReport(report));
   };
   // Probe etcd directly too: it may have a quorum while musterd is stopped or too old to report.
   const probe = async (address: string): Promise<void> => {

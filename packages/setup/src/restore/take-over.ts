@@ -85,6 +85,8 @@ interface TakeOver {
   readonly holder: Identity;
   /** The workers that lose their access to etcd. */
   readonly lockedOut: readonly MachineInBackup[];
+  /** The new records of the identities that are revoked. */
+  readonly revoked: readonly Identity[];
 }
 
 /**
@@ -93,7 +95,7 @@ interface TakeOver {
  */
 export async function makeOnlyServer(
   { saved, data, admin: { roster, users } }: RestoredEtcdData,
-  { restore, server, holder, lockedOut }: TakeOver,
+  { restore, server, holder, lockedOut, revoked }: TakeOver,
 ): Promise<void> {
   const { id: machine, hostname, address } = server;
   await data.dropTransient();
@@ -105,6 +107,10 @@ export async function makeOnlyServer(
     { machine, hostname, address, isReady: true, isEndpoint: true, lostMember: null },
   ]);
   const ids = new Set([machine, ...lockedOut.map(({ id }) => id)]);
+  for (const each of revoked) {
+    await data.writeIdentity(each);
+    if (isMachineRole(each.role)) ids.add(each.name);
+  }
   for (const former of saved.holders)
     if (ids.has(former.name)) await users.remove(etcdUserOf(former));
   await users.addServer(etcdUserOf(holder));

@@ -7,6 +7,8 @@ interface ObservedServer {
   readonly hostname: string;
   readonly isVoter: boolean;
   readonly answers: boolean;
+  /** The leader has yet to remove this server, which was forgotten or has left. */
+  readonly isRemoved?: boolean;
 }
 
 export type LeaveVerdict =
@@ -32,6 +34,10 @@ export function evaluateLeave(
   const futureVoters =
     voters.length % 2 === 0 ? others.filter((each) => each.isVoter || each.answers) : voters;
   const needed = futureVoters.length === 0 ? silent : futureVoters.find(({ answers }) => !answers);
+  if (needed?.isRemoved === true && own.answers) {
+    const reason = `server ${needed.hostname} is being removed, and still has its vote; try again in a minute`;
+    return { type: 'refused', reason };
+  }
   if (needed !== undefined && own.answers) {
     const reason = `server ${needed.hostname} does not answer, so this one is needed; bring it back, or run "musterctl machine forget ${needed.machine}"`;
     return { type: 'refused', reason };

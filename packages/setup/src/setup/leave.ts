@@ -1,4 +1,5 @@
-import { existsSync } from 'node:fs';
+import { readdir } from 'node:fs/promises';
+import { join } from 'node:path';
 import { createApiClient, UnreachableError } from '@muster/client';
 import { messageOf, StoreUnavailableError } from '@muster/core';
 import type { LeaveRequest } from '@muster/core';
@@ -36,12 +37,14 @@ import {
   removeStateFiles,
   removeUnits,
 } from './local-state.ts';
+import { printDrainPreview, stickyUnitsWarning } from './preview-leave.ts';
 import { disableServices, stopMusterd } from './services.ts';
 
 const forcedDrainMs = 60_000;
 
 /** Removes this machine from its cluster. A later run resumes from `Membership.leaving`. */
-export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<void> {
+export async function leave(setup: Setup, request: LeaveRequest): Promise<void> {
+  const { isForced } = request;
   const { membership, config, facts, say, step } = setup;
   const etcd = new LocalEtcd(config.state);
   if (membership === null && !isForced) {
@@ -52,9 +55,10 @@ export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<v
       'no init or join was completed on this machine; --force stops musterd and its units all the same',
     );
   }
+  if (request.isDryRun) return dryRun(setup, request);
   let leaving = membership?.leaving;
   if (membership !== null && (leaving === undefined || leaving === 'begun')) {
-    leaving = await signOff(setup, membership, isForced);
+    leaving = await signOff(setup, membership, request);
     await stopMusterd(setup);
     await writeMembership(config.state, { ...membership, leaving });
   }
@@ -74,8 +78,14 @@ export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<v
   await removeOtherClusterState(setup, null);
   await removeStateFiles(setup, pendingCaFileName, 'restore/work', 'tls', 'membership.json');
   say(`${facts.hostname} has left the cluster. musterd is stopped.`);
-  if (existsSync(etcd.aside)) {
-    say(`${etcd.aside} has a cluster's data and keys. Remove it when you no longer need it.`);
+  const aside = (await readdir(config.state)).filter((name) =>
+    /^(?:etcd|tls)\.old(?:\.\d+)?$/.test(name),
+  );
+  for (const name of aside.sort()) {
+    const content = name.startsWith('etcd') ? 'data and keys' : 'keys';
+    say(
+      `${join(config.state, name)} has a cluster's ${content}. Remove it when you no longer need it.`,
+    );
   }
   if (backups !== null) {
     say(`${backups} has a cluster's backups and keys. Remove it when you no longer need it.`);
@@ -88,11 +98,30 @@ export async function leave(setup: Setup, { isForced }: LeaveRequest): Promise<v
   }
 }
 
+async function dryRun(setup: Setup, { isForced }: LeaveRequest): Promise<void> {
+  const { membership, say } = setup;
+  const found =
+    membership === null || membership.leaving !== undefined
+      ? null
+      : await survey(setup, membership).catch((error: unknown) => {
+          if (!isForced) throw withForceHint(error);
+          return null;
+        });
+  if (found === null || 'original' in found) say('All units of this machine would be stopped.');
+  else {
+    if (found.verdict.type === 'refused') throw new SetupError(found.verdict.reason);
+    await printDrainPreview(setup);
+    const warnings = [await stickyUnitsWarning(setup, found.connection), riskOf(found.verdict)];
+    for (const line of warnings) if (line !== null) say(line);
+  }
+  say('Nothing was changed.');
+}
+
 /** Drains this machine and asks the cluster to remove it. Returns `released` if it has done so. */
 async function signOff(
   setup: Setup,
   membership: Membership,
-  isForced: boolean,
+  { isForced, canPrompt }: LeaveRequest,
 ): Promise<'released' | 'alone'> {
   const { config, facts, note, step } = setup;
   const giveUp = (error: unknown): 'released' | 'alone' => {
@@ -113,7 +142,7 @@ async function signOff(
   const { connection, verdict, servers } = found;
   if (verdict.type === 'refused') throw new SetupError(verdict.reason);
   if (membership.leaving === undefined) {
-    await confirm(setup, verdict);
+    await confirm(setup, found, canPrompt && !isForced);
     const limitMs = isForced ? forcedDrainMs : Infinity;
     if (verdict.type !== 'last') {
       await drainSelf(setup, connection, { limitMs, isForced }).catch((error: unknown) => {
@@ -225,11 +254,21 @@ function withForceHint(error: unknown): Error {
   return isSilent ? new UnreachableError(text) : new SetupError(text);
 }
 
-async function confirm({ note, ask }: Setup, verdict: LeaveVerdict): Promise<void> {
-  if (verdict.type === 'free') return;
-  const ends = 'This is the last machine: its units stop, and the cluster ends.';
-  note('reason' in verdict ? verdict.reason : ends);
-  await ask('Leave?');
+async function confirm(
+  setup: Setup,
+  { connection, verdict }: Survey,
+  asksForSticky: boolean,
+): Promise<void> {
+  const [sticky, risk] = [await stickyUnitsWarning(setup, connection), riskOf(verdict)];
+  for (const line of [risk, sticky]) if (line !== null) setup.note(line);
+  if (risk !== null || (sticky !== null && asksForSticky)) await setup.ask('Leave?');
+}
+
+function riskOf(verdict: LeaveVerdict): string | null {
+  if ('reason' in verdict) return verdict.reason;
+  return verdict.type === 'last'
+    ? 'This is the last machine: its units stop, and the cluster ends.'
+    : null;
 }
 
 interface Survey {
@@ -277,7 +316,10 @@ async function evaluate(
   const seen = roster.servers.map(async (server) => {
     const member = findEtcdMember(server, all);
     if (member === undefined || member.clientUrl === null) return [];
-    return [{ ...server, isVoter: !member.isLearner, answers: await members.answers(member) }];
+    const isRemoved = roster.departures.get(server.machine) === 'remove';
+    return [
+      { ...server, isRemoved, isVoter: !member.isLearner, answers: await members.answers(member) },
+    ];
   });
   const otherNames = others.map(({ hostname }) => hostname);
   return evaluateLeave(machine, (await Promise.all(seen)).flat(), otherNames);

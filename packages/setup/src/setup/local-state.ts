@@ -21,6 +21,7 @@ const clusterFiles = [
   'machines.json',
   'alerts.json',
   'full-backup.json',
+  'revocations.json',
 ];
 
 export async function removeStateFiles(

@@ -251,7 +251,7 @@ test('a unit that the backup does not know keeps its name, its port and its cred
   });
 });
 
-test('a unit with another text keeps the value of its credential', async () => {
+test('machines keep the newer value of a credential, until it is set again', async () => {
   await cluster.setCredential('key', 'old');
   await cluster.write('a.service', text(1, 'MachineID=m2', 'LoadCredential=key'));
   await cluster.write('b.service', text(1, 'MachineID=m3', 'LoadCredential=key'));
@@ -264,7 +264,9 @@ test('a unit with another text keeps the value of its credential', async () => {
   await pass();
   expect(values()).toEqual(['new', 'new']);
   await cluster.accept();
-  expect([values(), jobs()]).toEqual([['new', 'old'], []]);
+  expect([values(), jobs()]).toEqual([['new', 'new'], []]);
+  await cluster.setCredential('key', 'newest', false);
+  expect(values()[1]).toBe('newest');
 });
 
 test('a machine that returns late keeps what the backup lacks, and ends what has failed over', async () => {

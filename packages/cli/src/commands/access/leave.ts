@@ -3,13 +3,24 @@ import type { CommandContext } from '../../connection/context.ts';
 import { spawnMusterdSetup } from '../../connection/run-setup.ts';
 import { yesOption } from '../../output/confirm.ts';
 
+interface Options {
+  readonly force?: boolean;
+  readonly dryRun?: boolean;
+}
+
 export function addLeaveCommand(program: Command, context: CommandContext): void {
   program
     .command('leave')
     .description('move the units of this machine away, and take it out of its cluster')
     .option('--force', 'leave even if the cluster does not respond, or units cannot move')
+    .option('--dry-run', 'only say what would happen')
     .addOption(yesOption())
-    .action(({ force = false }: { readonly force?: boolean }, command: Command) =>
-      spawnMusterdSetup(context, command, { verb: 'leave', isForced: force }),
+    .action(({ force = false, dryRun = false }: Options, command: Command) =>
+      spawnMusterdSetup(context, command, {
+        verb: 'leave',
+        isForced: force,
+        isDryRun: dryRun,
+        canPrompt: context.terminal.canPrompt,
+      }),
     );
 }

@@ -18,7 +18,7 @@ export function addAcceptRestoreCommand(program: Command, context: CommandContex
   program
     .command('accept')
     .description('resume scheduling after a restore, and list the kept units')
-    .argument('[unit...]', 'with --replace: names or patterns of kept units (default: all)')
+    .argument('[unit...]', 'with --replace: kept units, patterns or credentials (default: all)')
     .option('--save <directory>', 'write out the files of the kept units')
     .option('--replace', 'stop kept units, or revert them to the backup')
     .addOption(new Option('--dry-run', 'only say what would happen').conflicts('save'))

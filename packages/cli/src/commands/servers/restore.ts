@@ -8,6 +8,7 @@ interface Options {
   readonly address?: string;
   readonly force?: boolean;
   readonly identity?: readonly string[];
+  readonly revoke?: readonly string[];
   readonly dryRun?: boolean;
 }
 
@@ -23,6 +24,11 @@ export function addRestoreCommand(program: Command, context: CommandContext): vo
       'a file with the secret key of age that opens the backup',
       (file: string, before?: readonly string[]) => [...(before ?? []), resolve(file)],
     )
+    .option(
+      '--revoke <name>',
+      'revoke a login or machine of the backup before the API opens',
+      (name: string, before?: readonly string[]) => [...(before ?? []), name],
+    )
     .option('--dry-run', 'only check the backup and list its contents')
     .option('--force', 'restore even if the cluster has a majority')
     .option('--address <ip>', addressHelp)
@@ -33,6 +39,7 @@ export function addRestoreCommand(program: Command, context: CommandContext): vo
         verb: 'restore',
         file: resolve(file),
         identityFiles: options.identity ?? [],
+        revoke: options.revoke ?? [],
         isDryRun: options.dryRun ?? false,
       }),
     );

@@ -1,0 +1,129 @@
+import { isDeepStrictEqual } from 'node:util';
+import { ReconcileLoop } from '@muster/core';
+import type {
+  AgentRegistry,
+  Assignment,
+  Clock,
+  Credential,
+  Log,
+  Revision,
+  StickyHome,
+  WatchedRecords,
+} from '@muster/core';
+import { isUndoneByRestore } from '@muster/core/recovery';
+import type { HomeNote, MachineNotes, RevisionNote } from '@muster/core/recovery';
+import type { CredentialDiskStore } from '../credentials/local-credentials.ts';
+
+export interface NoteKeeperOptions {
+  readonly machine: string;
+  readonly registry: {
+    readonly agent: Pick<AgentRegistry, 'snapshot' | 'onChange'>;
+    readonly homes: Pick<WatchedRecords<StickyHome>, 'snapshot' | 'onChange'>;
+    readonly credentials: Pick<WatchedRecords<Credential>, 'snapshot' | 'onChange'>;
+  };
+  /** The notes that are on disk when musterd starts, or null if there are none. */
+  readonly saved: MachineNotes | null;
+  readonly save: (notes: MachineNotes) => Promise<void>;
+  /** Null if this musterd installs no credentials. */
+  readonly credentialFiles: Pick<CredentialDiskStore, 'list'> | null;
+  /** Replaces `Machine.notes`, which has to be `saved` at first. */
+  readonly publish: (notes: MachineNotes | undefined) => void;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+const noNotes: MachineNotes = { homes: [], credentials: [], runs: [] };
+const maxRuns = 200;
+
+/**
+ * Notes on disk which sticky data this machine has or has handed over, and which jobs with
+ * `Once=yes` it has run. It publishes what etcd lacks, as after a restore or in a new cluster.
+ */
+export class MachineNoteKeeper {
+  readonly #options: NoteKeeperOptions;
+  #notes: MachineNotes;
+  #saved: MachineNotes;
+  #published: MachineNotes;
+  /** The homes of the last pass. One that has gone since was removed on purpose. */
+  #seen: ReadonlyMap<string, StickyHome> = new Map();
+
+  constructor(options: NoteKeeperOptions) {
+    this.#options = options;
+    this.#notes = this.#saved = this.#published = options.saved ?? noNotes;
+  }
+
+  /** Runs until the signal aborts. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { registry, clock, log } = this.#options;
+    const loop = new ReconcileLoop({
+      clock,
+      pass: () => this.#pass(),
+      resyncMs: 30_000,
+      restMs: () => 200,
+      maxBackoffMs: 10_000,
+      onFailure: (err, failures) => {
+        if (failures === 30) log.warn({ err }, 'cannot update the notes of this machine');
+      },
+    });
+    const sources = [registry.agent, registry.homes, registry.credentials];
+    const unsubscribe = sources.map((source) => source.onChange(() => loop.kick()));
+    await loop.run(signal);
+    for (const undo of unsubscribe) undo();
+  }
+
+  async #pass(): Promise<void> {
+    const { registry, save, publish } = this.#options;
+    const { assignments, isOnHold, keepsUnits, acceptedAt = 0 } = registry.agent.snapshot();
+    const restoredAt = keepsUnits === true ? acceptedAt : 0;
+    const { records } = registry.homes.snapshot();
+    // The notes stay as they are during the hold, because another backup may still be restored.
+    if (isOnHold !== true) {
+      const homes = this.#nextHomes(records, restoredAt);
+      this.#notes = { ...noNotes, homes, runs: this.#nextRuns(assignments) };
+      this.#seen = records;
+    }
+    const notes = this.#notes;
+    const homes = notes.homes.filter(
+      (note) => records.get(note.unit)?.modRevision !== note.revision,
+    );
+    const credentials = await this.#newerCredentials(restoredAt);
+    const news = { ...(isOnHold === true ? notes : { homes, runs: [] }), credentials };
+    if (!isDeepStrictEqual(news, this.#published))
+      publish(isDeepStrictEqual(news, noNotes) ? undefined : news);
+    this.#published = news;
+    if (!isDeepStrictEqual(notes, this.#saved)) await save(notes);
+    this.#saved = notes;
+  }
+
+  #nextHomes(records: ReadonlyMap<string, StickyHome>, restoredAt: Revision): HomeNote[] {
+    const staying = this.#notes.homes.filter(
+      ({ unit }) => records.has(unit) || !this.#seen.has(unit),
+    );
+    const notes = new Map(staying.map((note) => [note.unit, note]));
+    for (const { unit, machine, hostname, modRevision: revision } of records.values()) {
+      const note = notes.get(unit);
+      if (note === undefined && machine !== this.#options.machine) continue;
+      if (note !== undefined && isUndoneByRestore(note.revision, revision, restoredAt)) continue;
+      notes.set(unit, { unit, machine, ...(hostname && { hostname }), revision });
+    }
+    return [...notes.values()];
+  }
+
+  #nextRuns(assignments: readonly Assignment[]): RevisionNote[] {
+    const notes = new Map(this.#notes.runs.map((note) => [note.name, note]));
+    for (const { unit: name, run } of assignments)
+      if (run?.machine === this.#options.machine) notes.set(name, { name, revision: run.id });
+    return [...notes.values()].sort((a, b) => a.revision - b.revision).slice(-maxRuns);
+  }
+
+  async #newerCredentials(restoredAt: Revision): Promise<RevisionNote[]> {
+    const { registry, credentialFiles } = this.#options;
+    if (restoredAt === 0 || credentialFiles === null) return [];
+    const { records } = registry.credentials.snapshot();
+    return [...(await credentialFiles.list())]
+      .filter(([name, seen]) =>
+        isUndoneByRestore(seen, records.get(name)?.modRevision ?? 0, restoredAt),
+      )
+      .map(([name, revision]) => ({ name, revision }));
+  }
+}

@@ -1,0 +1,83 @@
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import type { HomeNote } from '../model/machine-notes.ts';
+import { groupBy } from '../runtime/group-by.ts';
+import { unitFactsIn } from '../unit-facts/unit-facts.ts';
+
+/* These functions compare the records in etcd with the notes of the machines that are present. */
+
+type HomeNotes = ReadonlyMap<string, HomeNote>;
+
+/** The scheduler asks for each pair of a unit and a machine, so the result is cached. */
+const cache = new WeakMap<ClusterSnapshot, { revision: number; notes: HomeNotes }>();
+
+/** Returns the newest note of each sticky unit whose home in etcd is older or missing. */
+export function newerHomeNotes(snapshot: ClusterSnapshot): HomeNotes {
+  const { revision, machines, homes } = snapshot;
+  const cached = cache.get(snapshot);
+  if (cached?.revision === revision) return cached.notes;
+  const notes = new Map<string, HomeNote>();
+  for (const machine of machines.values()) {
+    for (const note of machine.notes?.homes ?? []) {
+      const stored = homes.get(note.unit)?.modRevision ?? -1;
+      // A note from the future must not outlast an operator's decision.
+      const isNewer = stored < 0 || (stored < note.revision && note.revision <= revision);
+      if (isNewer && note.revision > (notes.get(note.unit)?.revision ?? 0))
+        notes.set(note.unit, note);
+    }
+  }
+  cache.set(snapshot, { revision, notes });
+  return notes;
+}
+
+/** Returns the note by which a unit has moved away from the home that a backup has, or null. */
+export function noteAgainstHome(snapshot: ClusterSnapshot, unit: string): HomeNote | null {
+  const home = snapshot.homes.get(unit);
+  if (home === undefined || home.modRevision >= (snapshot.restore?.firstRevision ?? 0)) return null;
+  const note = newerHomeNotes(snapshot).get(unit);
+  return note === undefined || note.machine === home.machine ? null : note;
+}
+
+/** A credential of which machines keep a newer value than the restored etcd has. */
+export interface KeptCredential {
+  readonly name: string;
+  /** The machines with such a value. The first one has the newest. */
+  readonly machines: readonly string[];
+  readonly isInBackup: boolean;
+}
+
+export function keptCredentials(snapshot: ClusterSnapshot): KeptCredential[] {
+  const { machines, credentials } = snapshot;
+  const newer = [...machines.values()]
+    .flatMap(({ id, notes }) => notes?.credentials.map((note) => ({ ...note, id })) ?? [])
+    .filter(({ name, revision }) => revision > (credentials.get(name)?.modRevision ?? 0))
+    .filter(({ revision }) => revision <= snapshot.revision)
+    .sort((a, b) => b.revision - a.revision || a.id.localeCompare(b.id));
+  return [...groupBy(newer, ({ name }) => name)].map(([name, notes]) => ({
+    name,
+    machines: notes.map(({ id }) => id),
+    isInBackup: credentials.has(name),
+  }));
+}
+
+/** Returns the units that name a credential, and are on a machine that keeps a newer value. */
+export function unitsWithKeptCredential(snapshot: ClusterSnapshot, kept: KeptCredential): string[] {
+  const copies = [...snapshot.states.values()].flatMap((byMachine) =>
+    kept.machines.flatMap((id) => byMachine.get(id) ?? []),
+  );
+  const using = copies.filter(({ unit, hash }) =>
+    unitFactsIn(snapshot, unit, hash).credentials.some(({ name }) => name === kept.name),
+  );
+  return [...new Set(using.map(({ unit }) => unit))].sort();
+}
+
+/** Returns the jobs with `Once=yes` that have run since the backup, and whose result is lost. */
+export function jobsWithForgottenRun({ machines, runs, states }: ClusterSnapshot): string[] {
+  const jobs = [...machines.values()].flatMap(({ id, notes }) =>
+    (notes?.runs ?? []).filter(
+      ({ name, revision }) =>
+        runs.get(name)?.runs.some((run) => run.id >= revision) !== true &&
+        states.get(name)?.get(id)?.mark === undefined,
+    ),
+  );
+  return [...new Set(jobs.map(({ name }) => name))].sort();
+}
