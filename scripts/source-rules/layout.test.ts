@@ -11,7 +11,7 @@ const order: Readonly<Record<string, string>> = {
   systemd: 'programs dbus files lease-guard commands fake manager podman host runs analyze',
   agent: 'decide credentials prepare act checks report outages',
   scheduler:
-    'collections hosts constraints model selection placement moves changes turns liveness rollouts reboots addresses routes timers files restores planner explain leader',
+    'collections hosts constraints model selection placement moves changes turns surge liveness rollouts reboots addresses routes timers files restores planner explain leader',
   protocol: 'schemas',
   files: 'stream disk store',
   backup: '',

@@ -28,7 +28,7 @@ export {
   unitNameMakesPathUnsafe,
   pathBelow,
   pathExpander,
-  unescapeUnitNamePart,
+  expandNameSpecifiers,
 } from './files/paths.ts';
 export { selectedFiles, buildSelection } from './files/selection.ts';
 export type { FileSelection } from './files/selection.ts';

@@ -80,10 +80,11 @@ export type {
   RescheduleHistory,
   AssignmentRole,
 } from './model/assignment.ts';
-export { changeFailureCodes, waitsForTurn } from './model/change.ts';
+export { blueGreenStages, changeFailureCodes, waitsForTurn } from './model/change.ts';
 export type {
   RollingChange,
   RollingChangeFields,
+  BlueGreenStage,
   ChangeFailure,
   ChangeWrite,
   RollingRequestGroup,
@@ -320,6 +321,7 @@ export {
   serializeUnitFile,
 } from './unit-file/parser.ts';
 export type { UnitFile, UnitOption } from './unit-file/parser.ts';
+export { isSurgeName, surgeNameOf, withoutSurgePrefix } from './unit-file/surge-name.ts';
 export { reservedNameProblem } from './unit-file/reserved-names.ts';
 export { maxUnitsPerRequest, OptionSizeLimiter } from './unit-file/size-limits.ts';
 export { readSystemdFindings } from './unit-file/systemd-findings.ts';
@@ -397,6 +399,8 @@ export { resourceKinds } from './options/resources.ts';
 export type { ResourceNeed, ResourceKind, UnitResources } from './options/resources.ts';
 export { isInactiveWhenDone, mayEndNormally } from './options/service-type.ts';
 export { checkUnitFile } from './lint/check-unit-file.ts';
+export { blueGreenObstacle } from './options/strategy.ts';
+export { deriveSurgeFile, surgeSourceHash } from './unit-facts/surge-file.ts';
 export { jobRunContentHash } from './unit-facts/run-content.ts';
 export { unitFactsOf, clearUnitFactsCache, unitFactsIn } from './unit-facts/unit-facts.ts';
 export type { UnitFacts } from './unit-facts/unit-facts.ts';

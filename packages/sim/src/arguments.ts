@@ -25,6 +25,7 @@ const usualMinutes: Partial<Record<Scenario, string>> = {
   changes: '0.75',
   files: '0.15',
   routes: '0.25',
+  'blue-green': '0.5',
   restores: '0.5',
 };
 

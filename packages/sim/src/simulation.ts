@@ -49,7 +49,8 @@ const rebootMs = 2_000;
 export async function simulate(options: SimulationOptions): Promise<Outcome> {
   const { scenario = 'all' } = options;
   if (scenario === 'restores') return await new RestoresSimulation(options).run();
-  if (scenario === 'routes') return await new RoutesSimulation(options).run();
+  if (scenario === 'routes' || scenario === 'blue-green')
+    return await new RoutesSimulation(options).run();
   const simulation =
     scenario === 'files' ? new FilesSimulation(options) : new Simulation({ ...options, scenario });
   return await simulation.run();
@@ -62,7 +63,7 @@ function describe(world: World, unit: string, assignment: Assignment): string {
 }
 
 type CommonOptions = SimulationOptions & {
-  readonly scenario: Exclude<Scenario, 'files' | 'restores' | 'routes'>;
+  readonly scenario: Exclude<Scenario, 'files' | 'restores' | 'routes' | 'blue-green'>;
 };
 
 class Simulation {

@@ -213,6 +213,7 @@ export const scenarios = [
   'files',
   'restores',
   'routes',
+  'blue-green',
 ] as const;
 export type Scenario = (typeof scenarios)[number];
 

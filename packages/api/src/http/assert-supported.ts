@@ -30,6 +30,8 @@ function newerOptions(files: readonly NewFile[]): NewerOption[] {
       phrases.set('files', `${name} brings files`);
     const routing = phrases.has('routes') ? undefined : facts.routing.routingOption;
     if (routing !== undefined) phrases.set('routes', `${name} has ${routing}`);
+    if (!phrases.has('blueGreen') && facts.isBlueGreen)
+      phrases.set('blueGreen', `${name} has Strategy=blue-green`);
     const option = phrases.has('checks') ? undefined : facts.checksOption;
     if (option !== undefined) phrases.set('checks', `${name} has ${option}=`);
   }

@@ -3,6 +3,7 @@ import {
   InvalidInputError,
   NotFoundError,
   quadletUnitName,
+  surgeNameOf,
   templateOf,
 } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
@@ -34,7 +35,8 @@ export function journalSourceMachines(
   for (const name of names) {
     for (const { machine } of records.placements.get(name)?.machines ?? [])
       add(machine, name, null);
-    for (const machine of records.states.get(name)?.keys() ?? []) add(machine, name, null);
+    for (const each of [name, surgeNameOf(name)])
+      for (const machine of records.states.get(each)?.keys() ?? []) add(machine, name, null);
   }
   for (const name of names) {
     for (const { machine, at = now } of records.placements.get(name)?.left ?? []) {

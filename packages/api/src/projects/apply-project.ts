@@ -102,7 +102,8 @@ export async function planProject(
         ...(way === undefined ? {} : { way }),
         placement: placements.get(unit) ?? null,
       };
-      return { ...placed, warnings: [...change.warnings, ...warningsOf(placed)] };
+      const ofRestart = preview.warnings?.get(unit) ?? [];
+      return { ...placed, warnings: change.warnings.concat(warningsOf(placed), ofRestart) };
     }),
     others: preview.others,
     refusals: reasonsToRefuseApply(draft, forecast),

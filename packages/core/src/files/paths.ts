@@ -59,7 +59,7 @@ function partOfName(specifier: string, unit: string): string {
 }
 
 /** Undoes systemd's escapes in a part of a unit's name, and doubles `%` for use in a unit file. */
-export function unescapeUnitNamePart(name: string): string {
+function unescapeUnitNamePart(name: string): string {
   return name
     .replaceAll('-', '/')
     .replace(/\\x([0-7][0-9a-f])/gi, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)))
@@ -79,4 +79,21 @@ export function pathBelow(top: string, path: string): string | null {
 
 export function joinPaths(...parts: readonly string[]): string {
   return parts.filter((part) => part !== '').join('/');
+}
+
+/** Expands name specifiers such as `%n` as systemd would for `unit`. @see systemd.unit(5) */
+export function expandNameSpecifiers(unit: string, value: string): string {
+  const { prefix, instance } = parseUnitName(unit);
+  const stem = instance === null ? prefix : `${prefix}@%i`;
+  const last = prefix.slice(prefix.lastIndexOf('-') + 1);
+  const names: Readonly<Record<string, string>> = {
+    '%n': `${stem}.service`,
+    '%N': stem,
+    '%p': prefix,
+    '%P': unescapeUnitNamePart(prefix),
+    '%j': last,
+    '%J': unescapeUnitNamePart(last),
+    '%f': instance === null ? `/${unescapeUnitNamePart(prefix)}` : '%f',
+  };
+  return value.replace(/%./g, (specifier) => names[specifier] ?? specifier);
 }

@@ -109,8 +109,9 @@ export interface PlacementSideEffect {
  * The strategies for restarting a unit in a rolling change:
  * - `successor-first`: the old copy runs until the new one is up on another machine.
  * - `in-place`: the unit is down while it is restarted.
+ * - `blue-green`: a surge copy serves while the unit is restarted, however many instances are up.
  */
-export const rollingRestartOrders = ['successor-first', 'in-place'] as const;
+export const rollingRestartOrders = ['successor-first', 'in-place', 'blue-green'] as const;
 
 /** How a rolling change restarts a unit with a health check while no other instance is up. */
 export interface LoneInstanceRestart {
@@ -129,6 +130,8 @@ export interface PlacementPreview {
   readonly others: readonly PlacementSideEffect[];
   /** The restart strategy of each unit that needs one. Absent if none does. */
   readonly ways?: ReadonlyMap<string, LoneInstanceRestart>;
+  /** A warning about the restart of each unit that has one. Absent if none has. */
+  readonly warnings?: ReadonlyMap<string, string>;
 }
 
 /**

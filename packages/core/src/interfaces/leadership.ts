@@ -151,6 +151,8 @@ export interface Leadership {
   writeChanges(writes: readonly ChangeWrite[]): Promise<CommitResult>;
   /** Not atomic: after a `conflict`, the records without a conflict have still been written. */
   writeTimers(writes: readonly TimerWrite[]): Promise<CommitResult>;
+  /** Not atomic: after a `conflict`, the units without a conflict have still been written. */
+  writeSurgeCopies(writes: readonly UnitWrite[]): Promise<CommitResult>;
   writeTask(change: RebootTaskWrite): Promise<CommitResult>;
   /** Not atomic: after a `conflict`, the units without a conflict have still been written. */
   writeRollout(step: RolloutWrite): Promise<CommitResult>;

@@ -25,5 +25,10 @@ export interface Address {
   readonly routes?: readonly Route[] | undefined;
   /** The copy passed its health check earlier, but fails it now. Set only if it has routes. */
   readonly isFailing?: true | undefined;
+  /**
+   * In a blue-green update, the copy does not run the version that serves. It gets the requests of
+   * a route only if no other copy is up. Names ignore this field.
+   */
+  readonly isStandby?: true | undefined;
   readonly modRevision: Revision;
 }

@@ -31,7 +31,18 @@ export interface RollingRequestGroup {
   readonly id: string;
   /** The request only restarts the units, and does not change their file. */
   readonly isRestart?: true;
+  /** Present if the units have `Strategy=blue-green`, and their new file needs a restart. */
+  readonly stage?: BlueGreenStage;
 }
+
+/**
+ * - `starting`: the old version gets the requests, while the surge copies start or after a failure.
+ * - `switched`: the new version gets them, and the old processes stay for a switch back.
+ * - `restarting`: the instances get the new file, and then take over from their surge copies.
+ */
+export const blueGreenStages = ['starting', 'switched', 'restarting'] as const;
+
+export type BlueGreenStage = (typeof blueGreenStages)[number];
 
 /**
  * - `failed`: the copy has failed, ended or flapped, or its start has failed.
@@ -49,7 +60,7 @@ export const changeFailureCodes = [
 ] as const;
 
 /** The first copy that failed in a rolling change. While it is stored, the change is halted. */
-export interface ChangeFailure extends RollingRequestGroup {
+export interface ChangeFailure extends Omit<RollingRequestGroup, 'stage'> {
   /** The hash of the unit file with which the copy failed. */
   readonly hash: string;
   readonly unit: string;

@@ -21,6 +21,7 @@ const firstVersions = {
   limits: 12,
   trials: 13,
   chat: 13,
+  blueGreen: 14,
 } as const;
 
 export type VersionedFeature = keyof typeof firstVersions;

@@ -42,8 +42,9 @@ export interface Capacity {
  * - 11: `notify` and `notified`
  * - 12: `limits/<project>`, and confined units
  * - 13: `isOnTrial` in `credential/<name>`, and the format `chat` in `notify`
+ * - 14: surge copies, `stage` in `change/<name>`, and `isStandby` in addresses
  */
-export const recordVersion = 13;
+export const recordVersion = 14;
 
 /**
  * The presence of a machine, stored under `machine/<id>`. The machine writes it on its lease, so

@@ -43,6 +43,7 @@ import { checkImpliedByRoute, readRouting, routingOptionNames } from './routing.
 import type { UnitRouting } from './routing.ts';
 import { isInactiveWhenDone, isOneshot, readOnceOption } from './service-type.ts';
 import { readStickyOption } from './sticky.ts';
+import { readStrategy } from './strategy.ts';
 
 /** What a unit file says about the machines that can run the unit. Specifiers are expanded. */
 export interface Requirements
@@ -73,6 +74,8 @@ export interface Requirements
   /** The health check. Without one, muster knows only whether the unit is active. */
   readonly check: HealthCheck | null;
   readonly replacement: DrainAndRollbackPolicy;
+  /** Set for `Strategy=blue-green`: surge copies serve while the instances get a new file. */
+  readonly isBlueGreen?: true;
   readonly preferences: Preferences | null;
   /** Null if the unit reserves nothing. */
   readonly resources: UnitResources | null;
@@ -142,9 +145,10 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
     mayHaveName: hasNetworkName || portsDependOnInstance(file, name),
     minReadyMs: availability.availability.minReadyMs,
   });
-  const disregarded = [reserving, availability, sticky, once, routed, checking, replacing].flatMap(
-    ({ problems }) => problems,
-  );
+  const traits = { file, name, isGlobal, isSticky, resources, onPartition: partition.onPartition };
+  const strategy = readStrategy(valueOf('Strategy'), traits);
+  const newer = [reserving, availability, sticky, once, routed, checking, replacing, strategy];
+  const disregarded = newer.flatMap(({ problems }) => problems);
   const requirements: Requirements = {
     machineId,
     metadata: metadata.metadata,
@@ -163,6 +167,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
     availability: availability.availability,
     check,
     replacement,
+    ...(strategy.isBlueGreen && { isBlueGreen: true }),
     preferences,
     resources,
     ...(given.has('Tree') ? readBundleRequirements(file) : {}),
@@ -222,6 +227,7 @@ const fleetOptions = [
   ...availabilityOptionNames,
   ...healthCheckOptionNames,
   ...drainAndRollbackOptions,
+  'Strategy',
   ...preferenceOptionNames,
   ...resourceOptionNames,
   ...routingOptionNames,

@@ -5,7 +5,7 @@ import { isIpAddress } from '../options/ports.ts';
 
 export interface RouteBackend extends Pick<
   Address,
-  'unit' | 'machine' | 'ip' | 'isUp' | 'isFailing'
+  'unit' | 'machine' | 'ip' | 'isUp' | 'isFailing' | 'isStandby'
 > {
   readonly port: number;
 }
@@ -20,24 +20,29 @@ export function backendsByRoute(
   addresses: Iterable<Address>,
 ): ReadonlyMap<string, readonly RouteBackend[]> {
   const byRoute = new Map<string, RouteBackend[]>();
-  for (const { unit, machine, ip, isUp, isFailing, routes = [] } of addresses) {
+  for (const { unit, machine, ip, isUp, isFailing, isStandby, routes = [] } of addresses) {
     for (const route of routes) {
       const copies = byRoute.get(routeKey(route)) ?? [];
-      copies.push({ unit, machine, ip, isUp, isFailing, port: route.port });
+      copies.push({ unit, machine, ip, isUp, isFailing, isStandby, port: route.port });
       byRoute.set(routeKey(route), copies);
     }
   }
   return byRoute;
 }
 
-/** Returns the copies that get a route's requests: those that are up, or else the failing ones. */
+/**
+ * Returns the copies that get a route's requests: those that are up, or else the failing ones. Of
+ * these, copies on standby are used only if there are no others.
+ */
 export function activeBackends(copies: readonly RouteBackend[]): RouteBackend[] {
   // Machines report these values themselves, and they go into HAProxy's configuration file.
   const usable = copies.filter(
     ({ ip, port }) => isIpAddress(ip) && port !== autoPort && port <= 65_535,
   );
   const up = usable.filter(({ isUp }) => isUp);
-  return up.length > 0 ? up : usable.filter(({ isFailing }) => isFailing);
+  const best = up.length > 0 ? up : usable.filter(({ isFailing }) => isFailing);
+  const preferred = best.filter(({ isStandby }) => isStandby !== true);
+  return preferred.length > 0 ? preferred : best;
 }
 
 /** Whether proxies send requests to a copy. The scheduler asks this before it stops one. */

@@ -2,6 +2,7 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Route } from '../model/route.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { unitFactsOf, unitFactsIn } from '../unit-facts/unit-facts.ts';
+import { withoutSurgePrefix } from '../unit-file/surge-name.ts';
 import { templateOrName, parseUnitName } from '../unit-file/unit-name.ts';
 
 /** One `Route=` line in one of a unit's files. It reserves the host against other owners. */
@@ -35,7 +36,8 @@ export function routeHostRefs(
 /** Returns the routes in all files of one unit, except the files in project revisions. */
 export function routeHostRefsOf(snapshot: ClusterSnapshot, name: string): RouteHostRef[] {
   const unit = snapshot.units.get(name);
-  const project = unit && (unit.project?.name ?? null);
+  const owner = snapshot.units.get(withoutSurgePrefix(name));
+  const project = owner && (owner.project?.name ?? null);
   const uses: RouteHostRef[] = [];
   const seen: string[] = [];
   const add = (hash: string | undefined, from: RouteHostRef['source'], excerpt?: string): void => {

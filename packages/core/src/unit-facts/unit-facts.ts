@@ -126,6 +126,10 @@ export class UnitFacts {
     return mayHave && this.requirements.resources?.hasAutoPort === true;
   }
 
+  get isBlueGreen(): boolean {
+    return this.#source.text.includes('\nStrategy=') && this.requirements.isBlueGreen === true;
+  }
+
   get isOnce(): boolean {
     return this.#source.text.includes('\nOnce=') && this.requirements.isOnce;
   }

@@ -26,7 +26,8 @@ export type HaproxyCommand =
 
 /**
  * Returns the next commands that make HAProxy's servers match the tables. Old servers of a backend
- * are disabled only once all new ones are seen to be enabled, so a change takes two rounds.
+ * are disabled only once all new ones are seen to be enabled, so a change takes two rounds. With
+ * `switchesAtOnce`, the first round only adds servers, and the second enables and disables them.
  */
 export function commandsToSyncServers(
   tables: BackendTables,
@@ -35,15 +36,21 @@ export function commandsToSyncServers(
   return [...backends].flatMap(([backend, servers]): HaproxyCommand[] => {
     const wanted = enabledServerNames(tables[backend]);
     const missing = [...wanted].filter((server) => servers.get(server) !== true);
-    if (missing.length > 0) {
-      return missing.flatMap((server) => [
-        ...(servers.has(server) ? [] : [{ type: 'add' as const, backend, server }]),
-        { type: 'enable', backend, server },
-      ]);
+    const surplus = [...servers].flatMap(([server, isEnabled]) =>
+      isEnabled && !wanted.has(server) ? server : [],
+    );
+    const commands = (type: 'add' | 'enable' | 'disable', names: readonly string[]) =>
+      names.map((server) => ({ type, backend, server }));
+    if (tables[backend]?.switchesAtOnce === true) {
+      const unknown = missing.filter((server) => !servers.has(server));
+      if (unknown.length > 0) return commands('add', unknown);
+      return [...commands('enable', missing), ...commands('disable', surplus)];
     }
-    return [...servers]
-      .filter(([server, isEnabled]) => isEnabled && !wanted.has(server))
-      .map(([server]) => ({ type: 'disable', backend, server }));
+    if (missing.length === 0) return commands('disable', surplus);
+    return missing.flatMap((server) => [
+      ...commands('add', servers.has(server) ? [] : [server]),
+      ...commands('enable', [server]),
+    ]);
   });
 }
 

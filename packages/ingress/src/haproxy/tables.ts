@@ -11,6 +11,8 @@ export interface BackendTable {
   readonly holds: boolean;
   /** If the table has no servers, the units whose copies it is waiting for. */
   readonly awaited?: readonly string[];
+  /** Set during a blue-green update, in which old and new servers must not overlap. */
+  readonly switchesAtOnce?: true;
 }
 
 /** The tables by backend name. A route without a table has no copy, and responds with 503. */
@@ -53,10 +55,12 @@ export function planBackendTables(
 ): BackendTables {
   const found = new Map<string, BackendServer[]>();
   const awaited = new Map<string, Pick<BackendTable, 'awaited'>>();
+  const switching = new Set<string>();
   for (const [key, copies] of backendsByRoute(records.values())) {
     const active = activeBackends(copies);
     const servers = active.map(({ unit, machine, ip, port }) => ({ unit, machine, ip, port }));
     found.set(backendNameOf(key), servers);
+    if (copies.some(({ isStandby }) => isStandby)) switching.add(backendNameOf(key));
     if (servers.length === 0)
       awaited.set(backendNameOf(key), { awaited: copies.map(({ unit }) => unit).sort() });
   }
@@ -70,7 +74,8 @@ export function planBackendTables(
     const hasGivenUp = before[backend]?.holds === false || overdue.has(backend);
     servers.sort((a, b) => (addressKey(a) < addressKey(b) ? -1 : 1));
     const holds = servers.length > 0 || !hasGivenUp;
-    tables[backend] = { servers, holds, ...awaited.get(backend) };
+    const atOnce = switching.has(backend) && { switchesAtOnce: true as const };
+    tables[backend] = { servers, holds, ...awaited.get(backend), ...atOnce };
   }
   return tables;
 }

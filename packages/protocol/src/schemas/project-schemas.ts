@@ -117,7 +117,8 @@ const unitChange = Type.Object(
       Type.Object(
         { order: enumOf(rollingRestartOrders), reason: Type.String() },
         {
-          description: 'How and why the only instance of a unit with a health check is restarted.',
+          description:
+            'How and why a unit with Strategy=blue-green, or the only instance of a unit with a health check, is restarted.',
         },
       ),
     ),

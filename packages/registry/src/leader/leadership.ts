@@ -15,6 +15,7 @@ import type {
   RolloutWrite,
   RebootTaskWrite,
   TimerWrite,
+  UnitWrite,
 } from '@muster/core';
 import { Mutex } from '@muster/core';
 import type { Digest } from '@muster/core/files';
@@ -38,7 +39,7 @@ import { encodeRequestedMoves, encodeRebalance } from '../records/move-codec.ts'
 import { encodeNotified } from '../records/notify-codec.ts';
 import { rolloutWrites } from '../records/project-writes.ts';
 import { encodeRestore, keptCopyReleaseWrite } from '../records/restore-codec.ts';
-import { machineLossWrite } from '../records/unit-writes.ts';
+import { machineLossWrite, unitRecordWrite } from '../records/unit-writes.ts';
 import { encodeRouteHost } from '../records/route-codec.ts';
 import { encodeTimer } from '../records/timer-codec.ts';
 import { encodeKeepers } from '../records/tree-codec.ts';
@@ -172,6 +173,10 @@ export class EtcdLeadership implements Leadership {
 
   async writeRollout(step: RolloutWrite): Promise<CommitResult> {
     return this.#all(rolloutWrites(this.#options.keys, step));
+  }
+
+  async writeSurgeCopies(writes: readonly UnitWrite[]): Promise<CommitResult> {
+    return this.#all(writes.map((write) => unitRecordWrite(this.#options.keys, write)));
   }
 
   async writeChanges(writes: readonly ChangeWrite[]): Promise<CommitResult> {

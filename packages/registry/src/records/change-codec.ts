@@ -1,4 +1,10 @@
-import { changeFailureCodes, groupBy, parseRecord, escapeControls } from '@muster/core';
+import {
+  blueGreenStages,
+  changeFailureCodes,
+  groupBy,
+  parseRecord,
+  escapeControls,
+} from '@muster/core';
 import type {
   RollingChange,
   RollingChangeFields,
@@ -27,7 +33,10 @@ export function parseRollingChange(name: string, stored: StoredKey): ParseResult
         return file.listOfTexts('units').map((unit) => [unit, hash] as const);
       }),
     ),
-    requests: f.objects('requests').map(readRequest),
+    requests: f.objects('requests').map((request) => ({
+      ...readRequest(request),
+      ...(request.has('stage') && { stage: request.oneOf('stage', blueGreenStages) }),
+    })),
     failures: f.objects('failures').map(readFailure),
     trials: f.listOfTexts('trials'),
     forgiven: f.listOfTexts('forgiven'),

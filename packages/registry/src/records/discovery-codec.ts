@@ -23,6 +23,7 @@ export const { encodeWithoutNonce: encodeAddress, parse: parseAddress } =
       field.objects({ host: field.text, ...routePathFields, port: field.count }),
     ),
     isFailing: field.trueOrAbsent,
+    isStandby: field.trueOrAbsent,
   });
 
 const homeCodec = namedCodec<StickyHome, 'unit'>('unit', {

@@ -1,9 +1,11 @@
 import type { UnitAddressesWrite, ChangedRecords } from '@muster/core';
 import { routeHostRefsOf } from '@muster/core/routes';
+import { instancesOf } from '../changes/members.ts';
 import type { Model } from '../model/model.ts';
 import type { FailedMachineTimes, Plan } from '../placement/plan.ts';
 import { mayRoutesChange, routesInAddresses, unpublishedRolloutRoutes } from './address-routes.ts';
 import { planAddressChange } from './listed-copies.ts';
+import { isInBlueGreenUpdate, StandbyMarker } from './standby-copies.ts';
 
 /**
  * Finds outdated address records, checking only units whose records have changed. A unit stays
@@ -56,23 +58,28 @@ export class AddressPlanner {
     let awaited: ReadonlySet<string> | undefined;
     const isAwaited = (route: string): boolean =>
       (awaited ??= unpublishedRolloutRoutes(snapshot)).has(route);
+    const standby = new StandbyMarker(model);
     return [...names].flatMap((name) => {
       const isUnreadable = unreadableUnits.has(name) && !model.kept.has(name);
       const change = isUnreadable
         ? null
-        : planAddressChange(model, name, { failed, isOnItsWay, isAwaited });
+        : planAddressChange(model, name, { failed, isOnItsWay, isAwaited, standby });
       const isBetween = snapshot.addresses.has(name) && !snapshot.assignments.has(name);
-      const isOpen = this.#routed.has(name) && mayRoutesChange(snapshot, name);
+      const isOpen =
+        this.#routed.has(name) &&
+        (mayRoutesChange(snapshot, name) || isInBlueGreenUpdate(snapshot, name));
       if (change !== null || isUnreadable || isBetween || isOpen) this.#units.add(name);
       return change ?? [];
     });
   }
 
-  #takeUnits(
-    { assigned, specs, pending, snapshot }: Model,
-    failed: FailedMachineTimes,
-  ): ReadonlySet<string> {
+  #takeUnits(model: Model, failed: FailedMachineTimes): ReadonlySet<string> {
+    const { assigned, specs, pending, snapshot } = model;
     const names = this.#units;
+    for (const { name, requests } of snapshot.changes.values()) {
+      if (requests.every(({ stage }) => stage === undefined)) continue;
+      for (const instance of instancesOf(model, name)) names.add(instance);
+    }
     for (const machine of failed.keys())
       if (!this.#failed.has(machine)) this.#machines.add(machine);
     for (const machine of this.#machines) {

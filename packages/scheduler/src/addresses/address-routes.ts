@@ -1,5 +1,5 @@
 import type { ClusterSnapshot } from '@muster/core';
-import { isRolledOut, unitFactsIn, currentProjectRevision } from '@muster/core';
+import { isRolledOut, unitFactsIn, currentProjectRevision, withoutSurgePrefix } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
 import { autoPort, routeHostRefsOf, routeKey } from '@muster/core/routes';
 import type { Route } from '@muster/core/routes';
@@ -51,7 +51,7 @@ export function routesInAddresses({ addresses }: ClusterSnapshot, name: string):
 }
 
 function mayGetHost(snapshot: ClusterSnapshot, name: string, host: string): boolean {
-  const [unit, record] = [snapshot.units.get(name), snapshot.routes.get(host)];
+  const [unit, record] = [snapshot.units.get(withoutSurgePrefix(name)), snapshot.routes.get(host)];
   if (record === undefined) return false;
   if (unit !== undefined) return record.project === (unit.project?.name ?? null);
   // A kept unit that is not in the backup has no known owner. It gets a host that is in use only at

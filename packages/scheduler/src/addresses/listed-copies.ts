@@ -8,6 +8,7 @@ import { addressOf, reachabilityOf } from '../model/copy-address.ts';
 import type { CopyAddressFields } from '../model/copy-address.ts';
 import type { Model } from '../model/model.ts';
 import { withPermittedRoutes, withRoutesInHandover } from './address-routes.ts';
+import type { StandbyMarker } from './standby-copies.ts';
 import { readResourceConsumer } from '../hosts/previous-content.ts';
 
 interface AddressContext {
@@ -17,6 +18,7 @@ interface AddressContext {
   readonly isOnItsWay: (unit: string) => boolean;
   /** Whether a rollout is about to give an address to the route with this key. */
   readonly isAwaited?: (route: string) => boolean;
+  readonly standby: StandbyMarker;
 }
 
 /** Returns the writes that bring a unit's addresses up to date, or null if none are needed. */
@@ -32,7 +34,9 @@ export function planAddressChange(
   const handedOver = all.map((each) => withRoutesInHandover(model.snapshot, each));
   const listed = isDestroyed
     ? routesKeptForRename([...(stored?.values() ?? [])], circumstances)
-    : withPermittedRoutes(model.snapshot, unit, handedOver);
+    : withPermittedRoutes(model.snapshot, unit, handedOver).map((address) =>
+        circumstances.standby.mark(address),
+      );
   const machines = new Set(listed.map(({ machine }) => machine));
   const put = listed.filter((address) => !isSame(stored?.get(address.machine), address));
   const remove = [...(stored?.keys() ?? [])].filter((machine) => !machines.has(machine));
@@ -111,6 +115,7 @@ function isSame(a: Address | undefined, b: CopyAddressFields): boolean {
   return (
     a?.isUp === b.isUp &&
     a.isFailing === b.isFailing &&
+    a.isStandby === b.isStandby &&
     routesText(a) === routesText(b) &&
     a.ip === b.ip &&
     a.hostname === b.hostname &&

@@ -25,6 +25,12 @@ import type { Model } from '../model/model.ts';
 import { isMoveForLatestChange } from '../moves/move-progress.ts';
 import { isAddressUnpublished } from '../model/copy-address.ts';
 import type { PlanState } from '../placement/plan-state.ts';
+import {
+  advanceBlueGreenStages,
+  blueGreenStageIn,
+  hasSurgeCopies,
+  surgeFaultOf,
+} from './blue-green.ts';
 import { crashDuringChange, crashFaultOf, requirementsOf, rollingChangeFaultOf } from './faults.ts';
 import type { ChangeFault } from './faults.ts';
 import { wasFailedCopyStopped, recoveredFailedCopy } from './failure-recovery.ts';
@@ -73,8 +79,10 @@ export function evaluateRollingChange(
     ? { failures: remaining.failures, rollbacks: [] }
     : withFaults(plan, members, { record: before, since: stored?.createRevision ?? Infinity });
   const { isAvailable, awaitsCanary } = availabilityOf(plan, members, before);
-  const isComplete = failures.length === 0 && !isClearing && isAvailable && !awaitsCanary;
-  const evaluated = { ...before, failures };
+  const isProven = failures.length === 0 && !isClearing && isAvailable && !awaitsCanary;
+  const isComplete = isProven && !hasSurgeCopies(model, name);
+  const staged = advanceBlueGreenStages(plan, members, { ...before, failures });
+  const evaluated = { ...before, failures, requests: staged };
   const record =
     failures.length === 0 || isClearing ? evaluated : withoutCompleted(plan, members, evaluated);
   return { record, isComplete, awaitsCanary, rollbacks };
@@ -224,12 +232,13 @@ function withFaults(
   const { model } = plan;
   let { failures } = record;
   const rollbacks: ChangeMember[] = [];
-  const note = ({ name, hash, rolling }: Unit, machine: string, fault: ChangeFault): void => {
-    const request = record.requests.find(({ id }) => id === rolling?.id);
-    if (request === undefined || findBlockingFailure(failures, { hash, rolling: request }) !== null)
-      return;
-    // Never record a failure for the last good file, so that a rollback to it stays possible.
-    if (request.isRestart !== true && record.good.get(name) === hash) return;
+  const note = (unit: Unit, machine: string, fault: ChangeFault, isOfSurge = false): void => {
+    const { name, hash, rolling } = unit;
+    const found = record.requests.find(({ id }) => id === rolling?.id);
+    if (found === undefined || findBlockingFailure(failures, unit) !== null) return;
+    const { stage: _stage, ...request } = found;
+    // An instance never fails the last good file, so that a rollback to it stays possible.
+    if (!isOfSurge && request.isRestart !== true && record.good.get(name) === hash) return;
     failures = [...failures, { ...request, hash, unit: name, machine, ...fault, rolledBack: [] }];
   };
   for (const member of members.updated.filter(isAssignmentCurrent)) {
@@ -240,6 +249,10 @@ function withFaults(
     if (copy.modRevision < since || !mayRollBack(model, member, { ...members, failures })) continue;
     failures = markForRollback(failures, member);
     rollbacks.push(member);
+  }
+  for (const member of members.waiting) {
+    const fault = surgeFaultOf(plan, member);
+    if (fault !== null) note(member.unit, fault.machine, fault, true);
   }
   for (const move of model.snapshot.moves?.moves ?? []) {
     if (move.isOver !== true || !isMoveForLatestChange(model, move)) continue;
@@ -275,7 +288,7 @@ function faultOfMember(model: Model, { unit, copy }: ChangeMember): ChangeFault 
 function availabilityOf(
   { model, upTimer }: PlanState,
   { units, waiting, updated }: ChangeMembers,
-  { good, trials, failures }: RollingChangeFields,
+  { good, trials, failures, requests }: RollingChangeFields,
 ): { readonly isAvailable: boolean; readonly awaitsCanary: boolean } {
   const { snapshot } = model;
   const hasLasted = (member: ChangeMember, ms: number): boolean => {
@@ -294,6 +307,8 @@ function availabilityOf(
   const needsCanary = launched.some((unit) => {
     const { name, hash } = unit;
     if (findBlockingFailure(failures, unit) !== null) return false;
+    // The surge copies have served for `CanarySec=` already.
+    if (blueGreenStageIn(requests, unit) === 'restarting') return false;
     const { availability, replacement } = unitFactsIn(snapshot, name, hash).requirements;
     return replacement.canaryMs > availability.minReadyMs && good.get(name) !== hash;
   });

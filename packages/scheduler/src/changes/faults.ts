@@ -4,6 +4,7 @@ import {
   formatUnitFailure,
   formatTimeSpan,
   unitFactsIn,
+  withoutSurgePrefix,
 } from '@muster/core';
 import type { Assignment, ChangeFailure, Crash, Requirements } from '@muster/core';
 import { conditionOn, hasFailedOn, upToDateState } from '../hosts/unit-status.ts';
@@ -53,7 +54,7 @@ export function crashFaultOf(model: Model, copy: Assignment): ChangeFault | null
 /** Returns the copy's last crash, unless it was forgiven or predates the current rolling change. */
 export function crashDuringChange(model: Model, copy: Assignment): Crash | null {
   const crash = upToDateState(model, copy.unit, copy.machine)?.crash;
-  const change = rollingChangeOf(model.snapshot, copy.unit);
+  const change = rollingChangeOf(model.snapshot, withoutSurgePrefix(copy.unit));
   if (crash === undefined || crash.result === 'success' || change === null) return null;
   if (copy.modRevision < change.createRevision) return null;
   return change.forgiven.includes(crash.invocationId ?? '') ? null : crash;

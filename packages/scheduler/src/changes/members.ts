@@ -19,10 +19,15 @@ export interface ChangeMembers {
   readonly updated: readonly ChangeMember[];
 }
 
+/** Returns the sorted names of a template's instances, or else the unit's own name. */
+export function instancesOf({ instances }: Model, name: string): string[] {
+  return parseUnitName(name).isTemplate ? [...(instances.get(name) ?? [])].sort() : [name];
+}
+
 /** Collects the members of the rolling change of the template or unit with this name. */
-export function changeMembersOf({ snapshot, instances }: Model, name: string): ChangeMembers {
-  const names = parseUnitName(name).isTemplate ? [...(instances.get(name) ?? [])].sort() : [name];
-  const units = names
+export function changeMembersOf(model: Model, name: string): ChangeMembers {
+  const { snapshot } = model;
+  const units = instancesOf(model, name)
     .flatMap((each) => snapshot.units.get(each) ?? [])
     .filter(({ rolling }) => rolling !== undefined);
   const waiting: ChangeMember[] = [];

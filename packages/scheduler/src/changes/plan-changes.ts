@@ -36,6 +36,7 @@ export function evaluateRollingChanges(plan: PlanState): StatusByName {
     if (stored === null && !canBegin(plan.model, name)) continue;
     const review = evaluateRollingChange(plan, name, stored);
     reviews.set(name, review);
+    plan.changeRequests.set(name, review.record.requests);
     if (review.awaitsCanary) plan.canaries.add(name);
   }
   for (const { rollbacks } of reviews.values())

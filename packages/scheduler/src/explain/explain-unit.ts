@@ -244,7 +244,9 @@ function notesOn({ model, plan }: DryRun, unit: Unit, holders: PlacementVerdict[
 function wayNotes(model: Model, spec: UnitSpec, [holder]: readonly PlacementVerdict[]): string[] {
   const host = holder && model.hosts.get(holder.machine);
   if (host === undefined || !isRunning(model, spec.name, host.id)) return [];
-  const way = chooseRestartStrategy(model, model.pending.get(spec.name) ?? spec, host);
+  const next = model.pending.get(spec.name) ?? spec;
+  if (next.requirements.isBlueGreen) return ['a new file runs in a surge copy first (Strategy=)'];
+  const way = chooseRestartStrategy(model, next, host);
   if (way === null) return [];
   const how =
     way.order === 'in-place' ? 'restarts it in place' : 'starts it on another machine first';

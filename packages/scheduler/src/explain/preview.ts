@@ -13,6 +13,7 @@ import type {
 import { explainUnit } from './explain-unit.ts';
 import { dryRun } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';
+import { blueGreenSuggestion, surgeCapacityWarnings } from './preview-surges.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';
 import { holderOf, isRunning } from '../hosts/unit-status.ts';
@@ -43,6 +44,20 @@ export function previewPlacements(
   const before = runUntilSettled(present, cache, new Set());
   const changed = runUntilSettled(withUnits(present, request), cache, names);
   const { moved, ways } = simulateRollingMoves(changed.model, snapshot, rolling);
+  const withOrder = (order: LoneInstanceRestart['order']): string[] =>
+    [...ways].flatMap(([name, way]) => (way.order === order ? name : []));
+  const added = units.filter(({ name }) => !snapshot.units.has(name));
+  const warnings = new Map([
+    ...withOrder('in-place').flatMap((name): [string, string][] => {
+      const suggestion = blueGreenSuggestion(changed.model, name);
+      return suggestion === null ? [] : [[name, suggestion]];
+    }),
+    ...surgeCapacityWarnings(changed.model, withOrder('blue-green'), (surges, texts) => {
+      const files = new Map([...request.files, ...texts]);
+      const during = withUnits(present, { units: [...added, ...surges], files, destroyed: [] });
+      return runUntilSettled(during, cache, new Set(surges.map(({ name }) => name)));
+    }),
+  ]);
   const last = { units: [], files: new Map(), destroyed: destroyedLater };
   const after =
     moved === null && destroyedLater.length === 0
@@ -55,6 +70,7 @@ export function previewPlacements(
     }),
     others: sideEffects(before, after, names),
     ...(ways.size === 0 ? {} : { ways }),
+    ...(warnings.size === 0 ? {} : { warnings }),
   };
 }
 
@@ -210,9 +226,10 @@ function simulateRollingMoves(
     const unit = model.specs.get(name);
     const copy = holderOf(before, name);
     const from = copy && model.hosts.get(copy.machine);
-    if (unit === undefined || copy === undefined || from?.placed.has(name) !== true) continue;
-    const { isGlobal, availability } = unit.requirements;
-    if (!isRestarted(model, copy)) continue;
+    if (unit === undefined || copy === undefined || !isRestarted(model, copy)) continue;
+    const { isGlobal, availability, isBlueGreen } = unit.requirements;
+    if (isBlueGreen) ways.set(name, { order: 'blue-green', reason: 'it has Strategy=blue-green' });
+    if (isBlueGreen || from?.placed.has(name) !== true) continue;
     const way = hasSibling(model, name)
       ? null
       : chooseRestartStrategy(model, unit, from, copy.hash);

@@ -42,6 +42,7 @@ async function lead(
     removeFiles: () => Promise.resolve(0),
     removeTrees: () => Promise.resolve(0),
     writeKeepers: () => Promise.resolve('committed' as const),
+    writeSurgeCopies: () => Promise.resolve('committed' as const),
     writeTimers: () => Promise.resolve('committed' as const),
     writeNotified: () => Promise.resolve(0),
     writeRoute: () => Promise.resolve('committed' as const),

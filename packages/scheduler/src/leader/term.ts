@@ -25,6 +25,8 @@ import { RestoreController } from './restore-controller.ts';
 import type { KeptCopyReleasePlan } from '../restores/plan-releases.ts';
 import type { TermContext } from './scheduler-options.ts';
 import { RolloutController } from './rollout-controller.ts';
+import { SurgeController } from './surge-controller.ts';
+import type { SurgeWrites } from './surge-controller.ts';
 import { orderChangesForCommit } from './write-order.ts';
 import { countMaintenanceAndMoves } from './plan-counts.ts';
 import { logPlacementChanges } from './log-changes.ts';
@@ -68,6 +70,7 @@ interface Decisions {
   readonly keepers: KeeperListPlan;
   readonly routes: RouteHostWrites;
   readonly timers: TimerRecordWrites;
+  readonly surges: SurgeWrites;
   readonly releases: KeptCopyReleasePlan;
   readonly brake: ReturnType<typeof nextBrakeRecord>;
   readonly endedLosses: readonly MachineLoss[];
@@ -96,6 +99,7 @@ export class LeaderTerm {
   readonly #restores: RestoreController;
   readonly #routes: RouteHostController;
   readonly #timers: TimerController;
+  readonly #surges: SurgeController;
   readonly #keepers: KeeperController;
   readonly #rebalancer = new Rebalancer();
   readonly #pace = new PassPacer();
@@ -119,6 +123,7 @@ export class LeaderTerm {
     this.#restores = new RestoreController(context);
     this.#routes = new RouteHostController(context);
     this.#timers = new TimerController(context);
+    this.#surges = new SurgeController(context);
     this.#keepers = new KeeperController(context);
     this.#wakeTimer = new WakeTimer(clock, () => this.#loop.kick(), signal);
     this.#loop = new ReconcileLoop({
@@ -178,6 +183,7 @@ export class LeaderTerm {
     // The plan depends on the records of rolling changes and moves, so it is dropped without them.
     if (!(await writeRollingChanges(context, plan)) || plan.findsFailure) return this.#loop.kick();
     await this.#restores.write(releases);
+    if (decided.surges.writes.length > 0) await this.#surges.write(decided.surges.writes);
     if (!(await writeRebalanceRecord(context, decided.rebalance, revisions.rebalance)))
       return this.#loop.kick();
     const movesAt = clock.monotonic();
@@ -242,13 +248,16 @@ export class LeaderTerm {
     const addresses = this.#planner.addresses.plan(model, plan, absentSince);
     const routes = this.#routes.decide(snapshot, this.#planner.addresses.routed, addresses);
     const timers = this.#timers.decide(snapshot, this.#planner.openTimers);
-    const deadlines = [plan, report, rebalance, keepers, routes, timers].map((each) => each.wakeAt);
+    const surges = this.#surges.decide(model, this.#planner.surges, absentSince);
+    const timed = [plan, report, rebalance, keepers, routes, timers, surges];
+    const deadlines = timed.map((each) => each.wakeAt);
     return {
       plan: { ...plan, wakeAt: earliestDeadline(deadlines) },
       addresses,
       keepers,
       routes,
       timers,
+      surges,
       releases: this.#restores.decide(model, plan),
       brake: brake && nextBrakeRecord(snapshot, brake.decision, brake.input),
       endedLosses: obsoleteLossRecords(model),

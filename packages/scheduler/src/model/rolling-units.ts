@@ -5,6 +5,7 @@ import {
   isHolder,
   needsRestart,
   tryParseUnitFile,
+  unitFactsIn,
   waitsForTurn,
 } from '@muster/core';
 import type { Assignment, ClusterSnapshot, Unit } from '@muster/core';
@@ -60,7 +61,8 @@ function copiesOf({ name }: Unit, { assignments, machines }: ClusterSnapshot): A
 
 /**
  * Returns the new spec that a move would give the unit in a rolling change. Undefined if there is
- * none, if the change has failed, or if a newer project revision is about to replace it.
+ * none, if the change has failed, or if a newer project revision is about to replace it. A
+ * move must not bypass a blue-green update either.
  */
 export function pendingSpecForMove(
   { snapshot, pending }: Pick<Model, 'snapshot' | 'pending'>,
@@ -68,6 +70,8 @@ export function pendingSpecForMove(
 ): UnitSpec | undefined {
   const [next, unit] = [pending.get(name), snapshot.units.get(name)];
   if (next === undefined || unit === undefined) return undefined;
+  if (copiesOf(unit, snapshot).some((copy) => needsSurgeCopy({ snapshot, pending }, copy)))
+    return undefined;
   const isSuperseded = [...snapshot.projects.values()].some((p) => p.unwritten.includes(name));
   return isSuperseded || blockingFailure(snapshot, unit) !== null ? undefined : next;
 }
@@ -90,4 +94,38 @@ export function assignedSpecOn(
 export function fileChangeNeedsRestart(before: string, after: string): boolean {
   const [older, newer] = [tryParseUnitFile(before), tryParseUnitFile(after)];
   return older === null || newer === null || needsRestart(older, newer);
+}
+
+/** A musterd with a lower `recordVersion` restarts a unit for every change of its file. */
+const comparesFilesSince = 2;
+
+/** Caches whether a change needs a restart, by the new spec and the hash of the old file. */
+const compared = new WeakMap<UnitSpec, Map<string, boolean>>();
+
+/** Whether the agent restarts this copy when it gets its turn. */
+export function turnRestartsCopy(
+  { snapshot }: Pick<Model, 'snapshot'>,
+  next: UnitSpec,
+  copy: Assignment,
+): boolean {
+  const { units, machines, files } = snapshot;
+  if (copy.restarts < (units.get(next.name)?.restarts ?? 0)) return true;
+  if ((machines.get(copy.machine)?.recordVersion ?? 0) < comparesFilesSince) return true;
+  const [before, after] = [files.get(copy.hash), files.get(next.hash)];
+  if (before === undefined || after === undefined) return true;
+  const known = compared.get(next) ?? new Map<string, boolean>();
+  const answer = known.get(copy.hash) ?? fileChangeNeedsRestart(before, after);
+  compared.set(next, known.set(copy.hash, answer));
+  return answer;
+}
+
+/** Whether this copy waits for a new file that has to serve in a surge copy first. */
+export function needsSurgeCopy(
+  model: Pick<Model, 'snapshot' | 'pending'>,
+  copy: Assignment,
+): boolean {
+  const next = model.pending.get(copy.unit);
+  if (next?.requirements.isBlueGreen !== true || next.hash === copy.hash) return false;
+  const wasGlobal = unitFactsIn(model.snapshot, copy.unit, copy.hash).isGlobal;
+  return !wasGlobal && turnRestartsCopy(model, next, copy);
 }

@@ -1,4 +1,10 @@
-import type { Assignment, PlacementChange, RescheduleHistory, StartedMove } from '@muster/core';
+import type {
+  Assignment,
+  PlacementChange,
+  RescheduleHistory,
+  StartedMove,
+  RollingRequestGroup,
+} from '@muster/core';
 import { startTermination } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
@@ -45,6 +51,8 @@ export interface PlanState {
   readonly turns: Set<CopyKey>;
   /** Templates and units in a rolling change of which no new copy has lasted `CanarySec=` yet. */
   readonly canaries: Set<string>;
+  /** The requests of each rolling change, with the blue-green stages that this plan stores. */
+  readonly changeRequests: Map<string, readonly RollingRequestGroup[]>;
   /** Copies that get the latest values of their credentials in this plan. */
   readonly credentialTurns: Set<CopyKey>;
   /** The new `Assignment.restartOf` of each copy that gets one. Null clears the field. */

@@ -57,6 +57,7 @@ export function planPlacements(
     retainedCopies: new Set(),
     turns: new Set(),
     canaries: new Set(),
+    changeRequests: new Map(),
     credentialTurns: new Set(),
     checkRestarts: new Map(),
     renewing: new Map(),

@@ -1,3 +1,4 @@
+import { isSurgeName } from '@muster/core';
 import type { ClusterView } from '@muster/core';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { allRecordsAsChanged, IncrementalModel } from './incremental-model.ts';
@@ -19,6 +20,8 @@ export class Planner {
   readonly addresses = new AddressPlanner();
   /** The timer units with changed records. `TimerController` removes those that it has handled. */
   readonly openTimers = new Set<string>();
+  /** The names of the stored surge copies. */
+  readonly surges = new Set<string>();
   readonly #view: Pick<ClusterView, 'snapshot' | 'changed'>;
   readonly #cache: UnitSpecCache;
   /** The index of the unit at which the next partial self-check starts. */
@@ -50,6 +53,8 @@ export class Planner {
     const stored = known === null ? snapshot.timers.keys() : [];
     for (const names of [stored, records.units, records.states.keys()])
       for (const name of names) if (name.endsWith('.timer')) this.openTimers.add(name);
+    for (const name of records.units) if (isSurgeName(name)) this.surges.add(name);
+    for (const name of this.surges) if (!snapshot.units.has(name)) this.surges.delete(name);
     this.#incremental = incremental;
     return model;
   }

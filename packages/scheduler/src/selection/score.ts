@@ -5,12 +5,15 @@ import {
   metadataValue,
   templateOf,
   currentProjectRevision,
+  isSurgeName,
+  withoutSurgePrefix,
 } from '@muster/core';
 import { newerHomeNotes } from '@muster/core/recovery';
 import type { ClusterSnapshot, Preferences, SpreadPreference } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { describeLoad, loadOf } from '../hosts/load.ts';
+import { holderOf } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 
 /**
@@ -286,8 +289,12 @@ function spreadScorer(
   };
 }
 
-/** Returns the machine that the preview of a project's unfinished rollout chose for the unit. */
+/**
+ * Returns the machine that the preview of a project's unfinished rollout chose for the unit. For a
+ * surge copy, that is the machine of its instance.
+ */
 export function rolloutPlannedMachine(snapshot: ClusterSnapshot, name: string): string | undefined {
+  if (isSurgeName(name)) return holderOf(snapshot, withoutSurgePrefix(name))?.machine;
   for (const project of snapshot.projects.values()) {
     if (isRolledOut(project)) continue;
     const machine = currentProjectRevision(snapshot, project)?.planned?.get(name);

@@ -1,4 +1,3 @@
-import type { Assignment } from '@muster/core';
 import { findUnitConflict } from '../constraints/conflicts.ts';
 import type { Host } from '../hosts/host.ts';
 import { findPortConflict } from '../hosts/host-resources.ts';
@@ -8,26 +7,7 @@ import { unfitReason } from '../placement/evict.ts';
 import { shortageAfterGrowth } from '../placement/resized.ts';
 import { groupRejectionReason } from '../selection/group-filter.ts';
 import { updatedAffinityGroupOf } from '../moves/decide-move.ts';
-import { fileChangeNeedsRestart } from '../model/rolling-units.ts';
-
-/** A musterd with a lower `recordVersion` restarts a unit for every change of its file. */
-const comparesFilesSince = 2;
-
-/** Caches whether a change needs a restart, by the new spec and the hash of the old file. */
-const compared = new WeakMap<UnitSpec, Map<string, boolean>>();
-
-/** Whether the agent restarts this copy when it gets its turn. */
-export function turnRestartsCopy({ snapshot }: Model, next: UnitSpec, copy: Assignment): boolean {
-  const { units, machines, files } = snapshot;
-  if (copy.restarts < (units.get(next.name)?.restarts ?? 0)) return true;
-  if ((machines.get(copy.machine)?.recordVersion ?? 0) < comparesFilesSince) return true;
-  const [before, after] = [files.get(copy.hash), files.get(next.hash)];
-  if (before === undefined || after === undefined) return true;
-  const known = compared.get(next) ?? new Map<string, boolean>();
-  const answer = known.get(copy.hash) ?? fileChangeNeedsRestart(before, after);
-  compared.set(next, known.set(copy.hash, answer));
-  return answer;
-}
+import { turnRestartsCopy } from '../model/rolling-units.ts';
 
 /**
  * Whether the unit has to move to get its new file. If the file only needs more resources than are

@@ -1,5 +1,5 @@
 import { processActivityOf, blockingFailure, isHolder } from '@muster/core';
-import type { Assignment } from '@muster/core';
+import type { Assignment, RollingRequestGroup } from '@muster/core';
 import { mayFailureClearSoon } from '../changes/failure-recovery.ts';
 import { healthStatusOn, upToDateState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -30,6 +30,8 @@ export interface TurnDecisionInput {
   readonly isAvailable: (name: string, machine: string) => boolean;
   /** Templates and units of which only one copy is updated until it has lasted `CanarySec=`. */
   readonly canaries?: ReadonlySet<string>;
+  /** The requests of each change as this plan stores them. Without it, the stored ones count. */
+  readonly changeRequests?: ReadonlyMap<string, readonly RollingRequestGroup[]>;
   /** The output: copies whose turn has come are added here. */
   readonly turns: Set<CopyKey>;
 }

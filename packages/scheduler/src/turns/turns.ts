@@ -4,6 +4,7 @@ import { addUnit, isSchedulable } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
+import { needsSurgeCopy, turnRestartsCopy } from '../model/rolling-units.ts';
 import { isUpForMinReady } from '../placement/availability.ts';
 import type { RollingMoveDemands } from '../placement/plan.ts';
 import type { PlanState } from '../placement/plan-state.ts';
@@ -11,7 +12,6 @@ import {
   updateChangesResources,
   updateMayEvictUnits,
   updateNeedsMove,
-  turnRestartsCopy,
   updateInterruptsUnit,
 } from './content-change.ts';
 import { updatedAffinityGroupOf } from '../moves/decide-move.ts';
@@ -22,6 +22,7 @@ import {
   isUpOn,
 } from '../moves/disruption-budget.ts';
 import { routedCopyStopBlocker } from '../moves/entry-machines.ts';
+import { blueGreenBlocker } from './blue-green-turns.ts';
 import { decideGlobalUnitTurns } from './global-turns.ts';
 import { successorFirstBlocker } from './only-instance.ts';
 import type { CredentialRestartCache } from './credential-user-cache.ts';
@@ -69,7 +70,7 @@ export function decideTurns(
   plan: PlanState,
   steady: CredentialRestartCache | null,
 ): RollingMoveDemands {
-  const { model, activeMoves, turns, canaries } = plan;
+  const { model, activeMoves, turns, canaries, changeRequests } = plan;
   if (model.pending.size + model.credentials.outdated.size === 0)
     return { settling: new Set(), toMove: [] };
   const context: TurnDecisionInput = {
@@ -77,6 +78,7 @@ export function decideTurns(
     activeMoves,
     turns,
     canaries,
+    changeRequests,
     isAvailable: (name, machine) => isUpForMinReady(plan, name, machine),
   };
   const rolling = new Turns(context).decide();
@@ -178,11 +180,14 @@ class Turns {
       turnRestartsCopy(model, next, holder) ||
       updateMayEvictUnits(next, host) ||
       updateNeedsMove(model, next, host);
-    if (interrupts) {
+    const hasSurgeCopy = needsSurgeCopy(model, holder);
+    if (interrupts && !hasSurgeCopy) {
       group.waiting.push(unit);
       this.#waiting.set(name, unit);
       return null;
     }
+    const early = hasSurgeCopy ? (group.failure ?? blueGreenBlocker(this.#context, holder)) : null;
+    if (early !== null) return early;
     // A moving unit waits, because changing its assignment would cancel the move.
     const blocker = moved.has(name) ? movingBlocker(name) : this.#resizeBlocker(unit);
     if (blocker === null) this.#giveTurn(unit);

@@ -106,5 +106,8 @@ export const invariants = {
   X4: 'the CA was asked before the stored time',
   /** A copy serves if it has passed its check in this run, even if it fails it now. */
   X5: 'a move or a rollback has taken the last copy that serves a route',
+  X6: 'a blue-green update has stopped the last copy that serves a route',
+  X7: 'a proxy sends requests to two versions of a unit with Strategy=blue-green',
+  X8: 'a surge copy is left over',
 } as const;
 export type Invariant = keyof typeof invariants;

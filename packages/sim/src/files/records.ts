@@ -22,6 +22,7 @@ interface Fields {
   readonly activeState?: string;
   readonly check?: { readonly hasPassed?: boolean };
   readonly isFailing?: true;
+  readonly isStandby?: true;
   readonly failures?: readonly { readonly machine: string }[];
 }
 

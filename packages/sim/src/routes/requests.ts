@@ -31,6 +31,9 @@ export const routeRequests = {
   reboot: 1,
 } as const;
 
+/** The requests of the scenario `blue-green`. None of them asks for the shop to be down. */
+export const blueGreenRequests = { apply: 5, undo: 2, drain: 1, uncordon: 2, move: 1 } as const;
+
 type RouteRequest = keyof typeof routeRequests;
 
 const origin = { by: 'client' };
@@ -55,7 +58,7 @@ export async function sendRequest(
 }
 
 async function carryOut(
-  { clock, sites, records, fixedPorts }: RoutesScene,
+  { clock, sites, records, fixedPorts, isBlueGreen }: RoutesScene,
   type: RouteRequest,
   units: UnitRegistry,
   random: Random,
@@ -77,7 +80,7 @@ async function carryOut(
       const all = [
         {
           name: 'web@.service',
-          file: file('web@.service', shopHost, 0),
+          file: file('web@.service', shopHost, 0) + (isBlueGreen ? 'Strategy=blue-green\n' : ''),
           desiredState: 'inactive' as const,
           isCounted: true,
         },

@@ -63,7 +63,8 @@ export function tableFault(scene: RoutesScene, runs: StopChecker['runs']): strin
 }
 
 function wantedTables({ records }: RoutesScene, runs: StopChecker['runs']): Map<string, string[]> {
-  const [up, failing] = [new Map<string, string[]>(), new Map<string, string[]>()];
+  /** The servers of each backend, from the last resort to the first choice. */
+  const ranks = Array.from({ length: 4 }, () => new Map<string, string[]>());
   for (const { site, unit, port } of runs) {
     const passes = site.prober.answerOf(unit) === 'passes';
     // Only musterd knows whether it has seen the short time in which such a program passed.
@@ -71,9 +72,10 @@ function wantedTables({ records }: RoutesScene, runs: StopChecker['runs']): Map<
       site.machine.systemd.peek(unit)?.startedWith.includes('HEALTH=until') === true &&
       records.fields(`address/${unit}/${site.id}`).isFailing === true;
     if (!passes && !hasPassed) continue;
-    const tables = passes ? up : failing;
+    const { isStandby } = records.fields(`address/${unit}/${site.id}`);
+    const tables = ranks[(passes ? 2 : 0) + (isStandby ? 0 : 1)];
     for (const backend of routesIn(records.textAt(`state/${site.id}/${unit}`)).map(backendNameOf))
-      tables.set(backend, [...(tables.get(backend) ?? []), `${site.ip}:${port}`]);
+      tables?.set(backend, [...(tables.get(backend) ?? []), `${site.ip}:${port}`]);
   }
-  return new Map([...failing, ...up]);
+  return new Map(ranks.flatMap((tables) => [...tables]));
 }

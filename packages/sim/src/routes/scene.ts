@@ -28,6 +28,8 @@ export interface RoutesScene {
   readonly sites: readonly Site[];
   /** By unit. All others have `Ports=auto`. */
   readonly fixedPorts: ReadonlyMap<string, number>;
+  /** Whether `web@.service` has `Strategy=blue-green`. */
+  readonly isBlueGreen: boolean;
   readonly say: Say;
   /** Adds one to a counter in the summary of the run. */
   readonly count: (what: string) => void;

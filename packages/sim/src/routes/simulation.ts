@@ -18,9 +18,10 @@ import type { Outcome, SimulationOptions } from '../run.ts';
 import type { Revert } from '../scene.ts';
 import { Trace } from '../trace.ts';
 import { CountingAuthority } from './authority.ts';
+import { BlueGreenChecker } from './blue-green-checker.ts';
 import { failDependency, injectFault } from './faults.ts';
 import { FakeHaproxy } from './haproxy.ts';
-import { routeRequests, sendRequest } from './requests.ts';
+import { blueGreenRequests, routeRequests, sendRequest } from './requests.ts';
 import { checkOwner, checkReload, tableFault } from './route-checks.ts';
 import type { RoutesScene, Site } from './scene.ts';
 import { ServingChecker } from './serving-checker.ts';
@@ -47,12 +48,11 @@ const thoroughEvery = 25;
 /** In one of so many seeds, a dependency of all units goes down. */
 const dependencyEvery = 3;
 /** The trace shows these fields of records. */
-const shownFields = 'project paths isUp isFailing ports port routes host path order attempts'.split(
-  ' ',
-);
+const shownFields =
+  'project paths isUp isFailing isStandby ports port routes host path order attempts'.split(' ');
 const nothing = (): void => undefined;
 
-/** One seed of the scenario `routes`. */
+/** One seed of the scenario `routes` or `blue-green`. */
 export class RoutesSimulation {
   readonly #options: SimulationOptions;
   readonly #plant: Plant;
@@ -61,6 +61,7 @@ export class RoutesSimulation {
   readonly #scene: RoutesScene;
   readonly #stops: StopChecker;
   readonly #serving: ServingChecker;
+  readonly #blueGreen: BlueGreenChecker | null;
   readonly #authority: CountingAuthority;
   readonly #counts: Record<string, number> = {};
   #violation: Violation | null = null;
@@ -78,6 +79,7 @@ export class RoutesSimulation {
       clock,
       sites,
       fixedPorts: fixedPortsOf(options.seed),
+      isBlueGreen: options.scenario === 'blue-green',
       store: new MemoryStore({ clock, onCommit: (events, _, by) => this.#committed(events, by) }),
       network: new Network(clock, random.fork('network')),
       records: new Records(),
@@ -89,6 +91,9 @@ export class RoutesSimulation {
     };
     this.#stops = new StopChecker(this.#scene);
     this.#serving = new ServingChecker(this.#scene);
+    this.#blueGreen = this.#scene.isBlueGreen
+      ? new BlueGreenChecker(this.#scene, this.#stops)
+      : null;
     this.#authority = new CountingAuthority(this.#scene, random.fork('authority'));
     const etcd = new SimEtcd({ ...this.#scene, servers: [], random, onOutage: () => nothing });
     const [size, entries] = [
@@ -185,7 +190,9 @@ export class RoutesSimulation {
       },
       jobRequested: ({ id }, unit, job) => {
         say(id, `the agent requests a ${job} of ${unit}`);
-        if (job !== 'start') stops.stopping(site(), unit);
+        if (job === 'start') return;
+        this.#blueGreen?.stopping(site(), unit);
+        stops.stopping(site(), unit);
       },
       checkpointSaved: (_, checkpoint) => stops.checkpointSaved(site(), checkpoint),
       writeRefused: nothing,
@@ -229,8 +236,10 @@ export class RoutesSimulation {
         clock.after(at, () => act(random));
       }
     };
+    const draw = (random: Random) =>
+      scene.isBlueGreen ? random.weighted(blueGreenRequests) : random.weighted(routeRequests);
     every('requests', 3_000, (random) => {
-      do void sendRequest(scene, random.weighted(routeRequests), random.fork('request'));
+      do void sendRequest(scene, draw(random), random.fork('request'));
       while (random.chance(0.25));
     });
     every('calendar', 5_000, (random) =>
@@ -256,7 +265,9 @@ export class RoutesSimulation {
     for (let [ms, rightMs] = [0, 0]; rightMs <= calmMs && this.#violation === null; ms += stepMs) {
       await this.#advance(stepMs);
       const fault = tableFault(this.#scene, this.#stops.runs);
-      rightMs = fault === null ? rightMs + stepMs : 0;
+      const leftover = this.#blueGreen?.leftover() ?? null;
+      rightMs = fault === null && leftover === null ? rightMs + stepMs : 0;
+      if (leftover !== null && ms > limitMs) this.#scene.report('X8', ['web@'], leftover);
       if (fault !== null && ms > limitMs) this.#scene.report('X2', [''], fault);
     }
   }
@@ -267,6 +278,7 @@ export class RoutesSimulation {
       await clock.advance(stepMs);
       if (!network.isStoreDown) store.expireOverdue();
       for (const { haproxy } of sites) haproxy.serve(this.#random);
+      this.#blueGreen?.look();
     }
   }
 }

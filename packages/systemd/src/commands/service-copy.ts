@@ -1,6 +1,6 @@
 import { isSystemdTrue, lastOption, parseUnitName } from '@muster/core';
 import type { UnitFile, UnitOption } from '@muster/core';
-import { unescapeUnitNamePart } from '@muster/core/files';
+import { expandNameSpecifiers } from '@muster/core/files';
 
 /** A service from which a temporary one is derived, with the user and slice it really has. */
 export interface OriginalService {
@@ -72,21 +72,4 @@ function runtimeDirectories(options: readonly UnitOption[]): string[] {
     .slice(values.lastIndexOf('') + 1)
     .flatMap((value) => value.split(/\s+/))
     .map((word) => `%t/${word.replaceAll('"', '').replace(/:.*/, '')}`);
-}
-
-/** Expands name specifiers such as `%n` as systemd would for `unit`. @see systemd.unit(5) */
-export function expandNameSpecifiers(unit: string, value: string): string {
-  const { prefix, instance } = parseUnitName(unit);
-  const stem = instance === null ? prefix : `${prefix}@%i`;
-  const last = prefix.slice(prefix.lastIndexOf('-') + 1);
-  const names: Readonly<Record<string, string>> = {
-    '%n': `${stem}.service`,
-    '%N': stem,
-    '%p': prefix,
-    '%P': unescapeUnitNamePart(prefix),
-    '%j': last,
-    '%J': unescapeUnitNamePart(last),
-    '%f': instance === null ? `/${unescapeUnitNamePart(prefix)}` : '%f',
-  };
-  return value.replace(/%./g, (specifier) => names[specifier] ?? specifier);
 }

@@ -57,6 +57,7 @@ test('the programs run without a pager, and a unit name is never read as an opti
   expect(journalArgs({ manager: 'user', unit, query: followed })).toEqual([
     '--no-pager',
     '--user-unit=a.service',
+    '--user-unit=muster-surge.a.service',
     '--output=short',
     '--lines=all',
     '--follow',

@@ -1,5 +1,10 @@
 import type { JournalQuery } from '@muster/core';
-import { InvalidInputError, SystemdUnavailableError } from '@muster/core';
+import {
+  checkUnitName,
+  InvalidInputError,
+  surgeNameOf,
+  SystemdUnavailableError,
+} from '@muster/core';
 import type { Environment, ManagerKind } from '../files/locations.ts';
 import { startJournalctl } from './journalctl.ts';
 
@@ -19,7 +24,7 @@ export function journalArgs(
 ): readonly string[] {
   // `--user` would leave out the units of root's user manager, which logs to the system journal.
   const option = manager === 'user' ? '--user-unit' : '--unit';
-  const units = [unit, ...(query.forMerge?.moreUnits ?? [])];
+  const units = [unit, ...(query.forMerge?.moreUnits ?? [])].flatMap(withSurgeCopy);
   return [
     '--no-pager',
     ...(query.invocation === undefined ? units.map((name) => `${option}=${name}`) : []),
@@ -36,6 +41,12 @@ export function journalArgs(
   ];
 }
 
+/** The journal of a service includes that of its surge copy, which has a unit name of its own. */
+function withSurgeCopy(unit: string): string[] {
+  const surge = surgeNameOf(unit);
+  return unit.endsWith('.service') && checkUnitName(surge) === null ? [unit, surge] : [unit];
+}
+
 /**
  * Returns journal matches for one invocation: its output, and systemd's messages about it. `--unit`
  * would omit why a program could not start, if it exited before journald read the message.
@@ -43,10 +54,10 @@ export function journalArgs(
 function runMatches(manager: ManagerKind, unit: string, id: string): string[] {
   const prefix = manager === 'user' ? 'USER_' : '';
   return [
-    `_SYSTEMD_${prefix}UNIT=${unit}`,
+    ...withSurgeCopy(unit).map((name) => `_SYSTEMD_${prefix}UNIT=${name}`),
     `_SYSTEMD_INVOCATION_ID=${id}`,
     '+',
-    `${prefix}UNIT=${unit}`,
+    ...withSurgeCopy(unit).map((name) => `${prefix}UNIT=${name}`),
     `${prefix}INVOCATION_ID=${id}`,
   ];
 }

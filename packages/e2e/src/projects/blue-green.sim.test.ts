@@ -1,0 +1,70 @@
+import { ProjectCluster, template } from './project-cluster.ts';
+
+jest.setTimeout(120_000);
+
+const routed = 'Ports=auto\nRoute=shop.test\nMinReadySec=1s';
+const blueGreen = `${routed}\nStrategy=blue-green`;
+
+let cluster: ProjectCluster;
+
+beforeEach(async () => {
+  cluster = new ProjectCluster(1);
+  cluster.machine(1).start();
+  await cluster.clock.advance(2_000);
+});
+afterEach(() => cluster.stop());
+
+async function plannedChange(fleet: string) {
+  const { changes } = await cluster.plan({ units: template('web', 1, 'v2', fleet) });
+  return changes.find(({ unit }) => unit === 'web@1.service');
+}
+
+test('a plan suggests the option for a restart that makes requests wait', async () => {
+  await cluster.apply({ units: template('web', 1, 'v1', routed) });
+  expect((await plannedChange(routed))?.warnings).toContainEqual(
+    expect.stringMatching(/^requests wait while it restarts: Strategy=blue-green/),
+  );
+  const change = await plannedChange(blueGreen);
+  expect(change?.way?.order).toBe('blue-green');
+  expect(change?.warnings.join()).not.toMatch(/surge|requests wait/);
+});
+
+test('adding the option restarts nothing', async () => {
+  await cluster.apply({ units: template('web', 2, 'v1', routed) });
+  const { jobs } = cluster;
+  expect((await cluster.apply({ units: template('web', 2, 'v1', blueGreen) })).state).toBe('done');
+  expect(cluster.jobs).toBe(jobs);
+});
+
+test('if a surge copy does not fit, the plan says so and nothing stops', async () => {
+  const large = `${blueGreen}\nMemoryReservation=60%`;
+  await cluster.apply({ units: template('web', 1, 'v1', large) });
+  expect((await plannedChange(large))?.warnings).toContainEqual(
+    expect.stringMatching(/^no machine can take its surge copy \(.*memory/i),
+  );
+  const { jobs } = cluster;
+  expect(await cluster.apply({ units: template('web', 1, 'v2', large) })).toMatchObject({
+    state: 'stuck',
+    why: expect.stringContaining('no machine can take its surge copy'),
+  });
+  await cluster.clock.advance(1_000);
+  expect([cluster.jobs, await cluster.programs()]).toEqual([jobs, { 'web@1': 'v1' }]);
+  expect([...(await cluster.snapshot()).units.keys()]).toEqual(['web@.service', 'web@1.service']);
+  const small = template('web', 1, 'v2', `${blueGreen}\nMemoryReservation=30%`);
+  expect((await cluster.apply({ units: small })).state).toBe('done');
+  expect(await cluster.programs()).toEqual({ 'web@1': 'v2' });
+});
+
+test('a stop during the update also ends the surge copy', async () => {
+  await cluster.apply({ units: template('web', 1, 'v1', blueGreen) });
+  await cluster.begin({ units: template('web', 1, 'v2', `${blueGreen}\nCanarySec=1h`) });
+  await cluster.clock.advance(5_000);
+  expect(await cluster.programs()).toEqual({ 'web@1': 'v1', 'muster-surge.web@1': 'v2' });
+  expect(await cluster.progress()).toMatchObject({
+    state: 'rolling',
+    why: expect.stringContaining('the surge copies get the requests'),
+  });
+  await cluster.byHand({ name: 'web@1.service', desiredState: 'loaded' });
+  await cluster.clock.advance(5_000);
+  expect(await cluster.programs()).toEqual({});
+});

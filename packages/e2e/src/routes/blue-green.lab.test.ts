@@ -1,0 +1,111 @@
+// needs: haproxy
+import { resolve } from 'node:path';
+import { Cluster } from '@muster/lab/cluster';
+import { Outside } from '@muster/lab/fixtures/outside';
+import type { Program } from '@muster/lab/fixtures/outside';
+import { Lab, longLease, untilText } from '@muster/lab/lab';
+
+jest.setTimeout(240_000);
+
+/** Reads its secret and its runtime directory by their usual paths for each request. */
+const server = `const { readFileSync, writeFileSync } = require('fs');
+const [version, instance] = process.argv.slice(2);
+console.log('this is ' + version);
+writeFileSync('/run/site-' + instance + '/version', version);
+require('http').createServer((request, response) => {
+  const secret = readFileSync('/run/credentials/site@' + instance + '.service/key');
+  const noted = readFileSync(process.env.RUNTIME_DIRECTORY + '/version');
+  response.statusCode = version === 'bad' ? 500 : 200;
+  request.resume().on('end', () => response.end([noted, secret, require('os').userInfo().username].join(' ')));
+}).listen(process.env.PORT);`;
+
+/** Prints each answer that differs from the one before. A line of input begins or ends an upload. */
+const visitor = `const ask = (method, onAnswer) =>
+  require('http').request({ host: process.argv[1], method, headers: { host: 'site.test' } }, async (response) =>
+    onAnswer(response.statusCode + ' ' + (await response.toArray()).join('').trim().slice(0, 40)),
+  ).on('error', (error) => onAnswer(error.code));
+let last, upload;
+const visit = () => ask('GET', (answer) => {
+  if (answer !== last) console.log((last = answer));
+  setTimeout(visit, 10);
+}).end();
+visit();
+process.stdin.on('data', () => {
+  if (upload) return upload.end('end');
+  upload = ask('POST', (answer) => console.log('upload ' + answer));
+  upload.write('begin');
+});`;
+
+const lab = new Lab();
+const outside = new Outside(lab);
+let visits: Program;
+
+function apply(version: string) {
+  outside.write(
+    'site@.service',
+    `[Service]
+ExecStart=node /opt/site.cjs ${version} %i
+DynamicUser=yes
+SetCredential=key:secret
+RuntimeDirectory=site-%i
+[X-Fleet]
+Files=site.cjs:/opt/site.cjs
+Ports=auto
+Route=http://site.test
+Check=/up
+CheckStartSec=${version === 'bad' ? 4 : 60}s
+MinReadySec=2s
+DrainSec=2min
+Strategy=blue-green
+`,
+  );
+  return lab.musterctl(['apply', '--yes', outside.directory]);
+}
+
+const processes = () => lab.sh(1, 'pgrep -af "^node /opt/site.cjs" | sort');
+
+beforeAll(async () => {
+  const cluster = await Cluster.up(1, longLease, lab);
+  const proxy = resolve(__dirname, '../../../../units/proxy/proxy.service');
+  expect(await lab.musterctl(['start', proxy])).toMatchObject({ status: 0 });
+  outside.write('site.cjs', server);
+  outside.write('muster.yaml', 'project: site\nunits:\n  site@: 2\n');
+  expect(await apply('v1')).toMatchObject({ status: 0 });
+  const { address } = cluster.at(1);
+  const curl = `curl -s --noproxy '*' -H 'Host: site.test' ${address} || true`;
+  await untilText(() => lab.net('sh', '-c', curl), /^v1/);
+  visits = outside.start([process.execPath, '-e', visitor, '--', address]);
+  await untilText(async () => visits.lines.join(), /200 v1/);
+});
+afterAll(async () => {
+  await outside.close();
+  await lab.down();
+});
+
+test('a version that fails its check gets no request, and no old process is touched', async () => {
+  const before = await processes();
+  const { status, stdout, stderr } = await apply('bad');
+  expect({ status, said: stdout + stderr }).toEqual({
+    status: 1,
+    said: expect.stringMatching(/as a surge copy, .*500[^]*this is bad/),
+  });
+  expect(await untilText(processes, /^(?![^]*bad)/)).toBe(before);
+  expect(visits.lines).toEqual(['200 v1 secret site']);
+  expect((await lab.musterctl(['journal', 'site@1'])).stdout).toContain('this is bad');
+});
+
+test('all requests switch to the new version at once, and an upload to the old one survives', async () => {
+  visits.child.stdin.write('begin\n');
+  const applied = apply('v2');
+  // One instance has been restarted, while the other waits for the upload.
+  await untilText(() => lab.sh(1, 'systemctl status "site@*" -n0 || true'), /site\.cjs v2/);
+  visits.child.stdin.write('end\n');
+  expect(await applied).toMatchObject({ status: 0 });
+  expect(visits.lines).toEqual([
+    '200 v1 secret site',
+    '200 v2 secret site',
+    'upload 200 v1 secret site',
+  ]);
+  expect(await processes()).toMatch(/^(\d+ node \S+ v2 [12]\n?){2}$/);
+  expect((await lab.musterctl(['list-units'])).stdout).not.toContain('surge');
+});

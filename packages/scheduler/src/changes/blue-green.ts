@@ -1,0 +1,134 @@
+import { findBlockingFailure, surgeNameOf, surgeSourceHash, unitFactsIn } from '@muster/core';
+import type {
+  Assignment,
+  BlueGreenStage,
+  ClusterSnapshot,
+  RollingChangeFields,
+  RollingRequestGroup,
+  Unit,
+} from '@muster/core';
+import { rejectionReason } from '../constraints/filter.ts';
+import { hasClients, hasFailedOn, holderOf, isRunning } from '../hosts/unit-status.ts';
+import type { Model } from '../model/model.ts';
+import { needsSurgeCopy } from '../model/rolling-units.ts';
+import type { PlanState } from '../placement/plan-state.ts';
+import { rollingChangeFaultOf } from './faults.ts';
+import type { ChangeFault } from './faults.ts';
+import { hasRunningAgent, instancesOf } from './members.ts';
+import type { ChangeMember, ChangeMembers } from './members.ts';
+
+/** How long a surge copy may find no machine before that fails the update. */
+const placementMs = 2_000;
+
+/** Returns the hash of the file that a unit's surge copy was derived from. Null without a copy. */
+export function surgeVersionOf({ units, files }: ClusterSnapshot, name: string): string | null {
+  const surge = units.get(surgeNameOf(name));
+  return surge === undefined ? null : surgeSourceHash(files.get(surge.hash));
+}
+
+/** Returns the stage of the blue-green update that the unit is part of, if there is one. */
+export function blueGreenStageIn(
+  requests: readonly RollingRequestGroup[] | undefined,
+  { rolling }: Unit,
+): BlueGreenStage | undefined {
+  return requests?.find(({ id }) => id === rolling?.id)?.stage;
+}
+
+/** Returns the record's requests, each with the next stage of its blue-green update. */
+export function advanceBlueGreenStages(
+  plan: PlanState,
+  members: ChangeMembers,
+  record: RollingChangeFields,
+): RollingRequestGroup[] {
+  return record.requests.map((request) => {
+    const isOwn = ({ unit, copy }: ChangeMember): boolean =>
+      unit.rolling?.id === request.id && hasRunningAgent(plan.model, copy.machine);
+    const waiting = members.waiting.filter(
+      (each) => isOwn(each) && needsSurgeCopy(plan.model, each.copy),
+    );
+    if (request.stage === undefined && waiting.length === 0) return request;
+    const updated = members.updated.filter(isOwn);
+    return { ...request, stage: nextStage(plan, request.stage, { waiting, updated }, record) };
+  });
+}
+
+function nextStage(
+  { model, upTimer }: PlanState,
+  stage: BlueGreenStage | undefined,
+  { waiting, updated }: Omit<ChangeMembers, 'units'>,
+  { failures, good }: RollingChangeFields,
+): BlueGreenStage {
+  const { snapshot } = model;
+  const all = [...waiting, ...updated];
+  const serves = ({ copy }: ChangeMember): boolean => hasClients(model, copy.unit, copy.machine);
+  // The new version already serves if a machine was away during the update, or after an undo.
+  if (stage === undefined) return updated.some(serves) ? 'restarting' : 'starting';
+  if (all.length === 0) return stage;
+  if (all.some(({ unit }) => findBlockingFailure(failures, unit) !== null)) {
+    // Once the instances have been restarted, the version that most of them have gets the requests.
+    const working = updated.filter(({ copy }) => !hasFailedOn(model, copy.unit, copy.machine));
+    return stage === 'restarting' && working.length * 2 > all.length ? stage : 'starting';
+  }
+  const ready = [
+    ...updated,
+    ...waiting.map(({ unit }) => ({ unit, copy: currentSurgeCopy(snapshot, unit) })),
+  ].flatMap(({ unit, copy }) => {
+    const address = copy && snapshot.addresses.get(copy.unit)?.get(copy.machine);
+    const isUp = address?.isUp === true && isRunning(model, address.unit, address.machine);
+    return isUp ? [{ unit, address }] : [];
+  });
+  if (stage === 'restarting')
+    return ready.length === 0 && waiting.some(serves) ? 'starting' : stage;
+  if (stage === 'starting') return ready.length === all.length ? 'switched' : stage;
+  const proven = ready.filter(({ unit: { name, hash }, address }) => {
+    const { availability, replacement } = unitFactsIn(snapshot, name, hash).requirements;
+    const ms = good.get(name) === hash ? availability.minReadyMs : replacement.canaryMs;
+    return address.isStandby !== true && upTimer.hasLasted(snapshot, address, ms);
+  });
+  return proven.length === all.length ? 'restarting' : stage;
+}
+
+/** Returns the assignment of the unit's surge copy, if that has the unit's latest file. */
+function currentSurgeCopy(snapshot: ClusterSnapshot, unit: Unit): Assignment | undefined {
+  const name = surgeNameOf(unit.name);
+  const copy = holderOf(snapshot, name);
+  const isCurrent =
+    surgeVersionOf(snapshot, unit.name) === unit.hash &&
+    copy?.incarnation === snapshot.units.get(name)?.createRevision;
+  return isCurrent ? copy : undefined;
+}
+
+/** Returns how the surge copy of a waiting instance has failed, and on which machine, or null. */
+export function surgeFaultOf(
+  { model, upTimer, options }: PlanState,
+  { unit, copy: own }: ChangeMember,
+): (ChangeFault & { readonly machine: string }) | null {
+  if (surgeVersionOf(model.snapshot, unit.name) !== unit.hash) return null;
+  const copy = currentSurgeCopy(model.snapshot, unit);
+  if (copy !== undefined && model.hosts.has(copy.machine)) {
+    const fault = rollingChangeFaultOf(model, copy);
+    return fault && { ...fault, machine: copy.machine, reason: `as a surge copy, ${fault.reason}` };
+  }
+  const [spec, host] = [model.specs.get(surgeNameOf(unit.name)), model.hosts.get(own.machine)];
+  if (spec === undefined || host === undefined || !hasRunningAgent(model, host.id)) return null;
+  // A machine that has only lost its lease may still run the copy.
+  if (copy !== undefined && !options.absentSince.has(copy.machine)) return null;
+  const refusal = rejectionReason({ model }, spec, host);
+  const isFull = model.schedulable.every(
+    (each) => each.terminating.size === 0 && rejectionReason({ model }, spec, each) !== null,
+  );
+  if (refusal === null || !isFull || !upTimer.hasRunLasted(spec.name, placementMs)) return null;
+  const reason = `no machine can take its surge copy (${refusal.reason})`;
+  return { code: 'failed', reason, invocationId: null, machine: host.id };
+}
+
+/** Whether a surge copy of this template or unit still exists on a machine with an agent. */
+export function hasSurgeCopies(model: Model, name: string): boolean {
+  const { units, assignments, states } = model.snapshot;
+  return instancesOf(model, name).some((instance) => {
+    const surge = surgeNameOf(instance);
+    const machines = [assignments, states].flatMap((of) => [...(of.get(surge)?.keys() ?? [])]);
+    if (machines.length === 0) return units.has(surge);
+    return machines.some((machine) => hasRunningAgent(model, machine));
+  });
+}

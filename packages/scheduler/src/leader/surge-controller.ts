@@ -1,0 +1,51 @@
+import type { UnitWrite } from '@muster/core';
+import type { Model } from '../model/model.ts';
+import type { FailedMachineTimes } from '../placement/plan.ts';
+import { CopyUptimeTimer } from '../placement/up-timer.ts';
+import type { UpSinceTimes } from '../placement/up-timer.ts';
+import { planSurgeCopies } from '../surge/plan-surge-copies.ts';
+import { catchUpTimeoutMs, waitUntilVisible } from './read-your-writes.ts';
+import type { TermContext } from './scheduler-options.ts';
+import { earliestDeadline } from './wake-timer.ts';
+
+export interface SurgeWrites {
+  readonly writes: readonly UnitWrite[];
+  /** When to decide again even if nothing changes, in boot-clock ms, or null. */
+  readonly wakeAt: number | null;
+}
+
+/** Creates and destroys the surge copies of blue-green updates, for one term of a leader. */
+export class SurgeController {
+  readonly #context: TermContext;
+  #arrivals: UpSinceTimes = new Map();
+
+  constructor(context: TermContext) {
+    this.#context = context;
+  }
+
+  decide(model: Model, surges: Iterable<string>, failed: FailedMachineTimes): SurgeWrites {
+    const { clock } = this.#context;
+    const timer = new CopyUptimeTimer({ now: clock.monotonic(), arrivals: this.#arrivals });
+    const origin = { by: 'muster', at: clock.now() };
+    const writes = planSurgeCopies({ model, surges, failed, timer, origin });
+    this.#arrivals = timer.arrivals;
+    return { writes, wakeAt: earliestDeadline(timer.deadlines) };
+  }
+
+  /** Waits until the snapshot has the writes. The next pass repeats those that have failed. */
+  async write(writes: readonly UnitWrite[]): Promise<void> {
+    const { view, leadership, clock, log, signal } = this.#context;
+    const isSeen = (): boolean =>
+      writes.every(
+        ({ name, expect }) => (view.snapshot().units.get(name)?.modRevision ?? 0) !== expect,
+      );
+    try {
+      await leadership.writeSurgeCopies(writes);
+      await waitUntilVisible(clock, signal, isSeen);
+      if (!signal.aborted && !isSeen()) await view.refresh(catchUpTimeoutMs);
+    } catch (err) {
+      // A full etcd must not keep the leader from its other work.
+      log.warn({ err }, 'cannot create or destroy surge copies now');
+    }
+  }
+}

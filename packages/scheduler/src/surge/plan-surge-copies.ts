@@ -1,0 +1,134 @@
+import {
+  blockingFailure,
+  deriveSurgeFile,
+  hashUnitFile,
+  rollingChangeOf,
+  serializeUnitFile,
+  surgeNameOf,
+  templateOrName,
+  tryParseUnitFile,
+  withoutSurgePrefix,
+} from '@muster/core';
+import type { Origin, Unit, UnitWrite } from '@muster/core';
+import { blueGreenStageIn, surgeVersionOf } from '../changes/blue-green.ts';
+import { requirementsOf } from '../changes/faults.ts';
+import { changeMembersOf, hasRunningAgent, instancesOf } from '../changes/members.ts';
+import { describeMissingResource } from '../constraints/resources.ts';
+import {
+  hasFailedOn,
+  hasReachedDesiredState,
+  holderOf,
+  hostOfHolder,
+  isRunning,
+} from '../hosts/unit-status.ts';
+import type { Model } from '../model/model.ts';
+import { needsSurgeCopy } from '../model/rolling-units.ts';
+import { staleProxyRoutesReason } from '../moves/entry-machines.ts';
+import type { FailedMachineTimes } from '../placement/plan.ts';
+import type { CopyUptimeTimer } from '../placement/up-timer.ts';
+
+interface SurgeInput {
+  readonly model: Model;
+  /** The names of all stored surge copies. */
+  readonly surges: Iterable<string>;
+  readonly failed: FailedMachineTimes;
+  readonly timer: CopyUptimeTimer;
+  readonly origin: Origin;
+}
+
+/**
+ * Returns the writes that create and destroy surge copies. They follow from the stored records
+ * alone, so that any leader finds the copies that another one has left. Pure.
+ */
+export function planSurgeCopies(input: SurgeInput): UnitWrite[] {
+  const { model, origin } = input;
+  const obsolete = [...input.surges]
+    .sort()
+    .flatMap((name) => model.snapshot.units.get(name) ?? [])
+    .filter(({ name }) => isObsolete(input, name));
+  return [
+    ...obsolete.map(({ name, modRevision }) => {
+      return { name, expect: modRevision, set: null, destroyedBy: origin };
+    }),
+    ...unitsWithoutSurgeCopy(model).flatMap((unit) => surgeCopyWrite(model, unit, origin) ?? []),
+  ];
+}
+
+/** Returns the write that creates the surge copy of a unit. Null if its file cannot be read. */
+export function surgeCopyWrite(
+  { snapshot, affinity }: Model,
+  { name, hash }: Pick<Unit, 'name' | 'hash'>,
+  origin: Origin,
+): UnitWrite | null {
+  const source = tryParseUnitFile(snapshot.files.get(hash));
+  if (source === null) return null;
+  const hasFollowers = affinity.followers.has(name);
+  const file = deriveSurgeFile({ name, hash, file: source, hasFollowers });
+  const content = { hash: hashUnitFile(file), file: serializeUnitFile(file) };
+  const set = { ...content, desiredState: 'launched', restarts: 0, origin } as const;
+  return { name: surgeNameOf(name), expect: 0, set };
+}
+
+function unitsWithoutSurgeCopy(model: Model): Unit[] {
+  const { snapshot } = model;
+  return [...snapshot.changes.values()]
+    .filter(({ requests }) => requests.some(({ stage }) => stage !== undefined))
+    .flatMap(({ name }) => changeMembersOf(model, name).waiting)
+    .filter(({ unit, copy }) => {
+      const stage = blueGreenStageIn(rollingChangeOf(snapshot, unit.name)?.requests, unit);
+      if (stage !== 'starting' && stage !== 'switched') return false;
+      if (!hasRunningAgent(model, copy.machine) || !needsSurgeCopy(model, copy)) return false;
+      return blockingFailure(snapshot, unit) === null && isGone(model, surgeNameOf(unit.name));
+    })
+    .map(({ unit }) => unit);
+}
+
+/** Whether an earlier surge copy has ended, as far as an agent is there to end it. */
+function isGone(model: Model, surge: string): boolean {
+  const { units, assignments, states } = model.snapshot;
+  const machines = [assignments, states].flatMap((of) => [...(of.get(surge)?.keys() ?? [])]);
+  return !units.has(surge) && !machines.some((machine) => hasRunningAgent(model, machine));
+}
+
+/** A copy that is not needed any more still stays for as long as no instance could take over. */
+function isObsolete(input: SurgeInput, surge: string): boolean {
+  const { model } = input;
+  const { units, addresses, corrupt } = model.snapshot;
+  const name = withoutSurgePrefix(surge);
+  if (corrupt.some(({ key }) => key.endsWith(`/unit/${name}`))) return false;
+  const unit = units.get(name);
+  if (unit?.desiredState !== 'launched') return true;
+  if (standsInForInstance(input, unit)) return false;
+  const own = [...(addresses.get(surge)?.values() ?? [])];
+  if (!own.some(({ isUp, isFailing }) => isUp || isFailing === true)) return true;
+  if (staleProxyRoutesReason(model) !== null) return false;
+  const isInstanceUp = instancesOf(model, templateOrName(name))
+    .flatMap((instance) => [...(addresses.get(instance)?.values() ?? [])])
+    .some((address) => address.isUp && isRunning(model, address.unit, address.machine));
+  return isInstanceUp || takesRoomOfInstance(input, name);
+}
+
+/** Whether the instance has yet to get the version of its surge copy, or to prove itself with it. */
+function standsInForInstance({ model, failed, timer }: SurgeInput, unit: Unit): boolean {
+  const { snapshot } = model;
+  const copy = holderOf(snapshot, unit.name);
+  if (copy === undefined || failed.has(copy.machine)) return false;
+  const version = surgeVersionOf(snapshot, unit.name);
+  if (version !== copy.hash)
+    return version === unit.hash && blockingFailure(snapshot, unit) === null;
+  if (hasFailedOn(model, unit.name, copy.machine)) return false;
+  if (!hasReachedDesiredState(model, unit.name, copy.machine)) return true;
+  return !timer.hasLasted(snapshot, copy, requirementsOf(model, copy).availability.minReadyMs);
+}
+
+/** Whether an instance without a machine lacks only the resources that its surge copy reserves. */
+function takesRoomOfInstance({ model, failed }: SurgeInput, name: string): boolean {
+  const copy = holderOf(model.snapshot, name);
+  const [spec, host] = [model.specs.get(name), hostOfHolder(model, surgeNameOf(name))];
+  if (copy !== undefined && !failed.has(copy.machine)) return false;
+  if (spec === undefined || host?.maintenance !== null) return false;
+  return (
+    model.schedulable.every((each) => describeMissingResource(spec, each) !== null) &&
+    describeMissingResource(spec, host, new Set([surgeNameOf(name)])) === null
+  );
+}

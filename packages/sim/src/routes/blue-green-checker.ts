@@ -1,0 +1,85 @@
+import { isSurgeName, templateOf, withoutSurgePrefix } from '@muster/core';
+import { backendNameOf } from '@muster/ingress';
+import { serversOf } from './haproxy.ts';
+import type { RoutesScene, Site } from './scene.ts';
+import type { StopChecker } from './stop-checker.ts';
+import { shopHost } from './units.ts';
+
+type Run = StopChecker['runs'][number];
+
+/** A leader may decide from a state that was replaced this long ago. */
+const lagMs = 2_000;
+
+function isWeb(unit: string): boolean {
+  return templateOf(withoutSurgePrefix(unit)) === 'web@.service';
+}
+
+/** Checks X6 to X8 on the programs that really run, in the scenario `blue-green`. */
+export class BlueGreenChecker {
+  readonly #scene: RoutesScene;
+  readonly #stops: StopChecker;
+  /** When each run that has passed its check was last seen, unless muster has stopped it. */
+  readonly #seenAt = new Map<Run, number>();
+
+  constructor(scene: RoutesScene, stops: StopChecker) {
+    this.#scene = scene;
+    this.#stops = stops;
+  }
+
+  /** X7: a proxy sends the requests of the shop to one version. Called at each step. */
+  look(): void {
+    const { sites, clock, report, count } = this.#scene;
+    const runs = this.#stops.runs.filter(({ unit }) => isWeb(unit));
+    for (const run of runs) {
+      if (this.#seenAt.has(run) || run.site.prober.answerOf(run.unit) === 'passes')
+        this.#seenAt.set(run, clock.monotonic());
+    }
+    for (const { id, haproxy } of sites) {
+      const servers = serversOf(haproxy.worker, backendNameOf(`${shopHost}/`));
+      const used = runs.filter(({ site, port }) => servers.includes(`${site.ip}:${port}`));
+      if (used.some(({ unit }) => isSurgeName(unit))) count('steps in which surge copies served');
+      const versions = new Set(used.map(versionOf));
+      // A proxy that is cut off or hangs keeps its table, while the programs behind it change.
+      if (versions.size < 2 || haproxy.isHung || sites.some(({ faults }) => faults > 0)) continue;
+      report('X7', ['web@', id], `${id} sends requests to ${[...versions].join(' and ')}`);
+    }
+  }
+
+  /** X6: musterd asks for a stop or a restart. */
+  stopping(site: Site, unit: string): void {
+    const { clock, report, count } = this.#scene;
+    const run = this.#stops.runs.find((each) => each.site === site && each.unit === unit);
+    if (run === undefined || !isWeb(unit) || site.prober.answerOf(unit) !== 'passes') return;
+    this.#seenAt.delete(run);
+    // The decision precedes the wait for clients, in which the other copies may have been lost.
+    const decidedAt = (run.wait?.since ?? clock.monotonic()) - lagMs;
+    const isCovered =
+      [...this.#seenAt.values()].some((at) => at >= decidedAt) ||
+      this.#stops.runs.some(
+        (other) =>
+          other !== run && isWeb(other.unit) && other.site.prober.answerOf(other.unit) === 'passes',
+      );
+    if (isCovered) count('stops while another copy served');
+    else report('X6', ['web@'], `${unit} is stopped on ${site.id}, and no other copy serves`);
+  }
+
+  /** X8: returns a surge copy that is left although an instance serves, or null. */
+  leftover(): string | null {
+    const { runs } = this.#stops;
+    const names = [...this.#scene.records.names('unit'), ...runs.map(({ unit }) => unit)];
+    const isInstanceUp = runs.some(
+      ({ site, unit }) =>
+        isWeb(unit) && !isSurgeName(unit) && site.prober.answerOf(unit) === 'passes',
+    );
+    const left = names.find(isSurgeName);
+    if (left === undefined) return null;
+    const serves = runs.some(
+      ({ site, unit }) => isWeb(unit) && site.prober.answerOf(unit) === 'passes',
+    );
+    return isInstanceUp || !serves ? left : null;
+  }
+}
+
+function versionOf({ site, unit }: Run): string {
+  return /HEALTH=\S+/.exec(site.machine.systemd.peek(unit)?.startedWith ?? '')?.[0] ?? '';
+}

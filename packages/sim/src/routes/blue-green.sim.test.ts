@@ -1,0 +1,232 @@
+import { applyProject } from '@muster/api';
+import { isSurgeName } from '@muster/core';
+import type { ProjectApplyRequest } from '@muster/protocol';
+import { backendNameOf } from '@muster/ingress';
+import { createExplainer } from '@muster/scheduler';
+import { requestForMachine } from '../machine-requests.ts';
+import { serversOf } from './haproxy.ts';
+import type { RoutesScene, Site } from './scene.ts';
+import { RoutesSimulation } from './simulation.ts';
+import type { Plant } from './simulation.ts';
+import { shopHost } from './units.ts';
+
+jest.setTimeout(240_000);
+
+const common = { scenario: 'blue-green', without: new Set<never>(), print: null } as const;
+const run = (seed: number, plant?: Plant) =>
+  new RoutesSimulation({ ...common, seed, minutes: 0.5 }, plant).run();
+
+let scene: RoutesScene;
+let advance: (ms: number) => Promise<void>;
+/** The versions to which the first proxy has sent requests, one entry for each change. */
+let served: string[];
+
+function unitsOf({ machine }: Site) {
+  if (machine.registry === null) throw new Error('its musterd does not run');
+  return machine.registry.units;
+}
+
+function send(request: ProjectApplyRequest): void {
+  const [units] = scene.sites.filter(({ machine }) => machine.registry !== null).map(unitsOf);
+  if (units === undefined) throw new Error('no musterd runs');
+  const writer = { units, explainer: createExplainer(), origin: { by: 'test' } };
+  void applyProject(writer, 'shop', { ...request, prune: true, most: 100 });
+}
+
+function deploy(version: string, { count = 2, health = 'after-1', more = '' } = {}): void {
+  const file = `[Service]\nExecStart=/bin/${version}\nEnvironment=HEALTH=${health}\n[X-Fleet]\nPorts=auto\nRoute=${shopHost}\nCheck=/up\nCheckStartSec=5s\nMinReadySec=2s\nStrategy=blue-green\n${more}\n`;
+  const instances = Array.from({ length: count }, (_, i) => `web@${i + 1}.service`);
+  send({
+    units: [
+      { name: 'web@.service', file, desiredState: 'inactive', isCounted: true },
+      ...instances.map((name) => ({ name, desiredState: 'launched' as const })),
+    ],
+  });
+}
+
+/** Returns the running copies of the shop. */
+function copies() {
+  return scene.sites.flatMap(({ ip, machine: { systemd } }) =>
+    [...systemd.ports.byUnit].flatMap(([unit, port]) => {
+      const found = systemd.peek(unit);
+      if (!unit.includes('web@') || found?.activeState !== 'active') return [];
+      const version = /bin\/(\w+)/.exec(found.startedWith)?.[1] ?? '';
+      return [{ unit, server: `${ip}:${port}`, version }];
+    }),
+  );
+}
+
+const versions = () => copies().map(({ version }) => version);
+const startsOfInstances = () =>
+  scene.sites.flatMap(({ machine }) =>
+    machine.systemd.asked.filter(({ unit }) => unit.startsWith('web@')),
+  ).length;
+
+/** Lets time pass until the condition holds. @returns the seconds that have passed */
+async function until(isDone: () => boolean): Promise<number> {
+  for (let seconds = 0; seconds < 180; seconds += 0.5) {
+    const worker = scene.sites[0]?.haproxy.worker ?? null;
+    const servers = serversOf(worker, backendNameOf(`${shopHost}/`));
+    const used = copies().filter(({ server }) => servers.includes(server));
+    const now = [...new Set(used.map(({ version }) => version))].sort().join('+') || 'none';
+    if (served.at(-1) !== now) served.push(now);
+    if (isDone()) return seconds;
+    await advance(500);
+  }
+  throw new Error(`this has not come true: ${String(isDone)}, ${JSON.stringify(copies())}`);
+}
+
+async function pass(seconds: number): Promise<void> {
+  const end = scene.clock.monotonic() + seconds * 1000;
+  await until(() => scene.clock.monotonic() >= end);
+}
+
+const isAtRest = (version: string, count: number) => (): boolean =>
+  !scene.records.has('change/web@.service') &&
+  copies().length === count &&
+  copies().every((copy) => copy.version === version && !isSurgeName(copy.unit));
+
+/** Runs the steps on a cluster in which `count` instances of v1 serve. */
+async function play(machines: number, count: number, steps: () => Promise<void>): Promise<void> {
+  const options = { ...common, seed: 1, minutes: 0, machines };
+  const { violation, trace } = await new RoutesSimulation(options).run(async (...given) => {
+    [scene, advance, served] = [...given, []];
+    await advance(8_000);
+    deploy('v1', { count });
+    await until(isAtRest('v1', count));
+    await advance(3_000);
+    served = [];
+    await steps();
+  });
+  expect({ violation, trace }).toEqual({ violation: null, trace: [] });
+}
+
+test.each([
+  { machines: 1, before: 1, after: 1 },
+  { machines: 3, before: 10, after: 10 },
+  { machines: 2, before: 1, after: 3 },
+  { machines: 2, before: 3, after: 1 },
+])('all requests switch at once: %o', ({ machines, before, after }) =>
+  play(machines, before, async () => {
+    deploy('v2', { count: after });
+    expect(await until(() => served.includes('v2'))).toBeLessThan(4);
+    await until(isAtRest('v2', after));
+    expect(served).toEqual(['v1', 'v2']);
+  }),
+);
+
+test('a version that never passes gets no request, and no instance is touched', () =>
+  play(1, 2, async () => {
+    const starts = startsOfInstances();
+    deploy('bad', { health: 'never' });
+    await until(() => versions().includes('bad'));
+    await until(() => !versions().includes('bad'));
+    await pass(10);
+    expect([served, versions(), startsOfInstances()]).toEqual([['v1'], ['v1', 'v1'], starts]);
+  }));
+
+test.each<[string, () => void]>([
+  ['an undo', () => send({ undo: 0 })],
+  [
+    'a crash of one surge copy',
+    () => scene.sites[0]?.machine.systemd.crash('muster-surge.web@1.service'),
+  ],
+])('%s within CanarySec= switches back without a start', (_, act) =>
+  play(1, 2, async () => {
+    const starts = startsOfInstances();
+    deploy('v2', { more: 'CanarySec=1min' });
+    await pass(30);
+    act();
+    expect(await until(() => served.length > 2)).toBeLessThanOrEqual(1);
+    await until(() => !versions().includes('v2'));
+    expect([served, startsOfInstances()]).toEqual([['v1', 'v2', 'v1'], starts]);
+  }),
+);
+
+test('the surge copy serves until an instance that fails its second start is rolled back', () =>
+  play(1, 1, async () => {
+    deploy('v2');
+    await until(() => copies().every(({ version }) => version === 'v2'));
+    scene.sites[0]?.prober.setForRun('web@1.service', 'fails');
+    await until(() => versions().join() === 'v1');
+    expect(served).toEqual(['v1', 'v2', 'v1']);
+  }));
+
+describe.each([0.5, 1.5, 2.5, 4, 5, 6.5, 8])('%d s into an update', (seconds) => {
+  const leader = () => scene.sites.find(({ id }) => id === scene.records.fields('leader').machine);
+  const begin = async (): Promise<void> => {
+    deploy('v2', { count: 3 });
+    await pass(seconds);
+  };
+  /** Counts as a fault for the checkers, which then expect no proxy to be up to date. */
+  const during = async (forSeconds: number, fault: () => () => void): Promise<void> => {
+    for (const site of scene.sites) site.faults += 1;
+    const revert = fault();
+    await pass(forSeconds);
+    revert();
+    await until(isAtRest('v2', 3));
+    for (const site of scene.sites) site.faults -= 1;
+  };
+
+  test.each<[string, () => () => void]>([
+    [
+      'the leader crashes',
+      () => {
+        const machine = leader()?.machine;
+        machine?.process?.kill();
+        return () => machine?.start();
+      },
+    ],
+    [
+      'a machine loses power',
+      () => {
+        const machine = scene.sites[2]?.machine;
+        machine?.powerOff();
+        return () => machine?.powerOn();
+      },
+    ],
+    [
+      'etcd is down',
+      () => {
+        scene.network.outage('refused');
+        return () => scene.network.outage(null);
+      },
+    ],
+  ])('%s, and the route keeps a copy', (_, fault) =>
+    play(3, 3, async () => {
+      await begin();
+      await during(20, fault);
+      expect(served).not.toContain('none');
+    }),
+  );
+
+  test('a drain keeps the versions apart', () =>
+    play(3, 3, async () => {
+      await begin();
+      const [entry, , last] = scene.sites;
+      if (entry === undefined || last === undefined) throw new Error('a machine is missing');
+      const writer = { units: unitsOf(entry), clock: scene.clock };
+      void requestForMachine('drain', writer, { unit: '', machine: last.id });
+      await until(isAtRest('v2', 3));
+      await until(() => copies().every(({ server }) => !server.startsWith(last.ip)));
+      expect(served).toEqual(['v1', 'v2']);
+    }));
+
+  test('a second apply takes over', () =>
+    play(2, 3, async () => {
+      await begin();
+      deploy('v3', { count: 3 });
+      await until(isAtRest('v3', 3));
+      expect(served.join(' ')).toMatch(/^v1 (v2 (v1 )?)?v3$/);
+    }));
+});
+
+test('random requests and faults violate nothing', async () => {
+  let steps = 0;
+  for (let seed = 1; seed <= 5; seed += 1) {
+    const { violation, trace, counts } = await run(seed);
+    expect({ seed, violation, trace }).toEqual({ seed, violation: null, trace: [] });
+    steps += counts['steps in which surge copies served'] ?? 0;
+  }
+  expect(steps).toBeGreaterThan(0);
+});
