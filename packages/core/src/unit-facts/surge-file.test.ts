@@ -9,7 +9,7 @@ function derive(text: string, hasFollowers = false): string {
 
 test('a service keeps its user, secrets and specifiers, and gets its own runtime directory', () => {
   const text = derive(`[Service]
-ExecStart=/bin/web --log %p-%i --socket /run/web/s --other /run/website /opt/run/web
+ExecStart=/bin/web --log %p-%i --bind unix:/run/web/s --other /run/website /opt/run/web
 PIDFile=%t/web/pid
 DynamicUser=yes
 LoadCredential=%N
@@ -18,7 +18,7 @@ RuntimeDirectory=%p
 Alias=site.service
 `);
   expect(text).toBe(`[Service]
-ExecStart=/bin/web --log web-%i --socket /run/muster-surge.web/s --other /run/website /opt/run/web
+ExecStart=/bin/web --log web-%i --bind unix:/run/muster-surge.web/s --other /run/website /opt/run/web
 PIDFile=%t/muster-surge.web/pid
 DynamicUser=yes
 LoadCredential=web@%i

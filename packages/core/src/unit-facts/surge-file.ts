@@ -12,7 +12,10 @@ const omittedOptions: Readonly<Record<string, RegExp>> = {
   [fleetSection]: /^(?:Strategy|Replaces|(?:X-)?Conflicts|Reschedule\w*)$/,
   Unit: /^PropagatesStopTo$/,
   Install: /./,
+  'X-Muster': /^SurgeOf$/,
 };
+
+const runtimePath = /(?<![\w.])(\/var\/run|\/run|%t)\/([^\s"':;,]+)/g;
 
 /** A unit and the version of its file that its surge copy is to run. */
 interface SurgeSource {
@@ -36,9 +39,10 @@ export function deriveSurgeFile({ name, hash, file, hasFollowers }: SurgeSource)
   const directories = optionValues({ options: expanded }, 'Service', 'RuntimeDirectory')
     .flatMap(splitWords)
     .map((word) => word.replace(/:.*/, ''));
+  const isContainer = quadletTypeIn(file) !== null;
   const kept = expanded
     .filter((option) => omittedOptions[option.section]?.test(option.name) !== true)
-    .map((option) => ({ ...option, value: surgeValue(option, directories) }));
+    .map((option) => ({ ...option, value: surgeValue(option, directories, isContainer) }));
   // A pattern that keeps the instances apart would also keep the copy from its own instance.
   const conflicts = readUnitListOption(file, name, fleetSection, ['X-Conflicts', 'Conflicts'])
     .filter((pattern) => !compileGlob(pattern).matches(name))
@@ -47,7 +51,7 @@ export function deriveSurgeFile({ name, hash, file, hasFollowers }: SurgeSource)
   return {
     options: [
       ...kept,
-      ...(quadletTypeIn(file) === null ? serviceOptions(name, file, directories) : []),
+      ...(isContainer ? [] : serviceOptions(name, file, directories)),
       ...conflicts.map((value) => ({ section: fleetSection, name: 'Conflicts', value })),
       ...(isTied ? [{ section: fleetSection, name: 'MachineOf', value: name }] : []),
       { section: 'X-Muster', name: 'SurgeOf', value: hash },
@@ -61,17 +65,21 @@ export function surgeSourceHash(text: string | undefined): string | null {
 }
 
 /** Renames the container and the runtime directories, also where an option has their path. */
-function surgeValue({ section, name, value }: UnitOption, directories: readonly string[]): string {
-  if (value === '' || section.startsWith('X-File')) return value;
+function surgeValue(
+  { section, name, value }: UnitOption,
+  directories: readonly string[],
+  isContainer: boolean,
+): string {
+  if (value === '') return value;
   if (name === 'ContainerName') return surgePrefix + unquote(value);
   if (name === 'RuntimeDirectory')
     return splitWords(value)
       .map((word) => surgePrefix + word.replace(/:.*/, ''))
       .join(' ');
-  // The part after a colon is a path inside of a container, which stays the same.
-  return value.replace(/(?<!\w:|[\w.])(\/var\/run|\/run|%t)\/([^\s"':;,]+)/g, (all, root, path) => {
-    const isOwn = directories.some((each) => `${String(path)}/`.startsWith(`${each}/`));
-    return isOwn ? `${String(root)}/${surgePrefix}${String(path)}` : all;
+  return value.replace(runtimePath, (all, root: string, path: string, offset: number) => {
+    const isOnHost = !isContainer || section === 'Service' || (name === 'Volume' && offset === 0);
+    const isOwn = directories.some((each) => `${path}/`.startsWith(`${each}/`));
+    return isOnHost && isOwn ? `${root}/${surgePrefix}${path}` : all;
   });
 }
 

@@ -83,3 +83,18 @@ test('a copy whose record cannot be read stays in its table', () => {
     {},
   );
 });
+
+test('in a blue-green update, one batch of commands enables and disables the servers', () => {
+  const backend = backendNameOf('a.test/api');
+  const table = tablesOf(usual)[backend] ?? { servers: [], holds: true };
+  const typesFor = (servers: Record<string, boolean>): string[] => {
+    const backends = new Map([
+      [backend, new Map(Object.entries({ hold: true, old: true, ...servers }))],
+    ]);
+    const tables = { [backend]: { ...table, switchesAtOnce: true as const } };
+    const running = { hash: '', isLeaving: false, backends };
+    return commandsToSyncServers(tables, running).map(({ type }) => type);
+  };
+  expect(typesFor({})).toEqual(['add']);
+  expect(typesFor({ '10.0.0.1:81': false })).toEqual(['enable', 'disable']);
+});

@@ -1,5 +1,6 @@
 import {
   currentProjectRevision,
+  groupBy,
   isDroppedByRevision,
   isSurgeName,
   rollingChangeOf,
@@ -8,7 +9,7 @@ import {
   withoutSurgePrefix,
 } from '@muster/core';
 import type { ClusterSnapshot, Unit } from '@muster/core';
-import { blueGreenStageIn } from '../changes/blue-green.ts';
+import { blueGreenStageIn, isOnStandby } from '../changes/blue-green.ts';
 import { instancesOf } from '../changes/members.ts';
 import { holderOf, reportedState } from '../hosts/unit-status.ts';
 import type { CopyAddressFields } from '../model/copy-address.ts';
@@ -59,24 +60,20 @@ export function isInBlueGreenUpdate(snapshot: ClusterSnapshot, name: string): bo
 function servingVersions(model: Model, group: string): ReadonlySet<string> {
   const { snapshot } = model;
   const requests = snapshot.changes.get(group)?.requests;
-  const [serving, early] = [new Set<string>(), new Set<string>()];
-  for (const name of instancesOf(model, group)) {
-    const unit = snapshot.units.get(name);
-    if (unit?.desiredState !== 'launched' || isAboutToBePruned(snapshot, unit)) continue;
-    const stage = blueGreenStageIn(requests, unit);
-    if (stage === 'starting') early.add(unit.hash);
-    if (stage === 'switched' || stage === 'restarting') {
-      serving.add(unit.hash);
-      continue;
-    }
-    const copy = holderOf(snapshot, name);
-    if (copy === undefined) continue;
-    // An instance that has missed the update, as its machine was away, must not serve again.
-    const address = snapshot.addresses.get(name)?.get(copy.machine);
-    const hasMissed = stage === undefined && copy.hash !== unit.hash && address?.isStandby === true;
-    if (!hasMissed) serving.add(copy.hash);
-  }
-  return new Set([...serving].filter((hash) => !early.has(hash)));
+  const instances = instancesOf(model, group)
+    .flatMap((name) => snapshot.units.get(name) ?? [])
+    .filter((unit) => unit.desiredState === 'launched' && !isAboutToBePruned(snapshot, unit));
+  const versions = [...groupBy(instances, ({ hash }) => hash)].flatMap(([target, units]) => {
+    const stages = new Set(units.map((unit) => blueGreenStageIn(requests, unit)));
+    if (stages.has('switched') || stages.has('restarting')) return target;
+    const copies = units
+      .flatMap(({ name }) => holderOf(snapshot, name) ?? [])
+      .filter(({ hash }) => hash !== target || !stages.has('starting'));
+    // An instance that has missed an update, or was rolled back, does not bring its version back.
+    const active = copies.filter((copy) => !isOnStandby(snapshot, copy));
+    return (active.length > 0 ? active : copies).map(({ hash }) => hash);
+  });
+  return new Set(versions);
 }
 
 function isAboutToBePruned(snapshot: ClusterSnapshot, unit: Unit): boolean {

@@ -34,6 +34,15 @@ export function blueGreenStageIn(
   return requests?.find(({ id }) => id === rolling?.id)?.stage;
 }
 
+/** Whether the copy's address keeps requests away from it. A copy without one gets none either. */
+export function isOnStandby(
+  { addresses }: ClusterSnapshot,
+  { unit, machine }: Assignment,
+): boolean {
+  const address = addresses.get(unit)?.get(machine);
+  return address === undefined || address.isStandby === true;
+}
+
 /** Returns the record's requests, each with the next stage of its blue-green update. */
 export function advanceBlueGreenStages(
   plan: PlanState,
@@ -61,8 +70,11 @@ function nextStage(
   const { snapshot } = model;
   const all = [...waiting, ...updated];
   const serves = ({ copy }: ChangeMember): boolean => hasClients(model, copy.unit, copy.machine);
-  // The new version already serves if a machine was away during the update, or after an undo.
-  if (stage === undefined) return updated.some(serves) ? 'restarting' : 'starting';
+  if (stage === undefined) {
+    // No surge copies are needed if the new version carries the load already, as after an undo.
+    const old = waiting.filter(({ copy }) => !isOnStandby(snapshot, copy));
+    return updated.filter(serves).length >= Math.max(1, old.length) ? 'restarting' : 'starting';
+  }
   if (all.length === 0) return stage;
   if (all.some(({ unit }) => findBlockingFailure(failures, unit) !== null)) {
     // Once the instances have been restarted, the version that most of them have gets the requests.

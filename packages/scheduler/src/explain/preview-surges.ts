@@ -23,7 +23,9 @@ export function surgeCapacityWarnings(
   if (sets.length === 0) return [];
   const revisions = { createRevision: revision + 1, modRevision: revision + 1 };
   const outcome = settle(
-    sets.map((set) => ({ ...set, ...revisions })),
+    sets.map(({ name, hash, desiredState, origin }) => {
+      return { name, hash, desiredState, restarts: 0, origin, ...revisions };
+    }),
     new Map(sets.map(({ hash, file }) => [hash, file])),
   );
   return sets.flatMap(({ name }): [string, string][] => {

@@ -2,6 +2,7 @@ import { previewRestoreAcceptance } from '@muster/core/recovery';
 import type { Restore } from '@muster/core/recovery';
 import { routesInAddresses } from '../addresses/address-routes.ts';
 import { planAddressChange } from '../addresses/listed-copies.ts';
+import { StandbyMarker } from '../addresses/standby-copies.ts';
 import type { Model } from '../model/model.ts';
 import type { Plan } from '../placement/plan.ts';
 import { CopyUptimeTimer } from '../placement/up-timer.ts';
@@ -67,7 +68,11 @@ export class RestoreController {
       const committed = changes.filter((_, i) => results[i] === 'committed');
       return logPlacementChanges(log, committed);
     }
-    const circumstances = { failed: absent, isOnItsWay: () => true };
+    const circumstances = {
+      failed: absent,
+      isOnItsWay: () => true,
+      standby: new StandbyMarker(model),
+    };
     // A routed copy that is not kept may have got another port since the backup.
     const routed = [...snapshot.addresses.keys()].filter(
       (name) => routesInAddresses(snapshot, name).length > 0 && !model.unreadableUnits.has(name),

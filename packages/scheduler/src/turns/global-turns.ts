@@ -2,7 +2,7 @@ import { rollingChangeOf, waitsForTurn } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { turnRestartsCopy } from './content-change.ts';
+import { turnRestartsCopy } from '../model/rolling-units.ts';
 import { DisruptionBudget, formatMaxUnavailable, isUpOn } from '../moves/disruption-budget.ts';
 import { proxyStopBlocker, routedCopyStopBlocker } from '../moves/entry-machines.ts';
 import { decideUnhealthyUpdate } from './unhealthy-turns.ts';
