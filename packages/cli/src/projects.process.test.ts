@@ -52,6 +52,13 @@ test('an apply without changes waits for the rollout of the one before', async (
   expect(again).toMatchObject(ending(1, 'not done after 2 s, and goes on'));
 });
 
+test('--atomic needs the wait, and says so if that ends early', async () => {
+  expect(await run('apply --yes --atomic --no-block units')).toMatchObject(ending(2, '--no-block'));
+  expect(await run('apply --yes --atomic --timeout 1 units')).toMatchObject(
+    ending(1, 'it is not undone if it fails'),
+  );
+});
+
 test('an apply that is superseded names the other revision', async () => {
   const first = run('apply --yes units');
   while ((await run('rollout shop')).status !== 0);

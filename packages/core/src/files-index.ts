@@ -30,6 +30,7 @@ export {
   pathExpander,
   expandNameSpecifiers,
 } from './files/paths.ts';
+export { assetPathsOf, locateAssetPath, mergeEarlierAssets } from './files/assets.ts';
 export { selectedFiles, buildSelection } from './files/selection.ts';
 export type { FileSelection } from './files/selection.ts';
 export { downloadKey, fileSourceName, readFileSources } from './files/sources.ts';
@@ -45,6 +46,8 @@ export {
   treeLineFor,
   treesNamedIn,
   recordedTreeDigest,
+  withMergedTrees,
+  withOwnTrees,
 } from './files/tree-lines.ts';
 export type { SourceWithDigest } from './files/tree-lines.ts';
 export {

@@ -28,6 +28,12 @@ function newerOptions(files: readonly NewFile[]): NewerOption[] {
     if (!phrases.has('sticky') && facts.isSticky) phrases.set('sticky', `${name} has Sticky=yes`);
     if (!phrases.has('files') && facts.trees.length > 0)
       phrases.set('files', `${name} brings files`);
+    if (
+      !phrases.has('assets') &&
+      text?.includes('\nAssets=') &&
+      facts.requirements.files?.hasAssets
+    )
+      phrases.set('assets', `${name} has Assets=`);
     const routing = phrases.has('routes') ? undefined : facts.routing.routingOption;
     if (routing !== undefined) phrases.set('routes', `${name} has ${routing}`);
     if (!phrases.has('blueGreen') && facts.isBlueGreen)

@@ -6,6 +6,7 @@ import type {
   Revision,
   UnitRegistry,
 } from '@muster/core';
+import { messageOf, realTimer, withTimeout } from '@muster/core';
 import { mayHaveTrees } from '@muster/core/files';
 import {
   isRestorePending,
@@ -17,6 +18,7 @@ import type { ProjectAppliedBody, ProjectPlanBody, ProjectApplyRequest } from '@
 import { projectNotConfinedError } from '../access/deployer-rights.ts';
 import { budgetBytesForUnits } from '../access/hourly-budgets.ts';
 import { protectTreesFromGc } from '../files/check-texts.ts';
+import type { AssetMerge, MergedAssetTrees } from '../files/merge-assets.ts';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { ProjectByteBudget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
@@ -26,7 +28,7 @@ import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
 import { CachingUnitFileParser } from '../units/check-requests.ts';
 import { draftRevision } from './draft.ts';
 import type { RevisionDraft } from './draft.ts';
-import { wasRevisionUndone } from './next-revision.ts';
+import { hasUnitsOf, wasRevisionUndone } from './next-revision.ts';
 import { forecastRollout, plannedMachineByUnit, plannedPlacementOf } from './placements.ts';
 import type { RolloutForecast } from './placements.ts';
 import { planWarningFinder } from './plan-warnings.ts';
@@ -41,6 +43,8 @@ export interface ProjectApplyContext {
   readonly origin: Origin;
   /** The hourly write budget. It is set only for a deployer. */
   readonly budget?: ProjectByteBudget | undefined;
+  /** Builds the trees of `Assets=`. Without it, a new version gets only its own files. */
+  readonly mergeAssets?: (merges: readonly AssetMerge[]) => Promise<MergedAssetTrees>;
 }
 
 /** Caches the last plan, so that the apply after it need not check and place the units again. */
@@ -54,6 +58,8 @@ const lastPlans = new WeakMap<
 >();
 
 const keptRevisions = 10;
+/** An undo may be an emergency, so it waits only this long for the trees of `Assets=`. */
+const undoMergeMs = 10_000;
 
 /**
  * Returns what `applyProject` would do. Nothing is written.
@@ -89,7 +95,10 @@ export async function planProject(
     ...(isRestorePending(snapshot.restore) && isAllowedDuringHold(request)
       ? { isHeld: true as const }
       : {}),
-    ...(wasRevisionUndone(snapshot, name, wanted.units) ? { wasUndone: true as const } : {}),
+    ...(wasRevisionUndone(snapshot, name, wanted) ? { wasUndone: true as const } : {}),
+    ...(wanted.assetWarnings.size > 0 && draft.last && hasUnitsOf(snapshot, draft.last, wanted)
+      ? { rebuildsLostFiles: true as const }
+      : {}),
     changes: changes.map((change) => {
       const { unit } = change;
       const inheritsFrom = draft.homes.get(unit)?.inheritedFrom;
@@ -123,12 +132,14 @@ function withStoredFiles({ request: { units = [] }, wanted }: RevisionDraft): Pr
 /**
  * Stores the unit files, and then switches the project to a new revision in one transaction. Before
  * that nothing has changed, and after it the leader does the rest. A second call writes nothing.
+ * @param merged - the trees of `Assets=`, once they have been built
  * @throws {HttpError} 409 when it is refused, or when another apply has come first
  */
 export async function applyProject(
   writer: ProjectApplyContext,
   name: string,
   request: ProjectApplyRequest,
+  merged?: MergedAssetTrees,
 ): Promise<ProjectAppliedBody> {
   const { units, budget } = writer;
   let asked = request;
@@ -137,11 +148,16 @@ export async function applyProject(
     const snapshot = await currentSnapshot(writer, name);
     const last = lastPlans.get(snapshot);
     lastPlans.delete(snapshot);
-    const draft = draftRevision(snapshot, name, asked, last?.reader ?? new CachingUnitFileParser());
-    const { project, next } = draft;
+    const reader = last?.reader ?? new CachingUnitFileParser();
+    const planned = draftRevision(snapshot, name, asked, reader);
     const isPlanned = last !== undefined && last.id === asked.plan;
-    const forecast = isPlanned ? last.forecast : forecastRollout(writer.explainer, draft);
-    assertAllowed(draft, forecast);
+    const forecast = isPlanned ? last.forecast : forecastRollout(writer.explainer, planned);
+    assertAllowed(planned, forecast);
+    const { assetMerges } = planned.wanted;
+    if (assetMerges.length > 0 && merged === undefined)
+      return mergeAssetsAndApply(writer, name, asked, assetMerges);
+    const draft = merged ? draftRevision(snapshot, name, asked, reader, merged) : planned;
+    const { project, next } = draft;
     const change = withSynced(draft, next.isNeeded ? switchOf(writer, draft, forecast) : null);
     const files = filesToStore(draft);
     const unitCount = next.isNeeded ? next.units.size : 0;
@@ -158,6 +174,23 @@ export async function applyProject(
   });
   if (body !== null) return body;
   throw new HttpError(409, 'conflict', `project ${name} is being changed by others, try again`);
+}
+
+/** Builds the trees of `Assets=`, which a plan cannot do, because it comes before the upload. */
+async function mergeAssetsAndApply(
+  writer: ProjectApplyContext,
+  name: string,
+  request: ProjectApplyRequest,
+  merges: readonly AssetMerge[],
+): Promise<ProjectAppliedBody> {
+  const merging: Promise<MergedAssetTrees> =
+    writer.mergeAssets?.(merges) ?? Promise.resolve(new Map());
+  if (request.undo === undefined) return applyProject(writer, name, request, await merging);
+  const merged = await withTimeout(merging, undoMergeMs, realTimer).catch(messageOf);
+  if (merged instanceof Map) return applyProject(writer, name, request, merged);
+  const why = typeof merged === 'string' ? merged : 'the keepers have not stored them in time';
+  const warnings = [`the assets of the undone version are not kept: ${why}`];
+  return { ...(await applyProject(writer, name, request, new Map())), warnings };
 }
 
 function switchTo(

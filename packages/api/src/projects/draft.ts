@@ -9,13 +9,15 @@ import type {
 import type { StoredLimits } from '@muster/core/confinement';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { assertSourcesHaveTrees } from '../files/check-texts.ts';
+import type { MergedAssetTrees } from '../files/merge-assets.ts';
 import { HttpError } from '../http/http-error.ts';
 import { projectLimitsOf } from '../limits/decide-limits.ts';
 import type { CachingUnitFileParser } from '../units/check-requests.ts';
+import { withKeptAssets } from './kept-assets.ts';
+import type { ContentWithAssets } from './kept-assets.ts';
 import { isDestroyedInHold, nextRevision } from './next-revision.ts';
 import type { NextProjectRevision } from './next-revision.ts';
 import { unitFilesOfRevision, wantedProjectContent } from './wanted-units.ts';
-import type { WantedProjectContent } from './wanted-units.ts';
 
 /** A revision that is not stored yet, with what the leader would write for it. */
 export interface RevisionDraft extends DueUnitWrites {
@@ -28,7 +30,7 @@ export interface RevisionDraft extends DueUnitWrites {
   readonly last: ProjectRevision | null;
   /** Null if the project is not confined. */
   readonly limits: StoredLimits | null;
-  readonly wanted: WantedProjectContent;
+  readonly wanted: ContentWithAssets;
   readonly next: NextProjectRevision;
   /** The units that would be destroyed. */
   readonly destroyed: readonly string[];
@@ -44,6 +46,7 @@ export function draftRevision(
   name: string,
   request: ProjectApplyRequest,
   reader: CachingUnitFileParser,
+  merged: MergedAssetTrees = new Map(),
 ): RevisionDraft {
   const stored = readProject(snapshot, name);
   const unwritten = stored.unwritten.filter((unit) => !isDestroyedInHold(snapshot, unit));
@@ -54,8 +57,9 @@ export function draftRevision(
     throw new HttpError(409, 'stale-plan', `another sync of project ${name} was faster`);
   }
   const limits = projectLimitsOf(snapshot, name);
-  const wanted = wantedProjectContent(snapshot, project, request, { reader, limits });
-  assertSourcesHaveTrees(snapshot, unitFilesOfRevision(wanted.units, wanted.files));
+  const given = wantedProjectContent(snapshot, project, request, { reader, limits });
+  assertSourcesHaveTrees(snapshot, unitFilesOfRevision(given.units, given.files));
+  const wanted = withKeptAssets(snapshot, project, given, merged);
   const { adopt = false, reset = false } = request;
   const prune = request.prune === true || request.destroy === true;
   const next = nextRevision(snapshot, project, wanted.units, { prune, adopt, reset });

@@ -1,4 +1,6 @@
 import { projectApplyRequest } from '@muster/protocol/schemas/project-schemas';
+import { storeMergedAssets } from '../files/merge-assets.ts';
+import type { AssetMerge } from '../files/merge-assets.ts';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
@@ -16,7 +18,9 @@ export function projectHandlers(context: ApiContext): HandlersOf<typeof projectO
   const { explainer } = context;
   const read = async (exchange: HttpExchange): Promise<Parameters<typeof applyProject>> => {
     const request = await readValidJson(exchange, projectApplyRequest);
-    const writer = { ...writeContextOf(exchange, context), budget: exchange.budget };
+    const mergeAssets = (merges: readonly AssetMerge[]) =>
+      storeMergedAssets({ ...context, signal: exchange.signal }, merges);
+    const writer = { ...writeContextOf(exchange, context), budget: exchange.budget, mergeAssets };
     return [writer, projectInPath(exchange), request];
   };
   return {

@@ -1,4 +1,10 @@
-import { isDroppedByRevision, templateOf, currentProjectRevision } from '@muster/core';
+import {
+  isDroppedByRevision,
+  templateOf,
+  currentProjectRevision,
+  hashUnitFile,
+  tryParseUnitFile,
+} from '@muster/core';
 import type {
   ClusterSnapshot,
   Project,
@@ -10,8 +16,10 @@ import type {
   Unit,
   WantedUnit,
 } from '@muster/core';
+import { withOwnTrees } from '@muster/core/files';
 import { isRestorePending, keptCopiesOf } from '@muster/core/recovery';
 import type { ProjectApplyRequest } from '@muster/protocol';
+import type { WantedProjectContent } from './wanted-units.ts';
 
 type RevisionOptions = Pick<ProjectApplyRequest, 'prune' | 'adopt' | 'reset'>;
 
@@ -101,21 +109,35 @@ export function isDestroyedInHold(
 
 /** Whether the latest revision with exactly these units was followed by an undo. */
 export function wasRevisionUndone(
-  { projectRevisions }: ClusterSnapshot,
+  snapshot: ClusterSnapshot,
   project: string,
-  wanted: ReadonlyMap<string, WantedUnit>,
+  wanted: WantedProjectContent,
 ): boolean {
-  const stored = [...(projectRevisions.get(project)?.values() ?? [])];
+  const stored = [...(snapshot.projectRevisions.get(project)?.values() ?? [])];
   stored.sort((a, b) => a.number - b.number);
-  const index = stored.findLastIndex(
-    ({ units }) =>
-      units.size === wanted.size &&
-      [...wanted].every(([name, unit]) => {
-        const before = units.get(name);
-        return before !== undefined && isSame(before, unit);
-      }),
-  );
+  const index = stored.findLastIndex((revision) => hasUnitsOf(snapshot, revision, wanted));
   return index >= 0 && stored.slice(index + 1).some(({ restores }) => restores !== undefined);
+}
+
+/** Whether a revision has exactly these units, apart from the assets kept from other versions. */
+export function hasUnitsOf(
+  snapshot: ClusterSnapshot,
+  { units }: ProjectRevision,
+  wanted: WantedProjectContent,
+): boolean {
+  const own = (unit: WantedUnit, files: WantedProjectContent['files']): WantedUnit => {
+    const text = files.get(unit.hash);
+    const file = text?.includes('\nAssets=') === true ? tryParseUnitFile(text) : null;
+    return file === null ? unit : { ...unit, hash: hashUnitFile(withOwnTrees(file)) };
+  };
+  return (
+    units.size === wanted.units.size &&
+    [...wanted.units].every(([name, unit]) => {
+      const before = units.get(name);
+      if (before === undefined) return false;
+      return isSame(before, unit) || isSame(own(before, snapshot.files), own(unit, wanted.files));
+    })
+  );
 }
 
 function isSame(a: WantedUnit, b: WantedUnit): boolean {

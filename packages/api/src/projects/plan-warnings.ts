@@ -1,4 +1,4 @@
-import { isHolder, unitFactsIn } from '@muster/core';
+import { isHolder, templateOrName, unitFactsIn } from '@muster/core';
 import { treeDigestsBySource } from '@muster/core/files';
 import type { PlannedUnitChangeBody } from '@muster/protocol';
 import { machinesWithTree } from '../files/holders.ts';
@@ -54,6 +54,7 @@ export function planWarningFinder(
     ...(peers.get(change.unit) ?? []),
     ...ofPlace(change),
     ...ofFiles(change),
+    ...[wanted.assetWarnings.get(templateOrName(change.unit)) ?? []].flat(),
     ...[ofRoutes.get(change.unit) ?? []].flat(),
     ...(ofLostRoutes.get(change.unit) ?? []),
   ];

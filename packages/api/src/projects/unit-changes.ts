@@ -14,6 +14,7 @@ import {
   maxUnavailableCount,
 } from '@muster/core';
 import type { DueUnitWrite, Unit, UnitFile } from '@muster/core';
+import { withOwnTrees } from '@muster/core/files';
 import { keptCopiesOf } from '@muster/core/recovery';
 import type { PlannedUnitChangeBody } from '@muster/protocol';
 import type { RevisionDraft } from './draft.ts';
@@ -112,7 +113,10 @@ function written(
     .filter((each) => each !== hash)
     .map((each) => fileOf(draft, each));
   const restarting = older.find((file) => needsRestart(file, after));
-  const options = changedOptions(restarting ?? older[0] ?? after, after);
+  const options = changedOptions(
+    withOwnTrees(restarting ?? older[0] ?? after),
+    withOwnTrees(after),
+  );
   const staysLaunched = current.desiredState === 'launched' && desiredState === 'launched';
   const runs = [...(snapshot.states.get(name)?.values() ?? [])].some(isActive);
   const staysLoaded = current.desiredState === 'loaded' && desiredState === 'loaded';

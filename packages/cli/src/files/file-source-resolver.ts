@@ -3,9 +3,13 @@ import { nullOnErrorCode } from '@muster/client';
 import { InvalidInputError, quadletTypeIn, serializeUnitFile, templateOf } from '@muster/core';
 import type { UnitFile } from '@muster/core';
 import {
+  assetPathsOf,
   downloadKey,
+  entryKindInTree,
   fileSourceName,
   hostPathsInUnitFile,
+  indexEntriesByPath,
+  locateAssetPath,
   mountPointsToAdd,
   pathBelow,
   readFileSources,
@@ -88,11 +92,28 @@ export class FileSourceResolver {
         if (isLoaded) this.#findings.warn(option, text);
         for (const [line, problem] of unrunnablePrograms(file, source, tree))
           this.#findings.warn(line, problem);
+        this.#checkAssets(file, source, tree);
       }
       const digest = typeof tree === 'string' ? tree : tree.manifest.digest;
       lines.push({ ...treeLineFor({ ...source, digest }), path: option.path, line: option.line });
     }
     return lines;
+  }
+
+  #checkAssets(file: PlacedFile, source: FileSource, { manifest, label }: LocalTree): void {
+    for (const path of assetPathsOf(file)) {
+      const option = file.options.findLast((o) => o.name === 'Assets' && o.value.includes(path));
+      const folder = locateAssetPath(file, path);
+      if (option === undefined || folder?.place !== fileSourceName(source)) continue;
+      if (!this.#options.isProject && this.#options.connect !== null)
+        this.#findings.warn(
+          option,
+          'Assets= has an effect only in a project: use "musterctl apply"',
+        );
+      if (entryKindInTree(indexEntriesByPath(manifest.entries), folder) === 'folder') continue;
+      const text = `Assets=${path} needs the folder ${displayPath(label, folder.inside)}: create it, or correct the path`;
+      this.#findings.refuse(option, text);
+    }
   }
 
   async #refusing(

@@ -18,6 +18,7 @@ import type { FetchedPlan, DesiredProject } from './plan-project.ts';
 import type { ApplyOptions } from './project-options.ts';
 import { revisionOriginText } from './rollout-lines.ts';
 import { RolloutProgressPrinter } from './rollout-progress.ts';
+import { undoStuckRevision } from './undo-stuck-revision.ts';
 import { waitForRollout } from './wait-for-rollout.ts';
 import type { RolloutWaitResult } from './wait-for-rollout.ts';
 import { waitForRoutes } from './wait-for-routes.ts';
@@ -30,9 +31,9 @@ interface Apply extends CommandContext, DesiredProject, FetchedPlan {
 
 /** The input for waiting for a rollout. `rollout retry` passes a plan without changes. */
 type Following = Pick<Apply, 'terminal' | 'programName' | 'client' | 'project' | 'machineOf'> & {
-  readonly request: Pick<Apply['request'], 'destroy'>;
+  readonly request: Pick<Apply['request'], 'destroy' | 'units'>;
   readonly plan: Pick<PlanWithLocations, 'changes'>;
-  readonly options: Pick<ApplyOptions, 'output' | 'timeout'>;
+  readonly options: Pick<ApplyOptions, 'output' | 'timeout' | 'atomic' | 'diff' | 'full'>;
 };
 
 /** Runs an apply, undo or destroy: shows the plan, confirms, stores the revision, and waits. */
@@ -59,6 +60,8 @@ export async function applyProject(
   const applied = await storeAfterTreeUpload(sender, change.trees, () => store(apply)).catch(
     (error: unknown) => refused(apply, error),
   );
+  for (const warning of applied.warnings ?? [])
+    terminal.printError(escapeControls(`warning: ${warning}`));
   if (block) return followRollout(apply, applied);
   if (isHeld) terminal.printError(restoreHoldNotice);
   if (options.output !== 'text') return printResult(apply, 'begun');
@@ -153,10 +156,18 @@ export async function followRollout(
       if (warning !== null) terminal.printError(escapeControls(warning));
     }
   }
-  if (!isText) await printResult(apply, end.result, end.rollout && (await runs.added(end.rollout)));
-  if (end.result === 'interrupted') throw new InterruptedError('interrupted; the rollout goes on');
+  const rollout = isText ? end.rollout : end.rollout && (await runs.added(end.rollout));
+  if (options.atomic === true && end.result === 'stuck' && rollout !== null) {
+    const { isUndone, message } = await undoStuckRevision(apply, rollout);
+    await printResult(apply, isUndone ? 'undone' : 'stuck', rollout);
+    throw new CommandFailedError(labelAndEscape(message, machineOf));
+  }
+  await printResult(apply, end.result, rollout);
+  const note = options.atomic === true ? '; it is not undone if it fails' : '';
+  if (end.result === 'interrupted')
+    throw new InterruptedError(`interrupted; the rollout goes on${note}`);
   if (end.result !== 'done') {
-    const text = failureText(apply, number, end);
+    const text = failureText(apply, number, end) + (end.result === 'timed-out' ? note : '');
     throw new CommandFailedError(labelAndEscape(text, machineOf));
   }
   progress?.showDestroyed();
@@ -199,7 +210,7 @@ function failureText(
 /** Prints the final result for -o json or yaml. It prints nothing for text output. */
 async function printResult(
   { terminal, options: { output }, plan }: Following,
-  result: RolloutWaitResult['result'] | 'refused' | 'unchanged' | 'begun' | 'unserved',
+  result: RolloutWaitResult['result'] | 'refused' | 'unchanged' | 'begun' | 'unserved' | 'undone',
   rollout: RolloutBody | null = null,
 ): Promise<void> {
   if (output !== 'text') await printData(terminal, output, { result, plan, rollout });

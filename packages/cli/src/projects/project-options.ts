@@ -23,6 +23,8 @@ export interface PlanOptions extends OutputOptions {
 export interface ApplyOptions extends PlanOptions, ConfirmOptions, WaitOptions {
   /** The id of the plan that the user has agreed to. */
   readonly plan?: string;
+  /** Whether a revision whose rollout gets stuck is undone. */
+  readonly atomic?: boolean;
 }
 
 export function withDirectoryArguments(command: Command): Command {

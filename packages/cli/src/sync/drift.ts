@@ -8,9 +8,10 @@ export interface Drift {
    * Why the cluster differs:
    * - `undo`: a revision was undone. Syncs respect that, or they would reapply a bad commit.
    * - `by-hand`: another revision was applied, or units were changed manually.
+   * - `lost-files`: the cluster has lost a file bundle, which only an apply builds again.
    * - `left`: the only difference is units that the commit lacks and that were not pruned.
    */
-  readonly cause: 'undo' | 'by-hand' | 'left';
+  readonly cause: 'undo' | 'by-hand' | 'lost-files' | 'left';
   readonly units: readonly { readonly unit: string; readonly difference: string }[];
 }
 
@@ -28,6 +29,7 @@ export function detectDrift(plan: ProjectPlanBody, isUndo: boolean): Drift | nul
     unit: change.unit,
     difference: change.byHand ?? differenceOf(change, plan.base),
   }));
+  if (plan.rebuildsLostFiles) return { cause: 'lost-files', units };
   if (plan.hasChanges) return { cause: isUndo || plan.wasUndone ? 'undo' : 'by-hand', units };
   if (changes.length === 0) return null;
   return { cause: changes.some(({ action }) => action === 'keep') ? 'by-hand' : 'left', units };

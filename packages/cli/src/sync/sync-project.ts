@@ -119,7 +119,7 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
   let drift: Drift | null = null;
   if (cached !== null) {
     drift = await readDrift(sync, cached);
-    if (!shouldReset(drift, options) && !(await lacksTrees(client, cached)))
+    if (!needsApply(drift, options) && !(await lacksTrees(client, cached)))
       return report(sync, cached, { plan: null, drift });
   }
   const { id, subject, tree } = await fetchCommit(git, options, head);
@@ -141,7 +141,7 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
     const content = { commit: id, project: change.project, units, hash: hashJson(units) };
     lastRead.save(content);
     drift = isKnown(content) ? (drift ?? (await readDrift(sync, content))) : null;
-    const isDue = !isKnown(content) || shouldReset(drift, options);
+    const isDue = !isKnown(content) || needsApply(drift, options);
     // Re-upload trees that the cluster has lost, even if there is nothing to apply.
     if (!isDue) await storeAfterTreeUpload(senderOf(sync), change.trees, async () => {});
     await report(sync, content, { plan: isDue ? await apply(sync, change, content) : null, drift });
@@ -177,7 +177,8 @@ async function readDrift(
 }
 
 /** --reset applies only if there is drift. Otherwise each sync would restart a running rollout. */
-function shouldReset(drift: Drift | null, { reset = false, prune = false }: SyncOptions): boolean {
+function needsApply(drift: Drift | null, { reset = false, prune = false }: SyncOptions): boolean {
+  if (drift?.cause === 'lost-files') return true;
   return reset && (drift?.cause === 'by-hand' || (drift?.cause === 'left' && prune));
 }
 

@@ -1,6 +1,6 @@
 import { directorySpecifiers, pathBelow } from '../files/paths.ts';
 import { readFileSources } from '../files/sources.ts';
-import { readTreeLine } from '../files/tree-lines.ts';
+import { ownTreePrefix, readTreeLine } from '../files/tree-lines.ts';
 import { autoPort } from '../model/route.ts';
 import { readHealthCheck } from '../options/health-check.ts';
 import { fleetSection, lastFleetLine } from '../options/option-values.ts';
@@ -281,8 +281,10 @@ const files: Rule = (value, context) => {
   return destinationFault(source?.destination ?? '', context);
 };
 
-const tree: Rule = (value, context) =>
-  destinationFault(readTreeLine(value)?.place.replace(/:arch=[\w-]+$/, '') ?? '', context);
+const tree: Rule = (value, context) => {
+  const place = readTreeLine(value.replace(`:${ownTreePrefix}`, ':'))?.place ?? '';
+  return destinationFault(place.replace(/:arch=[\w-]+$/, ''), context);
+};
 
 /*
  * Unlisted options are refused. A sandbox alone is not enough, because systemd acts as root
@@ -348,6 +350,7 @@ const table: Readonly<Record<string, readonly (readonly [names: string, rule: Ru
     ['Check', check],
     ['Route', route],
     ['Files', files],
+    ['Assets', any],
   ],
   'X-Files': [['Tree', tree]],
 };

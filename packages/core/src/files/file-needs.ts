@@ -1,4 +1,5 @@
 import type { UnitFile } from '../unit-file/parser.ts';
+import { assetPathsOf } from './assets.ts';
 import { sourcesWithDigests, sourcesForArchitecture } from './tree-lines.ts';
 
 /** The requirements that a unit's `Files=` place on a machine. */
@@ -7,19 +8,22 @@ export interface BundleArchitectures {
   readonly files?: {
     /** The architectures for which every destination has a source, sorted. Null means any. */
     readonly architectures: readonly string[] | null;
+    /** The unit has `Assets=`, whose lines in `[X-Files]` an older musterd cannot read. */
+    readonly hasAssets?: true;
   };
 }
 
 export function readBundleRequirements(file: UnitFile): BundleArchitectures {
   const sources = sourcesWithDigests(file) ?? [];
   if (sources.length === 0) return {};
+  const assets = assetPathsOf(file).length > 0 ? { hasAssets: true as const } : {};
   if (sourcesForArchitecture(sources, undefined) !== null)
-    return { files: { architectures: null } };
+    return { files: { architectures: null, ...assets } };
   const named = new Set(sources.flatMap(({ architecture }) => architecture ?? []));
   const architectures = [...named]
     .filter((each) => sourcesForArchitecture(sources, each) !== null)
     .sort();
-  return { files: { architectures } };
+  return { files: { architectures, ...assets } };
 }
 
 /** Explains why the unit's files do not suit an architecture. Null if they do, or it is unknown. */
@@ -36,10 +40,15 @@ export function architectureMismatch(
 /** Explains why a machine may not support the unit's `Files=`. Null if it certainly does. */
 export function whyFilesMayBeUnsupported(
   needs: BundleArchitectures['files'],
-  machine: { readonly knowsFiles: boolean; readonly architecture?: string | undefined },
+  machine: {
+    readonly knowsFiles: boolean;
+    readonly knowsAssets: boolean;
+    readonly architecture?: string | undefined;
+  },
 ): string | null {
   if (needs === undefined) return null;
   if (!machine.knowsFiles) return 'its musterd is too old for Files=';
+  if (needs.hasAssets && !machine.knowsAssets) return 'its musterd is too old for Assets=';
   const isOpen = needs.architectures !== null && machine.architecture === undefined;
   return isOpen ? 'its architecture is not known' : null;
 }

@@ -14,6 +14,12 @@ export function mayHaveTrees(text: string): boolean {
   return text.includes(`[${xFilesSectionName}]\n`);
 }
 
+/**
+ * With `Assets=`, the line of a source names a tree that also has files of earlier versions. A second
+ * line, whose place has this prefix, then names the tree that musterctl has sent.
+ */
+export const ownTreePrefix = 'own:';
+
 export interface SourceWithDigest extends FileSource {
   readonly digest: Digest;
 }
@@ -37,7 +43,9 @@ export function readTreeLine(value: string): { digest: Digest; place: string } |
  * order. A text that an older version stored may lack these lines, and then ships no files.
  */
 export function sourcesWithDigests(file: UnitFile): SourceWithDigest[] | null {
-  const lines = file.options.filter(({ section }) => section === xFilesSectionName);
+  const lines = file.options.filter(
+    (option) => option.section === xFilesSectionName && !isOwnTreeLine(option),
+  );
   const bound = readFileSources(file).sources.flatMap((source, i) => {
     const line = lines[i];
     const digest = readTreeLine(line?.name === 'Tree' ? line.value : '')?.digest;
@@ -45,6 +53,39 @@ export function sourcesWithDigests(file: UnitFile): SourceWithDigest[] | null {
     return [fits ? { ...source, digest } : null];
   });
   return bound.length === lines.length && bound.every((each) => each !== null) ? bound : null;
+}
+
+function isOwnTreeLine(option: UnitOption): boolean {
+  return (
+    isTreeOption(option) && readTreeLine(option.value)?.place.startsWith(ownTreePrefix) === true
+  );
+}
+
+/** Gives the sources of a file other trees, in their order, and records the trees that they had. */
+export function withMergedTrees(file: UnitFile, digests: readonly Digest[]): UnitFile {
+  const lines = file.options.filter(isTreeOption);
+  return {
+    options: file.options.flatMap((option) => {
+      const [own, digest] = [readTreeLine(option.value), digests[lines.indexOf(option)]];
+      if (own === null || digest === undefined || digest === own.digest) return option;
+      return [
+        { ...option, value: `sha256:${digest}:${own.place}` },
+        { ...option, value: `sha256:${own.digest}:${ownTreePrefix}${own.place}` },
+      ];
+    }),
+  };
+}
+
+/** Reverses `withMergedTrees`, so that the file names the trees that musterctl has sent. */
+export function withOwnTrees({ options }: UnitFile): UnitFile {
+  return {
+    options: options.flatMap((option, i) => {
+      const next = options[i + 1];
+      if (next !== undefined && isTreeOption(option) && isOwnTreeLine(next)) return [];
+      if (!isOwnTreeLine(option)) return option;
+      return { ...option, value: option.value.replace(`:${ownTreePrefix}`, ':') };
+    }),
+  };
 }
 
 export function isTreeOption({ section, name }: UnitOption): boolean {
@@ -69,7 +110,9 @@ export function treesNamedIn(text: string): Digest[] {
 /** Returns the source name and digest of each `Tree=` line, also in an installed unit file. */
 export function treeDigestsBySource(text: string): [place: string, digest: Digest][] {
   const lines = text.matchAll(/^Tree=sha256:([0-9a-f]{64}):(.*?)(?::arch=[\w-]+)?$/gm);
-  return [...lines].map(([, digest = '', place = '']) => [place, digest]);
+  return [...lines].flatMap(([, digest = '', place = '']) =>
+    place.startsWith(ownTreePrefix) ? [] : [[place, digest]],
+  );
 }
 
 /**

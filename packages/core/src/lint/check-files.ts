@@ -1,3 +1,4 @@
+import { assetPathsOf, locateAssetPath } from '../files/assets.ts';
 import {
   mountLayoutOf,
   optionLineAt,
@@ -8,6 +9,7 @@ import {
 import type { MountLayout, UnitMount } from '../files/mounts.ts';
 import { hasSpecifier, pathBelow, pathExpander } from '../files/paths.ts';
 import { readFileSources } from '../files/sources.ts';
+import { isOneshot } from '../options/service-type.ts';
 import { quadletTypeIn, unquote } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
@@ -25,7 +27,8 @@ const commandSteps = ['Condition', 'StartPre', 'Start', 'StartPost', 'Reload', '
  * Each sentence begins with its line.
  */
 export function checkFilesOption(file: UnitFile, name: string): UnitFileFindings {
-  const { sources, problems } = readFileSources(file);
+  const { sources, ...read } = readFileSources(file);
+  const problems = [...read.problems, ...assetProblems(file)];
   if (sources.length === 0) return { problems: few(problems), warnings: [] };
   const type = quadletTypeIn(file);
   const takesFiles = name.endsWith('.service') && (type === null || type === 'container');
@@ -61,6 +64,14 @@ export function mountLayoutProblems(
     ),
     ...writeProblems(file, layout),
   ];
+}
+
+function assetProblems(file: UnitFile): string[] {
+  return assetPathsOf(file).flatMap((path) => {
+    if (isOneshot(file)) return `Assets=${path} is only for a service that stays up: remove it`;
+    if (locateAssetPath(file, path) !== null) return [];
+    return `Assets=${path} is not a folder in a destination of Files=; an example is Assets=/opt/site/static with Files=../dist:/opt/site`;
+  });
 }
 
 function few(sentences: readonly string[]): string[] {

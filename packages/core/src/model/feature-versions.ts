@@ -22,6 +22,7 @@ const firstVersions = {
   trials: 13,
   chat: 13,
   blueGreen: 14,
+  assets: 14,
 } as const;
 
 export type VersionedFeature = keyof typeof firstVersions;

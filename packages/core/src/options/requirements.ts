@@ -222,6 +222,7 @@ const fleetOptions = [
   'Sticky',
   'Once',
   'Files',
+  'Assets',
   ...rescheduleOptionNames,
   'OnPartition',
   ...availabilityOptionNames,

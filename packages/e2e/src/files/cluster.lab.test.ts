@@ -1,9 +1,10 @@
-// lab: 100 s
+// lab: 140 s
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Cluster } from '@muster/lab/cluster';
 import { askExampleWeb, putExampleWeb } from '@muster/lab/fixtures/example-web';
 import { putFiles } from '@muster/lab/fixtures/podman-cluster';
 import { Lab, untilText } from '@muster/lab/lab';
+import type { Ran } from '@muster/lab/lab';
 import { sequenceIn } from '@muster/lab/testing/sequence';
 
 jest.setTimeout(300_000);
@@ -47,6 +48,67 @@ test('the example web server runs on machines that never had its program', async
     expect(await askExampleWeb(lab, machine)).toMatch(/^web@\d on \S+$/);
   }
   await lab.sh(1, "musterctl destroy 'web@*'");
+});
+
+const siteUnit = (fleet: string): string =>
+  `[Service]\nType=notify\nNotifyAccess=all\nExecStart=/bin/sh /opt/site/run\n[X-Fleet]\nMinReadySec=0\n${fleet}\n`;
+const siteWeb = 'Files=../web:/opt/site\nAssets=/opt/site/static';
+const ready = 'systemd-notify --ready; exec sleep infinity';
+
+/** Applies a version of a web server, and of a worker that is updated after it. */
+async function applySite(version: string, worker: string, more = {}): Promise<Ran> {
+  await lab.sh(4, 'rm -rf /srv/site');
+  await putFiles(lab, 4, {
+    '/srv/site/units/muster.yaml': 'project: site\n',
+    '/srv/site/units/site.service': siteUnit(siteWeb),
+    '/srv/site/units/worker.service': `[Unit]\nAfter=site.service\n${siteUnit('Files=../worker:/opt/site')}`,
+    '/srv/site/web/run': ready,
+    '/srv/site/web/static/version': version,
+    [`/srv/site/web/static/${version}.js`]: version,
+    '/srv/site/worker/run': worker,
+    ...more,
+  });
+  return lab.try(4, 'musterctl apply --yes --atomic /srv/site/units');
+}
+
+async function seenBySite(): Promise<{ pid: string; files: string }> {
+  const [{ machine = 0, mainPid = 0 } = {}] = await cluster.running(['site.service']);
+  const list = `cd /proc/${mainPid}/root/opt/site/static && echo $(cat version): *.js`;
+  return { pid: `${machine} ${mainPid}`, files: await lab.sh(machine, list) };
+}
+
+test('a unit sees earlier assets, and the undo of a version that never ran restarts nothing', async () => {
+  expect(await applySite('a', ready)).toMatchObject({ status: 0 });
+  expect(await applySite('b', ready)).toMatchObject({
+    status: 0,
+    stdout: expect.stringContaining('/opt/site  (../web): 1 changed, 1 new, 1 removed'),
+  });
+  const before = await seenBySite();
+  expect(before.files).toBe('b: a.js b.js');
+  expect((await applySite('b', ready)).stdout).toContain('Nothing to do.');
+  const job = '[Unit]\nBefore=site.service\n[Service]\nType=oneshot\nExecStart=/bin/false\n';
+  expect(await applySite('c', ready, { '/srv/site/units/job.service': job })).toMatchObject({
+    status: 1,
+    stdout: expect.stringContaining('Destroyed job.service'),
+    stderr: expect.stringContaining('The units of revision 2 are back'),
+  });
+  expect(await seenBySite()).toEqual(before);
+});
+
+test('--atomic takes the web server back when the worker fails, unless it has Rollback=no', async () => {
+  expect(await applySite('d', 'exit 1')).toMatchObject({
+    status: 1,
+    stderr: expect.stringMatching(/revision 5 of site has failed: worker.*revision 4 are back/),
+  });
+  expect((await seenBySite()).files).toBe('b: a.js b.js c.js d.js');
+  expect(await cluster.running(['worker.service'])).toHaveLength(1);
+  const final = { '/srv/site/units/site.service': siteUnit(`${siteWeb}\nRollback=no`) };
+  expect(await applySite('e', 'exit 1', final)).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining('not undone, because that would downgrade site.service'),
+  });
+  expect((await seenBySite()).files).toMatch(/^e: /);
+  await lab.sh(4, 'musterctl destroy --yes --project site');
 });
 
 test('a bad program stops at the first instance, and the undo needs neither source nor URL', async () => {

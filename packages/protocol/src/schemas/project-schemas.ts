@@ -169,6 +169,9 @@ export const projectPlanResponse = Type.Object(
     ...source,
     isHeld: optionalTrue('This undo or destroy would take effect when the restore is accepted.'),
     wasUndone: optionalTrue('A revision with these units was undone.'),
+    rebuildsLostFiles: optionalTrue(
+      'The units are those of the current revision, but a file bundle that was built for `Assets=` is lost.',
+    ),
     changes: Type.Array(unitChange, { description: 'The units that change. Sorted.' }),
     others: Type.Array(
       Type.Object({
@@ -190,6 +193,7 @@ export const projectAppliedResponse = Type.Object(
     project: projectName,
     number: source.number,
     hasChanges: Type.Boolean({ description: 'false: nothing was written.' }),
+    warnings: Type.Optional(stringList('One sentence each.')),
   },
   { title: 'Applied' },
 );

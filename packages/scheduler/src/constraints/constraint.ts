@@ -58,6 +58,7 @@ type Machine = Pick<
   | 'knowsOnce'
   | 'knowsChecks'
   | 'knowsFiles'
+  | 'knowsAssets'
   | 'knowsRoutes'
   | 'architecture'
 >;

@@ -36,6 +36,7 @@ export interface Host {
   readonly knowsOnce: boolean;
   readonly knowsChecks: boolean;
   readonly knowsFiles: boolean;
+  readonly knowsAssets: boolean;
   readonly knowsRoutes: boolean;
   /** The CPU architecture. See `Machine.architecture`. */
   readonly architecture: string | undefined;
@@ -174,6 +175,7 @@ export function emptyHost(
     knowsOnce: false,
     knowsChecks: false,
     knowsFiles: false,
+    knowsAssets: false,
     knowsRoutes: false,
     architecture: undefined,
     maintenance: null,

@@ -220,6 +220,7 @@ export class IncrementalModel {
       now.knowsOnce = knowsFeature(machine, 'once');
       now.knowsChecks = knowsFeature(machine, 'checks');
       now.knowsFiles = knowsFeature(machine, 'files');
+      now.knowsAssets = knowsFeature(machine, 'assets');
       now.knowsRoutes = knowsFeature(machine, 'routes');
       now.architecture = machine.architecture;
       now.hasDiskProblem = machine.diskProblem !== undefined;

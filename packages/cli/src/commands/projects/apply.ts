@@ -1,3 +1,4 @@
+import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { CommandContext } from '../../connection/context.ts';
 import { applyProject } from '../../projects/apply-project.ts';
@@ -8,6 +9,7 @@ import type { ApplyOptions } from '../../projects/project-options.ts';
 export function addApplyCommand(program: Command, context: CommandContext): void {
   withApplyOptions(withDirectoryArguments(program.command('apply')))
     .description('make the cluster run what a directory says')
+    .addOption(new Option('--atomic', 'undo the whole revision if a unit fails').conflicts('block'))
     .action(async (directories: string[], options: ApplyOptions) => {
       const change = await readDesiredProject(context, directories, options);
       await applyProject(context, change, options);

@@ -1,0 +1,82 @@
+import { Readable } from 'node:stream';
+import { messageOf } from '@muster/core';
+import { buildSelection, mergeEarlierAssets } from '@muster/core/files';
+import type { Digest, Manifest, TreeContentStream } from '@muster/core/files';
+import type { ApiContext } from '../http/context.ts';
+import { HttpError } from '../http/http-error.ts';
+import { tryMachinesInOrder } from './ask-machines.ts';
+import { rankKeepersForUpload } from './holders.ts';
+import { noKeeperError, storeAndReplicateTree } from './keep-tree.ts';
+
+/** Describes a tree that has a unit's own files, and the assets of its earlier versions. */
+export interface AssetMerge {
+  readonly own: Digest;
+  /** Each item names an earlier tree, the folder in it, and that folder in the unit's own tree. */
+  readonly earlier: readonly { digest: Digest; from: string; to: string }[];
+}
+
+/** The digests of the trees that were built, by `assetMergeKey`. */
+export type MergedAssetTrees = ReadonlyMap<string, Digest>;
+
+export function assetMergeKey(merge: AssetMerge): string {
+  return JSON.stringify(merge);
+}
+
+/** Has a keeper build each tree from files that it already has, and waits for the replicas. */
+export async function storeMergedAssets(
+  context: ApiContext & { readonly signal: AbortSignal },
+  merges: readonly AssetMerge[],
+): Promise<MergedAssetTrees> {
+  const { units, self, signal } = context;
+  const merged = new Map<string, Digest>();
+  for (const [key, merge] of new Map(merges.map((each) => [assetMergeKey(each), each]))) {
+    const snapshot = (await units.cluster()).snapshot();
+    const digest = await tryMachinesInOrder(
+      context,
+      rankKeepersForUpload(snapshot, merge.own, self.machineId),
+      {
+        here: (store) =>
+          buildTree(merge, {
+            read: async (each) => (await store.manifest(each)) ?? throwMissing(each),
+            add: (manifest, files) =>
+              storeAndReplicateTree(context, store, { manifest, files, downloads: [] }),
+          }),
+        there: (client) =>
+          buildTree(merge, {
+            read: (each) => client.treeManifest(each, signal),
+            add: (manifest, files) => client.putTree(manifest, files, { signal }),
+          }),
+      },
+      noKeeperError(snapshot),
+    );
+    merged.set(key, digest);
+  }
+  return merged;
+}
+
+interface Keeper {
+  readonly read: (digest: Digest) => Promise<Manifest>;
+  readonly add: (manifest: Manifest, files: TreeContentStream) => Promise<unknown>;
+}
+
+async function buildTree(merge: AssetMerge, keeper: Keeper): Promise<Digest> {
+  const own = await keeper.read(merge.own);
+  const earlier = [];
+  for (const each of merge.earlier)
+    earlier.push({ ...each, manifest: await keeper.read(each.digest) });
+  let manifest: Manifest;
+  try {
+    manifest = mergeEarlierAssets(own, earlier);
+  } catch (cause) {
+    const message = `a file bundle cannot take the assets of earlier versions, because ${messageOf(cause)}: name a smaller folder in Assets=`;
+    throw new HttpError(409, 'refused', message, { cause });
+  }
+  const noFiles = { selection: buildSelection(manifest, () => false), chunks: Readable.from([]) };
+  if (manifest !== own) await keeper.add(manifest, noFiles);
+  return manifest.digest;
+}
+
+function throwMissing(digest: Digest): never {
+  const message = `the keeper lacks the tree ${digest.slice(0, 12)}, which Assets= needs: try again`;
+  throw new HttpError(409, 'tree-missing', message);
+}

@@ -1,0 +1,166 @@
+import { hashUnitFile, serializeUnitFile, templateOrName, tryParseUnitFile } from '@muster/core';
+import type { ClusterSnapshot, Project, UnitFile } from '@muster/core';
+import {
+  assetPathsOf,
+  fileSourceName,
+  locateAssetPath,
+  sourcesForArchitecture,
+  sourcesWithDigests,
+  withMergedTrees,
+  withOwnTrees,
+} from '@muster/core/files';
+import type { Digest, SourceWithDigest } from '@muster/core/files';
+import { keptCopiesOf } from '@muster/core/recovery';
+import { isTreeOnKeeper, machinesWithTree } from '../files/holders.ts';
+import { assetMergeKey } from '../files/merge-assets.ts';
+import type { AssetMerge, MergedAssetTrees } from '../files/merge-assets.ts';
+import type { WantedProjectContent } from './wanted-units.ts';
+
+/** How many completed versions before its own a unit with `Assets=` has the files of. */
+const keptVersions = 3;
+
+export interface ContentWithAssets extends WantedProjectContent {
+  /** The trees that have to be built before the revision is stored. */
+  readonly assetMerges: readonly AssetMerge[];
+  /** The warnings about lost assets, by the name of the template or unit. */
+  readonly assetWarnings: ReadonlyMap<string, string>;
+}
+
+interface Basis {
+  readonly snapshot: ClusterSnapshot;
+  readonly project: Project;
+  readonly merged: MergedAssetTrees;
+  /** The template, or the unit if it is no instance. */
+  readonly family: string;
+  readonly assetMerges: AssetMerge[];
+  readonly assetWarnings: Map<string, string>;
+}
+
+/**
+ * Gives each unit with `Assets=` the trees that include the assets of its earlier versions. Pure.
+ * @param merged - the trees that were built. A source whose tree is not among them stays as it is.
+ */
+export function withKeptAssets(
+  snapshot: ClusterSnapshot,
+  project: Project,
+  wanted: WantedProjectContent,
+  merged: MergedAssetTrees,
+): ContentWithAssets {
+  const found = { assetMerges: [], assetWarnings: new Map<string, string>() };
+  const [units, files] = [new Map(wanted.units), new Map<string, string>()];
+  const contents = new Map<string, { hash: string; text: string }>();
+  for (const [name, unit] of wanted.units) {
+    const family = templateOrName(name);
+    const key = `${family} ${unit.hash}`;
+    const given = { hash: unit.hash, text: wanted.files.get(unit.hash) ?? '' };
+    const content =
+      contents.get(key) ?? contentFor({ snapshot, project, merged, family, ...found }, given);
+    contents.set(key, content);
+    units.set(name, { ...unit, hash: content.hash });
+    files.set(content.hash, content.text);
+  }
+  return { ...wanted, units, files, ...found };
+}
+
+function contentFor(basis: Basis, given: { hash: string; text: string }): typeof given {
+  const file = given.text.includes('\nAssets=') ? tryParseUnitFile(given.text) : null;
+  if (file === null) return given;
+  const own = withOwnTrees(file);
+  const digests = (sourcesWithDigests(own) ?? []).map((source, i) => {
+    const paths = assetPathsOf(own).filter(
+      (path) => locateAssetPath(own, path)?.place === fileSourceName(source),
+    );
+    if (paths.length === 0) return source.digest;
+    const chosen = treeInUse(basis, source) ?? mergedTree(basis, own, source, paths);
+    return chosen ?? sourcesWithDigests(file)?.[i]?.digest ?? source.digest;
+  });
+  const result = withMergedTrees(own, digests);
+  return { hash: hashUnitFile(result), text: serializeUnitFile(result) };
+}
+
+/**
+ * Returns the tree of a version that has the same own files, and is current or still runs. Keeping
+ * it means that neither a repeated apply nor the undo of a failed one restarts a process.
+ */
+function treeInUse(basis: Basis, source: SourceWithDigest): Digest | null {
+  const { snapshot, project, family } = basis;
+  const running = [...snapshot.units.keys()]
+    .filter((name) => templateOrName(name) === family)
+    .flatMap((name) => [
+      ...keptCopiesOf(snapshot, name),
+      ...(snapshot.assignments.get(name)?.values() ?? []),
+    ]);
+  const hashes = [...hashesInRevision(basis, project.revision), ...running.map(({ hash }) => hash)];
+  const place = fileSourceName(source);
+  const same = filesOf(snapshot, hashes).find(
+    (file) => treeAt(withOwnTrees(file), place, source) === source.digest,
+  );
+  const digest = same === undefined ? null : treeAt(same, place, source);
+  if (digest === null || digest === source.digest) return digest;
+  if (snapshot.trees.has(digest) && machinesWithTree(snapshot, digest).length > 0) return digest;
+  basis.assetWarnings.set(family, `no machine has its files for ${place}, so they are built again`);
+  return null;
+}
+
+/** Returns the tree that was built for a source. If there is none yet, it asks for one. */
+function mergedTree(
+  basis: Basis,
+  file: UnitFile,
+  source: SourceWithDigest,
+  paths: readonly string[],
+): Digest | null {
+  const earlier = paths.flatMap((path) => {
+    const to = locateAssetPath(file, path)?.inside ?? '';
+    return earlierVersions(basis, source, path).flatMap(({ digest, from }) => {
+      if (isTreeOnKeeper(basis.snapshot, digest)) return { digest, from, to };
+      const warning = `no machine has the files of an earlier version, so ${path} lacks its assets`;
+      basis.assetWarnings.set(basis.family, warning);
+      return [];
+    });
+  });
+  if (earlier.length === 0) return source.digest;
+  const merge = { own: source.digest, earlier };
+  basis.assetMerges.push(merge);
+  return basis.merged.get(assetMergeKey(merge)) ?? null;
+}
+
+/**
+ * Lists the trees that had this path in earlier revisions, newest first. A revision that was not
+ * completed may have served too, so it is included, but it displaces no completed one.
+ */
+function earlierVersions(
+  basis: Basis,
+  source: SourceWithDigest,
+  path: string,
+): { digest: Digest; from: string }[] {
+  const { snapshot, project } = basis;
+  const stored = [...(snapshot.projectRevisions.get(project.name)?.keys() ?? [])];
+  const folders = new Map<Digest, string>();
+  const completed = new Set<Digest>();
+  for (const number of stored.sort((a, b) => b - a)) {
+    if (completed.size >= keptVersions) break;
+    for (const file of filesOf(snapshot, hashesInRevision(basis, number))) {
+      const found = locateAssetPath(file, path);
+      const digest = found && treeAt(withOwnTrees(file), found.place, source);
+      if (found === null || digest === null || digest === source.digest) continue;
+      folders.set(digest, found.inside);
+      if (project.done.includes(number)) completed.add(digest);
+    }
+  }
+  return [...folders].map(([digest, from]) => ({ digest, from }));
+}
+
+function hashesInRevision({ snapshot, project, family }: Basis, number: number): string[] {
+  const units = snapshot.projectRevisions.get(project.name)?.get(number)?.units ?? [];
+  return [...units].flatMap(([name, { hash }]) => (templateOrName(name) === family ? hash : []));
+}
+
+function filesOf(snapshot: ClusterSnapshot, hashes: readonly string[]): UnitFile[] {
+  return [...new Set(hashes)].flatMap((hash) => tryParseUnitFile(snapshot.files.get(hash)) ?? []);
+}
+
+/** Returns the tree that a file has at a destination, for the architecture of another source. */
+function treeAt(file: UnitFile, place: string, { architecture }: SourceWithDigest): Digest | null {
+  const sources = (sourcesWithDigests(file) ?? []).filter((each) => fileSourceName(each) === place);
+  return sourcesForArchitecture(sources, architecture ?? undefined)?.[0]?.digest ?? null;
+}
