@@ -23,7 +23,7 @@ test.each([
   ['--only nothing', 'the cases that can run alone are apply, backup, containers'],
   ['--only start --quick', 'has no quick form'],
   ['--only names --shape installed', 'boots machines of its own'],
-  ['--parts small', '--parts needs --only files, deploy or nomad'],
+  ['--parts small', '--parts needs --only blue-green, files, deploy or nomad'],
   ['--only nomad', 'add --nomad PATH'],
   ['--nomad /bin/sh', '--nomad needs --only nomad'],
   ['--only nomad --nomad /bin', 'it is no executable file'],

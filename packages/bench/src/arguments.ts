@@ -8,6 +8,7 @@ const sharedCases = ['apply', 'drain', 'start'] as const;
 /** The cases that boot the machines that they need. */
 const ownCases = [
   'backup',
+  'blue-green',
   'containers',
   'deploy',
   'files',
@@ -22,6 +23,7 @@ const ownCases = [
 const cases = [...sharedCases, ...ownCases, 'nomad' as const].toSorted();
 export const filesParts = ['small', 'many', 'large'] as const;
 export const deployParts = ['names', 'routes', 'single'] as const;
+export const blueGreenMachines = { one: 1, three: 3 } as const;
 /** They run in this order: `idle` needs an unused cluster, and `worker` leaves a fourth machine in it. */
 export const nomadParts = [
   'idle',
@@ -38,6 +40,7 @@ export const nomadParts = [
   'worker',
 ] as const;
 const partsOf: Readonly<Record<string, readonly string[]>> = {
+  'blue-green': Object.keys(blueGreenMachines),
   deploy: deployParts,
   files: filesParts,
   nomad: nomadParts,
@@ -55,7 +58,7 @@ export interface Arguments {
   readonly shape: Shape;
   /** Only this case is measured; null: there is no such limit. */
   readonly only: SharedCase | OwnCase | 'nomad' | null;
-  /** The parts that the case `files`, `deploy` or `nomad` measures. */
+  /** The parts that the case measures, if it has any. */
   readonly parts: readonly string[];
   /** A directory with another build, which is measured in turn with this one. */
   readonly against: string | null;
@@ -77,6 +80,7 @@ root. Without options, it measures starts, a cluster at rest and failover in at 
                  those that --all leaves out are long, and run only in this way
   --parts LIST   of the case files, with commas: small (20,000 files), many (176,000 files),
                  large (4 GiB); the default is all three, and with --quick small.
+                 Of the case blue-green: one, three (machines); with --quick three.
                  Of the case deploy: names, routes, single (a route on one machine, and its speed).
                  Of the case nomad: ${nomadParts.join(', ')}
   --nomad PATH   Nomad's executable, which the case nomad measures beside muster
@@ -148,9 +152,10 @@ function readParts(
   isQuick: boolean,
 ): readonly string[] {
   const known = partsOf[only ?? ''] ?? filesParts;
+  if (list === undefined && isQuick && only === 'blue-green') return ['three'];
   if (list === undefined) return isQuick && known === filesParts ? ['small'] : known;
   if (only === null || !(only in partsOf))
-    throw new Error('--parts needs --only files, deploy or nomad');
+    throw new Error('--parts needs --only blue-green, files, deploy or nomad');
   const wrong = list.split(',').find((word) => !known.includes(word));
   if (wrong !== undefined) throw new Error(`--parts ${wrong}: the parts are ${known.join(', ')}`);
   return list.split(',');

@@ -1,9 +1,10 @@
 import { Lab } from '@muster/lab/lab';
 import { deployRows } from './deploys.ts';
 import { routeOutageRows, routeRows, singleRouteRows } from './routes.ts';
-import { deployParts, filesParts } from './arguments.ts';
+import { blueGreenMachines, deployParts, filesParts } from './arguments.ts';
 import type { Arguments, OwnCase } from './arguments.ts';
 import { backupRows } from './backup.ts';
+import { blueGreenRows } from './blue-green/blue-green-rows.ts';
 import { containerRows } from './containers.ts';
 import { fileRows } from './files/file-rows.ts';
 import { lostServerRows } from './lost-server.ts';
@@ -20,6 +21,13 @@ export const casesOfAll: readonly OwnCase[] = ['containers', 'join', 'names', 's
 
 const measures: Record<OwnCase, (lab: Lab, add: AddRows, options: Arguments) => Promise<void>> = {
   backup: backupRows,
+  'blue-green': async (lab, add, { parts }) => {
+    for (const [part, machines] of Object.entries(blueGreenMachines)) {
+      if (!parts.includes(part)) continue;
+      await blueGreenRows(lab, add, machines);
+      await lab.down();
+    }
+  },
   containers: containerRows,
   deploy: async (lab, add, { parts }) => {
     const rows = { names: deployRows, routes: routeRows, single: singleRouteRows };
