@@ -22,18 +22,28 @@ const program = `
     page: ['GET', '/', 200, /<h1>(.+)<.h1>[^]*(shop-web@\\d+ on [\\w-]+)/],
     order: ['POST', '/orders?product=Coffee', 201, /^order (\\d+)/],
   };
+  async function send(options) {
+    const request = https.request({ ...site, ...options });
+    const [response] = await once(request.on('error', () => {}).end(), 'response');
+    return [response.statusCode, await text(response)];
+  }
   async function ask(number) {
     const kind = number % 10 === 9 ? 'order' : 'page';
     const [method, path, status, pattern] = kinds[kind];
     const seen = { number, kind, from: now(), status: null, answer: null, error: null };
     const [agent, signal] = [agents[number % agents.length], AbortSignal.timeout(15000)];
     try {
-      const request = https.request({ ...site, method, path, agent, signal });
-      const [response] = await once(request.on('error', () => {}).end(), 'response');
-      const match = pattern.exec(await text(response));
-      seen.status = response.statusCode;
+      const [code, body] = await send({ method, path, agent, signal });
+      const match = pattern.exec(body);
+      seen.status = code;
       if (seen.status !== status) throw new Error('status ' + seen.status);
       if (match === null) throw new Error('a wrong answer');
+      const assets = body.match(/(?<=")assets[^"]+/g) ?? [];
+      if (kind === 'page' && assets.length === 0) throw new Error('a page without assets');
+      for (const asset of assets) {
+        const [found] = await send({ path: '/' + asset, agent, signal });
+        if (found !== 200) throw new Error('status ' + found + ' for ' + asset);
+      }
       seen.answer = match.slice(1).join(': ');
     } catch (error) {
       seen.error = signal.aborted ? 'no answer within 15 s' : error.message;
@@ -44,7 +54,7 @@ const program = `
   setInterval(() => ask(count++), 50);
 `;
 
-/** The customers fetch the shop's page and order from it, until `outside` is closed. */
+/** The customers fetch the shop's page with its assets and order from it, until `outside` is closed. */
 export class Customers {
   readonly #program: Program;
   readonly #ended: Request[] = [];

@@ -17,8 +17,10 @@ async function* story(stage: Stage, customers: Customers): AsyncGenerator<Row> {
     return { event, requests: await customers.take(), mayFail: false };
   };
 
-  say('\n# Deploy: the shop gets a new title.');
+  say('\n# Deploy: the shop gets a new title, and a script with another name.');
   await stage.type(`sed -i 's/${firstTitle}/${secondTitle}/' units/shop/config.json`);
+  await stage.type(`sed -i 's/Thank you/Many thanks/' units/shop/app/assets/browser.*`);
+  await stage.type('units/shop/hash-assets');
   await stage.type(apply);
   yield end('deploy', secondTitle);
 

@@ -12,8 +12,8 @@ export const page = ({ title, products }, server) => `<!doctype html>
 <meta name="viewport" content="width=device-width">
 <title>${escape(title)}</title>
 <link rel="icon" href="data:,">
-<link rel="stylesheet" href="style.css">
-<script type="module" src="browser.mjs"></script>
+<link rel="stylesheet" href="assets/style.ec67e1e5.css">
+<script type="module" src="assets/browser.b2c57e33.mjs"></script>
 <h1>${escape(title)}</h1>
 <p>This page is from ${escape(server)}.</p>
 <main>${products.map(card).join('')}</main>

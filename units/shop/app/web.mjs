@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { hostname } from 'node:os';
 import { query } from './database.mjs';
@@ -8,7 +8,6 @@ const [configFile, unit] = process.argv.slice(2);
 const config = JSON.parse(readFileSync(configFile, 'utf8'));
 const self = `${unit} on ${hostname()}`;
 const html = page(config, self);
-const asset = (name) => readFileSync(new URL(name, import.meta.url));
 
 const latestOrders = `SELECT coalesce(jsonb_agg(latest), '[]')
   FROM (SELECT * FROM orders ORDER BY id DESC LIMIT 5) latest`;
@@ -23,11 +22,16 @@ async function order(product) {
 const routes = {
   'GET /up': () => [200, `${config.title}: ${self}\n`],
   'GET /': () => [200, html, 'text/html'],
-  'GET /style.css': () => [200, asset('style.css'), 'text/css'],
-  'GET /browser.mjs': () => [200, asset('browser.mjs'), 'text/javascript'],
   'GET /orders': async () => [200, `${await query(latestOrders)}\n`, 'application/json'],
   'POST /orders': (parameters) => order(parameters.get('product')),
 };
+
+// With Assets=, this folder also has the files that the pages of earlier versions name.
+const assets = new URL('assets/', import.meta.url);
+for (const name of readdirSync(assets)) {
+  const type = name.endsWith('.css') ? 'text/css' : 'text/javascript';
+  routes[`GET /assets/${name}`] = () => [200, readFileSync(new URL(name, assets)), type];
+}
 
 async function answer({ method, url }) {
   const [path, search] = url.split('?');
