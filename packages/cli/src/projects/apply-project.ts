@@ -1,5 +1,6 @@
 import { UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
+import { messageOf } from '@muster/core';
 import type { ProjectAppliedBody, RolloutBody } from '@muster/protocol';
 import { InterruptedError, CommandFailedError } from '../args/errors.ts';
 import { isUnavailableError } from '../connection/api-errors.ts';
@@ -12,13 +13,14 @@ import { pluralize, escapeControls } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';
 import { restoreHoldNotice } from '../units/change-units.ts';
 import { FailureLogCache, stuckRolloutMessage } from './failure-logs.ts';
+import { nullLineMapper } from './located-plan.ts';
 import type { PlanWithLocations } from './located-plan.ts';
+import { planAtomicUndo } from './plan-atomic-undo.ts';
 import { fetchPlan, printPlan, printPlanRefusals, throwUnitErrors } from './plan-project.ts';
 import type { FetchedPlan, DesiredProject } from './plan-project.ts';
 import type { ApplyOptions } from './project-options.ts';
 import { revisionOriginText } from './rollout-lines.ts';
 import { RolloutProgressPrinter } from './rollout-progress.ts';
-import { undoStuckRevision } from './undo-stuck-revision.ts';
 import { waitForRollout } from './wait-for-rollout.ts';
 import type { RolloutWaitResult } from './wait-for-rollout.ts';
 import { waitForRoutes } from './wait-for-routes.ts';
@@ -30,11 +32,12 @@ interface Apply extends CommandContext, DesiredProject, FetchedPlan {
 }
 
 /** The input for waiting for a rollout. `rollout retry` passes a plan without changes. */
-type Following = Pick<Apply, 'terminal' | 'programName' | 'client' | 'project' | 'machineOf'> & {
-  readonly request: Pick<Apply['request'], 'destroy' | 'units'>;
-  readonly plan: Pick<PlanWithLocations, 'changes'>;
-  readonly options: Pick<ApplyOptions, 'output' | 'timeout' | 'atomic' | 'diff' | 'full'>;
-};
+type Following = CommandContext &
+  Pick<Apply, 'client' | 'project' | 'machineOf'> & {
+    readonly request: Pick<Apply['request'], 'destroy' | 'units'>;
+    readonly plan: Pick<PlanWithLocations, 'changes'>;
+    readonly options: Pick<ApplyOptions, 'output' | 'timeout' | 'atomic' | 'diff' | 'full'>;
+  };
 
 /** Runs an apply, undo or destroy: shows the plan, confirms, stores the revision, and waits. */
 export async function applyProject(
@@ -157,11 +160,8 @@ export async function followRollout(
     }
   }
   const rollout = isText ? end.rollout : end.rollout && (await runs.added(end.rollout));
-  if (options.atomic === true && end.result === 'stuck' && rollout !== null) {
-    const { isUndone, message } = await undoStuckRevision(apply, rollout);
-    await printResult(apply, isUndone ? 'undone' : 'stuck', rollout);
-    throw new CommandFailedError(labelAndEscape(message, machineOf));
-  }
+  if (options.atomic === true && end.result === 'stuck' && rollout !== null)
+    return undoStuckRevision(apply, rollout);
   await printResult(apply, end.result, rollout);
   const note = options.atomic === true ? '; it is not undone if it fails' : '';
   if (end.result === 'interrupted')
@@ -173,6 +173,27 @@ export async function followRollout(
   progress?.showDestroyed();
   if (!isText) return;
   terminal.print(`Project ${project} is ${isDestroying ? 'destroyed' : `at revision ${number}`}.`);
+}
+
+/** Undoes the revision of an `apply --atomic`. @throws {CommandFailedError} with the outcome */
+async function undoStuckRevision(apply: Following, rollout: RolloutBody): Promise<never> {
+  const { project, machineOf, options } = apply;
+  // With -o json, the result of the failed revision has to be the only output.
+  const terminal = { ...apply.terminal, ...(options.output !== 'text' && { print: () => {} }) };
+  const context = { terminal, connect: apply.connect, programName: apply.programName };
+  const fail = async (result: 'stuck' | 'undone', outcome: string): Promise<never> => {
+    await printResult(apply, result, rollout);
+    const text = `revision ${rollout.number} of ${project} has failed: ${rollout.why}. ${outcome}`;
+    throw new CommandFailedError(labelAndEscape(text, machineOf));
+  };
+  const { request, plan } = await planAtomicUndo(apply, rollout).catch((error: unknown) =>
+    fail('stuck', `It is not undone: ${messageOf(error)}`),
+  );
+  const undoOptions = { ...options, block: true, atomic: false, plan: plan.id };
+  await applyProject(context, { project, request, locator: nullLineMapper }, undoOptions).catch(
+    (error: unknown) => fail('stuck', `Its undo is not done: ${messageOf(error)}`),
+  );
+  return fail('undone', `The units of revision ${plan.restores} are back`);
 }
 
 /**

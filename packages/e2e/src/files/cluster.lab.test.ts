@@ -105,7 +105,7 @@ test('--atomic takes the web server back when the worker fails, unless it has Ro
   const final = { '/srv/site/units/site.service': siteUnit(`${siteWeb}\nRollback=no`) };
   expect(await applySite('e', 'exit 1', final)).toMatchObject({
     status: 1,
-    stderr: expect.stringContaining('not undone, because that would downgrade site.service'),
+    stderr: expect.stringContaining('does not allow downgrading site.service'),
   });
   expect((await seenBySite()).files).toMatch(/^e: /);
   await lab.sh(4, 'musterctl destroy --yes --project site');
