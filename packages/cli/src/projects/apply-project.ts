@@ -180,7 +180,6 @@ async function undoStuckRevision(apply: Following, rollout: RolloutBody): Promis
   const { project, machineOf, options } = apply;
   // With -o json, the result of the failed revision has to be the only output.
   const terminal = { ...apply.terminal, ...(options.output !== 'text' && { print: () => {} }) };
-  const context = { terminal, connect: apply.connect, programName: apply.programName };
   const fail = async (result: 'stuck' | 'undone', outcome: string): Promise<never> => {
     await printResult(apply, result, rollout);
     const text = `revision ${rollout.number} of ${project} has failed: ${rollout.why}. ${outcome}`;
@@ -190,9 +189,11 @@ async function undoStuckRevision(apply: Following, rollout: RolloutBody): Promis
     fail('stuck', `It is not undone: ${messageOf(error)}`),
   );
   const undoOptions = { ...options, block: true, atomic: false, plan: plan.id };
-  await applyProject(context, { project, request, locator: nullLineMapper }, undoOptions).catch(
-    (error: unknown) => fail('stuck', `Its undo is not done: ${messageOf(error)}`),
-  );
+  await applyProject(
+    { ...apply, terminal },
+    { project, request, locator: nullLineMapper },
+    undoOptions,
+  ).catch((error: unknown) => fail('stuck', `Its undo is not done: ${messageOf(error)}`));
   return fail('undone', `The units of revision ${plan.restores} are back`);
 }
 
