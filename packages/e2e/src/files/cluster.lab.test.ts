@@ -72,7 +72,9 @@ async function applySite(version: string, worker: string, more = {}): Promise<Ra
 }
 
 async function seenBySite(): Promise<{ pid: string; files: string }> {
-  const [{ machine = 0, mainPid = 0 } = {}] = await cluster.running(['site.service']);
+  const [running] = await cluster.running(['site.service']);
+  if (running === undefined) throw new Error('site.service does not run');
+  const { machine, mainPid } = running;
   const list = `cd /proc/${mainPid}/root/opt/site/static && echo $(cat version): *.js`;
   return { pid: `${machine} ${mainPid}`, files: await lab.sh(machine, list) };
 }
