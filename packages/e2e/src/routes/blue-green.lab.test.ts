@@ -4,6 +4,7 @@ import { Cluster } from '@muster/lab/cluster';
 import { Outside } from '@muster/lab/fixtures/outside';
 import type { Program } from '@muster/lab/fixtures/outside';
 import { Lab, longLease, untilText } from '@muster/lab/lab';
+import type { Ran } from '@muster/lab/lab';
 
 jest.setTimeout(240_000);
 
@@ -62,15 +63,19 @@ Strategy=blue-green
   return lab.musterctl(['apply', '--yes', outside.directory]);
 }
 
+function expectSuccess(ran: Ran): void {
+  expect(ran).toEqual({ ...ran, status: 0 });
+}
+
 const processes = () => lab.sh(1, 'pgrep -af "^node /opt/site.cjs" | sort');
 
 beforeAll(async () => {
   const cluster = await Cluster.up(1, longLease, lab);
   const proxy = resolve(__dirname, '../../../../units/proxy/proxy.service');
-  expect(await lab.musterctl(['start', proxy])).toMatchObject({ status: 0 });
+  expectSuccess(await lab.musterctl(['start', proxy]));
   outside.write('site.cjs', server);
   outside.write('muster.yaml', 'project: site\nunits:\n  site@: 2\n');
-  expect(await apply('v1')).toMatchObject({ status: 0 });
+  expectSuccess(await apply('v1'));
   const { address } = cluster.at(1);
   const curl = `curl -s --noproxy '*' -H 'Host: site.test' ${address} || true`;
   await untilText(() => lab.net('sh', '-c', curl), /^v1/);
@@ -100,7 +105,7 @@ test('all requests switch to the new version at once, and an upload to the old o
   // One instance has been restarted, while the other waits for the upload.
   await untilText(() => lab.sh(1, 'systemctl status "site@*" -n0 || true'), /site\.cjs v2/);
   visits.child.stdin.write('end\n');
-  expect(await applied).toMatchObject({ status: 0 });
+  expectSuccess(await applied);
   expect(visits.lines).toEqual([
     '200 v1 secret site',
     '200 v2 secret site',

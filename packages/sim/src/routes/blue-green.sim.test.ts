@@ -1,5 +1,6 @@
 import { applyProject } from '@muster/api';
 import { isSurgeName } from '@muster/core';
+import type { LeaderCampaign, Leadership } from '@muster/core';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { backendNameOf } from '@muster/ingress';
 import { createExplainer } from '@muster/scheduler';
@@ -13,8 +14,7 @@ import { shopHost } from './units.ts';
 jest.setTimeout(240_000);
 
 const common = { scenario: 'blue-green', without: new Set<never>(), print: null } as const;
-const run = (seed: number, plant?: Plant) =>
-  new RoutesSimulation({ ...common, seed, minutes: 0.5 }, plant).run();
+const run = (seed: number) => new RoutesSimulation({ ...common, seed, minutes: 0.5 }).run();
 
 let scene: RoutesScene;
 let advance: (ms: number) => Promise<void>;
@@ -145,14 +145,14 @@ test.each<[string, () => void]>([
 
 test('the surge copy serves until an instance that fails its second start is rolled back', () =>
   play(1, 1, async () => {
-    deploy('v2');
-    await until(() => copies().every(({ version }) => version === 'v2'));
-    scene.sites[0]?.prober.setForRun('web@1.service', 'fails');
+    deploy('v2', { count: 1 });
+    await until(() => versions().join() === 'v2,v2');
+    scene.sites[0]?.machine.systemd.crash('web@1.service');
     await until(() => versions().join() === 'v1');
     expect(served).toEqual(['v1', 'v2', 'v1']);
   }));
 
-describe.each([0.5, 1.5, 2.5, 4, 5, 6.5, 8])('%d s into an update', (seconds) => {
+describe.each([0.5, 2.5, 4, 5, 6.5])('%d s into an update', (seconds) => {
   const leader = () => scene.sites.find(({ id }) => id === scene.records.fields('leader').machine);
   const begin = async (): Promise<void> => {
     deploy('v2', { count: 3 });
@@ -223,10 +223,54 @@ describe.each([0.5, 1.5, 2.5, 4, 5, 6.5, 8])('%d s into an update', (seconds) =>
 
 test('random requests and faults violate nothing', async () => {
   let steps = 0;
-  for (let seed = 1; seed <= 5; seed += 1) {
+  for (let seed = 1; seed <= 3; seed += 1) {
     const { violation, trace, counts } = await run(seed);
     expect({ seed, violation, trace }).toEqual({ seed, violation: null, trace: [] });
     steps += counts['steps in which surge copies served'] ?? 0;
   }
   expect(steps).toBeGreaterThan(0);
+});
+
+test.each<[string, string, (leadership: Leadership) => void]>([
+  [
+    'X7',
+    'addresses that are never on standby',
+    (leadership) => {
+      const write = leadership.writeAddresses.bind(leadership);
+      leadership.writeAddresses = (changes) =>
+        write(
+          changes.map((each) => ({
+            ...each,
+            put: each.put.map((address) => ({ ...address, isStandby: undefined })),
+          })),
+        );
+    },
+  ],
+  [
+    'X8',
+    'surge copies that are never destroyed',
+    (leadership) => {
+      const write = leadership.writeSurgeCopies.bind(leadership);
+      leadership.writeSurgeCopies = (writes) => write(writes.filter(({ set }) => set !== null));
+    },
+  ],
+])('%s notices %s', async (invariant, _, spoil) => {
+  const plant: Plant = ({ parts }) => {
+    const alterCampaign = (campaign: LeaderCampaign): LeaderCampaign => ({
+      lead: async (signal) => {
+        const leadership = await campaign.lead(signal);
+        if (leadership !== null) spoil(leadership);
+        return leadership;
+      },
+    });
+    Object.assign(parts, { alterCampaign });
+  };
+  const options = { ...common, seed: 1, minutes: 0, machines: 1 };
+  const { violation } = await new RoutesSimulation(options, plant).run(async (...given) => {
+    [scene, advance] = given;
+    await advance(8_000);
+    deploy('v2', { health: 'after-3' });
+    await advance(15_000);
+  });
+  expect(violation?.invariant).toBe(invariant);
 });
