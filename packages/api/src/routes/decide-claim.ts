@@ -5,6 +5,7 @@ import {
   parseUnitName,
   unitFactsIn,
   currentProjectRevision,
+  withoutSurgePrefix,
 } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
@@ -69,7 +70,9 @@ function ownedUses(
   change: RouteCheckInput,
 ): Map<string, RouteHostRef[]> {
   const next = new Map([...coming, ...change.units].map(({ name, project }) => [name, project]));
-  const ownerOf = ({ unit, host, project, source }: RouteHostRef): RouteHostRef['project'] => {
+  const ownerOf = (use: RouteHostRef): RouteHostRef['project'] => {
+    const { host, project, source } = use;
+    const unit = withoutSurgePrefix(use.unit);
     const stored = snapshot.units.get(unit);
     if (stored === undefined && project !== undefined) return project;
     const owner = next.has(unit) ? next.get(unit) : stored && (stored.project?.name ?? null);

@@ -1,4 +1,4 @@
-import { shortList, unitFactsIn } from '@muster/core';
+import { isSurgeName, shortList, unitFactsIn } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import {
   certificateFinder,
@@ -59,7 +59,7 @@ export function lostRouteWarnings(
 ): ReadonlyMap<string, readonly string[]> {
   const stored = (name: string): PendingUnitWrite[] => {
     const unit = snapshot.units.get(name);
-    if (unit?.desiredState !== 'launched') return [];
+    if (unit?.desiredState !== 'launched' || isSurgeName(name)) return [];
     const facts = unitFactsIn(snapshot, name, unit.hash);
     return [{ name, project: unit.project?.name ?? null, desiredState: 'launched', facts }];
   };

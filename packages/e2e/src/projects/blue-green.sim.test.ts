@@ -68,3 +68,11 @@ test('a stop during the update also ends the surge copy', async () => {
   await cluster.clock.advance(5_000);
   expect(await cluster.programs()).toEqual({});
 });
+
+test('a surge copy does not keep its project from adding an instance to the route', async () => {
+  await cluster.apply({ units: template('web', 1, 'v1', blueGreen) });
+  await cluster.begin({ units: template('web', 1, 'v2', `${blueGreen}\nCanarySec=1h`) });
+  await cluster.clock.advance(5_000);
+  expect((await cluster.apply({ units: template('web', 2, 'v3', blueGreen) })).state).toBe('done');
+  expect(await cluster.programs()).toEqual({ 'web@1': 'v3', 'web@2': 'v3' });
+});

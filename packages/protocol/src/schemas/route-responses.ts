@@ -48,7 +48,8 @@ const route = Type.Object(
         port: nullable(uint(), { description: 'null: its machine has not chosen one yet.' }),
         isUp: Type.Boolean(),
         getsRequests: Type.Boolean({
-          description: 'True if it is up, or is unhealthy while no instance is up.',
+          description:
+            'True if it is up, or is unhealthy while no instance is up. In a blue-green update, only one version gets requests.',
         }),
       }),
     ),

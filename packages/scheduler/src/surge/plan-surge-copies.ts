@@ -102,10 +102,14 @@ function isObsolete(input: SurgeInput, surge: string): boolean {
   const own = [...(addresses.get(surge)?.values() ?? [])];
   if (!own.some(({ isUp, isFailing }) => isUp || isFailing === true)) return true;
   if (staleProxyRoutesReason(model) !== null) return false;
-  const isInstanceUp = instancesOf(model, templateOrName(name))
+  // An unhealthy instance is as good as an unhealthy surge copy.
+  const isHealthy = own.some(({ isUp }) => isUp);
+  const isReplaced = instancesOf(model, templateOrName(name))
     .flatMap((instance) => [...(addresses.get(instance)?.values() ?? [])])
-    .some((address) => address.isUp && isRunning(model, address.unit, address.machine));
-  return isInstanceUp || takesRoomOfInstance(input, name);
+    .some(({ unit: instance, machine, isUp, isFailing }) =>
+      isUp ? isRunning(model, instance, machine) : isFailing === true && !isHealthy,
+    );
+  return isReplaced || takesRoomOfInstance(input, name);
 }
 
 /** Whether the instance has yet to get the version of its surge copy, or to prove itself with it. */

@@ -63,20 +63,18 @@ export class BlueGreenChecker {
     else report('X6', ['web@'], `${unit} is stopped on ${site.id}, and no other copy serves`);
   }
 
-  /** X8: returns a surge copy that is left although an instance serves, or null. */
+  /** X8: returns a surge copy that is left although an instance serves as well, or null. */
   leftover(): string | null {
-    const { runs } = this.#stops;
-    const names = [...this.#scene.records.names('unit'), ...runs.map(({ unit }) => unit)];
-    const isInstanceUp = runs.some(
-      ({ site, unit }) =>
-        isWeb(unit) && !isSurgeName(unit) && site.prober.answerOf(unit) === 'passes',
-    );
-    const left = names.find(isSurgeName);
-    if (left === undefined) return null;
-    const serves = runs.some(
-      ({ site, unit }) => isWeb(unit) && site.prober.answerOf(unit) === 'passes',
-    );
-    return isInstanceUp || !serves ? left : null;
+    const { records } = this.#scene;
+    const runs = this.#stops.runs.filter(({ unit }) => isWeb(unit));
+    const left = [...records.names('unit'), ...runs.map(({ unit }) => unit)].find(isSurgeName);
+    const healthOf = ({ site, unit }: Run): number => {
+      if (site.prober.answerOf(unit) === 'passes') return 2;
+      return records.fields(`address/${unit}/${site.id}`).isFailing ? 1 : 0;
+    };
+    const best = (ofSurges: boolean): number =>
+      Math.max(0, ...runs.filter(({ unit }) => isSurgeName(unit) === ofSurges).map(healthOf));
+    return best(true) > best(false) ? null : (left ?? null);
   }
 }
 

@@ -223,7 +223,8 @@ describe.each([0.5, 2.5, 4, 5, 6.5])('%d s into an update', (seconds) => {
 
 test('random requests and faults violate nothing', async () => {
   let steps = 0;
-  for (let seed = 1; seed <= 3; seed += 1) {
+  // Seed 14 ends with an unhealthy surge copy beside an unhealthy instance.
+  for (const seed of [1, 2, 14]) {
     const { violation, trace, counts } = await run(seed);
     expect({ seed, violation, trace }).toEqual({ seed, violation: null, trace: [] });
     steps += counts['steps in which surge copies served'] ?? 0;
