@@ -112,6 +112,7 @@ show() {
   ctl list-units
 }
 
+# hints PROJECT
 hints() {
   local lab=scripts/lab
   if [[ $LAB != muster ]]; then lab+=" --name $LAB"; fi
@@ -129,9 +130,11 @@ hints() {
 EOT
   fi
   cat <<EOT
-  ${SAME_LAB}scripts/musterctl status UNIT
-  ${SAME_LAB}scripts/musterctl journal UNIT
-      the unit's status in systemd, and its log, from the machine that runs it
+  ${SAME_LAB}scripts/musterctl web
+      prints a link to the web UI
+  ${SAME_LAB}scripts/musterctl status $1
+  ${SAME_LAB}scripts/musterctl logs $1
+      the state of the project, and the logs of its units from all machines
   scripts/musterctl --help
   ${SAME_LAB}npm run down
       removes the cluster

@@ -35,6 +35,6 @@ test('the answer can be had as data, and an unknown machine is refused', async (
   expect(await musterctl('cordon', 'nobody')).toEqual({
     status: 1,
     out: '',
-    err: 'error: no machine is "nobody"\n',
+    err: 'error: no machine is "nobody"; the machines are: host-12, host-56\n',
   });
 });

@@ -165,7 +165,7 @@ test.each<[string[], number, string]>([
     2,
     "error: option '-o, --output <format>' argument 'yaml' is invalid. Allowed choices are text, json.\n",
   ],
-  [['--machine', 'zzzz'], 1, 'error: no machine is "zzzz"\n'],
+  [['--machine', 'zzzz'], 1, 'error: no machine is "zzzz"; the machines are: host-12, host-56\n'],
   [['--after', '99999'], 1, 'error: there is no revision 99999, the newest is '],
   [['[x'], 1, 'error: unit "[x" is not a pattern for unit names\n'],
 ])('events %j ends with %d', async (args, status, err) => {

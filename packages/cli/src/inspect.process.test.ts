@@ -182,7 +182,11 @@ describe('journal', () => {
     [['--until', '\n', 'web'], 1, 'error: until "\\n" is not a time as journalctl(1) takes it\n'],
     [['--grep', '', 'web'], 1, 'error: grep must be 1 to 512 printable characters\n'],
     [['-f', 'none'], 1, 'error: unit "none.service" does not exist\n'],
-    [['--machine', 'zzzz', 'web'], 1, 'error: no machine is "zzzz"\n'],
+    [
+      ['--machine', 'zzzz', 'web'],
+      1,
+      'error: no machine is "zzzz"; the machines are: host-12, host-56\n',
+    ],
   ])('%j exits with %d', async (args, status, err) => {
     expect(await musterctl('journal', ...args)).toEqual({ status, out: '', err });
   });

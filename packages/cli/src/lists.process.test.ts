@@ -150,7 +150,11 @@ describe('list-units', () => {
   });
 
   test.each<[string[], number, string]>([
-    [['list-units', '--machine', 'zzzz'], 1, 'no machine is "zzzz"'],
+    [
+      ['list-units', '--machine', 'zzzz'],
+      1,
+      'no machine is "zzzz"; the machines are: host-12, host-56',
+    ],
     [['list-units', '--state', 'a,,b'], 2, '--state "" is no state'],
     [
       ['list-unit-files', '--state', 'active'],
@@ -168,7 +172,11 @@ describe('list-units', () => {
       2,
       '--watch shows a table, or with -o json an object a line',
     ],
-    [['list-units', '-w', '--machine', 'zzzz'], 1, 'no machine is "zzzz"'],
+    [
+      ['list-units', '-w', '--machine', 'zzzz'],
+      1,
+      'no machine is "zzzz"; the machines are: host-12, host-56',
+    ],
   ])('%j exits with %d', async (args, status, message) => {
     expect(await musterctl(...args)).toEqual({ status, out: '', err: `error: ${message}\n` });
   });

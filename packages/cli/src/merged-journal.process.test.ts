@@ -145,3 +145,15 @@ test('follows a unit that has logged before it was known, and through a restart'
   await following.until('in the gap');
   expect(following.out).toBe('past\nahead\novertaken\nin the gap\n');
 });
+
+test('the name of a template merges its instances', async () => {
+  cli().unitFile('api@.service', simple);
+  await cli().musterctl('start', 'api@1', 'api@2');
+  for (const machine of [m1, m2]) {
+    for (const unit of ['api@1', 'api@2', 'web']) log(machine, unit, `from ${unit}`);
+  }
+  for (const name of ['api', 'api@']) {
+    const { out } = await journal('-o', 'cat', name);
+    expect(out.trimEnd().split('\n').sort()).toEqual(['from api@1', 'from api@2']);
+  }
+});

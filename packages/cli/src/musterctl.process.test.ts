@@ -194,7 +194,11 @@ error: nothing was stored
       3,
       'error: cannot reach musterd at http://127.0.0.1:1: nobody listens there (is musterd running?)\n',
     ],
-    [['metadata', 'set', 'zzzz', 'a=b'], 1, 'error: no machine is "zzzz"\n'],
+    [
+      ['metadata', 'set', 'zzzz', 'a=b'],
+      1,
+      'error: no machine is "zzzz"; the machines are: host-12, host-56\n',
+    ],
     [['metadata', 'set', m1, 'ab'], 2, 'error: "ab" must be of the form key=value\n'],
     [['--cert-file', 'x', 'list-units'], 2, 'error: --cert-file and --key-file belong together\n'],
   ])('%j exits with %d', async (args, status, err) => {
@@ -366,7 +370,7 @@ test('metadata of a machine', async () => {
 test('version and help', async () => {
   expect(await musterctl('version')).toEqual(ok('musterctl version 1.2.3\n'));
   expect(await musterctl('--version')).toEqual(ok('musterctl version 1.2.3\n'));
-  expect((await musterctl('--help')).out).toContain('3  the cluster cannot be reached');
+  expect((await musterctl('help', '--all')).out).toContain('3  the cluster cannot be reached');
 });
 
 test("without a system daemon, the user's own daemon is used", async () => {

@@ -1,5 +1,5 @@
 import { Command, Option } from 'commander';
-import { manualPage } from '@muster/core';
+import { verbSynonyms } from './args/habits.ts';
 import { parseProjectName, parseSeconds } from './args/option-values.ts';
 import { versionLine } from './args/program-name.ts';
 import type { CommandContext } from './connection/context.ts';
@@ -12,20 +12,6 @@ import {
 } from './help/fleetctl-options.ts';
 import { resolveDottedNames } from './units/dotted-names.ts';
 import { verbs } from './verbs.ts';
-
-const exitStatusHelp = {
-  musterctl: `
-Exit status:
-  0  done
-  1  the command failed, in whole or in part
-  2  the command line is not valid
-  3  the cluster cannot be reached`,
-  fleetctl: `
-Exit status:
-  0  done
-  1  the command failed, in whole or in part, or the cluster cannot be reached
-  2  the command line is not valid`,
-};
 
 /**
  * Defines the whole command line. Parse errors are thrown, they do not end the process.
@@ -47,8 +33,6 @@ export async function defineProgram(
     .addHelpCommand(helpVerb)
     .exitOverride()
     .showSuggestionAfterError()
-    .addHelpText('after', exitStatusHelp[programName])
-    .addHelpText('after', `\nManual:\n  ${manualPage('docs/README.md')}`)
     .addOption(
       new Option(
         '--endpoint <url>',
@@ -57,7 +41,7 @@ export async function defineProgram(
     )
     .option('--cluster <name>', 'a cluster that you are logged in to, or the directory of a login')
     .option('--as-deployer <project>', 'use only the rights of its deployers', parseProjectName)
-    .option('--timeout <seconds>', 'give up after this time', parseSeconds)
+    .option('--timeout <time>', 'give up after this time, such as 30s or 5m', parseSeconds)
     .addOption(new Option('--ca-file <file>', 'CA certificate (PEM)').env('MUSTER_CA_FILE'))
     .addOption(new Option('--cert-file <file>', 'your certificate (PEM)').env('MUSTER_CERT_FILE'))
     .addOption(new Option('--key-file <file>', 'your private key (PEM)').env('MUSTER_KEY_FILE'))
@@ -76,9 +60,10 @@ export async function defineProgram(
   // Load the help texts only if they may be shown, as for a verb with a missing subcommand.
   const hasVerbs = program.commands.some(({ commands }) => commands.length > 0);
   if (only === null || hasVerbs || argv.some((word) => /^(?:-\w*h|--h)/.test(word))) {
-    const { addHelp, otherVerbsHeading } = await import('./help/help.ts');
+    const { addHelp, addProgramHelp, otherVerbsHeading } = await import('./help/help.ts');
     helpVerb.helpGroup(otherVerbsHeading);
     addHelp(program, context);
+    addProgramHelp(program, programName, argv.includes('--all') || argv.includes('-a'));
   }
   if (programName === 'fleetctl') {
     addFleetctlOptions(program);
@@ -91,7 +76,8 @@ export async function defineProgram(
 /** Returns the verb if it is written in full, and only global options stand before it. */
 function namedVerb({ options }: Command, argv: readonly string[]): string | null {
   for (let at = 0; at < argv.length; at += 1) {
-    const word = argv[at] ?? '';
+    const typed = argv[at] ?? '';
+    const word = verbSynonyms.get(typed)?.[0] ?? typed;
     if (Object.hasOwn(verbs, word)) return word.startsWith('_') ? null : word;
     const option = options.find(({ long }) => long === word.split('=')[0]);
     if (option === undefined) break;

@@ -100,7 +100,7 @@ error: 2 of the arguments could not be done
 
 test('an unknown machine is refused', async () => {
   expect(await musterctl('restart', 'all', '--machine', 'zzzz')).toEqual(
-    failed('error: no machine is "zzzz"\n'),
+    failed('error: no machine is "zzzz"; the machines are: host-12, host-56\n'),
   );
 });
 

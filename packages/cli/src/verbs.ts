@@ -5,15 +5,6 @@ type AddVerb = (program: Command, context: CommandContext) => void;
 
 /** The verbs in the order in which the help lists them. Each is loaded when it is needed. */
 export const verbs: Readonly<Record<string, () => Promise<AddVerb>>> = {
-  submit: async () => (await import('./commands/units/submit.ts')).addSubmitCommand,
-  load: async () => (await import('./commands/units/load.ts')).addLoadCommand,
-  start: async () => (await import('./commands/units/start.ts')).addStartCommand,
-  stop: async () => (await import('./commands/units/stop.ts')).addStopCommand,
-  unload: async () => (await import('./commands/units/unload.ts')).addUnloadCommand,
-  restart: async () => (await import('./commands/units/restart.ts')).addRestartCommand,
-  run: async () => (await import('./commands/units/run.ts')).addRunCommand,
-  scale: async () => (await import('./commands/units/scale.ts')).addScaleCommand,
-  destroy: async () => (await import('./commands/units/destroy.ts')).addDestroyCommand,
   plan: async () => (await import('./commands/projects/plan.ts')).addPlanCommand,
   apply: async () => (await import('./commands/projects/apply.ts')).addApplyCommand,
   sync: async () => (await import('./commands/projects/sync.ts')).addGitSyncCommand,
@@ -31,6 +22,15 @@ export const verbs: Readonly<Record<string, () => Promise<AddVerb>>> = {
     (await import('./commands/units/list-unit-files.ts')).addListUnitFilesCommand,
   'list-timers': async () => (await import('./commands/units/list-timers.ts')).addListTimersCommand,
   files: async () => (await import('./commands/files.ts')).addFilesCommand,
+  submit: async () => (await import('./commands/units/submit.ts')).addSubmitCommand,
+  load: async () => (await import('./commands/units/load.ts')).addLoadCommand,
+  start: async () => (await import('./commands/units/start.ts')).addStartCommand,
+  stop: async () => (await import('./commands/units/stop.ts')).addStopCommand,
+  unload: async () => (await import('./commands/units/unload.ts')).addUnloadCommand,
+  restart: async () => (await import('./commands/units/restart.ts')).addRestartCommand,
+  run: async () => (await import('./commands/units/run.ts')).addRunCommand,
+  scale: async () => (await import('./commands/units/scale.ts')).addScaleCommand,
+  destroy: async () => (await import('./commands/units/destroy.ts')).addDestroyCommand,
   'list-machines': async () =>
     (await import('./commands/machines/list-machines.ts')).addListMachinesCommand,
   accept: async () => (await import('./commands/servers/accept.ts')).addAcceptRestoreCommand,

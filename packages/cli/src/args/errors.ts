@@ -53,6 +53,7 @@ export const exitStatus = {
   failed: 1,
   usage: 2,
   unreachable: 3,
-  hasChanges: 4,
+  /** With --exit-code: there are changes to make, or something is wrong. */
+  needsAttention: 4,
   interrupted: 130,
 } as const;

@@ -1,3 +1,5 @@
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
 import { Command } from 'commander';
 import { verbHelp } from '../help/help.ts';
 import type { Terminal } from '../output/terminal.ts';
@@ -73,6 +75,20 @@ describe('normalizing the command line', () => {
     ['help help help des', 'destroy --help'],
     ['help nonsense', 'nonsense'],
     ['help -- nonsense', 'help -- nonsense'],
+    // Synonyms count only in full.
+    ['-f logs web', 'journal -f web'],
+    ['log', 'login'],
+    ['deploy units', 'apply units'],
+    ['ps -a', 'list-units -a'],
+    ['rollback --yes shop 3', 'rollout undo --yes shop 3'],
+    ['help rollback', 'rollout undo --help'],
+    ['projects', 'rollout show'],
+    ['routes list', 'routes'],
+    ['journal logs', 'journal logs'],
+    ['run web ps exec', 'run web -- ps exec'],
+    ['--timeout 5 rollout status -o json shop', 'rollout show --timeout 5 -o json shop'],
+    ['rollout status', 'rollout show status'],
+    ['rollout status status', 'rollout show status'],
     // This is a whole verb, although other verbs begin like it.
     ['list-units web', 'list-units web'],
     // An unknown verb is not changed, so that the error message can name it.
@@ -168,6 +184,7 @@ test.each<[string, string[]]>([
     .map((verb): [string, string[]] => [verb, [verb]]),
   ['--cluster web --debug --timeout=3 cat stop', ['cat']],
   ['--machine web status', Object.keys(allVerbs)],
+  ['logs web', ['journal']],
   ['des web', Object.keys(allVerbs)],
 ])('"%s" loads only the verbs that it may need', async (line, expected) => {
   const program = await defineProgram(
@@ -176,6 +193,36 @@ test.each<[string, string[]]>([
     words(line),
   );
   expect(program.commands.map((command) => command.name())).toEqual(expected);
+});
+
+describe('released commands', () => {
+  const rows = readFileSync(path.join(__dirname, 'released-commands.txt'), 'utf8')
+    .split('\n')
+    .filter((line) => line.includes('|') && !line.startsWith('#'))
+    .map((line) => line.split('|').map((cell) => cell.trim()));
+
+  test.each(rows)(
+    '"%s" keeps its abbreviations and options',
+    (verb = '', short = '', flags = '') => {
+      const names = verb.split(' ').filter((name) => name !== '');
+      const name = names.at(-1) ?? '';
+      for (let length = short.length; length <= name.length; length += 1) {
+        expect(read([...names.slice(0, -1), name.slice(0, length)].join(' '))).toBe(verb);
+      }
+      const command = names.reduce<Command | undefined>(
+        (parent, each) => parent?.commands.find((child) => child.name() === each),
+        programs.musterctl,
+      );
+      const now = command?.options.flatMap(({ short: letter, long, required, optional }) => {
+        const flag = `${long}${required ? '=' : ''}${optional ? '[=]' : ''}`;
+        return [flag, `${letter},${flag}`];
+      });
+      const before = flags.split(' ').filter((flag) => flag !== '');
+      expect(now).toEqual(expect.arrayContaining(before));
+      // No released option may be taken for a mistake.
+      for (const flag of flags.match(/--?[\w-]+/g) ?? []) read(`${verb} ${flag}`.trim());
+    },
+  );
 });
 
 describe('help', () => {

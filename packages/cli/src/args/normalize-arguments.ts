@@ -1,6 +1,7 @@
 import type { Command, Option } from 'commander';
 import { closestWordWithin } from '@muster/core';
 import { UsageError } from './errors.ts';
+import { suggestedCommands, verbSynonyms } from './habits.ts';
 import type { ProgramName } from './program-name.ts';
 
 /** fleetctl 1.0 accepted one-letter options only with two dashes, so scripts use these forms. */
@@ -20,6 +21,7 @@ const oneLetter: ReadonlyMap<string, string> = new Map([
  * - For fleetctl, `-endpoint=…` becomes `--endpoint=…`: its first versions used one dash.
  * - The words of a remote command (`ssh TARGET COMMAND…`, `run UNIT COMMAND…`) are not changed.
  * - `help VERB` becomes `VERB --help`.
+ * - A synonym such as `logs` becomes its verb, and `rollout status shop` becomes `rollout show shop`.
  *
  * @param argv - the arguments without node and the script
  * @throws {UsageError} if a shortened verb is ambiguous, a subcommand does not exist, or the value
@@ -51,8 +53,16 @@ function verbFirst(program: Command, argv: readonly string[], programName: Progr
   const others: string[] = [];
   let operands = 0;
   let command: Command | null = program;
+  /** The position in `others` of the word in `rollout status`. Alone, it names a project. */
+  let statusAt = -1;
   for (let at = 0; at < argv.length; at += 1) {
     const word = argv[at] ?? '';
+    const synonym = habitOf(verbs, word, programName);
+    if (synonym !== undefined) {
+      verbs.splice(verbs.lastIndexOf('help') + 1, Infinity, ...synonym);
+      command = synonym.reduce<Command | null>((c, verb) => c && findSubcommand(c, verb), program);
+      continue;
+    }
     if (word === '--') return [...verbs, ...others, ...checkedRest(command, argv.slice(at))];
     if (word.length > 1 && word.startsWith('-')) {
       const { normalized, takesNext } = normalizeOption(word, options, programName);
@@ -64,6 +74,7 @@ function verbFirst(program: Command, argv: readonly string[], programName: Progr
     if (implied !== null) {
       verbs.push(implied.name());
       command = implied;
+      if (word === 'status' && implied.parent?.name() === 'rollout') statusAt = others.length;
     }
     if (command !== null && command.commands.length > 0) {
       // Hidden verbs are called by programs, which already use the right form.
@@ -78,6 +89,7 @@ function verbFirst(program: Command, argv: readonly string[], programName: Progr
       continue;
     }
     operands += 1;
+    if (operands === 2 && statusAt >= 0) others.splice(statusAt, 1);
     const isSshCommand = command?.name() === 'ssh' && operands > (namesTarget(others) ? 0 : 1);
     if (isSshCommand || (command?.name() === 'run' && operands > 1)) {
       return [...verbs, ...others, '--', ...argv.slice(at)];
@@ -85,6 +97,21 @@ function verbFirst(program: Command, argv: readonly string[], programName: Progr
     others.push(word);
   }
   return [...verbs, ...others];
+}
+
+/**
+ * Returns the verbs that a word stands for after these verbs, if it is a synonym.
+ * @throws {UsageError} if it is a known mistake
+ */
+function habitOf(
+  verbs: readonly string[],
+  word: string,
+  programName: ProgramName,
+): readonly string[] | undefined {
+  const typed = [...verbs.filter((verb) => verb !== 'help'), word].join(' ');
+  const better = suggestedCommands.get(typed);
+  if (better === undefined) return verbSynonyms.get(typed);
+  throw new UsageError(`there is no "${typed}"; use: ${programName} ${better}`);
 }
 
 /** Checks if --machine or --unit names the ssh target, which makes all operands the command. */

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from 'commander';
-import { projectNamePattern } from '@muster/core';
+import { parseTimeSpan, projectNamePattern } from '@muster/core';
 
 /** @throws {InvalidArgumentError} */
 export function parseCount(text: string): number {
@@ -7,11 +7,11 @@ export function parseCount(text: string): number {
   throw new InvalidArgumentError('It must be a whole number, 0 or more.');
 }
 
-/** @throws {InvalidArgumentError} */
+/** Parses a time limit such as `90`, `30s` or `5m` into seconds. @throws {InvalidArgumentError} */
 export function parseSeconds(text: string): number {
-  const seconds = /^(\d{1,6}(?:\.\d+)?)s?$/.exec(text)?.[1];
-  if (seconds !== undefined && Number(seconds) > 0) return Number(seconds);
-  throw new InvalidArgumentError('It must be a number of seconds.');
+  const seconds = (parseTimeSpan(text) ?? 0) / 1000;
+  if (seconds > 0 && seconds < 1_000_000) return seconds;
+  throw new InvalidArgumentError('It must be a time such as 30s or 5m, 11 days at most.');
 }
 
 export function parseProjectName(text: string): string {

@@ -37,6 +37,14 @@ async function serveBytes(bytes: Buffer): Promise<string[]> {
   return asked;
 }
 
+test('-o json describes the saved file', async () => {
+  const bytes = await bytesOf();
+  await serveBytes(bytes);
+  const { out, err } = await cli().musterctl('backup', 'b', '-o', 'json');
+  expect(JSON.parse(out)).toMatchObject({ path: 'b', bytes: bytes.length, isEncrypted: false });
+  expect(err).toContain('b is not encrypted');
+});
+
 test('it saves a file that only its owner reads, and warns that it is not encrypted', async () => {
   const bytes = await bytesOf({ trees: [treeOf({ a: 'a' })] });
   const asked = await serveBytes(bytes);

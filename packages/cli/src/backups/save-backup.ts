@@ -13,9 +13,11 @@ import type { CommandContext } from '../connection/context.ts';
 import { TransferProgress } from '../files/transfer-progress.ts';
 import { foldInstanceNames } from '../output/fold-names.ts';
 import { escapeControls } from '../output/plain-text.ts';
+import { printData } from '../output/print-data.ts';
+import type { OutputOptions } from '../output/print-data.ts';
 import type { Terminal } from '../output/terminal.ts';
 
-export interface BackupOptions {
+export interface BackupOptions extends OutputOptions {
   readonly recipient?: readonly string[];
   readonly withoutFiles?: boolean;
   readonly force?: boolean;
@@ -70,7 +72,7 @@ export async function saveBackup(
     }
     await rename(temporary, path);
     await syncDirectory(dirname(path));
-    report(terminal, checked, { path, bytes, isEncrypted: encryption !== null });
+    await report(terminal, checked, { path, bytes, isEncrypted: encryption !== null }, options);
   } catch (error) {
     if (error instanceof InvalidInputError)
       throw new CommandFailedError(`nothing was saved, because ${error.message}`);
@@ -143,18 +145,20 @@ async function syncDirectory(path: string): Promise<void> {
 }
 
 /** @throws {CommandFailedError} if the backup lacks files that units need */
-function report(
+async function report(
   terminal: Terminal,
   { manifest, snapshotBytes, trees }: CheckedBackup,
   { path, bytes, isEncrypted }: { path: string; bytes: number; isEncrypted: boolean },
-): void {
+  { output }: OutputOptions,
+): Promise<void> {
   const warn = (line: string): void => terminal.printError(`warning: ${escapeControls(line)}`);
   const files = trees.length === 1 ? '1 tree of files' : `${trees.length} trees of files`;
   const contents = `a database of ${formatBytes(snapshotBytes)}${trees.length === 0 ? '' : `, ${files}`}`;
   const cluster = manifest?.cluster.name ?? '';
-  terminal.print(
-    escapeControls(`Saved cluster ${cluster} to ${path} (${formatBytes(bytes)}): ${contents}.`),
-  );
+  const text = `Saved cluster ${cluster} to ${path} (${formatBytes(bytes)}): ${contents}.`;
+  const data = { cluster, path, bytes, isEncrypted, snapshotBytes, trees: trees.length };
+  if (output === 'text') terminal.print(escapeControls(text));
+  else await printData(terminal, output, data);
   if (!isEncrypted) {
     warn(
       `${path} is not encrypted: whoever reads it can be root on all machines. Use --recipient.`,

@@ -1,12 +1,11 @@
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
-import { ApiError, streamEventsWithRetry } from '@muster/client';
+import { ApiError, nullOnErrorCode, streamEventsWithRetry } from '@muster/client';
 import type { ApiClient, EventsQuery } from '@muster/client';
-import { conditionOf, escapeGlob, isServing } from '@muster/core';
+import { compileGlob, conditionOf, escapeGlob, isServing, parseTimeSpan } from '@muster/core';
 import { eventTypes } from '@muster/protocol';
 import type { EventBody } from '@muster/protocol';
 import { InterruptedError, CommandFailedError } from '../args/errors.ts';
-import { expandBraces } from '../args/expand-braces.ts';
 import { collectRepeatedOption, parseCount } from '../args/option-values.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { findMachine } from '../connection/find-machine.ts';
@@ -17,10 +16,13 @@ import type { TableCell } from '../output/table.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { formatLocalIso } from '../output/time-text.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
+import { resolveGroupNames } from '../units/group-names.ts';
+import type { ResolvedName } from '../units/group-names.ts';
 
 interface Options {
   readonly follow?: boolean;
   readonly after?: string;
+  readonly since?: number;
   readonly lines?: number;
   readonly machine?: readonly string[];
   readonly type?: readonly string[];
@@ -31,9 +33,10 @@ export function addEventsCommand(program: Command, context: CommandContext): voi
   program
     .command('events')
     .description('show what happened, who asked for it, and why')
-    .argument('[unit...]', 'only units with these names or patterns')
+    .argument('[unit...]', 'only these projects, templates, or names or patterns of units')
     .option('-f, --follow', 'keep printing new events, until Ctrl-C')
     .option('-n, --lines <n>', 'show only the last n events', parseCount)
+    .option('--since <time>', 'start at this time, such as 10m or 2026-01-31T12:00', parseSince)
     .option('--after <id>', 'start after this event id or etcd revision', parseId)
     .option(
       '--machine <machine>',
@@ -44,9 +47,11 @@ export function addEventsCommand(program: Command, context: CommandContext): voi
     .addOption(outputOption(['text', 'json'], 'output format; json prints one object per line'))
     .action(async (args: string[], options: Options) => {
       const client = context.connect();
-      const query = await queryFor(client, args, options);
+      const names = await resolveGroupNames(client, args);
+      const query = await queryFor(client, names, options);
+      const isWanted = eventFilter(client, names, options);
       const isInterrupted = await untilInterrupted((signal) =>
-        show({ client, query, options, terminal: context.terminal, signal }),
+        show({ client, query, isWanted, options, terminal: context.terminal, signal }),
       );
       if (isInterrupted && options.follow !== true) throw new InterruptedError('interrupted');
     });
@@ -54,29 +59,61 @@ export function addEventsCommand(program: Command, context: CommandContext): voi
 
 async function queryFor(
   client: ApiClient,
-  args: readonly string[],
+  names: readonly ResolvedName[],
   options: Options,
 ): Promise<EventsQuery> {
   const machines: string[] = [];
   for (const machine of options.machine ?? []) machines.push(await findMachine(client, machine));
+  const { since, after = since === undefined ? undefined : '0' } = options;
   return {
-    units: args.flatMap(expandBraces).flatMap(patternsFor),
+    // musterd cannot select the events of a project, so `eventFilter` does.
+    units: names.some(({ kind }) => kind === 'project') ? [] : names.flatMap(globsFor),
     machines,
     types: options.type ?? [],
-    ...(options.after === undefined ? {} : { after: options.after }),
+    ...(after === undefined ? {} : { after }),
   };
 }
 
-/** Converts a unit argument to globs. As in the list verbs, `.service` may be omitted. */
-function patternsFor(argument: string): string[] {
-  return isUnitGlob(argument)
-    ? [argument, `${argument}.service`]
-    : [escapeGlob(unitNameOf(argument))];
+/**
+ * Converts an argument to globs. As in the list verbs, `.service` may be omitted. The name of a
+ * project also selects a destroyed unit of that name, whose events are still there.
+ */
+function globsFor({ kind, name, patterns }: ResolvedName): string[] {
+  const words = kind === 'project' ? [name, ...patterns] : patterns;
+  return words.flatMap((word) =>
+    isUnitGlob(word) ? [word, `${word}.service`] : [escapeGlob(unitNameOf(word))],
+  );
+}
+
+/** Returns the filter for projects and --since. It has to see all events in order. */
+function eventFilter(
+  client: ApiClient,
+  names: readonly ResolvedName[],
+  { since }: Options,
+): (event: EventBody) => Promise<boolean> {
+  const projects = names.filter(({ kind }) => kind === 'project').map(({ name }) => name);
+  const globs = names.flatMap(globsFor).map(compileGlob);
+  const deployed = new Set<string>();
+  let hasBegun = since === undefined;
+  return async ({ type, time, unit, details }) => {
+    // Some events have no time, so all events after the first recent one count.
+    hasBegun ||= time !== null && time >= (since ?? 0);
+    if (projects.length === 0) return hasBegun;
+    const project = projects.find((name) => 'project' in details && details.project === name);
+    if (project !== undefined && type === 'rollout-begun') {
+      // A deploy can add units while the events are followed, or destroy some.
+      const rollout = await client.rollout(project).catch(nullOnErrorCode('not-found'));
+      for (const each of rollout?.units ?? []) deployed.add(each.unit);
+    }
+    const isOwn = unit !== null && (deployed.has(unit) || globs.some((glob) => glob.matches(unit)));
+    return hasBegun && (isOwn || project !== undefined);
+  };
 }
 
 interface ShowOptions {
   readonly client: ApiClient;
   readonly query: EventsQuery;
+  readonly isWanted: (event: EventBody) => Promise<boolean>;
   readonly options: Options;
   readonly terminal: Terminal;
   readonly signal: AbortSignal;
@@ -105,7 +142,7 @@ async function show(showOptions: ShowOptions): Promise<void> {
 
 /** Streams events to `onEvent`, and returns the last id, or null if interrupted before any. */
 async function read(
-  { client, query, terminal, signal }: ShowOptions,
+  { client, query, isWanted, terminal, signal }: ShowOptions,
   range: Pick<EventsQuery, 'after' | 'follow'>,
   onEvent: (event: EventBody) => Promise<void>,
 ): Promise<string | null> {
@@ -119,7 +156,7 @@ async function read(
   try {
     for await (const line of lines) {
       lastId = line.id;
-      if (line.type === 'event') await onEvent(line.event);
+      if (line.type === 'event' && (await isWanted(line.event))) await onEvent(line.event);
     }
   } catch (error) {
     if (!(error instanceof ApiError) || error.oldest === null) throw error;
@@ -127,6 +164,16 @@ async function read(
     throw new CommandFailedError(message, { cause: error });
   }
   return lastId;
+}
+
+/** Parses a duration before now, or a date, into ms since the epoch. */
+function parseSince(text: string): number {
+  const isDate = /^\d{4}-\d\d-\d\d/.test(text);
+  // JavaScript reads a date without a time as UTC, and one with a time as local.
+  const date = text.length === 10 ? `${text}T00:00` : text;
+  const at = isDate ? Date.parse(date) : Date.now() - (parseTimeSpan(text) ?? Number.NaN);
+  if (Number.isFinite(at)) return at;
+  throw new InvalidArgumentError('It must be a time such as 10m or 2026-01-31T12:00.');
 }
 
 function parseId(text: string): string {

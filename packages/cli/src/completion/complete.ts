@@ -182,12 +182,9 @@ async function collect(
 ): Promise<Completions> {
   const kinds = sources.filter((source) => typeof source === 'string');
   const queries = sources.filter((source) => typeof source === 'function');
-  let list: Completion[] = [];
-  try {
-    list = (await Promise.all(queries.map((source) => source(cluster, cursor)))).flat();
-  } catch {
-    // Errors are ignored, because a message would garble the line that the user is typing.
-  }
+  const results = await Promise.allSettled(queries.map(async (source) => source(cluster, cursor)));
+  // Errors are ignored, because a message would garble the line that the user is typing.
+  const list = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
   return { list, files: kinds[0] ?? null };
 }
 

@@ -1,4 +1,5 @@
 import type { Command, Option } from 'commander';
+import { verbSynonyms } from '../args/habits.ts';
 import {
   expandVerbPrefix,
   findSubcommand,
@@ -131,6 +132,8 @@ class LineParser {
 
   #readVerb(word: string): void {
     if (word === 'help' && this.#command === this.#program) return;
+    const synonym = this.#command === this.#program ? verbSynonyms.get(word) : undefined;
+    if (synonym !== undefined) return synonym.forEach((verb) => this.#readVerb(verb));
     const implied = implicitShowCommand(this.#command, word);
     if (implied !== null) this.#operands.push(word);
     const verb = implied ?? verbOf(this.#command, word);

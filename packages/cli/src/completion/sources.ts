@@ -6,18 +6,13 @@ import type { AbsentMachineBody, MachineBody, UnitBody } from '@muster/protocol'
 import { matchesMachine } from '../connection/find-machine.ts';
 import { savedClusterNames } from '../connection/logins.ts';
 import { pluralize, escapeControls } from '../output/plain-text.ts';
+import { commonUnitStates } from '../lists/list-filters.ts';
 import type { CompletionPosition } from './cursor-context.ts';
 
 /** The output formats of journalctl. @see journalctl(1), --output */
 const journalFormats = (
   'short short-full short-iso short-iso-precise short-precise short-monotonic short-delta ' +
   'short-unix verbose export json json-pretty json-sse json-seq cat with-unit'
-).split(' ');
-
-/** All load and active states, and the most common sub states. @see systemctl(1), --state=help */
-const unitStates = (
-  'loaded not-found bad-setting error masked active reloading inactive failed activating ' +
-  'deactivating pending running exited dead auto-restart start-pre stop-sigterm waiting listening elapsed'
 ).split(' ');
 
 export interface Completion {
@@ -58,7 +53,7 @@ const valueSources: Readonly<Record<string, CompletionSource>> = {
   'journal --output': words(journalFormats),
   'list-machines --state': words(['present', 'cordoned', 'away', 'absent']),
   'list-unit-files --state': words(desiredStates),
-  'list-units --state': words(unitStates),
+  'list-units --state': words(commonUnitStates),
   '--cluster': logins,
   '--directory': 'file',
   '--save': 'file',
@@ -107,12 +102,12 @@ export const operandCompletionSources: Readonly<
   'rollout retry': [[projects, units(({ project }) => project === undefined)], []],
   'rollout undo': [[projects], [revisions]],
   cat: [[units(() => true)]],
-  status: [[units(isPlaced)]],
+  status: [[units(isPlaced), projects]],
   explain: [[units(() => true)]],
-  journal: [[units(isPlaced)]],
-  events: [[units(() => true)]],
-  top: [[units(isPlaced)]],
-  'list-units': [[units(isPlaced)]],
+  journal: [[units(isPlaced), projects]],
+  events: [[units(() => true), projects]],
+  top: [[units(isPlaced), projects]],
+  'list-units': [[units(isPlaced), projects]],
   run: [[units(isPlaced)], []],
   'list-unit-files': [[units(() => true)]],
   'list-timers': [[units(({ name }) => name.endsWith('.timer'))]],

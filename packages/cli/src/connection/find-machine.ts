@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
+import { escapeControls, shortList } from '@muster/core';
 import type { MachineBody, MachineNamesBody } from '@muster/protocol';
 import { CommandFailedError } from '../args/errors.ts';
 import { collectRepeatedOption } from '../args/option-values.ts';
@@ -110,13 +111,19 @@ function choose(
     const matches = groups.map((group) => group.filter((machine) => isNamed(machine, text)));
     const found = matches.find((group) => group.length > 0) ?? [];
     const [machine, ...others] = found;
-    if (machine === undefined) throw new CommandFailedError(`no machine is "${text}"`);
+    if (machine === undefined) throw unknownMachineError(text, groups[0] ?? []);
     if (others.length === 0) return machine.id;
     throw new CommandFailedError(
       `several machines are "${text}": ${found.map(({ id }) => id).join(', ')}`,
     );
   });
   return [...new Set(ids)];
+}
+
+function unknownMachineError(text: string, machines: readonly NamedMachine[]): Error {
+  const names = machines.map(({ id, names: [name] }) => escapeControls(name ?? id)).sort();
+  const choice = names.length === 0 ? '' : `; the machines are: ${shortList(names, 10)}`;
+  return new CommandFailedError(`no machine is "${text}"${choice}`);
 }
 
 function withNames({ id, hostname, address }: PresentMachine): NamedMachine {

@@ -34,7 +34,7 @@ export function addSshOptions(program: Command): void {
       .argParser(parseSshDestination)
       .env('MUSTER_TUNNEL'),
     new Option('--ssh-username <name>', 'log in as this user').env('MUSTER_SSH_USERNAME'),
-    new Option('--ssh-timeout <seconds>', 'timeout for connecting to a host')
+    new Option('--ssh-timeout <time>', 'timeout for connecting to a host')
       .argParser(parseSeconds)
       .env('MUSTER_SSH_TIMEOUT'),
     new Option('--known-hosts-file <file>', 'the file with the keys of known hosts').env(

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { isUnitType, quadletTypeOf, templateOf, unsupportedQuadletReason } from '@muster/core';
+import { describeFsError } from '../args/file-problem.ts';
 import { maxFileBytes } from '../args/read-file.ts';
 import {
   compareByCodeUnit,
@@ -214,7 +215,10 @@ function list(directory: string, { tree, report }: DirectoryReadContext): Entry[
       .map((entry) => ({ ...entry, path: join(directory, entry.name) }))
       .sort((a, b) => compareByCodeUnit(a.name, b.name));
   } catch (cause) {
-    report(unreadableFileProblem(directory, cause));
+    const problem = unreadableFileProblem(directory, cause);
+    const advice = 'name the directory of the project, or run a single file with "musterctl start"';
+    const isFile = describeFsError(cause).code === 'ENOTDIR';
+    report(isFile ? { ...problem, message: `${problem.message}: ${advice}` } : problem);
     return null;
   }
 }

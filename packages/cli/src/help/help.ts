@@ -1,12 +1,13 @@
 import type { Command } from 'commander';
+import { manualPage } from '@muster/core';
+import type { ProgramName } from '../args/program-name.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { authVerbsHelp, namesAndSecretsHelp } from './access-help.ts';
 import { machineHelp, setupHelp } from './machine-help.ts';
+import { overviewHelp } from './overview.ts';
 import { readOnlyVerbsHelp, projectHelp, unitChangeHelp } from './unit-help.ts';
 
 interface VerbHelp {
-  /** The heading of this verb in the list of verbs. */
-  readonly group: string;
   /** More text for the help of the verb itself. */
   readonly details?: string;
   /** Example commands without the program's name, each with a description. */
@@ -46,23 +47,59 @@ const otherHelp = {
   },
 } as const;
 
-const helpByGroup: Readonly<Record<string, Readonly<Record<string, Omit<VerbHelp, 'group'>>>>> = {
-  'Changing units:': unitChangeHelp,
-  'Setting up this machine:': setupHelp,
-  'Directories of unit files:': projectHelp,
-  'Inspecting:': readOnlyVerbsHelp,
-  'Machines:': machineHelp,
-  'Names and secrets:': namesAndSecretsHelp,
-  'Access:': authVerbsHelp,
-  [otherVerbsHeading]: otherHelp,
+/** The verbs under each heading of `help --all`. The rest is under `otherVerbsHeading`. */
+const verbsByHeading = {
+  'Projects:': 'plan apply sync rollout limits',
+  'Inspecting and monitoring:':
+    'cat status explain journal events top web list-units list-unit-files list-timers files notify',
+  'Single units:': 'submit load start stop unload restart run scale destroy move',
+  'Machines and scheduling:':
+    'list-machines metadata cordon uncordon drain reboot updates machine brake cluster rebalance ssh',
+  'Servers and backups:': 'servers backup restore recover accept',
+  'Networking:': 'names routes',
+  'Secrets and access:': 'credential token login context certificate',
+  'Setting up this machine:': 'init join leave set-address',
+};
+
+/** The subcommands that run when none is named, and whose options the verb's help shows. */
+const defaultSubcommands = new Set(['rollout show', 'rebalance run']);
+
+const exitStatusHelp = {
+  musterctl: `
+Exit status:
+  0  done
+  1  the command failed, in whole or in part
+  2  the command line is not valid
+  3  the cluster cannot be reached
+  4  with --exit-code: there is something to do or to fix`,
+  fleetctl: `
+Exit status:
+  0  done
+  1  the command failed, in whole or in part, or the cluster cannot be reached
+  2  the command line is not valid`,
 };
 
 /** The help of each verb, by a key such as `metadata set`. A test checks that none is missing. */
-export const verbHelp: Readonly<Record<string, VerbHelp>> = Object.fromEntries(
-  Object.entries(helpByGroup).flatMap(([group, verbs]) =>
-    Object.entries(verbs).map(([verb, help]) => [verb, { group, ...help }]),
-  ),
-);
+export const verbHelp: Readonly<Record<string, VerbHelp>> = {
+  ...unitChangeHelp,
+  ...setupHelp,
+  ...projectHelp,
+  ...readOnlyVerbsHelp,
+  ...machineHelp,
+  ...namesAndSecretsHelp,
+  ...authVerbsHelp,
+  ...otherHelp,
+};
+
+/** Sets the help of the program itself. Call it last, or the verbs inherit the overview. */
+export function addProgramHelp(program: Command, programName: ProgramName, isAll: boolean): void {
+  if (programName === 'musterctl' && !isAll) {
+    program.configureHelp({ formatHelp: () => overviewHelp });
+    return;
+  }
+  program.addHelpText('after', exitStatusHelp[programName]);
+  program.addHelpText('after', `\nManual:\n  ${manualPage('docs/README.md')}`);
+}
 
 /** Adds groups, details and examples to the help of all verbs below `command`. */
 export function addHelp(
@@ -73,13 +110,28 @@ export function addHelp(
     const path = verbPath(verb);
     const help = verbHelp[path];
     if (help === undefined) continue;
-    verb.helpGroup(help.group);
+    if (command.parent === null) verb.helpGroup(headingOf(path));
     const summary = verb.description();
     const details = help.details === undefined ? '' : ` ${help.details}`;
     verb.summary(summary).description(`${sentence(summary)}${details}`);
-    verb.addHelpText('after', () => exampleText(help, programName));
     addHelp(verb, { programName });
+    if (defaultSubcommands.has(path)) command.addHelpText('after', () => defaultOptionsText(verb));
+    verb.addHelpText('after', () => exampleText(help, programName));
   }
+}
+
+function headingOf(verb: string): string {
+  const found = Object.entries(verbsByHeading).find(([, all]) => all.split(' ').includes(verb));
+  return found?.[0] ?? otherVerbsHeading;
+}
+
+function defaultOptionsText(verb: Command): string {
+  const help = verb.createHelp();
+  const width = help.longestOptionTermLength(verb, help);
+  const items = verb.options.map((option) =>
+    help.formatItem(option.flags, width, help.optionDescription(option), help),
+  );
+  return ['', `Options of "${verb.name()}", which is the default:`, ...items].join('\n');
 }
 
 /** Returns the words of the verb on the command line, such as `metadata set`. */

@@ -163,9 +163,10 @@ export const readOnlyVerbsHelp = {
   },
   status: {
     details:
-      'For a unit, it prints "systemctl status" from each machine that has the unit, without ssh. Lines that begin with "Muster:" add what systemd does not know. For a template, it counts the instances. Without a unit, it shows the cluster and its problems, which do not change the exit status. The exit status for units is 0 if all are active and healthy, 3 if one is not, and 4 if one does not exist or its machine does not respond.',
+      'For a project, it shows the revision, URLs, instances, jobs and problems. For a unit, it prints "systemctl status" from each machine that has the unit, without ssh. Lines that begin with "Muster:" add what systemd does not know. For a template, it counts the instances. Without a name, it shows the cluster and its problems, which change the exit status only with --exit-code. The exit status for units is 0 if all are active and healthy, 3 if one is not, and 4 if one does not exist or its machine does not respond.',
     examples: [
       ['status', 'shows the state of the cluster'],
+      ['status shop', 'shows a project, and why its last deploy has failed'],
       ['status web@1', 'shows an instance, wherever it is'],
       ['status node-report --machine 10.0.0.2', 'shows a global unit on one machine'],
     ],
@@ -180,8 +181,9 @@ export const readOnlyVerbsHelp = {
   },
   journal: {
     details:
-      'It needs no ssh. With -f, it follows the unit when it moves, and continues when musterd or the machine comes back. Several units, a pattern, --project or --merge give one merged journal.',
+      'It needs no ssh. With -f, it follows the unit when it moves, and continues when musterd or the machine comes back. A project, a template, several units, a pattern or --merge give one merged journal. "logs" is another name for this verb.',
     examples: [
+      ['journal --since 5m shop', 'shows the last lines of all units of a project'],
       ['journal -n 50 web@1', 'shows the last 50 lines'],
       ['journal -f --since today web@1', "shows today's lines and new ones, until Ctrl-C"],
       ["journal -f 'web@*'", 'merges the lines of all instances; only musterctl does that'],

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
+import { closestWordWithin } from '@muster/core';
 import type { MachineBody } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
 import { collectRepeatedOption } from '../args/option-values.ts';
@@ -10,6 +11,13 @@ export interface FilterOptions {
   readonly machine?: readonly string[];
   readonly state?: readonly string[];
 }
+
+/** All load and active states, and the most common sub states. @see systemctl(1), --state=help */
+export const commonUnitStates = (
+  'loaded not-found bad-setting error masked active reloading inactive failed activating ' +
+  'deactivating pending running exited dead auto-restart start-pre stop-sigterm waiting listening elapsed ' +
+  'unhealthy kept start start-post stop stop-post reload mounted plugged'
+).split(' ');
 
 /** Adds the option --state, which can be repeated. @param words - describes the possible states */
 export function withStateFilterOption(command: Command, words: string): Command {
@@ -39,6 +47,18 @@ export function parseStateFilter(
   if (invalid === undefined) return new Set(words);
   const choice = known === undefined ? '' : `; there are ${known.join(', ')}`;
   throw new UsageError(`--state "${invalid}" is no state${choice}`);
+}
+
+/** Warns of unknown states. They are no error, because systemd has more states than muster knows. */
+export function misspeltStateWarnings(options: FilterOptions): string[] {
+  const unknown = [...(parseStateFilter(options) ?? [])].filter(
+    (word) => !commonUnitStates.includes(word),
+  );
+  return unknown.map((word) => {
+    const near = closestWordWithin(word, commonUnitStates, 2);
+    const advice = near === null ? 'try active, failed or unhealthy' : `did you mean ${near}?`;
+    return `warning: --state ${JSON.stringify(word)} is no usual state; ${advice}`;
+  });
 }
 
 /** The machines that a list needs. */

@@ -46,9 +46,11 @@ async function fetchMachinesAndUnits(
 /** Defines how `list-units` fetches, filters and identifies its rows for one command line. */
 export interface UnitListSpec<T> extends Pick<ListWatchSpec<T>, 'keyOf' | 'goneOf'> {
   readonly others: (client: ApiClient) => Promise<MachinesAndUnits>;
+  /** @param args - unit names and patterns; empty for all units */
   readonly select: (
     states: UnitStatesBody,
     others: MachinesAndUnits,
+    args: readonly string[],
   ) => { readonly columns: Columns<T>; readonly items: readonly T[] };
 }
 
@@ -56,12 +58,10 @@ export const unitColumnNames = Object.keys(unitColumns(() => '', {}).cells);
 
 /**
  * Lists units with one row for each machine that has the unit.
- * @param args - unit names and patterns; empty for all units
  * @throws {UsageError}
  */
 export function unitListSpec(
   { programName }: CommandContext,
-  args: readonly string[],
   options: UnitListOptions,
 ): UnitListSpec<UnitRow> {
   const defaultColumns = unitColumns(() => '', options);
@@ -73,7 +73,7 @@ export function unitListSpec(
   const showsPending = programName !== 'fleetctl' && (isForPeople || isAskedFor);
   return {
     others: (client) => fetchMachinesAndUnits(client, options, showsMachines, options.all === true),
-    select: ({ states, pending }, { machines, chosenIds, units }) => {
+    select: ({ states, pending }, { machines, chosenIds, units }, args) => {
       const items = unitRows(
         { states, units, pending: showsPending ? pending : [] },
         { args, machines: chosenIds, states: wantedStates },
@@ -100,7 +100,6 @@ export const templateColumnNames = Object.keys(templateSummaryColumns(() => '', 
  */
 export function templateListSpec(
   { programName }: CommandContext,
-  args: readonly string[],
   options: UnitListOptions,
 ): UnitListSpec<TemplateSummary> {
   const defaultColumns = templateSummaryColumns(() => '', false);
@@ -108,7 +107,7 @@ export function templateListSpec(
   const wantedStates = parseStateFilter(options);
   return {
     others: (client) => fetchMachinesAndUnits(client, options, showsMachines, true),
-    select: (states, { machines, chosenIds, units }) => {
+    select: (states, { machines, chosenIds, units }, args) => {
       const filter = { args: [], machines: chosenIds, states: wantedStates };
       const matching = unitRows({ ...states, units }, filter).map(({ unit }) => unit);
       const chosen = chosenGroups(args, matching);

@@ -14,7 +14,10 @@ const explainedAbove = new Set([
 ]);
 
 /** Formats the problems at the end of `musterctl status`, which the web page also shows. */
-export function clusterProblemLines({ causes, total }: ClusterProblemsBody): string[] {
+export function clusterProblemLines({
+  causes,
+  total,
+}: Pick<ClusterProblemsBody, 'causes' | 'total'>): string[] {
   if (total === 0) return [];
   const lines = causes.flatMap(linesOf);
   const more = total === causes.length ? [] : [`    and ${total - causes.length} more`];

@@ -1,6 +1,6 @@
 import { UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { messageOf } from '@muster/core';
+import { formatTimeSpan, messageOf } from '@muster/core';
 import type { ProjectAppliedBody, RolloutBody } from '@muster/protocol';
 import { InterruptedError, CommandFailedError } from '../args/errors.ts';
 import { isUnavailableError } from '../connection/api-errors.ts';
@@ -19,6 +19,8 @@ import { planAtomicUndo } from './plan-atomic-undo.ts';
 import { fetchPlan, printPlan, printPlanRefusals, throwUnitErrors } from './plan-project.ts';
 import type { FetchedPlan, DesiredProject } from './plan-project.ts';
 import type { ApplyOptions } from './project-options.ts';
+import { projectUrlLine } from './project-urls.ts';
+import type { ProjectUrl } from './project-urls.ts';
 import { revisionOriginText } from './rollout-lines.ts';
 import { RolloutProgressPrinter } from './rollout-progress.ts';
 import { waitForRollout } from './wait-for-rollout.ts';
@@ -60,12 +62,13 @@ export async function applyProject(
     return followUnfinished(apply);
   }
   await ask(apply);
+  const beganAt = performance.now();
   const applied = await storeAfterTreeUpload(sender, change.trees, () => store(apply)).catch(
     (error: unknown) => refused(apply, error),
   );
   for (const warning of applied.warnings ?? [])
     terminal.printError(escapeControls(`warning: ${warning}`));
-  if (block) return followRollout(apply, applied);
+  if (block) return followRollout(apply, applied, beganAt);
   if (isHeld) terminal.printError(restoreHoldNotice);
   if (options.output !== 'text') return printResult(apply, 'begun');
   terminal.print(
@@ -132,7 +135,9 @@ async function followUnfinished(apply: Apply): Promise<void> {
   if (request.destroy !== true) {
     const rollout = await client.rollout(project, plan.revision);
     if (rollout.completed.includes(plan.base)) {
-      await untilServed(apply, rollout);
+      const urls = await untilServed(apply, rollout);
+      if (options.output === 'text')
+        for (const url of urls) apply.terminal.print(projectUrlLine(url));
       return printResult(apply, 'unchanged', rollout);
     }
   }
@@ -144,6 +149,7 @@ async function followUnfinished(apply: Apply): Promise<void> {
 export async function followRollout(
   apply: Following,
   { number, revision }: Pick<ProjectAppliedBody, 'number' | 'revision'>,
+  beganAt = performance.now(),
 ): Promise<void> {
   const { client, terminal, project, plan, machineOf, options } = apply;
   const isText = options.output === 'text';
@@ -152,9 +158,11 @@ export async function followRollout(
   const progress = isText ? new RolloutProgressPrinter(terminal, plan, machineOf, runs) : null;
   const wait = { project, number, revision, isDestroying, timeout: options.timeout, progress };
   const end = await waitForRollout(client, wait).finally(() => progress?.close());
+  let urls: ProjectUrl[] = [];
   if (end.result === 'done' && end.rollout !== null && !isDestroying) {
     const units = new Set(plan.changes.map(({ unit }) => unit));
-    if (await untilServed(apply, end.rollout)) {
+    urls = await untilServed(apply, end.rollout);
+    if (urls.length > 0) {
       const warning = await droppedRequestsWarning(client, units, revision);
       if (warning !== null) terminal.printError(escapeControls(warning));
     }
@@ -173,6 +181,9 @@ export async function followRollout(
   progress?.showDestroyed();
   if (!isText) return;
   terminal.print(`Project ${project} is ${isDestroying ? 'destroyed' : `at revision ${number}`}.`);
+  if (isDestroying) return;
+  for (const url of urls) terminal.print(projectUrlLine(url));
+  terminal.print(`  Took: ${formatTimeSpan(Math.max(1000, performance.now() - beganAt))}`);
 }
 
 /** Undoes the revision of an `apply --atomic`. @throws {CommandFailedError} with the outcome */
@@ -198,10 +209,10 @@ async function undoStuckRevision(apply: Following, rollout: RolloutBody): Promis
 }
 
 /**
- * Waits until the routes are served, and returns whether there are any.
+ * Waits until the routes are served, and returns their URLs.
  * @throws {CommandFailedError}
  */
-async function untilServed(apply: Following, rollout: RolloutBody): Promise<boolean> {
+async function untilServed(apply: Following, rollout: RolloutBody): Promise<ProjectUrl[]> {
   const wait = { ...apply, revision: rollout.revision, timeout: apply.options.timeout };
   return waitForRoutes(wait).catch(async (error: unknown) => {
     const result = error instanceof InterruptedError ? 'interrupted' : 'unserved';

@@ -1,6 +1,7 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { ProjectApplyRequest } from '@muster/protocol';
+import { parseUnitName, templateOf } from '@muster/core';
+import type { ProjectApplyRequest, ProjectPlanBody } from '@muster/protocol';
 import { CommandFailedError } from '../args/errors.ts';
 import { throwUpgradeHint } from '../connection/api-errors.ts';
 import { importTreeUploader } from '../files/files-resolver.ts';
@@ -39,7 +40,8 @@ export async function fetchPlan(
 ): Promise<FetchedPlan> {
   terminal.progress(`Planning the changes of ${project}`);
   try {
-    const located = addFileLocations(await client.planProject(project, request), locator);
+    const answer = withIdleTemplateWarnings(await client.planProject(project, request), request);
+    const located = addFileLocations(answer, locator);
     const local = trees ?? new Map();
     const whole = await withFileChanges(located, request, { local, cluster: client });
     const described = diff ? whole : redactPlanContents(whole);
@@ -54,6 +56,26 @@ export async function fetchPlan(
   } finally {
     terminal.progress(null);
   }
+}
+
+/** Warns of new templates of which nothing will run, unless muster.yaml asks for 0 instances. */
+function withIdleTemplateWarnings(
+  plan: ProjectPlanBody,
+  { units = [] }: ProjectApplyRequest,
+): ProjectPlanBody {
+  const used = new Set(units.map(({ name }) => templateOf(name)));
+  const idle = new Set(
+    units.filter(({ name, isCounted }) => !isCounted && !used.has(name)).map(({ name }) => name),
+  );
+  const changes = plan.changes.map((change) => {
+    const { unit, action, to, warnings } = change;
+    const { isTemplate } = parseUnitName(unit);
+    if (!isTemplate || action !== 'create' || to !== 'inactive' || !idle.has(unit)) return change;
+    const line = `${unit.replace(/\.service$/, '')}: 1`;
+    const warning = `no instance of this template runs: add "${line}" under "units:" in muster.yaml`;
+    return { ...change, warnings: [...warnings, warning] };
+  });
+  return { ...plan, changes };
 }
 
 /** Prints the plan as text. With -o json or yaml it goes to standard error. */

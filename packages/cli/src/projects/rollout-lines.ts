@@ -76,7 +76,7 @@ export function rolloutLines(
   },
 ): string[] {
   const { machineOf } = style;
-  const { units, origin } = rollout;
+  const { units } = rollout;
   const isGrouped = !style.isFull && units.length > mostRows;
   const groups = groupInOrder(units, ({ unit, to, state, reason }) =>
     isGrouped ? `${to} ${state} ${reason}` : unit,
@@ -89,12 +89,19 @@ export function rolloutLines(
     labelAndEscape(group[0].reason ?? '-', machineOf),
   ]);
   const header = ['UNIT', 'TO BE', 'STATE', 'MACHINE', 'REASON'];
-  const when = origin.at === undefined ? '' : `, ${ageText(origin.at, style.now)} ago`;
+  return [
+    ...rolloutSummaryLines(rollout, style.now),
+    ...(rows.length === 0 ? [] : ['', ...formatTable(header, rows, style.hasColour)]),
+  ];
+}
+
+/** Formats the revision of a project, who applied it, and how far its rollout is. */
+export function rolloutSummaryLines(rollout: RolloutBody, now: number): string[] {
+  const { by, at } = rollout.origin;
   return [
     revisionHeading(rollout),
-    `  Applied: by ${escapeControls(origin.by)}${when}`,
+    `  Applied: by ${escapeControls(by)}${at === undefined ? '' : `, ${ageText(at, now)} ago`}`,
     `  State: ${stateText(rollout)}`,
-    ...(rows.length === 0 ? [] : ['', ...formatTable(header, rows, style.hasColour)]),
   ];
 }
 

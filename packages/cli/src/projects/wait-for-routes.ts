@@ -8,6 +8,8 @@ import { escapeControls } from '../output/plain-text.ts';
 import { pollOperationOrThrow } from '../progress/poll-operation.ts';
 import type { WaitContext } from '../progress/poll-operation.ts';
 import { proxyTimeoutSeconds } from '../progress/wait-for-proxies.ts';
+import { projectUrls } from './project-urls.ts';
+import type { ProjectUrl } from './project-urls.ts';
 
 interface RoutesWait extends WaitContext {
   readonly client: Pick<ApiClient, 'routes'>;
@@ -26,11 +28,11 @@ interface Verdict {
 
 /**
  * Waits until the proxies serve the routes of a project whose rollout is done.
- * @returns whether the project has routes
+ * @returns the URLs of the project
  * @throws {CommandFailedError} if a proxy cannot connect to a copy, or on a timeout
  * @throws {InterruptedError}
  */
-export async function waitForRoutes(wait: RoutesWait): Promise<boolean> {
+export async function waitForRoutes(wait: RoutesWait): Promise<ProjectUrl[]> {
   const { terminal, client, project, machineOf, timeout = proxyTimeoutSeconds } = wait;
   const shown = (text: string): string => labelAndEscape(text, machineOf);
   const done = `the units of ${project} are up`;
@@ -57,7 +59,7 @@ export async function waitForRoutes(wait: RoutesWait): Promise<boolean> {
   const { uncertified } = judge(last);
   const note = `HTTPS for ${shortList(uncertified)} waits for a certificate; see musterctl routes`;
   if (uncertified.length > 0) terminal.printError(escapeControls(`warning: ${note}`));
-  return last.routes?.routes.some((route) => route.project === project) ?? false;
+  return projectUrls(last.routes, project);
 }
 
 /** Checks whether the proxies serve a project's routes. Without proxies, nothing is pending. */

@@ -134,9 +134,18 @@ export async function resolveUnitArguments(
   context: CommandContext,
   reporter: UnitReporter,
   args: readonly string[],
+  verb: string,
 ): Promise<ReturnType<typeof selectUnits<SelectableUnit>> & { readonly problems: number }> {
   const selection = selectUnits(args, await fetchUnitsIncludingKept(context.connect(), args));
   for (const name of selection.missing) reporter.missing(name);
+  if (selection.missing.length > 0 && context.programName === 'musterctl') {
+    const { groupNameHint, resolveGroupNames } = await import('./group-names.ts');
+    const bare = selection.missing.flatMap((name) => /^([^@]+)\.service$/.exec(name)?.[1] ?? []);
+    for (const name of await resolveGroupNames(context.connect(), bare)) {
+      const hint = groupNameHint(name, verb);
+      if (hint !== null) context.terminal.printError(hint);
+    }
+  }
   if (!behaviourByCliName[context.programName].forgivesMissing) {
     return { ...selection, problems: selection.missing.length };
   }
@@ -155,7 +164,7 @@ async function choose(
   problems: number;
 }> {
   const { programName } = context;
-  const selection = await resolveUnitArguments(context, reporter, plan.args);
+  const selection = await resolveUnitArguments(context, reporter, plan.args, plan.verb);
   let { problems } = selection;
   const requests: UnitWriteRequest[] = [];
   const unplaced = new Set<string>();

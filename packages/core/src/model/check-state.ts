@@ -29,9 +29,9 @@ export interface HealthCheckState {
 
 export interface ProbeFailure {
   /**
-   * The kind of failure: `status`, `redirect`, `timeout`, `refused`, `connection`, `exit`,
-   * `container`, or `no-verdict` if podman has no result yet or the probe could not be made. Later
-   * versions may add other codes.
+   * The kind of failure: `status`, `redirect`, `timeout`, `refused`, `loopback`, `connection`,
+   * `exit`, `container`, or `no-verdict` if podman has no result yet or the probe could not be made.
+   * Later versions may add other codes.
    */
   readonly code: string;
   /** The probe's request, for display: `GET http://10.0.0.1:8080/up`. */

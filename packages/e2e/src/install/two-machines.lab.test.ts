@@ -32,7 +32,14 @@ test('a cluster that was set up by hand moves with init --etcd, and its units ru
 
   await onBoth(`rm ${config}`);
   expect((await lab.try(1, 'musterctl init')).stderr).toContain('name its etcd with --etcd');
-  await machines.init(1, `--etcd ${endpoint}`);
+  expect(JSON.parse(await machines.init(1, `--etcd ${endpoint} -o json`))).toEqual({
+    result: 'done',
+    machine: machines.at(1).id,
+    hostname: machines.at(1).name,
+    role: 'server',
+    address: machines.at(1).address,
+    tokens: { server: machines.token('server'), worker: null, expiresAt: expect.any(Number) },
+  });
   expect((await lab.try(2, `musterctl init --etcd ${endpoint}`)).stderr).toContain(
     '"musterctl join" here',
   );

@@ -85,6 +85,8 @@ const varying: readonly (readonly [pattern: RegExp, shown: string])[] = [
   [/([├└]─)\d+ /g, '$1… '],
   // journalctl
   [/^\w{3} \d\d \d\d:\d\d:\d\d (\S+ [^\s:[]+)\[\d+\]:/gm, '… $1[…]:'],
+  // musterctl apply
+  [/^ {2}Took: .*$/gm, '  Took: …'],
   // musterctl cluster
   // Two keepers are enough, and the third may or may not have finished.
   [/The files are on [23] machines/g, 'The files are on … machines'],

@@ -21,7 +21,7 @@ const steps = [...page.matchAll(/^```shellsession\n(.*?)^```$/gms)]
   .map((step) => step.trimEnd().split('\n'))
   .map(([command = '', ...lines]) => ({ command, lines }));
 /** These commands only read, so they are repeated until the cluster has caught up. */
-const reading = /^(?:curl http|musterctl (?:journal|list-units|explain|routes))/;
+const reading = /^(?:curl http|musterctl (?:logs|status|explain|routes))/;
 
 const lab = new Lab(testLabName('gs'));
 /** A reader takes these values from earlier commands. */
@@ -66,6 +66,7 @@ test('the commands do what the page says', async () => {
 async function expectHarmlessRepeat(): Promise<void> {
   const { output } = await run('npm run up');
   expect(output).toContain('shop-db-password is set already');
+  expect(output).toContain('scripts/musterctl web');
   expect(output).toContain(inThisLab('http://shop.localhost:8080/'));
 }
 

@@ -113,7 +113,7 @@ const check = Type.Object(
         {
           code: Type.String({
             description:
-              '`status`, `redirect`, `timeout`, `refused`, `connection`, `exit`, `container` or `no-verdict`. Later versions may add codes.',
+              '`status`, `redirect`, `timeout`, `refused`, `loopback` (refused, but open on loopback), `connection`, `exit`, `container` or `no-verdict`. Later versions may add codes.',
           }),
           question: Type.String({ description: 'For people: `GET http://10.0.0.1:8080/up`.' }),
           answer: Type.String({ description: 'For people: `500`, or `no answer in 2s`.' }),

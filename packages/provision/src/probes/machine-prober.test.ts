@@ -126,6 +126,16 @@ test('tcp passes while the port accepts connections', async () => {
   expect(await ask(probe)).toMatchObject({ fault: { code: 'refused' } });
 });
 
+test('a program that listens only on loopback is told so', async () => {
+  const port = await listen(createServer((_, response) => response.end()));
+  const probe = { ...http, port, address: '127.0.0.2' };
+  expect(await ask(probe)).toMatchObject({
+    fault: { code: 'loopback', answer: expect.stringContaining('open only on 127.0.0.1') },
+  });
+  await new Promise((resolve) => server?.close(resolve));
+  expect(await ask(probe)).toMatchObject({ fault: { answer: 'connection refused' } });
+});
+
 test('containers share one podman ps, whose failure does not count', async () => {
   const podman = join(directory, 'podman');
   const lines = ['a.service Up 2 hours (healthy)', 'b.service Up 1 second (unhealthy)'];

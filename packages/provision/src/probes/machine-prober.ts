@@ -7,7 +7,7 @@ import type { CheckCommandOptions, CheckCommandResult } from '@muster/systemd';
 import {
   describeProbe,
   outputExcerpt,
-  probeNetwork,
+  probeService,
   timeoutMessage,
   truncateText,
 } from './network-probe.ts';
@@ -86,7 +86,7 @@ export class UnitHealthProber implements Prober {
     const usual = published !== null && this.#isOwn(published) ? published : '127.0.0.1';
     const named = probe.address;
     const address = named === '::' ? '::1' : (named ?? usual);
-    if (this.#isOwn(address)) return probeNetwork(probe, { address, timeoutMs, route }, signal);
+    if (this.#isOwn(address)) return probeService(probe, { address, timeoutMs, route }, signal);
     const question = describeProbe(probe, address);
     const answer = 'that is no address of this machine';
     return { type: 'failed', fault: { code: 'connection', question, answer } };

@@ -36,11 +36,36 @@ interface Target extends Pick<ProbeRequest, 'timeoutMs' | 'route'> {
 }
 
 /**
+ * Runs a health check. If the connection is refused, it finds out whether the program listens only
+ * on loopback, where other machines cannot reach it.
+ */
+export async function probeService(
+  probe: NetworkProbe,
+  target: Target,
+  signal: AbortSignal,
+): Promise<ProbeResult> {
+  const isRefused = (result: ProbeResult): boolean =>
+    result.type === 'failed' && result.fault.code === 'refused';
+  const first = await probeNetwork(probe, target, signal);
+  if (!isRefused(first)) return first;
+  const tcp = { type: 'tcp', port: probe.port, address: null } as const;
+  for (const address of ['127.0.0.1', '::1'].filter((each) => each !== target.address)) {
+    if ((await probeOnce(tcp, { ...target, address }, signal)).type !== 'passed') continue;
+    // A program that is starting may have opened the port on all addresses in the meantime.
+    const again = await probeNetwork(probe, target, signal);
+    if (again.type !== 'failed' || !isRefused(again)) return again;
+    const answer = `connection refused: the port is open only on ${address}; listen on all addresses`;
+    return { type: 'failed', fault: { ...again.fault, code: 'loopback', answer } };
+  }
+  return first;
+}
+
+/**
  * Runs one TCP or HTTP health check on a new connection. Never rejects. A unit with a route first
  * gets the request that the proxy would send. Some services do not serve their health check under
  * their public host name, so a plain request follows if the first is rejected.
  */
-export async function probeNetwork(
+async function probeNetwork(
   probe: NetworkProbe,
   { route, ...target }: Target,
   signal: AbortSignal,

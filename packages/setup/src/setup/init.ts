@@ -178,7 +178,12 @@ async function invite(setup: Setup, membership: Membership): Promise<void> {
   const time = new Date(server.expiresAt).toTimeString().slice(0, 5);
   say(`${facts.hostname} (${address}) is a cluster now. musterd is running and starts at boot.`);
   say('');
-  say(`To add machines, install muster there and run, before tomorrow ${time}:`);
+  const tokens = {
+    server: server.token,
+    worker: worker?.token ?? null,
+    expiresAt: server.expiresAt,
+  };
+  say(`To add machines, install muster there and run, before tomorrow ${time}:`, { tokens });
   if (worker !== null) {
     say("  # as a server: stores the cluster's data, may change the cluster; have 3 or 5");
   }

@@ -36,19 +36,28 @@ export async function serveSetupRequest(
   // Exit when musterctl is killed, so that no setup continues unattended.
   process.once('disconnect', () => process.exit(1));
   let sent = Promise.resolve();
-  const send = (type: SetupMessage['type'], text: string): void => {
-    sent = new Promise((resolve) => process.send?.({ type, text }, () => resolve()));
+  const send = (type: SetupMessage['type'], text: string, fields?: object): void => {
+    sent = new Promise((resolve) => process.send?.({ type, text, fields }, () => resolve()));
   };
   let status = 0;
   try {
     const request = await receive<SetupRequest>();
-    await carryOut(await prepare(request, send), request);
+    const setup = await prepare(request, send);
+    await carryOut(setup, request);
+    send('result', '', await machineResult(setup));
   } catch (error) {
     send(errorType(error), messageOf(error));
     status = 1;
   }
   await sent;
   process.exit(status);
+}
+
+/** Describes this machine after the command. Outside a cluster it has no role and no address. */
+async function machineResult({ facts }: Setup): Promise<object> {
+  const membership = await readMembership(stateDirectory).catch(() => null);
+  const { role = null, address = null } = typeof membership === 'string' ? {} : (membership ?? {});
+  return { machine: facts.id, hostname: facts.hostname, role, address };
 }
 
 function receive<T>(): Promise<T> {
@@ -63,7 +72,7 @@ function errorType(error: unknown): SetupMessage['type'] {
 
 async function prepare(
   request: SetupRequest,
-  send: (type: SetupMessage['type'], text: string) => void,
+  send: (type: SetupMessage['type'], text: string, fields?: object) => void,
 ): Promise<Setup> {
   const problem = await checkUnitIsLoadable(musterdService);
   if (problem !== null) throw new SetupError(problem);
@@ -84,7 +93,7 @@ async function prepare(
     // The log is discarded, because failures reach the user as error messages.
     log: createLog('error', { write: () => undefined }),
     step: (text) => send('step', text),
-    say: (text) => send('say', text),
+    say: (text, fields) => send('say', text, fields),
     note: (text) => send('note', text),
     ask: (question) => {
       send('ask', question);

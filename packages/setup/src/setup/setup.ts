@@ -20,8 +20,8 @@ export interface Setup {
   readonly log: DaemonLog;
   /** Shows the next step as a progress message. */
   readonly step: (text: string) => void;
-  /** Prints a line of the result. */
-  readonly say: (text: string) => void;
+  /** Prints a line of the result. `fields` become part of the output of `-o json`. */
+  readonly say: (text: string, fields?: object) => void;
   /** Prints a line on standard error. */
   readonly note: (text: string) => void;
   /** Resolves if the user agrees. Otherwise the process ends. */

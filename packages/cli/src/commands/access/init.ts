@@ -2,10 +2,12 @@ import type { Command } from 'commander';
 import type { InitRequest } from '@muster/core';
 import type { CommandContext } from '../../connection/context.ts';
 import { spawnMusterdSetup } from '../../connection/run-setup.ts';
+import { textFormatOption } from '../../output/print-data.ts';
 
 export function addInitCommand(program: Command, context: CommandContext): void {
   program
     .command('init')
+    .addOption(textFormatOption())
     .description('make this machine a cluster')
     .option('--address <ip>', 'the address at which other machines reach this one')
     .option('--etcd <urls>', 'use an etcd that you operate')

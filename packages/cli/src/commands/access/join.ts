@@ -6,6 +6,7 @@ import { readTokenArgument } from '../../args/read-secret.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { spawnMusterdSetup } from '../../connection/run-setup.ts';
 import { yesOption } from '../../output/confirm.ts';
+import { textFormatOption } from '../../output/print-data.ts';
 
 interface Options extends Omit<InitRequest, 'verb' | 'etcd'> {
   /** How long to retry while no server responds, in ms. */
@@ -15,6 +16,7 @@ interface Options extends Omit<InitRequest, 'verb' | 'etcd'> {
 export function addJoinCommand(program: Command, context: CommandContext): void {
   program
     .command('join')
+    .addOption(textFormatOption())
     .description('add this machine to a cluster, or bring it back')
     .argument('<address>', 'a server of the cluster, or several separated by commas')
     .argument(

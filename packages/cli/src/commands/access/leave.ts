@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import type { CommandContext } from '../../connection/context.ts';
 import { spawnMusterdSetup } from '../../connection/run-setup.ts';
 import { yesOption } from '../../output/confirm.ts';
+import { textFormatOption } from '../../output/print-data.ts';
 
 interface Options {
   readonly force?: boolean;
@@ -11,6 +12,7 @@ interface Options {
 export function addLeaveCommand(program: Command, context: CommandContext): void {
   program
     .command('leave')
+    .addOption(textFormatOption())
     .description('move the units of this machine away, and take it out of its cluster')
     .option('--force', 'leave even if the cluster does not respond, or units cannot move')
     .option('--dry-run', 'only say what would happen')

@@ -3,6 +3,8 @@ import { UsageError } from '../../args/errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { findMachine } from '../../connection/find-machine.ts';
 import { machineLabel } from '../../output/machine-label.ts';
+import { printData, textFormatOption } from '../../output/print-data.ts';
+import type { OutputOptions } from '../../output/print-data.ts';
 
 export function addMetadataCommand(program: Command, context: CommandContext): void {
   const metadata = program
@@ -11,19 +13,21 @@ export function addMetadataCommand(program: Command, context: CommandContext): v
   const machine = 'machine id (the beginning is enough), host name or address';
   metadata
     .command('set')
+    .addOption(textFormatOption())
     .description("set keys; they override the machine's configuration")
     .argument('<machine>', machine)
     .argument('<key=value...>')
-    .action((id: string, pairs: string[]) =>
-      patch(context, id, Object.fromEntries(pairs.map(parsePair))),
+    .action((id: string, pairs: string[], options: OutputOptions) =>
+      patch(context, id, Object.fromEntries(pairs.map(parsePair)), options),
     );
   metadata
     .command('remove')
+    .addOption(textFormatOption())
     .description("remove keys, including those from the machine's configuration")
     .argument('<machine>', machine)
     .argument('<key...>')
-    .action((id: string, keys: string[]) =>
-      patch(context, id, Object.fromEntries(keys.map((key) => [key, null]))),
+    .action((id: string, keys: string[], options: OutputOptions) =>
+      patch(context, id, Object.fromEntries(keys.map((key) => [key, null])), options),
     );
 }
 
@@ -31,6 +35,7 @@ async function patch(
   { connect, terminal }: CommandContext,
   machine: string,
   change: Readonly<Record<string, string | null>>,
+  { output }: OutputOptions,
 ): Promise<void> {
   const client = connect();
   const id = await findMachine(client, machine);
@@ -39,7 +44,8 @@ async function patch(
     value === null ? `${key} removed` : `${key}=${value}`,
   );
   const list = shown.length === 0 ? 'nothing set by hand' : shown.sort().join(', ');
-  terminal.print(`Machine ${machineLabel(id, null, false)}: ${list}`);
+  if (output === 'text') terminal.print(`Machine ${machineLabel(id, null, false)}: ${list}`);
+  else await printData(terminal, output, { machine: id, metadata, isPresent });
   if (!isPresent) terminal.printError(`warning: machine ${id} is not present now`);
 }
 

@@ -39,6 +39,6 @@ export function addPlanCommand(program: Command, context: CommandContext): void 
         terminal.printError(`warning: ${labelAndEscape(text, planned.machineOf)}`);
       }
       if ((hasChanges || isStuck) && options.exitCode === true)
-        throw new ExitStatusError(exitStatus.hasChanges);
+        throw new ExitStatusError(exitStatus.needsAttention);
     });
 }

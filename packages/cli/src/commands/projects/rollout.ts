@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { nullOnErrorCode } from '@muster/client';
 import { projectNamePattern } from '@muster/core';
 import type { RolloutRetryBody } from '@muster/protocol';
-import { CommandFailedError, UsageError } from '../../args/errors.ts';
+import { CommandFailedError, exitStatus, ExitStatusError, UsageError } from '../../args/errors.ts';
 import { parseProjectName } from '../../args/option-values.ts';
 import { assertFreshResponse, throwUpgradeHint } from '../../connection/api-errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
@@ -29,6 +29,7 @@ import { waitForUnits } from '../../units/wait-for-units.ts';
 
 interface ShowOptions extends OutputOptions {
   readonly full?: boolean;
+  readonly exitCode?: boolean;
 }
 
 export function addRolloutCommand(program: Command, context: CommandContext): void {
@@ -39,11 +40,15 @@ export function addRolloutCommand(program: Command, context: CommandContext): vo
     .description('show the progress of all rollouts, or the units of one')
     .argument('[project]', 'name of a project', parseProjectName)
     .option('-l, --full', 'show each unit, also of a large rollout')
+    .option('--exit-code', 'exit with status 4 if a rollout is stuck or under way')
     .addOption(textFormatOption())
     .action(async (project: string | undefined, options: ShowOptions) => {
-      if (project === undefined) await showProjects(context, options);
-      else await showRollout(context, project, options);
+      const isDone = await (project === undefined
+        ? showProjects(context, options)
+        : showRollout(context, project, options));
       assertFreshResponse(context);
+      if (!isDone && options.exitCode === true)
+        throw new ExitStatusError(exitStatus.needsAttention);
     });
   rollout
     .command('history')
@@ -89,28 +94,35 @@ async function showRetry(context: CommandContext, options: ShowOptions): Promise
   assertFreshResponse(context);
 }
 
-async function showProjects(context: CommandContext, { output }: ShowOptions): Promise<void> {
+/** Lists the projects. @returns whether all rollouts are done */
+async function showProjects(context: CommandContext, { output }: ShowOptions): Promise<boolean> {
   const { terminal, programName, connect } = context;
   const { projects } = await connect().projects().catch(throwUpgradeHint);
-  if (output !== 'text') return printData(terminal, output, projects);
-  if (projects.length > 0)
+  if (output !== 'text') await printData(terminal, output, projects);
+  else if (projects.length > 0)
     terminal.print(projectTableLines(projects, styleOf(terminal)).join('\n'));
   else terminal.printError(`There are no projects: \`${programName} apply DIRECTORY\` makes one.`);
+  return projects.every(({ state }) => state === 'done');
 }
 
+/** Shows the rollout of a project. @returns whether it is done */
 async function showRollout(
   { terminal, connect }: CommandContext,
   project: string,
   { output, full = false }: ShowOptions,
-): Promise<void> {
+): Promise<boolean> {
   const client = connect();
   const body = await client.rollout(project).catch(throwUpgradeHint);
   const runs = new FailureLogCache(client);
-  if (output !== 'text') return printData(terminal, output, await runs.added(body));
+  if (output !== 'text') {
+    await printData(terminal, output, await runs.added(body));
+    return body.state === 'done';
+  }
   const machineOf = machineLabeler(await client.machines(), false);
   terminal.print(rolloutLines(body, { ...styleOf(terminal), machineOf, isFull: full }).join('\n'));
   const failures = await runs.report(body, machineOf);
   if (failures.length > 0) terminal.print(['', ...failures].join('\n'));
+  return body.state === 'done';
 }
 
 function styleOf({ hasColour }: Terminal): RolloutFormatOptions {

@@ -2,10 +2,12 @@ import type { Command } from 'commander';
 import { collectRepeatedOption } from '../../args/option-values.ts';
 import type { BackupOptions } from '../../backups/save-backup.ts';
 import type { CommandContext } from '../../connection/context.ts';
+import { textFormatOption } from '../../output/print-data.ts';
 
 export function addBackupCommand(program: Command, context: CommandContext): void {
   program
     .command('backup')
+    .addOption(textFormatOption())
     .description('save all data of the cluster to one file')
     .argument('<file>', 'the file to write')
     .option(

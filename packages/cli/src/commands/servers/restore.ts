@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import type { CommandContext } from '../../connection/context.ts';
 import { spawnMusterdSetup } from '../../connection/run-setup.ts';
 import { yesOption } from '../../output/confirm.ts';
+import { textFormatOption } from '../../output/print-data.ts';
 
 interface Options {
   readonly address?: string;
@@ -17,6 +18,7 @@ const addressHelp = 'the address at which other machines reach this one';
 export function addRestoreCommand(program: Command, context: CommandContext): void {
   program
     .command('restore')
+    .addOption(textFormatOption())
     .description('make this machine the only server, with the data of a backup')
     .argument('<file>', 'a backup, or a snapshot of etcd')
     .option(
@@ -48,6 +50,7 @@ export function addRestoreCommand(program: Command, context: CommandContext): vo
 export function addRecoverCommand(program: Command, context: CommandContext): void {
   program
     .command('recover')
+    .addOption(textFormatOption())
     .description('make this server the only one, with its own data')
     .option('--force', 'recover even if the cluster has a majority, or another server newer data')
     .option('--address <ip>', addressHelp)

@@ -64,7 +64,7 @@ async function destroyUnits(
   const { terminal, programName } = context;
   const client = context.connect();
   const reporter = await createUnitReporter(context, options);
-  const { units, problems } = await resolveUnitArguments(context, reporter, args);
+  const { units, problems } = await resolveUnitArguments(context, reporter, args, 'destroy');
   const names = units.map(({ name }) => name);
   // Ask before a pattern destroys several units, but only on a terminal, so scripts still work.
   if (terminal.canPrompt && units.length > 1 && args.some(isUnitGlob))

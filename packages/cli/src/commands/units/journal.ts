@@ -2,7 +2,7 @@ import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import { ApiError, UnreachableError } from '@muster/client';
 import type { ApiClient, JournalOptions } from '@muster/client';
-import { realTimer } from '@muster/core';
+import { parseTimeSpan, realTimer } from '@muster/core';
 import { journalPositionAfter } from '@muster/protocol';
 import type { JournalLine, JournalPosition, MergedJournalRequest } from '@muster/protocol';
 import { InterruptedError, CommandFailedError, UsageError } from '../../args/errors.ts';
@@ -22,6 +22,8 @@ import {
 import { machineLabel, shortId } from '../../output/machine-label.ts';
 import { formatTable } from '../../output/table.ts';
 import { untilInterrupted } from '../../progress/until-interrupted.ts';
+import { resolveGroupNames, resolveLiteralName } from '../../units/group-names.ts';
+import type { ResolvedName } from '../../units/group-names.ts';
 
 interface Options extends Omit<JournalOptions, 'lines'> {
   readonly lines?: number | 'all';
@@ -41,7 +43,7 @@ export function addJournalCommand(program: Command, context: CommandContext): vo
     .description('show the logs of units, from the machines that have them')
     .argument(
       isFleet ? '<unit>' : '[unit...]',
-      isFleet ? 'name of a unit' : 'names or patterns of units',
+      isFleet ? 'name of a unit' : 'projects, templates, or names or patterns of units',
     )
     .option(
       '-n, --lines <n>',
@@ -49,8 +51,8 @@ export function addJournalCommand(program: Command, context: CommandContext): vo
       parseLines,
     )
     .option('-f, --follow', 'keep printing new lines, until Ctrl-C')
-    .option('--since <time>', 'only entries since this time, as in journalctl(1)')
-    .option('--until <time>', 'only entries until this time, as in journalctl(1)')
+    .option('--since <time>', 'only entries since this time, as in journalctl(1), or 5m', parseTime)
+    .option('--until <time>', 'only entries until this time, as in journalctl(1)', parseTime)
     .option('-g, --grep <pattern>', 'only messages that match, as in journalctl(1)')
     .option('-o, --output <format>', 'output format, as in journalctl(1)', parseFormat, 'short')
     .option(
@@ -71,9 +73,35 @@ async function showJournal(
   args: string[],
   options: Options,
 ): Promise<void> {
-  const { machine, lines, project, merge = false, ...texts } = options;
-  if (args.length === 0 && project === undefined)
-    throw new UsageError('name a unit, a pattern or --project');
+  if (args.length === 0 && options.project === undefined)
+    throw new UsageError('name a project, a unit or a pattern; "rollout" lists the projects');
+  const show = (names: readonly ResolvedName[]) => showNames(context, names, options);
+  if (context.programName === 'fleetctl')
+    return show(args.map((name) => ({ kind: 'unit', name, patterns: [name] })));
+  const resolve = () => resolveGroupNames(context.connect(), args);
+  // With --machine, an unknown unit is no error, because the machine may have its old lines.
+  // That also works without etcd, so a failed lookup is none either.
+  const literal = args.map(resolveLiteralName);
+  if (options.machine !== undefined) return show(await resolve().catch(() => literal));
+  try {
+    await show(literal);
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.code !== 'not-found') throw error;
+    const names = await resolve();
+    if (names.every(({ kind }) => kind === 'unit')) throw error;
+    await show(names);
+  }
+}
+
+async function showNames(
+  context: CommandContext,
+  names: readonly ResolvedName[],
+  options: Options,
+): Promise<void> {
+  // musterd selects a single project itself, so that -f also follows units that are added later.
+  const whole = names.length === 1 && names[0]?.kind === 'project' ? names[0].name : undefined;
+  const { machine, lines, project = whole, merge = false, ...texts } = options;
+  const args = names.flatMap(({ patterns }) => (whole && project === whole ? [] : patterns));
   const units = args.map((argument) => (isUnitGlob(argument) ? argument : unitNameOf(argument)));
   const client = context.connect();
   const query: Query = {
@@ -156,6 +184,11 @@ async function chooseOne(client: ApiClient, unit: string): Promise<string> {
 
 function parseLines(text: string): Options['lines'] {
   return text === 'all' ? text : parseCount(text);
+}
+
+/** Turns a duration such as `5m` into `5m ago`. journalctl checks all other times. */
+function parseTime(text: string): string {
+  return /^\d.*[a-z]$/.test(text) && parseTimeSpan(text) !== null ? `${text} ago` : text;
 }
 
 function parseFormat(text: string): string {

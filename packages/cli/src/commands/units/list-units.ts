@@ -1,7 +1,11 @@
 import type { Command } from 'commander';
+import type { ApiClient } from '@muster/client';
+import type { UnitStatesBody } from '@muster/protocol';
+import { UsageError } from '../../args/errors.ts';
+import { parseProjectName } from '../../args/option-values.ts';
 import { assertFreshResponse } from '../../connection/api-errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
-import { withUnitFilters } from '../../lists/list-filters.ts';
+import { misspeltStateWarnings, withUnitFilters } from '../../lists/list-filters.ts';
 import { printList, withListOptions } from '../../lists/list.ts';
 import {
   unitColumnNames,
@@ -13,6 +17,9 @@ import type { UnitListOptions, UnitListSpec } from '../../lists/unit-list.ts';
 
 interface Options extends UnitListOptions {
   readonly group?: boolean;
+  readonly project?: string;
+  /** The arguments, which name projects, templates or units. */
+  readonly args: readonly string[];
 }
 
 export function addListUnitsCommand(program: Command, context: CommandContext): void {
@@ -22,14 +29,18 @@ export function addListUnitsCommand(program: Command, context: CommandContext): 
     'load, active or sub state, unhealthy, kept or pending',
   )
     .description('list running, failed and pending units')
-    .argument('[unit...]', 'only units with these names or patterns')
+    .argument('[unit...]', 'only these projects, templates, or names or patterns of units')
+    .option('--project <name>', 'only units of this project', parseProjectName)
     .option('-a, --all', 'include units that should be loaded or launched and have no state yet')
     .option('-g, --group', 'count the instances of each template in one line')
     .option('-w, --watch', 'keep showing changes, until Ctrl-C')
-    .action((args: string[], options: Options) => {
-      if (options.group === true)
-        return show(templateListSpec(context, args, options), context, options);
-      return show(unitListSpec(context, args, options), context, options);
+    .action((args: string[], given: Omit<Options, 'args'>) => {
+      const options = { ...given, args };
+      if (args.length > 0 && options.project !== undefined)
+        throw new UsageError('name units or --project, not both');
+      for (const line of misspeltStateWarnings(options)) context.terminal.printError(line);
+      if (options.group === true) return show(templateListSpec(context, options), context, options);
+      return show(unitListSpec(context, options), context, options);
     });
 }
 
@@ -41,9 +52,26 @@ async function show<T>(
   const client = context.connect();
   if (options.watch === true) return watch(list, context, options);
   const [states, others] = await Promise.all([client.statesAfter(0), list.others(client)]);
-  const { columns, items } = list.select(states, others);
+  const { columns, items } = list.select(states, others, await patternsOf(client, states, options));
   await printList(context, columns, options, items);
   assertFreshResponse(context);
+}
+
+/** Returns the unit names and patterns that the arguments and --project stand for. */
+async function patternsOf(
+  client: Pick<ApiClient, 'units' | 'projects' | 'revisions'>,
+  { states }: UnitStatesBody,
+  { args, project }: Options,
+): Promise<readonly string[]> {
+  if (args.length === 0 && project === undefined) return [];
+  const { projectPatterns, resolveGroupNames } = await import('../../units/group-names.ts');
+  if (project !== undefined) {
+    // The revisions are requested for their error, which lists the projects that exist.
+    const [units] = await Promise.all([client.units(), client.revisions(project)]);
+    return projectPatterns(units, project);
+  }
+  const known = states.map(({ unit }) => unit);
+  return (await resolveGroupNames(client, args, known)).flatMap(({ patterns }) => patterns);
 }
 
 async function watch<T>(
@@ -59,7 +87,8 @@ async function watch<T>(
     options,
     read: async (newerThan, signal) => {
       const states = await following.statesAfter(newerThan, signal);
-      const selected = list.select(states, await list.others(following));
+      const patterns = await patternsOf(following, states, options);
+      const selected = list.select(states, await list.others(following), patterns);
       return { revision: states.revision, ...selected, silentSince: client.takeSilence() };
     },
     keyOf: list.keyOf,

@@ -5,6 +5,7 @@ import {
   healthCheckNote,
   describeCrash,
   explainFailure,
+  groupBy,
   unitFactsOf,
   isActive,
   parseUnitName,
@@ -12,7 +13,7 @@ import {
 import { describeDownload } from '@muster/core/files';
 import { keptCopyNote } from '@muster/core/recovery';
 import type { RescheduleFailuresBody, UnitDetailBody, UnitStateBody } from '@muster/protocol';
-import { exitStatus, ExitStatusError } from '../../args/errors.ts';
+import { exitStatus, ExitStatusError, UsageError } from '../../args/errors.ts';
 import { behaviourByCliName } from '../../args/program-name.ts';
 import { assertFreshResponse, isUnavailableError } from '../../connection/api-errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
@@ -26,29 +27,33 @@ import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 import type { Terminal } from '../../output/terminal.ts';
 import { unfinishedRolloutLine } from '../../projects/rollout-lines.ts';
+import { resolveGroupNames } from '../../units/group-names.ts';
 import { fetchUnitsIncludingKept, selectUnits } from '../../units/select-units.ts';
+import type { SelectableUnit } from '../../units/select-units.ts';
 import { rebootStatusLines } from '../../updates/update-lines.ts';
 
 interface Options extends OutputOptions {
   readonly machine?: string;
+  readonly exitCode?: boolean;
 }
 
 export function addStatusCommand(program: Command, context: CommandContext): void {
   program
     .command('status')
-    .description('show the state of units, or of the cluster')
-    .argument('[unit...]', 'names or patterns of units')
+    .description('show the state of the cluster, or of projects and units')
+    .argument('[unit...]', 'projects, templates, or names or patterns of units')
     .option(
       '--machine <machine>',
       `ask this machine, even if another one has the unit: ${machineArgHelp}`,
     )
+    .option('--exit-code', 'exit with status 4 if anything is wrong, and 3 only without an answer')
     .addOption(textFormatOption())
     .action((args: string[], options: Options) =>
       args.length === 0 ? showCluster(context, options) : showUnits(context, args, options),
     );
 }
 
-async function showCluster(context: CommandContext, { output }: Options): Promise<void> {
+async function showCluster(context: CommandContext, { output, exitCode }: Options): Promise<void> {
   const client = context.connect();
   const { terminal } = context;
   const cluster = await client.cluster().catch(async (error: unknown) => {
@@ -84,6 +89,8 @@ async function showCluster(context: CommandContext, { output }: Options): Promis
     await showDaemonStatus(terminal, client);
     throw error;
   }
+  const isWrong = (causes?.total ?? 0) > 0 || rollouts.some(({ state }) => state === 'stuck');
+  if (isWrong && exitCode === true) throw new ExitStatusError(exitStatus.needsAttention);
 }
 
 const nullIfOlder = nullOnErrorCode('no-such-path');
@@ -94,47 +101,94 @@ async function showDaemonStatus(terminal: Terminal, client: ApiClient): Promise<
   if (standing !== undefined) terminal.printError(standing);
 }
 
-/** Prints what the cluster knows about each unit. It sends no request to the machines. */
-async function showData(
-  context: CommandContext,
+/** The units and projects that the arguments name. */
+interface Selection {
+  readonly units: readonly SelectableUnit[];
+  readonly missing: readonly string[];
+  readonly projects: readonly string[];
+}
+
+async function select(
+  { connect, programName }: CommandContext,
   args: string[],
-  output: 'json' | 'yaml',
-): Promise<void> {
-  const client = context.connect();
-  const { terminal } = context;
-  const { units, missing } = selectUnits(args, await fetchUnitsIncludingKept(client, args));
-  // A unit kept since a restore may have no record in etcd. Print its selected entry instead.
-  const details = await Promise.all(
-    units.map(async (unit) => (await client.unit(unit.name)) ?? (unit.keptOn ? unit : null)),
-  );
-  const existing = details.filter((unit) => unit !== null);
-  await printData(terminal, output, existing);
-  for (const name of missing) terminal.printError(`Unit ${name} does not exist.`);
-  if (missing.length > 0) throw new ExitStatusError(unknownStatus(context));
+): Promise<Selection> {
+  const client = connect();
+  const units = await fetchUnitsIncludingKept(client, args);
+  const selection = { ...selectUnits(args, units), projects: [] };
+  if (selection.missing.length === 0 || programName === 'fleetctl') return selection;
+  const known = units.map(({ name }) => name);
+  const names = await resolveGroupNames(client, args, known);
+  const projects = names.filter(({ kind }) => kind === 'project').map(({ name }) => name);
+  const rest = names.filter(({ kind }) => kind !== 'project').map(({ name }) => name);
+  return { ...selectUnits(rest, await fetchUnitsIncludingKept(client, rest)), projects };
 }
 
 /** @throws {ExitStatusError} if a unit is not active or, with -o json or yaml, does not exist */
 async function showUnits(context: CommandContext, args: string[], options: Options): Promise<void> {
+  const { output, machine, exitCode = false } = options;
+  let statuses: number[];
   try {
-    if (options.output === 'text') await showStatus(context, args, options);
-    else await showData(context, args, options.output);
+    const selection = await select(context, args);
+    if (selection.projects.length > 0 && machine !== undefined)
+      throw new UsageError('--machine needs a unit, not a project');
+    for (const name of selection.missing)
+      context.terminal.printError(`Unit ${name} does not exist.`);
+    statuses = [
+      ...selection.missing.map(() => unknownStatus(context)),
+      ...(output === 'text'
+        ? await showStatus(context, selection, options)
+        : await showData(context, selection, output, exitCode)),
+    ];
   } catch (error) {
-    if (!isUnavailableError(error)) throw error;
+    if (!isUnavailableError(error) || exitCode) throw error;
     throw new ExitStatusError(unknownStatus(context), error.message, { cause: error });
   }
+  if (exitCode) assertFreshResponse(context);
+  const worst = Math.max(0, ...statuses);
+  if (worst !== 0) throw new ExitStatusError(exitCode ? exitStatus.needsAttention : worst);
 }
 
+/** The code for projects is loaded on demand, so that the status of a unit does not wait for it. */
+const importProjectStatus = () => import('../../projects/project-status.ts');
+
+/**
+ * Prints what the cluster knows about each unit and project. It sends no request to the machines.
+ * @returns their exit statuses if `isJudged`, and otherwise none
+ */
+async function showData(
+  { terminal, connect }: CommandContext,
+  { units, projects }: Selection,
+  output: 'json' | 'yaml',
+  isJudged: boolean,
+): Promise<number[]> {
+  const client = connect();
+  // A unit kept since a restore may have no record in etcd. Print its selected entry instead.
+  const details = await Promise.all(
+    units.map(async (unit) => (await client.unit(unit.name)) ?? (unit.keptOn ? unit : null)),
+  );
+  const { fetchProjectStatus, projectHasProblems } = await importProjectStatus();
+  const ofProjects = await Promise.all(projects.map((name) => fetchProjectStatus(client, name)));
+  await printData(terminal, output, [...details.filter((unit) => unit !== null), ...ofProjects]);
+  if (!isJudged) return [];
+  const [all, states] = await Promise.all([client.units(), client.statesAfter(0)]);
+  const statesOf = groupBy(states.states, ({ unit }) => unit);
+  const isWell = ({ name }: SelectableUnit): boolean =>
+    parseUnitName(name).isTemplate
+      ? templateSummaryLine(name, all, states).areAllActive
+      : (statesOf.get(name)?.every(isServingAndHealthy) ?? false);
+  return units.every(isWell) && !ofProjects.some(projectHasProblems) ? [] : [notActive];
+}
+
+/** Prints each unit and project as text. @returns their exit statuses */
 async function showStatus(
   context: CommandContext,
-  args: string[],
-  { machine }: Options,
-): Promise<void> {
+  selection: Selection,
+  { machine, exitCode = false }: Options,
+): Promise<number[]> {
   const client = context.connect();
   const { terminal, programName } = context;
   const onlyMachine = machine === undefined ? null : await findMachine(client, machine);
-  const selection = selectUnits(args, await fetchUnitsIncludingKept(client, args));
-  for (const name of selection.missing) terminal.printError(`Unit ${name} does not exist.`);
-  const statuses: number[] = selection.missing.map(() => unknownStatus(context));
+  const statuses: number[] = [];
   let isFirst = true;
   for (const unit of selection.units) {
     if (parseUnitName(unit.name).isTemplate && programName === 'musterctl') {
@@ -166,8 +220,16 @@ async function showStatus(
         throw new ExitStatusError(status);
     }
   }
-  const worst = Math.max(0, ...statuses);
-  if (worst !== 0) throw new ExitStatusError(worst);
+  for (const project of selection.projects) {
+    if (statuses.length > 0) terminal.print('');
+    const { fetchProjectStatus, projectHasProblems } = await importProjectStatus();
+    const { printProjectStatus } = await import('../../projects/print-project-status.ts');
+    const status = await fetchProjectStatus(client, project);
+    await printProjectStatus(context, status);
+    const isDown = status.units.some(({ isHealthy }) => !isHealthy);
+    statuses.push(isDown || (exitCode && projectHasProblems(status)) ? notActive : 0);
+  }
+  return statuses;
 }
 
 /** Prints the state of a template's instances. @returns 0 if all wanted ones are active, or 3 */

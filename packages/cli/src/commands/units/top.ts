@@ -13,7 +13,6 @@ import {
 import type { CopyUsage } from '@muster/core';
 import type { UsageBody, UsageQuery } from '@muster/protocol';
 import { CommandFailedError } from '../../args/errors.ts';
-import { expandBraces } from '../../args/expand-braces.ts';
 import { isUnavailableError, throwUpgradeHint } from '../../connection/api-errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { withMachineOption } from '../../connection/find-machine.ts';
@@ -26,6 +25,7 @@ import type { LiveScreen } from '../../output/live-screen.ts';
 import { machineLabel } from '../../output/machine-label.ts';
 import { pluralize } from '../../output/plain-text.ts';
 import { untilInterrupted } from '../../progress/until-interrupted.ts';
+import { resolveGroupNames } from '../../units/group-names.ts';
 import { filterByUnit, selectUnits } from '../../units/select-units.ts';
 
 interface Options extends ListOptions, FilterOptions {
@@ -44,7 +44,7 @@ export function addTopCommand(program: Command, context: CommandContext): void {
   const command = withListOptions(program.command('top'), usageColumns(false).normal);
   withMachineOption(command, 'only units on this machine (repeatable)')
     .description('show the resource usage of units: CPU, memory and I/O')
-    .argument('[unit...]', 'only units with these names or patterns')
+    .argument('[unit...]', 'only these projects, templates, or names or patterns of units')
     .option('--project <name>', 'only units of this project')
     .addOption(new Option('--sort <column>', 'sort by this').choices(usageSortKeys).default('cpu'))
     .option('--once', 'print one table, also on a terminal')
@@ -57,10 +57,9 @@ async function top(
   options: Options,
 ): Promise<void> {
   const client = context.connect();
-  // A template name is turned into a pattern that matches its instances.
-  const names = args
-    .flatMap(expandBraces)
-    .map((word) => (isUnitGlob(word) ? word : unitNameOf(word).replace(/@(\.\w+)$/, '@*$1')));
+  const names = (await resolveGroupNames(client, args))
+    .flatMap(({ patterns }) => patterns)
+    .map((word) => (isUnitGlob(word) ? word : unitNameOf(word)));
   const query = await queryOf(client, names, options);
   const read = (signal?: AbortSignal) => client.use(query, signal).catch(throwUpgradeHint);
   const columns = usageColumns(options.full === true);

@@ -1,0 +1,32 @@
+/**
+ * Commands that users know from Docker and Kubernetes, and the verbs that they run. They count only
+ * when written in full, so that they take no abbreviation from a verb.
+ */
+export const verbSynonyms: ReadonlyMap<string, readonly [string, ...string[]]> = new Map([
+  ['logs', ['journal']],
+  ['deploy', ['apply']],
+  ['ps', ['list-units']],
+  ['rollback', ['rollout', 'undo']],
+  ['projects', ['rollout', 'show']],
+  ['routes list', ['routes']],
+] as const);
+
+/** Commands and options that do not exist, and what to type instead. */
+export const suggestedCommands: ReadonlyMap<string, string> = new Map([
+  ['exec', 'run UNIT -- COMMAND'],
+  ['get', 'list-units'],
+  ['ls', 'list-units'],
+  ['describe', 'status NAME'],
+  ['inspect', 'status NAME'],
+  ['delete', 'destroy UNIT'],
+  ['rm', 'destroy UNIT'],
+  ['diff', 'plan DIRECTORY'],
+  ['secret', 'credential'],
+  ['nodes', 'list-machines'],
+  ['machine list', 'list-machines'],
+  ['apply --dry-run', 'plan DIRECTORY'],
+  ['apply -f', 'apply DIRECTORY'],
+  ['apply --max', 'apply --prune --most N'],
+  ['rebalance --most', 'rebalance --max N'],
+  ['journal --tail', 'journal -n LINES NAME'],
+]);

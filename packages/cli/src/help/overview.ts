@@ -1,0 +1,27 @@
+import { manualPage } from '@muster/core';
+
+/** The text of `musterctl --help`. It has to fit on a screen of 24 lines and 80 columns. */
+export const overviewHelp = `Usage: musterctl [options] VERB …
+
+Runs applications on a cluster. A project is a directory of systemd unit files.
+NAME is a project, a unit, or a template for all its instances.
+
+  apply DIRECTORY       deploy a project; "plan" only shows the changes
+  status [NAME]         show what runs, and what is wrong
+  logs NAME             show the logs; -f follows them (also: journal)
+  list-units [NAME]     list the instances and their machines (also: ps)
+  rollout [PROJECT]     list the projects, or show the progress of a deploy
+  rollout undo PROJECT  roll back the last deploy (also: rollback)
+  restart UNIT          restart a unit; see also start, stop, scale and destroy
+  run UNIT -- COMMAND   run a command with the files and secrets of a unit
+  credential set KEY    store a secret from standard input
+  top, events           show resource usage, and what has happened
+  web                   open the web UI
+  list-machines         list the machines
+  init, join, login     create a cluster, add this machine, or connect to one
+  help VERB             show the options and examples of a verb
+  help --all            list all verbs, global options and exit statuses
+
+Manual:
+  ${manualPage('docs/README.md')}
+`;

@@ -1,0 +1,84 @@
+import type { CommandContext } from '../connection/context.ts';
+import { clusterProblemLines } from '../output/cause-lines.ts';
+import { machineLabeler } from '../output/machine-label.ts';
+import { escapeControls, pluralize } from '../output/plain-text.ts';
+import { formatTable } from '../output/table.ts';
+import { ageText } from '../output/time-text.ts';
+import { FailureLogCache } from './failure-logs.ts';
+import type { ProjectStatus, UnitGroupStatus } from './project-status.ts';
+import { projectUrlLine } from './project-urls.ts';
+import { machineNameOrCount, rolloutSummaryLines } from './rollout-lines.ts';
+import type { RolloutFormatOptions } from './rollout-lines.ts';
+
+/** These limits keep a large project on one screen. */
+const most = { urls: 4, units: 10, causes: 3 };
+
+/** Prints the output of `status PROJECT`, and the log of the first unit that its deploy broke. */
+export async function printProjectStatus(
+  { terminal, connect }: CommandContext,
+  status: ProjectStatus,
+): Promise<void> {
+  const style = { hasColour: terminal.hasColour, now: Date.now() };
+  terminal.print(projectStatusLines(status, style).join('\n'));
+  const { rollout } = status;
+  const units = rollout.units.filter(({ failure }) => failure !== undefined).slice(0, 1);
+  const logs = new FailureLogCache(connect());
+  const log = await logs.report({ ...rollout, units }, machineLabeler([], false));
+  if (log.length > 0) terminal.print(['', ...log].join('\n'));
+}
+
+export function projectStatusLines(status: ProjectStatus, style: RolloutFormatOptions): string[] {
+  const { project, rollout, urls, units, timers, causes, otherCauses } = status;
+  const machineOf = machineLabeler([], false);
+  // A healthy timer needs no row, because the row of its job has the next run.
+  const shown = units
+    .filter(({ name, isHealthy }) => !isHealthy || !timers.some(({ unit }) => unit === name))
+    .sort((a, b) => Number(a.isHealthy) - Number(b.isHealthy));
+  const rows = shown.slice(0, most.units).map((group) => {
+    const timer = timers.find(({ activates }) => activates === group.name);
+    const text = escapeControls(stateText(group, timer, style.now));
+    return [
+      escapeControls(group.name),
+      machineNameOrCount(group.machines, machineOf) ?? '-',
+      group.isHealthy ? text : ({ text, colour: 'red' } as const),
+    ];
+  });
+  const more = (count: number, command: string): string[] =>
+    count > 0 ? [`  and ${count} more: musterctl ${command}`] : [];
+  const problems = [
+    ...clusterProblemLines({ causes: causes.slice(0, most.causes), total: causes.length }),
+    ...(otherCauses === 0
+      ? []
+      : [`  The cluster has ${pluralize(otherCauses, 'other problem')}: musterctl status`]),
+  ];
+  return [
+    ...rolloutSummaryLines(rollout, style.now),
+    ...urls.slice(0, most.urls).map(projectUrlLine),
+    ...more(urls.length - most.urls, 'routes'),
+    '',
+    ...formatTable(['UNIT', 'MACHINE', 'STATE'], rows, style.hasColour),
+    ...more(shown.length - most.units, `list-units ${project}`),
+    ...(problems.length === 0 ? [] : ['', ...problems]),
+  ];
+}
+
+/** Returns a text such as `2/3 healthy, 1 failed`, or for a job its last and next run. */
+function stateText(
+  { conditions, since }: UnitGroupStatus,
+  timer: ProjectStatus['timers'][number] | undefined,
+  now: number,
+): string {
+  const counts = Object.entries(conditions);
+  const total = counts.reduce((sum, [, count]) => sum + count, 0);
+  if (total === 0) return 'no instances';
+  if (timer !== undefined && conditions['pending'] === undefined) {
+    const { run, next } = timer;
+    const last = run && `last run ${ageText(run.at, now)} ago: ${run.failure ?? run.result}`;
+    return `${last ?? 'no run yet'}${next === null ? '' : `; next in ${ageText(now, next)}`}`;
+  }
+  if (conditions['finished'] === total) return `finished ${ageText(since, now)} ago`;
+  const others = counts
+    .filter(([condition]) => condition !== 'up')
+    .map(([condition, count]) => `${count} ${condition === 'idle' ? 'stopped' : condition}`);
+  return [`${conditions['up'] ?? 0}/${total} healthy`, ...others].join(', ');
+}

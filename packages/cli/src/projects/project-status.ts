@@ -1,0 +1,110 @@
+import { nullOnErrorCode } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import { conditionOf, copyConditions, groupBy, parseUnitName } from '@muster/core';
+import type {
+  ClusterProblemsBody,
+  RolloutBody,
+  TimersBody,
+  UnitBody,
+  UnitStatesBody,
+} from '@muster/protocol';
+import { templateOrUnitName } from '../lists/unit-groups.ts';
+import { projectUrls } from './project-urls.ts';
+import type { ProjectUrl } from './project-urls.ts';
+
+/** What `status PROJECT` shows, and prints with `-o json`. */
+export interface ProjectStatus {
+  readonly project: string;
+  readonly rollout: RolloutBody;
+  readonly urls: readonly ProjectUrl[];
+  readonly units: readonly UnitGroupStatus[];
+  readonly timers: TimersBody['timers'];
+  /** The problems that concern this project. */
+  readonly causes: ClusterProblemsBody['causes'];
+  /** The number of the cluster's other problems. */
+  readonly otherCauses: number;
+}
+
+/** A unit, or all instances of a template. */
+export interface UnitGroupStatus {
+  readonly name: string;
+  /** Counts the instances by condition, which can also be `pending` or `inactive`. */
+  readonly conditions: Readonly<Record<string, number>>;
+  /** Whether all instances are up, have finished, or are not meant to run. */
+  readonly isHealthy: boolean;
+  readonly machines: readonly string[];
+  /** When the state of an instance last changed, in ms since the epoch. */
+  readonly since: number | null;
+}
+
+const healthyConditions = new Set(['up', 'finished', 'skipped', 'idle', 'inactive']);
+
+const nullIfOlder = nullOnErrorCode('no-such-path');
+
+export async function fetchProjectStatus(
+  client: ApiClient,
+  project: string,
+): Promise<ProjectStatus> {
+  const [rollout, allUnits, states, routes, timers, problems] = await Promise.all([
+    client.rollout(project),
+    client.units(),
+    client.statesAfter(0),
+    client.routes().catch(nullIfOlder),
+    client.timers().catch(nullIfOlder),
+    client.causes().catch(nullIfOlder),
+  ]);
+  const units = allUnits.filter((unit) => unit.project === project);
+  const names = new Set(units.map(({ name }) => name));
+  const urls = projectUrls(routes, project);
+  const causes = (problems?.causes ?? []).filter(
+    (cause) =>
+      cause.project === project ||
+      cause.units.some((unit) => names.has(unit)) ||
+      // The problems of proxies name no units, but affect all projects that have routes.
+      (urls.length > 0 && cause.code.startsWith('proxy-')),
+  );
+  return {
+    project,
+    rollout,
+    urls,
+    units: unitGroupStatuses(units, states),
+    timers: timers?.timers.filter(({ unit }) => names.has(unit)) ?? [],
+    causes,
+    otherCauses: (problems?.total ?? 0) - causes.length,
+  };
+}
+
+/** Tells whether `status --exit-code` fails for a project. */
+export function projectHasProblems({ rollout, units, causes }: ProjectStatus): boolean {
+  return rollout.state === 'stuck' || causes.length > 0 || units.some((unit) => !unit.isHealthy);
+}
+
+function unitGroupStatuses(
+  units: readonly UnitBody[],
+  { states, pending }: UnitStatesBody,
+): UnitGroupStatus[] {
+  const statesOf = groupBy(states, ({ unit }) => unit);
+  const waiting = new Set(pending.map(({ unit }) => unit));
+  // A global unit has an instance on each machine. Any other unit counts once, even while it moves.
+  const conditionsOf = ({ name, desiredState, isGlobal }: UnitBody): string[] => {
+    if (desiredState === 'inactive') return ['inactive'];
+    if (waiting.has(name)) return ['pending'];
+    const all = (statesOf.get(name) ?? []).map(
+      (state) => state.condition ?? conditionOf(state, desiredState),
+    );
+    const worst = copyConditions.find((condition) => all.includes(condition)) ?? 'changing';
+    return isGlobal && all.length > 0 ? all : [worst];
+  };
+  return [...groupBy(units, ({ name }) => templateOrUnitName(name))].map(([name, members]) => {
+    const instances = members.filter((unit) => !parseUnitName(unit.name).isTemplate);
+    const conditions = groupBy(instances.flatMap(conditionsOf), (condition) => condition);
+    const reported = instances.flatMap((unit) => statesOf.get(unit.name) ?? []);
+    return {
+      name,
+      conditions: Object.fromEntries([...conditions].map(([word, all]) => [word, all.length])),
+      isHealthy: [...conditions.keys()].every((condition) => healthyConditions.has(condition)),
+      machines: [...new Set(reported.map(({ machine }) => machine))].sort(),
+      since: reported.reduce((latest, { since }) => Math.max(latest, since), 0) || null,
+    };
+  });
+}

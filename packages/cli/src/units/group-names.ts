@@ -1,0 +1,91 @@
+import { ApiError } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import { escapeGlob, parseUnitName, templateOf } from '@muster/core';
+import type { UnitBody } from '@muster/protocol';
+import { expandBraces } from '../args/expand-braces.ts';
+import { isUnitGlob, unitNameOf } from '../directory/file-names.ts';
+
+/** An argument of a verb that accepts units, templates and projects. */
+export interface ResolvedName {
+  readonly kind: 'unit' | 'template' | 'project';
+  /** The argument itself, or for a template its full name. */
+  readonly name: string;
+  /** The unit names and patterns that the argument stands for. Never empty. */
+  readonly patterns: readonly string[];
+}
+
+/** Matches a name without a type, which may mean a service, a project or a template. */
+const bareName = /^[\w-]+$/;
+
+/** Selects nothing, because no unit name has a space. An empty list would select all units. */
+const noUnitPattern = ' *';
+
+/**
+ * Decides what each argument names. `web` means the first that exists of web.service, the project
+ * web and web@.service. Anything that the cluster does not know counts as a unit.
+ * @param known - units that are known to exist. If they cover the arguments, nothing is requested.
+ */
+export async function resolveGroupNames(
+  client: Pick<ApiClient, 'units' | 'projects'>,
+  args: readonly string[],
+  known: readonly string[] = [],
+): Promise<ResolvedName[]> {
+  const words = args.flatMap(expandBraces);
+  const isOpen = (word: string): boolean =>
+    bareName.test(word) && !known.includes(`${word}.service`);
+  if (!words.some(isOpen)) return words.map(resolveLiteralName);
+  const [units, projects] = await Promise.all([
+    client.units().catch(nullIfRefused),
+    client.projects().catch(nullIfRefused),
+  ]);
+  const names = new Set(units?.map(({ name }) => name));
+  return words.map((word) => {
+    if (units === null || !isOpen(word) || names.has(`${word}.service`))
+      return resolveLiteralName(word);
+    if (projects?.projects.some(({ project }) => project === word))
+      return { kind: 'project', name: word, patterns: projectPatterns(units, word) };
+    return resolveLiteralName(names.has(`${word}@.service`) ? `${word}@` : word);
+  });
+}
+
+/** Resolves an argument without asking the cluster: only `web@` stands for several units. */
+export function resolveLiteralName(word: string): ResolvedName {
+  const name = unitNameOf(word);
+  return !isUnitGlob(word) && parseUnitName(name).isTemplate
+    ? { kind: 'template', name, patterns: [instancePattern(name)] }
+    : { kind: 'unit', name: word, patterns: [word] };
+}
+
+/**
+ * Returns names and patterns for the units of a project. A template becomes a pattern, so that it
+ * also covers instances that come and go.
+ */
+export function projectPatterns(units: readonly UnitBody[], project: string): string[] {
+  const own = new Set(units.filter((unit) => unit.project === project).map(({ name }) => name));
+  const patterns = [...own]
+    .filter((name) => parseUnitName(name).isTemplate || !own.has(templateOf(name) ?? ''))
+    .flatMap((name) => resolveLiteralName(name).patterns);
+  return patterns.length > 0 ? patterns : [noUnitPattern];
+}
+
+/** Says what to type instead of a project or template, for a verb that changes single units. */
+export function groupNameHint({ kind, name }: ResolvedName, verb: string): string | null {
+  if (kind === 'unit') return null;
+  if (kind === 'template') {
+    const command = verb === 'restart' ? 'restart --rolling' : verb;
+    return `For all instances of ${name}, type: musterctl ${command} '${parseUnitName(name).prefix}@*'`;
+  }
+  return verb === 'destroy'
+    ? `For the project, type: musterctl destroy --project ${name}`
+    : `${name} is a project. To see its units, type: musterctl status ${name}`;
+}
+
+function instancePattern(template: string): string {
+  return escapeGlob(template).replace(/@(\.\w+)$/, '@*$1');
+}
+
+/** A worker or an older musterd may refuse these lists, and still answer the verb's own request. */
+function nullIfRefused(error: unknown): null {
+  if (error instanceof ApiError && error.status < 500) return null;
+  throw error;
+}
