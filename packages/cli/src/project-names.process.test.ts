@@ -108,15 +108,11 @@ test('--exit-code gives 4 for a problem in every format, and 3 without an answer
 
 test('lists take projects and templates', async () => {
   expect(await lines('list-units -o name store')).toEqual(['db.service', ...instances]);
-  expect(await lines('ps -o name --project store')).toEqual(['db.service', ...instances]);
+  expect(await lines('ps -o name store')).toEqual(['db.service', ...instances]);
   expect(await lines('list-units -o name shop other')).toEqual(['other.service', ...instances]);
   expect(await lines('list-units -o name shop@')).toEqual(instances);
   expect(await lines('list-units -g -o name store')).toEqual(['db.service', 'shop@.service']);
   expect(await lines('list-units -o name nothing')).toEqual(['']);
-  expect(await run('list-units --project stor')).toMatchObject({
-    status: 1,
-    err: 'error: there is no project stor; the projects are: store\n',
-  });
   expect((await run('status shop')).out).toMatch(/^shop@.service: 3 of 3 instances are active/);
 });
 
@@ -131,7 +127,7 @@ test('events of a project include its deploys', async () => {
   const shop = ['shop@.service', ...instances];
   expect(await events('store')).toEqual(new Set(['rollout-begun', 'db.service', ...shop]));
   expect(await events('shop')).toEqual(new Set(shop));
-  expect(await events('store --since 2999-01-01')).toEqual(new Set());
+  expect(await events('other --since 1ms')).toEqual(new Set());
   expect(await events('store --since 2h')).toEqual(await events('store'));
   expect(await statusOf('events --since soon')).toBe(2);
 });

@@ -2,11 +2,12 @@ import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import { ApiError, nullOnErrorCode, streamEventsWithRetry } from '@muster/client';
 import type { ApiClient, EventsQuery } from '@muster/client';
-import { compileGlob, conditionOf, escapeGlob, isServing, parseTimeSpan } from '@muster/core';
+import { compileGlob, conditionOf, escapeGlob, isServing } from '@muster/core';
 import { eventTypes } from '@muster/protocol';
 import type { EventBody } from '@muster/protocol';
 import { InterruptedError, CommandFailedError } from '../args/errors.ts';
-import { collectRepeatedOption, parseCount } from '../args/option-values.ts';
+import { expandBraces } from '../args/expand-braces.ts';
+import { collectRepeatedOption, parseCount, parseSeconds } from '../args/option-values.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { findMachine } from '../connection/find-machine.ts';
 import { isUnitGlob, unitNameOf } from '../directory/file-names.ts';
@@ -17,7 +18,6 @@ import type { Terminal } from '../output/terminal.ts';
 import { formatLocalIso } from '../output/time-text.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
 import { resolveGroupNames } from '../units/group-names.ts';
-import type { ResolvedName } from '../units/group-names.ts';
 
 interface Options {
   readonly follow?: boolean;
@@ -36,7 +36,7 @@ export function addEventsCommand(program: Command, context: CommandContext): voi
     .argument('[unit...]', 'only these projects, templates, or names or patterns of units')
     .option('-f, --follow', 'keep printing new events, until Ctrl-C')
     .option('-n, --lines <n>', 'show only the last n events', parseCount)
-    .option('--since <time>', 'start at this time, such as 10m or 2026-01-31T12:00', parseSince)
+    .option('--since <time>', 'start this long ago, such as 10m', parseSeconds)
     .option('--after <id>', 'start after this event id or etcd revision', parseId)
     .option(
       '--machine <machine>',
@@ -48,8 +48,13 @@ export function addEventsCommand(program: Command, context: CommandContext): voi
     .action(async (args: string[], options: Options) => {
       const client = context.connect();
       const names = await resolveGroupNames(client, args);
-      const query = await queryFor(client, names, options);
-      const isWanted = eventFilter(client, names, options);
+      const projects = names.filter(({ kind }) => kind === 'project').map(({ name }) => name);
+      // The arguments themselves stay, because one may be the name of a destroyed unit.
+      const words = [...args.flatMap(expandBraces), ...names.flatMap(({ patterns }) => patterns)];
+      const units = [...new Set(words)].flatMap(patternsFor);
+      // musterd cannot select the events of a project, so `eventFilter` does.
+      const query = await queryFor(client, projects.length > 0 ? [] : units, options);
+      const isWanted = eventFilter(client, projects, units, options);
       const isInterrupted = await untilInterrupted((signal) =>
         show({ client, query, isWanted, options, terminal: context.terminal, signal }),
       );
@@ -59,45 +64,41 @@ export function addEventsCommand(program: Command, context: CommandContext): voi
 
 async function queryFor(
   client: ApiClient,
-  names: readonly ResolvedName[],
+  units: readonly string[],
   options: Options,
 ): Promise<EventsQuery> {
   const machines: string[] = [];
   for (const machine of options.machine ?? []) machines.push(await findMachine(client, machine));
   const { since, after = since === undefined ? undefined : '0' } = options;
   return {
-    // musterd cannot select the events of a project, so `eventFilter` does.
-    units: names.some(({ kind }) => kind === 'project') ? [] : names.flatMap(globsFor),
+    units,
     machines,
     types: options.type ?? [],
     ...(after === undefined ? {} : { after }),
   };
 }
 
-/**
- * Converts an argument to globs. As in the list verbs, `.service` may be omitted. The name of a
- * project also selects a destroyed unit of that name, whose events are still there.
- */
-function globsFor({ kind, name, patterns }: ResolvedName): string[] {
-  const words = kind === 'project' ? [name, ...patterns] : patterns;
-  return words.flatMap((word) =>
-    isUnitGlob(word) ? [word, `${word}.service`] : [escapeGlob(unitNameOf(word))],
-  );
+/** Converts a unit argument to globs. As in the list verbs, `.service` may be omitted. */
+function patternsFor(argument: string): string[] {
+  return isUnitGlob(argument)
+    ? [argument, `${argument}.service`]
+    : [escapeGlob(unitNameOf(argument))];
 }
 
 /** Returns the filter for projects and --since. It has to see all events in order. */
 function eventFilter(
   client: ApiClient,
-  names: readonly ResolvedName[],
+  projects: readonly string[],
+  units: readonly string[],
   { since }: Options,
 ): (event: EventBody) => Promise<boolean> {
-  const projects = names.filter(({ kind }) => kind === 'project').map(({ name }) => name);
-  const globs = names.flatMap(globsFor).map(compileGlob);
+  const globs = units.map(compileGlob);
+  const from = Date.now() - (since ?? 0) * 1000;
   const deployed = new Set<string>();
   let hasBegun = since === undefined;
   return async ({ type, time, unit, details }) => {
     // Some events have no time, so all events after the first recent one count.
-    hasBegun ||= time !== null && time >= (since ?? 0);
+    hasBegun ||= time !== null && time >= from;
     if (projects.length === 0) return hasBegun;
     const project = projects.find((name) => 'project' in details && details.project === name);
     if (project !== undefined && type === 'rollout-begun') {
@@ -164,16 +165,6 @@ async function read(
     throw new CommandFailedError(message, { cause: error });
   }
   return lastId;
-}
-
-/** Parses a duration before now, or a date, into ms since the epoch. */
-function parseSince(text: string): number {
-  const isDate = /^\d{4}-\d\d-\d\d/.test(text);
-  // JavaScript reads a date without a time as UTC, and one with a time as local.
-  const date = text.length === 10 ? `${text}T00:00` : text;
-  const at = isDate ? Date.parse(date) : Date.now() - (parseTimeSpan(text) ?? Number.NaN);
-  if (Number.isFinite(at)) return at;
-  throw new InvalidArgumentError('It must be a time such as 10m or 2026-01-31T12:00.');
 }
 
 function parseId(text: string): string {

@@ -61,7 +61,7 @@ const verbsByHeading = {
   'Setting up this machine:': 'init join leave set-address',
 };
 
-/** The subcommands that run when none is named, and whose options the verb's help shows. */
+/** The subcommands that run when none is named, and whose help their verb includes. */
 const defaultSubcommands = new Set(['rollout show', 'rebalance run']);
 
 const exitStatusHelp = {
@@ -115,7 +115,8 @@ export function addHelp(
     const details = help.details === undefined ? '' : ` ${help.details}`;
     verb.summary(summary).description(`${sentence(summary)}${details}`);
     addHelp(verb, { programName });
-    if (defaultSubcommands.has(path)) command.addHelpText('after', () => defaultOptionsText(verb));
+    if (defaultSubcommands.has(path))
+      command.addHelpText('after', () => `\nThe default command:\n${verb.helpInformation()}`);
     verb.addHelpText('after', () => exampleText(help, programName));
   }
 }
@@ -123,15 +124,6 @@ export function addHelp(
 function headingOf(verb: string): string {
   const found = Object.entries(verbsByHeading).find(([, all]) => all.split(' ').includes(verb));
   return found?.[0] ?? otherVerbsHeading;
-}
-
-function defaultOptionsText(verb: Command): string {
-  const help = verb.createHelp();
-  const width = help.longestOptionTermLength(verb, help);
-  const items = verb.options.map((option) =>
-    help.formatItem(option.flags, width, help.optionDescription(option), help),
-  );
-  return ['', `Options of "${verb.name()}", which is the default:`, ...items].join('\n');
 }
 
 /** Returns the words of the verb on the command line, such as `metadata set`. */

@@ -51,13 +51,10 @@ export function parseStateFilter(
 
 /** Warns of unknown states. They are no error, because systemd has more states than muster knows. */
 export function misspeltStateWarnings(options: FilterOptions): string[] {
-  const unknown = [...(parseStateFilter(options) ?? [])].filter(
-    (word) => !commonUnitStates.includes(word),
-  );
-  return unknown.map((word) => {
+  return [...(parseStateFilter(options) ?? [])].flatMap((word) => {
     const near = closestWordWithin(word, commonUnitStates, 2);
     const advice = near === null ? 'try active, failed or unhealthy' : `did you mean ${near}?`;
-    return `warning: --state ${JSON.stringify(word)} is no usual state; ${advice}`;
+    return near === word ? [] : `warning: --state "${word}" is no usual state; ${advice}`;
   });
 }
 

@@ -59,21 +59,14 @@ export async function fetchPlan(
 }
 
 /** Warns of new templates of which nothing will run, unless muster.yaml asks for 0 instances. */
-function withIdleTemplateWarnings(
-  plan: ProjectPlanBody,
-  { units = [] }: ProjectApplyRequest,
-): ProjectPlanBody {
-  const used = new Set(units.map(({ name }) => templateOf(name)));
-  const idle = new Set(
-    units.filter(({ name, isCounted }) => !isCounted && !used.has(name)).map(({ name }) => name),
-  );
+function withIdleTemplateWarnings(plan: ProjectPlanBody, { units = [] }: ProjectApplyRequest) {
+  const used = new Set(units.map(({ name, isCounted }) => (isCounted ? name : templateOf(name))));
   const changes = plan.changes.map((change) => {
     const { unit, action, to, warnings } = change;
-    const { isTemplate } = parseUnitName(unit);
-    if (!isTemplate || action !== 'create' || to !== 'inactive' || !idle.has(unit)) return change;
+    const isStored = action === 'create' && to === 'inactive' && parseUnitName(unit).isTemplate;
     const line = `${unit.replace(/\.service$/, '')}: 1`;
     const warning = `no instance of this template runs: add "${line}" under "units:" in muster.yaml`;
-    return { ...change, warnings: [...warnings, warning] };
+    return isStored && !used.has(unit) ? { ...change, warnings: [...warnings, warning] } : change;
   });
   return { ...plan, changes };
 }

@@ -27,7 +27,7 @@ export async function printProjectStatus(
   if (log.length > 0) terminal.print(['', ...log].join('\n'));
 }
 
-export function projectStatusLines(status: ProjectStatus, style: RolloutFormatOptions): string[] {
+function projectStatusLines(status: ProjectStatus, style: RolloutFormatOptions): string[] {
   const { project, rollout, urls, units, timers, causes, otherCauses } = status;
   const machineOf = machineLabeler([], false);
   // A healthy timer needs no row, because the row of its job has the next run.

@@ -1,29 +1,12 @@
 import { nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { conditionOf, copyConditions, groupBy, parseUnitName } from '@muster/core';
-import type {
-  ClusterProblemsBody,
-  RolloutBody,
-  TimersBody,
-  UnitBody,
-  UnitStatesBody,
-} from '@muster/protocol';
+import type { UnitBody, UnitStatesBody } from '@muster/protocol';
 import { templateOrUnitName } from '../lists/unit-groups.ts';
 import { projectUrls } from './project-urls.ts';
-import type { ProjectUrl } from './project-urls.ts';
 
 /** What `status PROJECT` shows, and prints with `-o json`. */
-export interface ProjectStatus {
-  readonly project: string;
-  readonly rollout: RolloutBody;
-  readonly urls: readonly ProjectUrl[];
-  readonly units: readonly UnitGroupStatus[];
-  readonly timers: TimersBody['timers'];
-  /** The problems that concern this project. */
-  readonly causes: ClusterProblemsBody['causes'];
-  /** The number of the cluster's other problems. */
-  readonly otherCauses: number;
-}
+export type ProjectStatus = Awaited<ReturnType<typeof fetchProjectStatus>>;
 
 /** A unit, or all instances of a template. */
 export interface UnitGroupStatus {
@@ -41,10 +24,8 @@ const healthyConditions = new Set(['up', 'finished', 'skipped', 'idle', 'inactiv
 
 const nullIfOlder = nullOnErrorCode('no-such-path');
 
-export async function fetchProjectStatus(
-  client: ApiClient,
-  project: string,
-): Promise<ProjectStatus> {
+/** Reads a project's rollout, URLs, instances and jobs, and the problems that concern it. */
+export async function fetchProjectStatus(client: ApiClient, project: string) {
   const [rollout, allUnits, states, routes, timers, problems] = await Promise.all([
     client.rollout(project),
     client.units(),
@@ -63,20 +44,18 @@ export async function fetchProjectStatus(
       // The problems of proxies name no units, but affect all projects that have routes.
       (urls.length > 0 && cause.code.startsWith('proxy-')),
   );
+  const groups = unitGroupStatuses(units, states);
+  const isDown = groups.some(({ isHealthy }) => !isHealthy);
   return {
     project,
     rollout,
     urls,
-    units: unitGroupStatuses(units, states),
+    units: groups,
     timers: timers?.timers.filter(({ unit }) => names.has(unit)) ?? [],
     causes,
     otherCauses: (problems?.total ?? 0) - causes.length,
+    hasProblems: isDown || rollout.state === 'stuck' || causes.length > 0,
   };
-}
-
-/** Tells whether `status --exit-code` fails for a project. */
-export function projectHasProblems({ rollout, units, causes }: ProjectStatus): boolean {
-  return rollout.state === 'stuck' || causes.length > 0 || units.some((unit) => !unit.isHealthy);
 }
 
 function unitGroupStatuses(

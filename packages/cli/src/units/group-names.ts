@@ -17,9 +17,6 @@ export interface ResolvedName {
 /** Matches a name without a type, which may mean a service, a project or a template. */
 const bareName = /^[\w-]+$/;
 
-/** Selects nothing, because no unit name has a space. An empty list would select all units. */
-const noUnitPattern = ' *';
-
 /**
  * Decides what each argument names. `web` means the first that exists of web.service, the project
  * web and web@.service. Anything that the cluster does not know counts as a unit.
@@ -52,7 +49,7 @@ export async function resolveGroupNames(
 export function resolveLiteralName(word: string): ResolvedName {
   const name = unitNameOf(word);
   return !isUnitGlob(word) && parseUnitName(name).isTemplate
-    ? { kind: 'template', name, patterns: [instancePattern(name)] }
+    ? { kind: 'template', name, patterns: [escapeGlob(name).replace(/@(\.\w+)$/, '@*$1')] }
     : { kind: 'unit', name: word, patterns: [word] };
 }
 
@@ -60,12 +57,13 @@ export function resolveLiteralName(word: string): ResolvedName {
  * Returns names and patterns for the units of a project. A template becomes a pattern, so that it
  * also covers instances that come and go.
  */
-export function projectPatterns(units: readonly UnitBody[], project: string): string[] {
+function projectPatterns(units: readonly UnitBody[], project: string): string[] {
   const own = new Set(units.filter((unit) => unit.project === project).map(({ name }) => name));
   const patterns = [...own]
     .filter((name) => parseUnitName(name).isTemplate || !own.has(templateOf(name) ?? ''))
     .flatMap((name) => resolveLiteralName(name).patterns);
-  return patterns.length > 0 ? patterns : [noUnitPattern];
+  // An empty list would select all units, while the project's name selects none.
+  return patterns.length > 0 ? patterns : [project];
 }
 
 /** Says what to type instead of a project or template, for a verb that changes single units. */
@@ -78,10 +76,6 @@ export function groupNameHint({ kind, name }: ResolvedName, verb: string): strin
   return verb === 'destroy'
     ? `For the project, type: musterctl destroy --project ${name}`
     : `${name} is a project. To see its units, type: musterctl status ${name}`;
-}
-
-function instancePattern(template: string): string {
-  return escapeGlob(template).replace(/@(\.\w+)$/, '@*$1');
 }
 
 /** A worker or an older musterd may refuse these lists, and still answer the verb's own request. */

@@ -114,15 +114,14 @@ async function showRollout(
   const client = connect();
   const body = await client.rollout(project).catch(throwUpgradeHint);
   const runs = new FailureLogCache(client);
-  if (output !== 'text') {
-    await printData(terminal, output, await runs.added(body));
-    return body.state === 'done';
-  }
+  const isDone = body.state === 'done';
+  if (output !== 'text')
+    return printData(terminal, output, await runs.added(body)).then(() => isDone);
   const machineOf = machineLabeler(await client.machines(), false);
   terminal.print(rolloutLines(body, { ...styleOf(terminal), machineOf, isFull: full }).join('\n'));
   const failures = await runs.report(body, machineOf);
   if (failures.length > 0) terminal.print(['', ...failures].join('\n'));
-  return body.state === 'done';
+  return isDone;
 }
 
 function styleOf({ hasColour }: Terminal): RolloutFormatOptions {

@@ -1,8 +1,6 @@
 import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import type { UnitStatesBody } from '@muster/protocol';
-import { UsageError } from '../../args/errors.ts';
-import { parseProjectName } from '../../args/option-values.ts';
 import { assertFreshResponse } from '../../connection/api-errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { misspeltStateWarnings, withUnitFilters } from '../../lists/list-filters.ts';
@@ -17,8 +15,6 @@ import type { UnitListOptions, UnitListSpec } from '../../lists/unit-list.ts';
 
 interface Options extends UnitListOptions {
   readonly group?: boolean;
-  readonly project?: string;
-  /** The arguments, which name projects, templates or units. */
   readonly args: readonly string[];
 }
 
@@ -30,14 +26,11 @@ export function addListUnitsCommand(program: Command, context: CommandContext): 
   )
     .description('list running, failed and pending units')
     .argument('[unit...]', 'only these projects, templates, or names or patterns of units')
-    .option('--project <name>', 'only units of this project', parseProjectName)
     .option('-a, --all', 'include units that should be loaded or launched and have no state yet')
     .option('-g, --group', 'count the instances of each template in one line')
     .option('-w, --watch', 'keep showing changes, until Ctrl-C')
     .action((args: string[], given: Omit<Options, 'args'>) => {
       const options = { ...given, args };
-      if (args.length > 0 && options.project !== undefined)
-        throw new UsageError('name units or --project, not both');
       for (const line of misspeltStateWarnings(options)) context.terminal.printError(line);
       if (options.group === true) return show(templateListSpec(context, options), context, options);
       return show(unitListSpec(context, options), context, options);
@@ -57,19 +50,10 @@ async function show<T>(
   assertFreshResponse(context);
 }
 
-/** Returns the unit names and patterns that the arguments and --project stand for. */
-async function patternsOf(
-  client: Pick<ApiClient, 'units' | 'projects' | 'revisions'>,
-  { states }: UnitStatesBody,
-  { args, project }: Options,
-): Promise<readonly string[]> {
-  if (args.length === 0 && project === undefined) return [];
-  const { projectPatterns, resolveGroupNames } = await import('../../units/group-names.ts');
-  if (project !== undefined) {
-    // The revisions are requested for their error, which lists the projects that exist.
-    const [units] = await Promise.all([client.units(), client.revisions(project)]);
-    return projectPatterns(units, project);
-  }
+/** Returns the unit names and patterns that the arguments stand for. */
+async function patternsOf(client: ApiClient, { states }: UnitStatesBody, { args }: Options) {
+  if (args.length === 0) return [];
+  const { resolveGroupNames } = await import('../../units/group-names.ts');
   const known = states.map(({ unit }) => unit);
   return (await resolveGroupNames(client, args, known)).flatMap(({ patterns }) => patterns);
 }

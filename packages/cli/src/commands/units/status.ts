@@ -26,8 +26,8 @@ import { machineLabeler, withMachineLabels } from '../../output/machine-label.ts
 import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 import type { Terminal } from '../../output/terminal.ts';
+import type { ProjectStatus } from '../../projects/project-status.ts';
 import { unfinishedRolloutLine } from '../../projects/rollout-lines.ts';
-import { resolveGroupNames } from '../../units/group-names.ts';
 import { fetchUnitsIncludingKept, selectUnits } from '../../units/select-units.ts';
 import type { SelectableUnit } from '../../units/select-units.ts';
 import { rebootStatusLines } from '../../updates/update-lines.ts';
@@ -105,7 +105,7 @@ async function showDaemonStatus(terminal: Terminal, client: ApiClient): Promise<
 interface Selection {
   readonly units: readonly SelectableUnit[];
   readonly missing: readonly string[];
-  readonly projects: readonly string[];
+  readonly projects: readonly ProjectStatus[];
 }
 
 async function select(
@@ -116,9 +116,13 @@ async function select(
   const units = await fetchUnitsIncludingKept(client, args);
   const selection = { ...selectUnits(args, units), projects: [] };
   if (selection.missing.length === 0 || programName === 'fleetctl') return selection;
+  // This code is loaded on demand, so that the status of a unit does not wait for it.
+  const { resolveGroupNames } = await import('../../units/group-names.ts');
+  const { fetchProjectStatus } = await import('../../projects/project-status.ts');
   const known = units.map(({ name }) => name);
   const names = await resolveGroupNames(client, args, known);
-  const projects = names.filter(({ kind }) => kind === 'project').map(({ name }) => name);
+  const named = names.filter(({ kind }) => kind === 'project');
+  const projects = await Promise.all(named.map(({ name }) => fetchProjectStatus(client, name)));
   const rest = names.filter(({ kind }) => kind !== 'project').map(({ name }) => name);
   return { ...selectUnits(rest, await fetchUnitsIncludingKept(client, rest)), projects };
 }
@@ -148,9 +152,6 @@ async function showUnits(context: CommandContext, args: string[], options: Optio
   if (worst !== 0) throw new ExitStatusError(exitCode ? exitStatus.needsAttention : worst);
 }
 
-/** The code for projects is loaded on demand, so that the status of a unit does not wait for it. */
-const importProjectStatus = () => import('../../projects/project-status.ts');
-
 /**
  * Prints what the cluster knows about each unit and project. It sends no request to the machines.
  * @returns their exit statuses if `isJudged`, and otherwise none
@@ -166,9 +167,7 @@ async function showData(
   const details = await Promise.all(
     units.map(async (unit) => (await client.unit(unit.name)) ?? (unit.keptOn ? unit : null)),
   );
-  const { fetchProjectStatus, projectHasProblems } = await importProjectStatus();
-  const ofProjects = await Promise.all(projects.map((name) => fetchProjectStatus(client, name)));
-  await printData(terminal, output, [...details.filter((unit) => unit !== null), ...ofProjects]);
+  await printData(terminal, output, [...details.filter((unit) => unit !== null), ...projects]);
   if (!isJudged) return [];
   const [all, states] = await Promise.all([client.units(), client.statesAfter(0)]);
   const statesOf = groupBy(states.states, ({ unit }) => unit);
@@ -176,7 +175,7 @@ async function showData(
     parseUnitName(name).isTemplate
       ? templateSummaryLine(name, all, states).areAllActive
       : (statesOf.get(name)?.every(isServingAndHealthy) ?? false);
-  return units.every(isWell) && !ofProjects.some(projectHasProblems) ? [] : [notActive];
+  return units.every(isWell) && !projects.some((each) => each.hasProblems) ? [] : [notActive];
 }
 
 /** Prints each unit and project as text. @returns their exit statuses */
@@ -222,12 +221,10 @@ async function showStatus(
   }
   for (const project of selection.projects) {
     if (statuses.length > 0) terminal.print('');
-    const { fetchProjectStatus, projectHasProblems } = await importProjectStatus();
     const { printProjectStatus } = await import('../../projects/print-project-status.ts');
-    const status = await fetchProjectStatus(client, project);
-    await printProjectStatus(context, status);
-    const isDown = status.units.some(({ isHealthy }) => !isHealthy);
-    statuses.push(isDown || (exitCode && projectHasProblems(status)) ? notActive : 0);
+    await printProjectStatus(context, project);
+    const isDown = project.units.some(({ isHealthy }) => !isHealthy);
+    statuses.push(isDown || (exitCode && project.hasProblems) ? notActive : 0);
   }
   return statuses;
 }
