@@ -61,7 +61,7 @@ const verbsByHeading = {
   'Setting up this machine:': 'init join leave set-address',
 };
 
-/** The subcommands that run when none is named, and whose help their verb includes. */
+/** The subcommands that run when none is named. The help of their verb includes theirs. */
 const defaultSubcommands = new Set(['rollout show', 'rebalance run']);
 
 const exitStatusHelp = {

@@ -1,4 +1,4 @@
-import { processActivityOf, parseUnitName, templateOf } from '@muster/core';
+import { processActivityOf, parseUnitName, templateOrName } from '@muster/core';
 import type { UnitStatesBody, UnitBody } from '@muster/protocol';
 import { pluralize } from '../output/plain-text.ts';
 import type { TableCell } from '../output/table.ts';
@@ -43,11 +43,6 @@ interface Members {
   readonly pending: UnitStates['pending'][number][];
 }
 
-/** Returns the name of the template for an instance, or else the name of the unit. */
-export function templateOrUnitName(unit: string): string {
-  return templateOf(unit) ?? unit;
-}
-
 /** Returns all groups by name. Templates themselves are not counted. */
 export function groupUnitsByTemplate(
   units: readonly UnitBody[],
@@ -55,7 +50,7 @@ export function groupUnitsByTemplate(
 ): ReadonlyMap<string, TemplateSummary> {
   const members = new Map<string, Members>();
   const membersOf = (unit: string): Members => {
-    const name = templateOrUnitName(unit);
+    const name = templateOrName(unit);
     const known = members.get(name) ?? { units: [], states: [], pending: [] };
     members.set(name, known);
     return known;

@@ -1,4 +1,5 @@
 import type { ApiClient } from '@muster/client';
+import { templateOrName } from '@muster/core';
 import type { UnitStatesBody, UnitBody } from '@muster/protocol';
 import type { CommandContext } from '../connection/context.ts';
 import { machineLabeler } from '../output/machine-label.ts';
@@ -10,7 +11,6 @@ import type { Columns, ListOptions } from './list.ts';
 import {
   emptyTemplateSummary,
   groupUnitsByTemplate,
-  templateOrUnitName,
   templateSummaryColumns,
 } from './unit-groups.ts';
 import type { TemplateSummary } from './unit-groups.ts';
@@ -125,7 +125,7 @@ export function templateListSpec(
 
 /** Returns the template groups that the arguments select, by template name or instance name. */
 function chosenGroups(args: readonly string[], units: readonly string[]): ReadonlySet<string> {
-  const names = new Set(units.flatMap((unit) => [unit, templateOrUnitName(unit)]));
+  const names = new Set(units.flatMap((unit) => [unit, templateOrName(unit)]));
   if (args.length === 0) return names;
-  return new Set(filterByUnit(args, [...names], (name) => name).map(templateOrUnitName));
+  return new Set(filterByUnit(args, [...names], (name) => name).map(templateOrName));
 }

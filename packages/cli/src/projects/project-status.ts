@@ -1,8 +1,7 @@
 import { nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { conditionOf, copyConditions, groupBy, parseUnitName } from '@muster/core';
+import { conditionOf, copyConditions, groupBy, parseUnitName, templateOrName } from '@muster/core';
 import type { UnitBody, UnitStatesBody } from '@muster/protocol';
-import { templateOrUnitName } from '../lists/unit-groups.ts';
 import { projectUrls } from './project-urls.ts';
 
 /** What `status PROJECT` shows, and prints with `-o json`. */
@@ -74,7 +73,7 @@ function unitGroupStatuses(
     const worst = copyConditions.find((condition) => all.includes(condition)) ?? 'changing';
     return isGlobal && all.length > 0 ? all : [worst];
   };
-  return [...groupBy(units, ({ name }) => templateOrUnitName(name))].map(([name, members]) => {
+  return [...groupBy(units, ({ name }) => templateOrName(name))].map(([name, members]) => {
     const instances = members.filter((unit) => !parseUnitName(unit.name).isTemplate);
     const conditions = groupBy(instances.flatMap(conditionsOf), (condition) => condition);
     const reported = instances.flatMap((unit) => statesOf.get(unit.name) ?? []);
