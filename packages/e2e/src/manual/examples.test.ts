@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { Command } from 'commander';
 import { checkUnitFile, parseUnitFile, unknownOptionWarnings } from '@muster/core';
+import { verbSynonyms } from '../../../cli/src/args/habits.ts';
 import { createCommandContext } from '../../../cli/src/connection/create-context.ts';
 import { openTerminal } from '../../../cli/src/output/terminal.ts';
 import { defineProgram } from '../../../cli/src/program.ts';
@@ -65,8 +66,9 @@ test('each command of the manual has a verb and options that musterctl knows', a
   });
   expect(commands.length).toBeGreaterThan(200);
   const unknown = commands.flatMap(({ page, verb, rest }) => {
+    const [name] = verbSynonyms.get(verb) ?? [verb];
     const command = program.commands.find((each) =>
-      [each.name(), ...each.aliases()].includes(verb),
+      [each.name(), ...each.aliases()].includes(name),
     );
     if (command === undefined) return verb === 'help' ? [] : [`${page}: ${verb}`];
     const known = new Set([
