@@ -9,6 +9,7 @@ import { parseUrlHash } from './parts/url-hash.ts';
 import { EventsView } from './views/events.tsx';
 import { MachineView } from './views/machine.tsx';
 import { OverviewView } from './views/now.tsx';
+import { ProjectView } from './views/project.tsx';
 import { RoutesView } from './views/routes.tsx';
 import { UnitView } from './views/unit.tsx';
 import { UnitsView } from './views/units.tsx';
@@ -73,6 +74,8 @@ function viewOf(view: string, name: string, verdict: string) {
       return <RoutesView />;
     case 'unit':
       return <UnitView name={name} />;
+    case 'project':
+      return <ProjectView name={name} />;
     case 'machine':
       return <MachineView id={name} />;
     default:

@@ -47,6 +47,7 @@ async function open(args: string[] = [], endpoint = cluster.endpoint) {
 
 beforeAll(async () => {
   cluster = await MadeUpCluster.open(1, 2);
+  await cluster.rollOut('shop', 'shop.service');
   site = await open();
 });
 
@@ -96,7 +97,10 @@ test.each(['GET /', 'GET /v1/units', 'OPTIONS /v1/units'])(
 test('every route of the API that is not in the list is refused', async () => {
   const passed: string[] = [];
   for (const route of [...Object.keys(apiOperations), '/metrics', '/fleet/v1/units']) {
-    const path = route.replace('{id}', idOf(0)).replace(/\{\w+\}/, name);
+    const path = route
+      .replace('{id}', idOf(0))
+      .replace('{project}', 'shop')
+      .replace(/\{\w+\}/, name);
     for (const method of ['GET', 'PUT', 'POST', 'PATCH', 'DELETE']) {
       const status = await site.status(
         `${method} ${path}?follow=false`,
@@ -106,7 +110,7 @@ test('every route of the API that is not in the list is refused', async () => {
     }
   }
   const reads =
-    'version cluster causes machines machines/{id}/drain machines/{id}/use use units units/{name} units/{name}/explanation units/{name}/journal states projects routes updates events';
+    'version cluster causes machines machines/{id}/drain machines/{id}/use use units units/{name} units/{name}/explanation units/{name}/journal states failed-changes projects projects/{project} projects/{project}/revisions routes updates events';
   expect(passed.sort()).toEqual(
     [...reads.split(' ').map((read) => `GET /v1/${read} 200`), 'POST /v1/units 200'].sort(),
   );
@@ -141,6 +145,36 @@ test('a write cannot bring a program or create an instance', async () => {
   expect(await site.status('POST /v1/units', 'x'.repeat(5000))).toBe(413);
   expect(await site.status('POST /v1/units')).toBe(400);
   expect(cluster.api.cluster.store.revision).toBe(revision);
+});
+
+test('an undo names a revision and its plan, and can bring nothing else', async () => {
+  const units = [
+    { name: 'shop.service', file: '[Service]\nExecStart=/bin/v2\n', desiredState: 'launched' },
+  ];
+  await cluster.api.request('POST', '/v1/projects/shop/revisions', { body: { units } });
+  const { id, base } = JSON.parse((await site.call('GET /undo?project=shop&to=1')).text);
+  const undo = { undo: 1, base, plan: id };
+  const post = 'POST /undo?project=shop';
+  const { revision } = cluster.api.cluster.store;
+  for (const body of [{ units }, { destroy: true }, { undo: 1, base }])
+    expect(await site.status(post, body)).toBe(403);
+  for (const stale of [{ base: 1 }, { plan: 'another' }])
+    expect(await site.status(post, { ...undo, ...stale })).toBe(409);
+  for (const query of ['project=..&to=1', 'project=shop&to=x', 'to=1'])
+    expect(await site.status(`GET /undo?${query}`)).toBe(400);
+  expect(await site.status('GET /journal?project=nothing')).toBe(404);
+  const reader = await open([], await cluster.api.serveReaders());
+  const team = await open(['--listen', `unix:${cluster.api.socketPath}.team`]);
+  for (const { status } of [reader, team, await open(['--read-only'])])
+    expect(await status(post, undo)).toBe(403);
+  for (const path of ['undo', 'diff', 'journal', 'failure-log'])
+    expect(await reader.status(`GET /${path}?project=shop&from=1&to=2`)).toBe(403);
+  expect(cluster.api.cluster.store.revision).toBe(revision);
+  expect(await site.status(post, { ...undo, units, destroy: true })).toBe(200);
+  expect(JSON.parse((await site.call('GET /v1/projects/shop')).text)).toMatchObject({
+    number: 3,
+    restores: 1,
+  });
 });
 
 test('--read-only refuses writes, and Ctrl-C ends it', async () => {

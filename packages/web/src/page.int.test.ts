@@ -92,14 +92,14 @@ test('a service that has ended is wrong; with an older musterd there are states,
   await show(3, 3);
   cluster.report(unit, { activeState: 'inactive', subState: 'dead' });
   await sees(page, 'article', /^api@1 has ended on .* it should stay up$/);
-  await sees(page, '.copy.ended', /^1$/);
+  await sees(page, '.copy.ended', /^@1$/);
   cluster.report(unit);
   await sees(page, 'h1', 'All is well.');
   await page.route('**/v1/causes?*', (route) =>
     route.fulfill({ status: 404, json: { error: { code: 'no-such-path', message: 'nothing' } } }),
   );
   cluster.fail(unit, 1);
-  await sees(page, '.copy.failed', /^1$/);
+  await sees(page, '.copy.failed', /^@1$/);
   await sees(page, 'h1', 'This musterd is too old to report problems.');
   await page.unrouteAll();
   allowFailedRequests();
@@ -206,7 +206,7 @@ test('an update at 360 px and in grey: nothing scrolls sideways, and states diff
   const shapes = await page
     .locator('.legend .mark')
     .evaluateAll((marks) => marks.map((mark) => getComputedStyle(mark).clipPath));
-  expect(new Set(shapes).size).toBe(7);
+  expect(new Set(shapes).size).toBe(8);
   await press('Dark or light mode');
   await page.reload();
   expect(await page.evaluate(() => getComputedStyle(document.documentElement).colorScheme)).toBe(
@@ -312,6 +312,32 @@ test.each([
   await sees(page, '.explanation', 'least loaded');
   expect(await page.locator('.buttons').count()).toBe(0);
   expect(await page.locator('.journal, details').count()).toBe(secrets);
+});
+
+test.each([
+  ['an admin', ['Changes', 'Roll back …'], 1],
+  ['a reader', [], 0],
+])('a project at 360 px, with what %s may do', async (role, buttons, logs) => {
+  cluster = await MadeUpCluster.open(3, 0);
+  await cluster.rollOut('shop', unit);
+  const commit = { id: 'abcdef0123', subject: `<b>${'long'.repeat(40)}` };
+  const units = [
+    { name: 'new.service', file: '[Service]\nExecStart=/bin/true\n', desiredState: 'launched' },
+  ];
+  await cluster.api.request('POST', '/v1/projects/shop/revisions', { body: { units, commit } });
+  web = await startWeb(role === 'a reader' ? await cluster.api.serveReaders() : cluster.endpoint);
+  await page.setViewportSize({ width: 360, height: 740 });
+  await page.goto(web.link);
+  await sees(page, '.projects', /revision 2: deploying.*abcdef0 · <b>long/);
+  await expectNoSidewaysScroll();
+  await page.locator('.projects a').click();
+  await sees(page, '.revisions', /2 deploying abcdef0 · <b>long.* 1 not completed/);
+  await expectNoSidewaysScroll();
+  expect(await page.locator('main button').allInnerTexts()).toEqual(buttons);
+  expect(await page.locator('.journal').count()).toBe(logs);
+  if (logs === 0) return;
+  await press('Changes');
+  await sees(page, '.diff', 'api@1.service - removed new.service + added');
 });
 
 test('through an ssh tunnel, open streams do not hold up the lists', async () => {

@@ -1,9 +1,10 @@
-// needs: chromium
+// needs: chromium git
 import type { Browser, Page } from 'playwright-core';
 import { Cluster } from '../../lab/src/cluster.ts';
+import { UnitRepository } from '../../lab/src/fixtures/unit-repository.ts';
 import { Lab, testLabName } from '../../lab/src/lab.ts';
 import { go, launchBrowser, openTab, sees } from './testing/browser.ts';
-import { billingUnit } from './testing/lab-units.ts';
+import { billingUnit, notesProject } from './testing/lab-units.ts';
 import { startWeb } from './testing/web-process.ts';
 import type { WebProcess } from './testing/web-process.ts';
 
@@ -52,6 +53,83 @@ test('by keys alone from the verdict to the reason in the journal, and to a rest
   await page.keyboard.press('1');
   await sees(page, 'h1', 'All is well.');
   expect(errors).toEqual([]);
+});
+
+// Each test begins with what the one before it has left running.
+describe('a project', () => {
+  const markup = '<img src=x onerror=alert(1)>';
+  const serve = (version: string): string => `echo '${version} ${markup}'; exec sleep infinity`;
+  const row = (index: number) => page.locator('.revisions .row').nth(index);
+  let repository: UnitRepository;
+  beforeAll(() => {
+    repository = new UnitRepository();
+  });
+  afterAll(() => repository.remove());
+
+  async function deploy(subject: string, script: string, config: string): Promise<string> {
+    const commit = repository.commit(subject, notesProject(script, config));
+    const ran = await lab.musterctl(['apply', '--yes', '--no-block', repository.directory]);
+    expect(ran.stdout).toContain('is stored');
+    return commit;
+  }
+
+  test('a good deploy shows its progress, commit, changes, log and usage', async () => {
+    await deploy('First', serve('v1'), 'a');
+    await sees(page, '.projects', 'notes revision 1: deployed 3 of 3 instances up');
+    await page.getByRole('link', { name: 'up notes', exact: true }).click();
+    const commit = await deploy(`Second ${markup}`, serve('v2'), 'bb');
+    await sees(page, '.rollout', /changing: notes-/);
+    await sees(page, '.revisions', `2 deployed ${commit} · Second ${markup} by `);
+    await sees(page, '.journal', `notes-web@1 v1 ${markup}`);
+    await sees(page, '.journal', `notes-db v2 ${markup}`);
+    await sees(page, '.use', /notes-web@2 CPU/);
+    await row(0).getByText('Changes').click();
+    await sees(page, '.diff', /notes-db.service .* - .*v1.* \+ .*v2.*notes-web@.*~ config 2 B/);
+    expect(await page.locator('body img, .rollout').count()).toBe(0);
+  });
+
+  test('a failed deploy is rolled back, not in progress, and shows the error', async () => {
+    await deploy('Third', `echo 'FATAL: ${markup}'; sleep 1; exit 1`, 'bb');
+    await sees(page, '.lead', 'revision 3: failed · 3 of 3 instances up');
+    await sees(page, '.failure-log', `FATAL: ${markup}`);
+    await sees(page, '.rollout', 'rolled back: notes-db, notes-web@');
+    await row(0).getByText('Changes').click();
+    // notes-db runs the file of revision 2 again, and is still compared by that of revision 3.
+    await sees(page, '.diff', /notes-db.service, notes-web@.* - .*v2.* \+ .*FATAL/);
+    await page.getByLabel('Changes since').selectOption('1');
+    await sees(
+      page,
+      '.diff',
+      /notes-db.service \[Service\] ExecStart= - [^+]*v1[^+]* \+ [^+]*FATAL.*~ config/,
+    );
+    await go(page, '#/');
+    await sees(page, '.projects', 'revision 3: failed');
+    await sees(page, '.causes', 'rolled back: notes-db');
+    await sees(page, '.causes', `FATAL: ${markup}`);
+    expect(await page.locator('body img, .under-way').count()).toBe(0);
+  });
+
+  test('an undo shows its plan, and happens only when that is confirmed', async () => {
+    await page.getByText('Open the project').click();
+    await row(2).getByText('Roll back').click();
+    await sees(page, '.undo', /revision 4, back to revision 1.*Restarted:.*\+ .*v1/);
+    await row(2).getByText('Cancel').click();
+    await row(2).getByText('Roll back').click();
+    const confirm = page.getByRole('button', { name: 'Yes, roll back to revision 1' });
+    await confirm.waitFor();
+    expect(await (await cluster.api()).rollout('notes')).toMatchObject({ number: 3 });
+    await confirm.click();
+    await sees(
+      page,
+      '.revisions',
+      /4 deployed back to revision 1 .* by operator@.* 3 not completed/,
+    );
+    expect((await (await cluster.api()).unit('notes-db.service'))?.file).toContain('v1');
+    await lab.musterctl(['destroy', '--yes', '--project', 'notes']);
+    await sees(page, 'h1', 'There is no such project.');
+    // A request that was under way when the project was destroyed gets the status 404.
+    expect(errors.splice(0).filter((error) => !error.includes('404'))).toEqual([]);
+  });
 });
 
 test('after a power cut the machine is named and keeps its place; after its boot all is well', async () => {

@@ -10,7 +10,7 @@ export function addWebCommand(program: Command, context: CommandContext): void {
   program
     .command('web')
     .description('serve the web UI, which shows the cluster in a browser')
-    .option('--read-only', 'show no buttons that change units')
+    .option('--read-only', 'show no buttons that change anything')
     .option('--port <number>', 'port on 127.0.0.1, for ssh -L (default: any free one)', parsePort)
     .addOption(
       new Option('--listen <unix:path>', 'for a reverse proxy: read-only, and without a link')

@@ -213,7 +213,7 @@ export const readOnlyVerbsHelp = {
   web: {
     details: 'It prints a link, and serves the web UI with your rights until Ctrl-C.',
     examples: [
-      ['web', 'shows problems, units, machines and events'],
+      ['web', 'shows problems, projects, units, machines and events'],
       ['web --read-only --port 8400', 'has no buttons, and a fixed port for ssh -L'],
     ],
   },

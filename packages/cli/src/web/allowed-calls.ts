@@ -19,6 +19,7 @@ const unit = String.raw`(?:[\w.:@-]|%3A|%40|%5C){1,255}\.[a-z]+`;
 
 const reads: readonly AllowedRead[] = [
   { path: /^\/v1\/(?:version|cluster|causes|machines|units|states|updates|projects|routes)$/ },
+  { path: /^\/v1\/(?:failed-changes|projects\/[a-z0-9-]{1,63}(?:\/revisions)?)$/ },
   { path: /^\/v1\/events$/, isStream: true },
   { path: /^\/v1\/machines\/[0-9a-f]{32}\/drain$/ },
   { path: /^\/v1\/machines\/[0-9a-f]{32}\/use$/, isStream: true },

@@ -9,6 +9,7 @@ import { httpError, securityHeaders } from './guards.ts';
 import type { RequestGuard } from './guards.ts';
 import type { LoginLinks } from './links.ts';
 import type { WebAsset } from './page-files.ts';
+import { followProjectJournal, readAboutProject, undoProject } from './project-calls.ts';
 
 interface Site {
   readonly client: ApiClient;
@@ -61,17 +62,24 @@ async function route(site: Site, req: IncomingMessage, res: ServerResponse): Pro
   if (call === 'GET /session') return sendJson(res, rights);
   if (call === 'POST /v1/units' && rights.canWrite)
     return sendJson(res, await write(client, await readJson(req)));
-  const read = req.method === 'GET' ? findAllowedWebRead(path) : null;
-  if (read === null || (read.isSensitive && !rights.canInspect)) {
-    throw httpError(403, 'the page may not make this call; use musterctl');
-  }
+  const query = new URLSearchParams(search);
+  if (call === 'POST /undo' && rights.canWrite)
+    return sendJson(res, await undoProject(client, query, await readJson(req)));
+  const own = req.method === 'GET' && rights.canInspect && readAboutProject(client, path, query);
+  if (own) return sendJson(res, await own);
   const gone = new AbortController();
   res.once('close', () => {
     if (!res.writableFinished) gone.abort();
   });
   if (req.socket.destroyed) return;
+  if (call === 'GET /journal' && rights.canInspect)
+    return sendText(res, followProjectJournal(client, query, gone.signal));
+  const read = req.method === 'GET' ? findAllowedWebRead(path) : null;
+  if (read === null || (read.isSensitive && !rights.canInspect)) {
+    throw httpError(403, 'the page may not make this call; use musterctl');
+  }
   const relayed = {
-    path: `${path}?${new URLSearchParams(search).toString()}`,
+    path: `${path}?${query.toString()}`,
     isStream: read.isStream ?? false,
     acceptEncoding: req.headers['accept-encoding'],
     signal: gone.signal,
@@ -107,6 +115,15 @@ async function passOn(answer: IncomingMessage, res: ServerResponse): Promise<voi
   });
   res.flushHeaders();
   await pipeline(answer, res);
+}
+
+async function sendText(res: ServerResponse, pieces: AsyncGenerator<string>): Promise<void> {
+  // Wait for the first piece, so that a refusal by musterd still becomes an error response.
+  const first = await pieces.next();
+  res.writeHead(200, { 'Content-Type': 'text/plain; charset=utf-8', 'X-Accel-Buffering': 'no' });
+  res.flushHeaders();
+  res.write(first.value ?? '');
+  await pipeline(pieces, res);
 }
 
 async function readJson(req: IncomingMessage): Promise<unknown> {

@@ -50,19 +50,22 @@ export class ClusterFetcher {
   async read(revision: number, isOnlyStates: boolean): Promise<ClusterResponses> {
     const query = `?afterRevision=${revision}`;
     const keepsOthers = isOnlyStates && performance.now() < this.#othersDueAt;
-    const [states, others, summary, { projects }, causes, updates] = await Promise.all([
-      requestJson<UnitStatesBody>(`v1/states${query}&since=${this.#states.revision}`),
-      keepsOthers
-        ? null
-        : Promise.all([
-            requestJson<UnitsBody>(`v1/units${query}&since=${this.#units.revision}`),
-            requestJson<MachinesBody>(`v1/machines${query}&since=${this.#machines.revision}`),
-          ]),
-      requestJson<ClusterBody>(`v1/cluster${query}`),
-      fetchIfKnown<Pick<ClusterResponses, 'projects'>>(`v1/projects${query}`, { projects: [] }),
-      fetchIfKnown<ClusterResponses['causes']>(`v1/causes${query}`, null),
-      this.#readUpdates(query),
-    ]);
+    const [states, others, summary, { projects }, { changes }, causes, updates] = await Promise.all(
+      [
+        requestJson<UnitStatesBody>(`v1/states${query}&since=${this.#states.revision}`),
+        keepsOthers
+          ? null
+          : Promise.all([
+              requestJson<UnitsBody>(`v1/units${query}&since=${this.#units.revision}`),
+              requestJson<MachinesBody>(`v1/machines${query}&since=${this.#machines.revision}`),
+            ]),
+        requestJson<ClusterBody>(`v1/cluster${query}`),
+        fetchIfKnown<Pick<ClusterResponses, 'projects'>>(`v1/projects${query}`, { projects: [] }),
+        fetchIfKnown(`v1/failed-changes${query}`, { changes: [] }),
+        fetchIfKnown<ClusterResponses['causes']>(`v1/causes${query}`, null),
+        this.#readUpdates(query),
+      ],
+    );
     if (others !== null) {
       const [units, machines] = others;
       this.#others = {
@@ -81,6 +84,7 @@ export class ClusterFetcher {
       summary,
       causes,
       projects,
+      failedChanges: changes,
       updates,
       drains: await readDrains(this.#others.machines),
     };

@@ -4,18 +4,19 @@ import type { JournalLine } from '../model/journal-line.ts';
 import { maxTextLength } from '../model/text.ts';
 import { streamResponseLines, unitApiPath } from './requests.ts';
 
-export interface JournalSource {
-  readonly unit: string;
-  readonly machine: string;
-}
+export type JournalSource =
+  { readonly unit: string; readonly machine: string } | { readonly project: string };
 
-/** Streams a unit's journal from one machine. `query` has additional URL parameters. */
+/** Streams the journal of a unit or project. `query` has additional URL parameters for a unit. */
 export async function* readJournal(
-  { unit, machine }: JournalSource,
+  source: JournalSource,
   query: string,
   signal: AbortSignal,
 ): AsyncGenerator<JournalLine[]> {
-  const path = `${unitApiPath(unit)}/journal?machine=${machine}&output=short-unix&${query}`;
+  const path =
+    'project' in source
+      ? `journal?project=${source.project}`
+      : `${unitApiPath(source.unit)}/journal?machine=${source.machine}&output=short-unix&${query}`;
   for await (const lines of streamResponseLines(path, signal, 2 * maxTextLength))
     yield lines.map(parseJournalLine);
 }

@@ -31,6 +31,7 @@ async function read(more: Partial<ClusterResponses> = {}): Promise<Cluster> {
       updates: await client.updates(),
       causes: await client.causes(),
       projects: [],
+      failedChanges: [],
       drains: [],
       ...more,
     },
@@ -100,12 +101,20 @@ test('a rebalance and a rollout are under way until they fail or are stuck', asy
   expect(operationsInProgress(await read(stuck))).toEqual([]);
 });
 
-test('an unhealthy copy looks like a failed one, and one that waits for its check says so', async () => {
+test('a rolling update that has failed is not in progress', async () => {
+  const rolling = [{ group: 'web@.service', waiting: 3, of: 3, why: null }];
+  const summary = { ...(await client.cluster()), rolling };
+  expect(operationsInProgress(await read({ summary }))).toHaveLength(1);
+  const failure = { name: 'web@.service', unit: 'web@1.service', reason: 'exit 1', next: null };
+  expect(operationsInProgress(await read({ summary, failedChanges: [failure] }))).toEqual([]);
+});
+
+test('an unhealthy copy has a status of its own, and one that waits for its check says so', async () => {
   const fault = { code: 'status', question: 'GET /up', answer: '500' };
   made.report('web@1.service', { check: { status: 'failing', hasPassed: true, fault } });
   made.report('web@2.service', { check: { status: 'pending', hasPassed: false, fault } });
   expect((await read()).copies.filter(({ status }) => status !== 'up')).toMatchObject([
-    { status: 'failed', reason: 'unhealthy: GET /up: 500' },
+    { status: 'unhealthy', reason: 'unhealthy: GET /up: 500' },
     { status: 'changing', reason: 'waits for its check: GET /up: 500' },
   ]);
 });

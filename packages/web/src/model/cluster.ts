@@ -2,6 +2,7 @@ import type {
   ClusterProblemsBody,
   ClusterBody,
   DrainProgressBody,
+  FailedChangesBody,
   MachineBody,
   ProjectsBody,
   UnitStatesBody,
@@ -22,6 +23,7 @@ export interface ClusterResponses
   readonly summary: ClusterBody;
   /** Null if musterd is too old to report causes. */
   readonly causes: ClusterProblemsBody | null;
+  readonly failedChanges: FailedChangesBody['changes'];
   readonly machines: readonly MachineBody[];
   readonly units: readonly UnitBody[];
   readonly updates: Pick<OsUpdatesBody, 'groups' | 'machines'>;

@@ -7,6 +7,7 @@ test('instances that do the same share a line, and only a lost machine is wrong'
   const made = await MadeUpCluster.open(3, 0);
   const client = createApiClient({ endpoint: made.endpoint, user: 'kim' });
   const names = ['web@1.service', 'web@2.service'];
+  made.addUnit('web@.service', 0);
   for (const name of names) made.addUnit(name, 0);
   await client.writeUnits(names.map((name) => ({ name, restart: true })));
   made.setMachine(1, { awaySince: Date.now(), isShuttingDown: true });

@@ -1,6 +1,6 @@
 import { conditionOf, needsAttention } from '@muster/core/browser';
 import type { EventBody } from '@muster/protocol';
-import { formatNumber, templateOrUnitName } from './text.ts';
+import { formatNumber, isTemplate, templateOrUnitName } from './text.ts';
 
 /** The fields of an event that the page keeps. */
 export interface EventEntry extends Pick<
@@ -108,7 +108,9 @@ export function groupEventsIntoLines(
   const folds: { entry: EventEntry; units: Set<string | null>; copies: Set<string> }[] = [];
   const open = new Map<string, (typeof folds)[number]>();
   for (const entry of entries.toReversed()) {
-    const key = `${templateOrUnitName(entry.unit ?? '')} ${entry.what}`;
+    const unit = entry.unit ?? '';
+    // A template has a line of its own, because it is not one of its instances.
+    const key = `${templateOrUnitName(unit)} ${isTemplate(unit)} ${entry.what}`;
     const copy = `${entry.unit} ${entry.machine}`;
     let fold = open.get(key);
     if (fold === undefined || fold.copies.has(copy) || !isNear(fold.entry, entry)) {

@@ -11,6 +11,7 @@ import type { RoutesBody, UnitBody, UnitStateBody } from '@muster/protocol';
 /** The display statuses, worst first. `pending` means that no machine can take the unit. */
 export const statusesWorstFirst = [
   'failed',
+  'unhealthy',
   'ended',
   'flapping',
   'pending',
@@ -41,7 +42,7 @@ export function problemsFirst(
 const statusByCondition: Readonly<Record<Condition, DisplayStatus>> = {
   failed: 'failed',
   flapping: 'flapping',
-  unhealthy: 'failed',
+  unhealthy: 'unhealthy',
   ended: 'ended',
   unknown: 'ended',
   restarting: 'changing',

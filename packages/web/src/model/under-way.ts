@@ -110,7 +110,7 @@ function* rebalance({ summary }: ClusterResponses): Generator<Work> {
   };
 }
 
-function* rollouts({ projects, summary: { rolling = [] } }: ClusterResponses): Generator<Work> {
+function* rollouts({ projects, summary, failedChanges }: ClusterResponses): Generator<Work> {
   for (const { project, number: revision, state, subject, origin, why } of projects) {
     if (state !== 'rolling') continue;
     yield {
@@ -119,13 +119,16 @@ function* rollouts({ projects, summary: { rolling = [] } }: ClusterResponses): G
       steps: [],
     };
   }
+  // The instances of a failed update still wait for their turn, but it will not come.
+  const failed = new Set(failedChanges.map(({ name }) => name));
+  const rolling = summary.rolling?.filter(({ group }) => !failed.has(group)) ?? [];
   if (rolling.length === 0) return;
   yield {
     title: 'Rolling update',
     counts: `${formatNumber(rolling.reduce((sum, { waiting }) => sum + waiting, 0))} waiting`,
     steps: rolling.map(({ group, waiting, of, why }) => ({
       subject: group,
-      state: 'turn',
+      state: 'updated',
       why,
       progress: { moved: of - waiting, of },
     })),

@@ -11,11 +11,13 @@ export function CopyState({ of: { state, status, reason } }: { of: Copy }) {
         <LinkedText of={reason ?? 'its machine has not reported yet'} />
       </span>
     );
-  const { activeState, subState, since } = state;
+  const { activeState, subState, since, condition } = state;
+  const isFinished = condition === 'finished';
+  const inSystemd = activeState === subState ? activeState : `${activeState} (${subState})`;
   return (
     <span class="quiet">
-      <Text of={activeState === subState ? activeState : `${activeState} (${subState})`} /> for{' '}
-      <Age since={since} />
+      <Text of={isFinished ? 'finished' : `${inSystemd} for`} /> <Age since={since} />
+      {isFinished && ' ago'}
       {reason && (
         <span class={isProblemStatus(status) ? 'why problem' : 'why'}>
           <LinkedText of={reason} />

@@ -16,10 +16,12 @@ const kindLabels: Readonly<Record<EventEntry['kind'], string>> = {
 export function EventLines({ lines }: { lines: readonly GroupedEventLine[] }) {
   return (
     <ol class="events">
-      {lines.map(({ entry: { id, time, kind }, text }) => (
+      {lines.map(({ entry: { id, time, at, kind }, text }) => (
         <li key={id} data-row>
-          <time title={time === null ? 'Its time was not recorded.' : new Date(time).toString()}>
-            {time === null ? '' : formatTimeOfDay(time)}
+          <time
+            title={time === null ? 'Its exact time was not recorded.' : new Date(time).toString()}
+          >
+            {at !== null && `${time === null ? '≤' : ''}${formatTimeOfDay(at)}`}
           </time>
           <i class={`mark ${kind}`} role="img" aria-label={kindLabels[kind]} />
           <LinkedText of={text} />

@@ -50,8 +50,11 @@ export function usePolledJson<T>(path: string, key: string, everyMs: number) {
 }
 
 export function useRightsOnUnit(unit: string | undefined): UserPermissions {
-  const { cluster, rights } = usePage();
-  const owner = cluster.units.get(unit ?? '')?.body.project;
-  const applies = rights.project === undefined || rights.project === owner;
+  return useRightsOnProject(usePage().cluster.units.get(unit ?? '')?.body.project);
+}
+
+export function useRightsOnProject(project: string | null | undefined): UserPermissions {
+  const { rights } = usePage();
+  const applies = rights.project === undefined || rights.project === project;
   return applies ? rights : { canWrite: false, canInspect: false };
 }

@@ -4,7 +4,12 @@ import type { JournalSource } from '../live/journal.ts';
 import { messageOf } from '../live/requests.ts';
 import { sleep, whileTabVisible } from '../live/waiting.ts';
 import type { JournalLine } from '../model/journal-line.ts';
-import { containsAllWords, formatTimeOfDay, splitSearchWords } from '../model/text.ts';
+import {
+  containsAllWords,
+  formatTimeOfDay,
+  shortUnitName,
+  splitSearchWords,
+} from '../model/text.ts';
 import { ErrorMessage, Text } from './text.tsx';
 
 /** The number of journal lines in memory. The filter searches all of them. */
@@ -24,12 +29,15 @@ export function JournalViewer({ source, filter }: { source: JournalSource; filte
     if (isAtEnd.current) box.current?.scrollTo(0, box.current.scrollHeight);
   }, [lines, filter]);
   const words = splitSearchWords(filter);
-  const shown = lines?.filter(({ text }) => containsAllWords(text, words)).slice(-shownLines);
+  const isMerged = 'project' in source;
+  const shown = lines
+    ?.filter((line) => containsAllWords(`${isMerged ? line.source : ''} ${line.text}`, words))
+    .slice(-shownLines);
   return (
     <>
       <ErrorMessage of={problem} />
       <div
-        class="journal"
+        class={isMerged ? 'journal merged' : 'journal'}
         role="log"
         aria-label="Journal"
         tabIndex={0}
@@ -38,11 +46,12 @@ export function JournalViewer({ source, filter }: { source: JournalSource; filte
           isAtEnd.current = scrollHeight - scrollTop - clientHeight < 24;
         }}
       >
-        {shown?.map(({ key, time, text, isOwn }) => (
+        {shown?.map(({ key, time, source: unit, text, isOwn }) => (
           <p key={key} class={isOwn ? '' : 'quiet'}>
             <time title={time === null ? '' : new Date(time).toString()}>
               {time !== null && formatTimeOfDay(time)}
             </time>
+            {isMerged && <Text of={shortUnitName(unit)} limit={256} />}
             <Text of={text} />
           </p>
         ))}
@@ -82,7 +91,7 @@ function useJournal(source: JournalSource) {
           await sleep(retryMs, signal);
         }
       }),
-    [source.unit, source.machine],
+    Object.values(source),
   );
   return { lines, problem };
 }

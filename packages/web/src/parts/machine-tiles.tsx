@@ -69,9 +69,9 @@ export function MachineUnitNames(props: Props) {
         isTemplate(group) ? (
           <p key={group} class="instances">
             <span class={members.some(({ unit }) => isLit(props, unit)) ? '' : 'dim'}>
-              {shortUnitName(group)}
+              {group.replace(/@(\.service$)?/, '')}
             </span>
-            {members.map((copy) => link(copy, instanceNameOf(copy.unit)))}
+            {members.map((copy) => link(copy, `@${instanceNameOf(copy.unit)}`))}
           </p>
         ) : (
           <p key={group}>{link(members[0], shortUnitName(group))}</p>
@@ -89,6 +89,7 @@ const shapes: Readonly<Record<DisplayStatus, string>> = {
   pending: 'm5 0 5 5-5 5-5-5z',
   flapping: 'm5 0 5 9h-10z',
   ended: 'm0 1h10l-5 9z',
+  unhealthy: 'm3.5 0h3v6h-3zm0 7.5h3v2.5h-3z',
   failed: 'm2 0 3 3 3-3 2 2-3 3 3 3-2 2-3-3-3 3-2-2 3-3-3-3z',
 };
 

@@ -23,6 +23,8 @@ export function setUrlParam(name: string, value: string): void {
 
 export const machineHref = (id: string): string => `#/machine/${id}`;
 
+export const projectHref = (name: string): string => `#/project/${name}`;
+
 export const searchHref = (words: string): string => `#/units?q=${encodeURIComponent(words)}`;
 
 export function unitHref(name: string, machine: string | null = null): string {

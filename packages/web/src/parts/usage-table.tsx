@@ -23,8 +23,9 @@ const columns = Object.entries<(copy: CopyUsage) => string | number | null>({
   OOM: (copy) => copy.oomKills,
 });
 
-/** Shows the figures of `musterctl top` for one unit or machine. */
-export function ResourceUsageTable({ of, name }: { of: 'unit' | 'machine'; name: string }) {
+/** Shows the figures of `musterctl top` for one unit, machine or project. */
+export function ResourceUsageTable(props: { of: 'unit' | 'machine' | 'project'; name: string }) {
+  const { of, name } = props;
   const { cluster } = usePage();
   const last = useRef<{ body: UsageBody; tookMs: number; signal: AbortSignal } | null>(null);
   const read = async (signal: AbortSignal) => {

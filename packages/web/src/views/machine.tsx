@@ -43,7 +43,7 @@ export function MachineView({ id }: { id: string }) {
             known?.address,
             leads && 'the leader',
             known && `musterd ${known.version}`,
-            update?.version && `OS ${update.version}`,
+            update?.version && `OS version ${update.version}`,
             update?.kernel && `kernel ${update.kernel}`,
             id,
           )}

@@ -12,9 +12,10 @@ import { EventLines } from '../parts/event-list.tsx';
 import { usePage, usePolling, useRightsOnUnit } from '../parts/hooks.ts';
 import { EventsPerMinuteChart } from '../parts/minute-bars.tsx';
 import { ClusterMap } from '../parts/picture.tsx';
+import { ProjectList, RolloutProgress } from '../parts/project-status.tsx';
 import { InProgressCard } from '../parts/step-card.tsx';
 import { Age, LinkedText, StatusIcon, Text } from '../parts/text.tsx';
-import { getUrlParam } from '../parts/url-hash.ts';
+import { getUrlParam, projectHref } from '../parts/url-hash.ts';
 
 type Cause = ClusterProblemsBody['causes'][number];
 
@@ -32,6 +33,7 @@ export function OverviewView({ verdict }: { verdict: string }) {
         </ShowMoreList>
       </div>
       <UnderWay />
+      <ProjectList />
       <div class="columns">
         <div>
           <div class="tools">
@@ -65,13 +67,15 @@ function summaryOf({ answers, copies, machines }: Cluster): string {
 
 /** The icon for each cause code. All other causes get the `failed` icon. */
 const marks: Readonly<Record<string, DisplayStatus>> = {
+  'unit-unhealthy': 'unhealthy',
   'unit-flapping': 'flapping',
   'unit-ended': 'ended',
   'unit-unknown': 'ended',
   'unit-pending': 'pending',
 };
 
-function CauseCard({ cause: { code, title, why, remedy, since, example } }: { cause: Cause }) {
+function CauseCard({ cause }: { cause: Cause }) {
+  const { code, title, why, remedy, since, example, project } = cause;
   const rights = useRightsOnUnit(example?.unit);
   return (
     <article data-row>
@@ -93,7 +97,9 @@ function CauseCard({ cause: { code, title, why, remedy, since, example } }: { ca
           <Text of={remedy} />
         </p>
       )}
-      {example && rights.canInspect && <LastLine of={example} />}
+      {project && <RolloutProgress project={project} />}
+      {!project && example && rights.canInspect && <LastLine of={example} />}
+      {project && <a href={projectHref(project)}>Open the project</a>}
     </article>
   );
 }

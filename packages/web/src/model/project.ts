@@ -1,0 +1,42 @@
+import type { ProjectsBody } from '@muster/protocol';
+import type { Cluster, Copy } from './cluster.ts';
+import { worseStatus } from './status.ts';
+import type { DisplayStatus } from './status.ts';
+import { formatNumber, joinWithDots } from './text.ts';
+
+export type Project = ProjectsBody['projects'][number];
+
+interface ProjectHealth {
+  readonly copies: readonly Copy[];
+  readonly status: DisplayStatus;
+  /** What has become of the current revision, such as `deployed` or `failed`. */
+  readonly outcome: string;
+  /** A phrase such as `4 of 5 instances up`. Finished jobs and stopped units do not count. */
+  readonly instances: string;
+}
+
+const statusByState = { done: 'idle', rolling: 'changing', stuck: 'failed' } as const;
+
+export function projectHealth({ units }: Cluster, project: Project): ProjectHealth {
+  const own = [...units.values()].filter(({ body }) => body.project === project.project);
+  const copies = own.flatMap((unit) => unit.copies);
+  const wanted = copies.filter(({ status }) => status !== 'idle');
+  const up = wanted.filter(({ status }) => status === 'up').length;
+  const stuck = project.stuckAt?.code === 'failed' ? 'failed' : 'stuck';
+  return {
+    copies,
+    status: copies.map(({ status }) => status).reduce(worseStatus, statusByState[project.state]),
+    outcome: { done: 'deployed', rolling: 'deploying', stuck }[project.state],
+    instances: `${formatNumber(up)} of ${formatNumber(wanted.length)} instances up`,
+  };
+}
+
+/** Says where a revision comes from. The text is empty if it was not applied from git. */
+export function revisionSource(revision: Pick<Project, 'origin' | 'subject' | 'restores'>): string {
+  const { origin, subject, restores } = revision;
+  return joinWithDots(
+    restores !== null && `back to revision ${restores}`,
+    origin.commit?.replace(/^([0-9a-f]{7})[0-9a-f]*/, '$1'),
+    subject,
+  );
+}

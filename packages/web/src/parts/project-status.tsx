@@ -1,0 +1,84 @@
+import { useMemo } from 'preact/hooks';
+import { groupBy, shortList } from '@muster/core/browser';
+import type { RolloutBody } from '@muster/protocol';
+import { projectHealth, revisionSource } from '../model/project.ts';
+import { problemsFirst } from '../model/status.ts';
+import { isTemplate } from '../model/text.ts';
+import { ShowMoreList } from './controls.tsx';
+import { RowLink } from './copy-row.tsx';
+import { usePage, usePolledJson, useRightsOnProject } from './hooks.ts';
+import { ErrorMessage, LinkedText, Text } from './text.tsx';
+import { projectHref } from './url-hash.ts';
+
+/** The projects on the front page, those with problems first. */
+export function ProjectList() {
+  const { cluster } = usePage();
+  const rows = useMemo(
+    () => cluster.answers.projects.map((each) => ({ ...each, ...projectHealth(cluster, each) })),
+    [cluster],
+  );
+  if (rows.length === 0) return null;
+  return (
+    <section class="projects">
+      <h2>Projects</h2>
+      <div class="rows wide">
+        <ShowMoreList items={rows.toSorted(problemsFirst)} first={6}>
+          {(row) => (
+            <div key={row.project} class="row" data-row>
+              <RowLink status={row.status} name={row.project} href={projectHref(row.project)} />
+              <span class={row.state === 'stuck' ? 'problem' : ''}>
+                revision {row.number}: {row.outcome}
+              </span>
+              <span>{row.instances}</span>
+              <Text of={revisionSource(row)} limit={120} />
+            </div>
+          )}
+        </ShowMoreList>
+      </div>
+    </section>
+  );
+}
+
+const rollbackLabels = {
+  changing: 'rolling back',
+  done: 'rolled back',
+  failed: 'failed in the rollback too',
+};
+
+/** The progress of a deploy that is not complete, and what the programs wrote that have failed. */
+export function RolloutProgress({ project }: { project: string }) {
+  const { value, problem } = usePolledJson<RolloutBody>(`v1/projects/${project}`, project, 2000);
+  const { canInspect } = useRightsOnProject(project);
+  if (value === undefined) return <ErrorMessage of={problem} />;
+  const units = value.units.filter(({ unit }) => !isTemplate(unit));
+  const groups = groupBy(units, ({ state, failure }) => {
+    if (failure?.rollback) return rollbackLabels[failure.rollback.state];
+    return state === 'waiting' && value.state === 'stuck' ? 'not updated' : state;
+  });
+  const runs = units.flatMap(({ failure }) => failure?.invocationId ?? []).join();
+  return (
+    <>
+      {value.state === 'rolling' && (
+        <progress value={groups.get('done')?.length ?? 0} max={units.length || 1} />
+      )}
+      {[...groups].map(([label, members]) => (
+        <p key={label}>
+          <b>{label}:</b> <LinkedText of={shortList(members.map(({ unit }) => unit))} />
+        </p>
+      ))}
+      {canInspect && runs !== '' && <FailureLog key={runs} project={project} />}
+    </>
+  );
+}
+
+function FailureLog({ project }: { project: string }) {
+  const path = `failure-log?project=${project}`;
+  const { value } = usePolledJson<{ lines: string[] }>(path, project, 15_000);
+  return (
+    <samp class="failure-log">
+      {value?.lines.map((line) => (
+        <Text of={line} limit={500} />
+      ))}
+    </samp>
+  );
+}

@@ -1,0 +1,69 @@
+import { useMemo } from 'preact/hooks';
+import { projectHealth, revisionSource } from '../model/project.ts';
+import type { Project } from '../model/project.ts';
+import { problemsFirst } from '../model/status.ts';
+import { joinWithDots, naturalOrder, shortUnitName } from '../model/text.ts';
+import { SearchField, ShowMoreList } from '../parts/controls.tsx';
+import { CopyRow } from '../parts/copy-row.tsx';
+import { usePage, useRightsOnProject } from '../parts/hooks.ts';
+import { JournalViewer } from '../parts/journal.tsx';
+import { RolloutProgress } from '../parts/project-status.tsx';
+import { RevisionList } from '../parts/revisions.tsx';
+import { LinkedText, Text } from '../parts/text.tsx';
+import { getUrlParam, unitHref } from '../parts/url-hash.ts';
+import { ResourceUsageTable } from '../parts/usage-table.tsx';
+
+export function ProjectView({ name }: { name: string }) {
+  const found = usePage().cluster.answers.projects.find(({ project }) => project === name);
+  return found ? <ProjectDetails of={found} /> : <h1>There is no such project.</h1>;
+}
+
+function ProjectDetails({ of }: { of: Project }) {
+  const { project, number, state } = of;
+  const { cluster } = usePage();
+  const { canInspect } = useRightsOnProject(project);
+  const { copies, outcome, instances } = useMemo(() => projectHealth(cluster, of), [cluster]);
+  const sorted = copies.toSorted((a, b) => problemsFirst(a, b) || naturalOrder(a.unit, b.unit));
+  return (
+    <>
+      <h1>{project}</h1>
+      <p class="lead" aria-live="polite">
+        <Text of={joinWithDots(`revision ${number}: ${outcome}`, instances, revisionSource(of))} />
+      </p>
+      {state !== 'done' && (
+        <section class={`rollout ${state}`}>
+          <LinkedText of={of.why ?? ''} />
+          <RolloutProgress key={number} project={project} />
+        </section>
+      )}
+      <div class="columns project">
+        <RevisionList of={of} outcome={outcome} />
+        <div>
+          <h2>Instances</h2>
+          <div class="rows">
+            <ShowMoreList items={sorted} first={10}>
+              {(copy) => (
+                <CopyRow
+                  key={`${copy.unit} ${copy.machine}`}
+                  copy={copy}
+                  name={shortUnitName(copy.unit)}
+                  href={unitHref(copy.unit, copy.machine)}
+                />
+              )}
+            </ShowMoreList>
+          </div>
+          {copies.length > 0 && <ResourceUsageTable of="project" name={project} />}
+        </div>
+      </div>
+      {canInspect && (
+        <section>
+          <div class="tools">
+            <h2>Log</h2>
+            <SearchField name="filter" label="Filter" hint="a unit, or words in a line" />
+          </div>
+          <JournalViewer source={{ project }} filter={getUrlParam('filter')} />
+        </section>
+      )}
+    </>
+  );
+}
