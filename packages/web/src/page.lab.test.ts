@@ -84,7 +84,7 @@ describe('a project', () => {
     await sees(page, '.journal', `notes-db v2 ${markup}`);
     await sees(page, '.use', /notes-web@2 CPU/);
     await row(0).getByText('Changes').click();
-    await sees(page, '.diff', /notes-db.service .* - .*v1.* \+ .*v2.*notes-web@.*~ config 2 B/);
+    await sees(page, '.diff', /notes-db.service .* - .*v1.* \+ .*v2.*notes-web@.*~ config 2B/);
     expect(await page.locator('body img, .rollout').count()).toBe(0);
   });
 

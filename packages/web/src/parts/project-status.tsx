@@ -46,8 +46,8 @@ const rollbackLabels = {
 };
 
 /** The progress of a deploy that is not complete, and what the programs wrote that have failed. */
-export function RolloutProgress({ project }: { project: string }) {
-  const { value, problem } = usePolledJson<RolloutBody>(`v1/projects/${project}`, project, 2000);
+export function RolloutProgress({ project, everyMs }: { project: string; everyMs: number }) {
+  const { value, problem } = usePolledJson<RolloutBody>(`v1/projects/${project}`, '', everyMs);
   const { canInspect } = useRightsOnProject(project);
   if (value === undefined) return <ErrorMessage of={problem} />;
   const units = value.units.filter(({ unit }) => !isTemplate(unit));

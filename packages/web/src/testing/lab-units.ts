@@ -12,7 +12,7 @@ export function notesProject(script: string, config: string): Record<string, str
   return {
     'muster.yaml': 'project: notes\nunits:\n  notes-web@: 2\n',
     'notes-web@.service': `${file}Files=app:/srv/notes\n`,
-    'notes-db.service': `${file}Sticky=yes\n`,
+    'notes-db.service': `${file}Sticky=yes\nRollback=yes\n`,
     'app/config': config,
   };
 }

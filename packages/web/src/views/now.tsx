@@ -92,12 +92,12 @@ function CauseCard({ cause }: { cause: Cause }) {
       <p class="quiet">
         <LinkedText of={why} />
       </p>
+      {project && <RolloutProgress project={project} everyMs={15_000} />}
       {remedy && (
         <p class="quiet">
           <Text of={remedy} />
         </p>
       )}
-      {project && <RolloutProgress project={project} />}
       {!project && example && rights.canInspect && <LastLine of={example} />}
       {project && <a href={projectHref(project)}>Open the project</a>}
     </article>

@@ -33,7 +33,7 @@ function ProjectDetails({ of }: { of: Project }) {
       {state !== 'done' && (
         <section class={`rollout ${state}`}>
           <LinkedText of={of.why ?? ''} />
-          <RolloutProgress key={number} project={project} />
+          <RolloutProgress key={number} project={project} everyMs={1500} />
         </section>
       )}
       <div class="columns project">
@@ -59,7 +59,7 @@ function ProjectDetails({ of }: { of: Project }) {
         <section>
           <div class="tools">
             <h2>Log</h2>
-            <SearchField name="filter" label="Filter" hint="a unit, or words in a line" />
+            <SearchField name="filter" label="Filter" hint="a unit or words" />
           </div>
           <JournalViewer source={{ project }} filter={getUrlParam('filter')} />
         </section>
