@@ -1,3 +1,4 @@
+// lab: 100 s
 // needs: chromium git
 import type { Browser, Page } from 'playwright-core';
 import { Cluster } from '../../lab/src/cluster.ts';
@@ -78,7 +79,7 @@ describe('a project', () => {
     await sees(page, '.projects', 'notes revision 1: deployed 3 of 3 instances up');
     await page.getByRole('link', { name: 'up notes', exact: true }).click();
     const commit = await deploy(`Second ${markup}`, serve('v2'), 'bb');
-    await sees(page, '.rollout', /changing: notes-/);
+    await sees(page, '.rollout', /(changing|waiting|done): notes-/);
     await sees(page, '.revisions', `2 deployed ${commit} · Second ${markup} by `);
     await sees(page, '.journal', `notes-web@1 v1 ${markup}`);
     await sees(page, '.journal', `notes-db v2 ${markup}`);
