@@ -70,7 +70,7 @@ describe('list-units', () => {
       ['--state', 'failed', '--state=dead'],
       [allOn2, idle],
     ],
-    [['--state', 'nonsense'], []],
+    [['--state', 'mounted'], []],
     [['--state', 'active', '--machine', m2], []],
     [['web@*', '--state', 'active'], [web]],
     [['--all'], [allOn1, allOn2, idle, web]],

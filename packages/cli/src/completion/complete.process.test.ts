@@ -99,7 +99,7 @@ describe('units', () => {
 
 describe('other words', () => {
   test.each([
-    [['st'], ['start', 'stop', 'status']],
+    [['st'], ['status', 'start', 'stop']],
     [['__'], []],
     [
       ['metadata', ''],
