@@ -5,11 +5,6 @@ import { versionLine } from './args/program-name.ts';
 import type { CommandContext } from './connection/context.ts';
 import { defaultEndpoints } from './connection/endpoint-option.ts';
 import { addSshOptions } from './connection/ssh-arguments.ts';
-import {
-  addFleetctlOptions,
-  allowEmptyUnitArguments,
-  readFleetctlEnvironment,
-} from './help/fleetctl-options.ts';
 import { resolveDottedNames } from './units/dotted-names.ts';
 import { verbs } from './verbs.ts';
 
@@ -66,9 +61,10 @@ export async function defineProgram(
     addProgramHelp(program, programName, argv.includes('--all') || argv.includes('-a'));
   }
   if (programName === 'fleetctl') {
-    addFleetctlOptions(program);
-    allowEmptyUnitArguments(program);
-    readFleetctlEnvironment(program, context);
+    const fleetctl = await import('./help/fleetctl-options.ts');
+    fleetctl.addFleetctlOptions(program);
+    fleetctl.allowEmptyUnitArguments(program);
+    fleetctl.readFleetctlEnvironment(program, context);
   }
   return program;
 }
