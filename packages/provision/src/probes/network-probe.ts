@@ -54,7 +54,7 @@ export async function probeService(
     // A program that is starting may have opened the port on all addresses in the meantime.
     const again = await probeNetwork(probe, target, signal);
     if (again.type !== 'failed' || !isRefused(again)) return again;
-    const answer = `connection refused: the port is open only on ${address}; listen on all addresses`;
+    const answer = `connection refused (the port is open only on ${address}, not on all addresses)`;
     return { type: 'failed', fault: { ...again.fault, code: 'loopback', answer } };
   }
   return first;
