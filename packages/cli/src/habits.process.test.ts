@@ -32,10 +32,11 @@ test.each([
   [
     'list-units --state faild',
     0,
-    'warning: --state "faild" is no usual state; did you mean failed?',
+    'warning: --state "faild" is not a known state; did you mean failed?',
   ],
   ['drain nod-1', 1, 'no machine is "nod-1"; the machines are: host-12, host-56'],
   ['plan --project shop units', 0, 'no instance of this template runs: add "web@: 1"'],
+  ['plan --project shop units', 0, 'or "web@: 0" if that is intended'],
   ['status --timeout 12d', 2, 'such as 30s or 5m'],
 ])('%s says how to go on', async (line, status, text) => {
   cli().unitFile('units/web@.service', simple);

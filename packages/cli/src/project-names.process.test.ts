@@ -1,6 +1,7 @@
 import { RoutedCluster } from '../../api/src/testing/routed-cluster.ts';
 import { createKeyBuilder } from '../../registry/src/records/keys.ts';
 import { MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
+import { ApiProxy } from './testing/api-proxy.ts';
 import { useCliCluster } from './testing/cli-cluster.ts';
 import type { Ended } from './testing/cli-cluster.ts';
 
@@ -104,6 +105,63 @@ test('--exit-code gives 4 for a problem in every format, and 3 without an answer
   expect(await statusOf('status shop -o json --exit-code')).toBe(0);
   expect(await statusOf('status db --exit-code --endpoint unix:/none')).toBe(3);
   expect(await statusOf('status db --endpoint unix:/none')).toBe(4);
+});
+
+test('--exit-code accepts a unit that is not meant to run', async () => {
+  await made.api.request('PUT', '/v1/units/idle.service', {
+    body: { file: '[Service]\nExecStart=/bin/true\n', desiredState: 'inactive' },
+  });
+  expect(await statusOf('status idle')).toBe(3);
+  expect(await statusOf('status db idle --exit-code')).toBe(0);
+  expect(await statusOf('status db idle --exit-code -o json')).toBe(0);
+  made.fail('shop@1.service', 1);
+  expect(await statusOf('status shop --exit-code')).toBe(4);
+  expect(await statusOf('status shop@0 --exit-code')).toBe(0);
+});
+
+test('during an outage of etcd, status shows a project as it was last known', async () => {
+  made.api.cluster.store.outage(true);
+  // The API reports a silent store only after some seconds.
+  while ((await statusOf('list-units')) === 0);
+  expect(await run('status store')).toMatchObject({
+    status: 3,
+    out: expect.stringContaining('3/3 healthy'),
+    err: expect.stringContaining('this is what was known at'),
+  });
+  expect(await run('status db')).toMatchObject({ status: 4, out: '' });
+  made.api.cluster.store.outage(false);
+});
+
+test('events --since keeps health events, which have no time', async () => {
+  const fault = { code: 'status', question: 'GET /up', answer: '500' } as const;
+  made.report('other.service', { check: { status: 'failing', hasPassed: true, fault } });
+  expect((await run('events other --type unit-unhealthy --since 1h')).out).toContain(
+    'unit-unhealthy',
+  );
+});
+
+test('a failed lookup of projects does not fail a command', async () => {
+  const proxy = await ApiProxy.open(cli(), made.endpoint);
+  const refuse = (refused: string): void => {
+    proxy.before = (call, answer) => {
+      const error = { code: 'unavailable', message: 'try again' };
+      if (call === refused) answer.writeHead(503).end(JSON.stringify({ error }));
+    };
+  };
+  try {
+    refuse('GET /v1/projects/store');
+    expect(await proxy.run('events store')).toMatchObject({
+      status: 0,
+      out: expect.stringContaining('db.service'),
+    });
+    refuse('GET /v1/projects');
+    expect(await proxy.run('events other')).toMatchObject({ status: 0 });
+    expect(proxy.calls).not.toContain('GET /v1/units');
+    await proxy.run('stop --no-block other typo');
+    expect(made.api.cluster.store.value(keys.unit('other.service'))).toContain('"loaded"');
+  } finally {
+    proxy.close();
+  }
 });
 
 test('lists take projects and templates', async () => {

@@ -2,6 +2,7 @@
 import type { Browser, Page } from 'playwright-core';
 import { RoutedCluster, shop } from '../../api/src/testing/routed-cluster.ts';
 import { TestSshd } from '../../cli/src/testing/sshd.ts';
+import { createKeyBuilder } from '../../registry/src/records/keys.ts';
 import { go, launchBrowser, openTab, sees, takeListBytes, until } from './testing/browser.ts';
 import { idOf, MadeUpCluster } from './testing/made-up-cluster.ts';
 import { startProxy } from './testing/proxy.ts';
@@ -333,6 +334,12 @@ test.each([
   await page.locator('.projects a').click();
   await sees(page, '.revisions', /2 deploying abcdef0 · <b>long.* 1 not completed/);
   await expectNoSidewaysScroll();
+  // Only a completed revision is offered for a rollback.
+  expect(await page.getByText('Roll back').count()).toBe(0);
+  const { store } = cluster.api.cluster;
+  const key = createKeyBuilder('/muster').project('shop');
+  store.put(key, JSON.stringify({ ...JSON.parse(store.value(key) ?? ''), done: [1] }));
+  await sees(page, '.revisions', '1 deployed');
   expect(await page.locator('main button').allInnerTexts()).toEqual(buttons);
   expect(await page.locator('.journal').count()).toBe(logs);
   if (logs === 0) return;

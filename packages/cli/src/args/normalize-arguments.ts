@@ -57,7 +57,7 @@ function verbFirst(program: Command, argv: readonly string[], programName: Progr
   let statusAt = -1;
   for (let at = 0; at < argv.length; at += 1) {
     const word = argv[at] ?? '';
-    const synonym = habitOf(verbs, word, programName);
+    const synonym = resolveSynonymOrRefuse(verbs, word, programName);
     if (synonym !== undefined) {
       verbs.splice(verbs.lastIndexOf('help') + 1, Infinity, ...synonym);
       command = synonym.reduce<Command | null>((c, verb) => c && findSubcommand(c, verb), program);
@@ -103,7 +103,7 @@ function verbFirst(program: Command, argv: readonly string[], programName: Progr
  * Returns the verbs that a word stands for after these verbs, if it is a synonym.
  * @throws {UsageError} if it is a known mistake
  */
-function habitOf(
+function resolveSynonymOrRefuse(
   verbs: readonly string[],
   word: string,
   programName: ProgramName,

@@ -8,6 +8,7 @@ import type { EventBody } from '@muster/protocol';
 import { InterruptedError, CommandFailedError } from '../args/errors.ts';
 import { expandBraces } from '../args/expand-braces.ts';
 import { collectRepeatedOption, parseCount, parseSeconds } from '../args/option-values.ts';
+import { isUnavailableError } from '../connection/api-errors.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { findMachine } from '../connection/find-machine.ts';
 import { isUnitGlob, unitNameOf } from '../directory/file-names.ts';
@@ -17,7 +18,7 @@ import type { TableCell } from '../output/table.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { formatLocalIso } from '../output/time-text.ts';
 import { untilInterrupted } from '../progress/until-interrupted.ts';
-import { resolveGroupNames } from '../units/group-names.ts';
+import { lookUpGroupNames } from '../units/group-names.ts';
 
 interface Options {
   readonly follow?: boolean;
@@ -36,7 +37,7 @@ export function addEventsCommand(program: Command, context: CommandContext): voi
     .argument('[unit...]', 'only these projects, templates, or names or patterns of units')
     .option('-f, --follow', 'keep printing new events, until Ctrl-C')
     .option('-n, --lines <n>', 'show only the last n events', parseCount)
-    .option('--since <time>', 'start this long ago, such as 10m', parseSeconds)
+    .option('--since <time>', 'hide events known to be older than this, such as 10m', parseSeconds)
     .option('--after <id>', 'start after this event id or etcd revision', parseId)
     .option(
       '--machine <machine>',
@@ -47,7 +48,7 @@ export function addEventsCommand(program: Command, context: CommandContext): voi
     .addOption(outputOption(['text', 'json'], 'output format; json prints one object per line'))
     .action(async (args: string[], options: Options) => {
       const client = context.connect();
-      const names = await resolveGroupNames(client, args);
+      const names = await lookUpGroupNames(client, args);
       const projects = names.filter(({ kind }) => kind === 'project').map(({ name }) => name);
       // The arguments themselves stay, because one may be the name of a destroyed unit.
       const words = [...args.flatMap(expandBraces), ...names.flatMap(({ patterns }) => patterns)];
@@ -93,21 +94,26 @@ function eventFilter(
   { since }: Options,
 ): (event: EventBody) => Promise<boolean> {
   const globs = units.map(compileGlob);
-  const from = Date.now() - (since ?? 0) * 1000;
+  const from = since === undefined ? 0 : Date.now() - since * 1000;
   const deployed = new Set<string>();
-  let hasBegun = since === undefined;
+  const unread = new Set<string>();
   return async ({ type, time, unit, details }) => {
-    // Some events have no time, so all events after the first recent one count.
-    hasBegun ||= time !== null && time >= from;
-    if (projects.length === 0) return hasBegun;
     const project = projects.find((name) => 'project' in details && details.project === name);
-    if (project !== undefined && type === 'rollout-begun') {
-      // A deploy can add units while the events are followed, or destroy some.
-      const rollout = await client.rollout(project).catch(nullOnErrorCode('not-found'));
-      for (const each of rollout?.units ?? []) deployed.add(each.unit);
+    // A deploy can add units while the events are followed, or destroy some.
+    if (project !== undefined && type === 'rollout-begun') unread.add(project);
+    for (const name of unread) {
+      try {
+        const rollout = await client.rollout(name).catch(nullOnErrorCode('not-found'));
+        for (const each of rollout?.units ?? []) deployed.add(each.unit);
+        unread.delete(name);
+      } catch (error) {
+        // The read is repeated at the next event.
+        if (!isUnavailableError(error)) throw error;
+      }
     }
-    const isOwn = unit !== null && (deployed.has(unit) || globs.some((glob) => glob.matches(unit)));
-    return hasBegun && (isOwn || project !== undefined);
+    if (time !== null && time < from) return false;
+    if (projects.length === 0 || project !== undefined) return true;
+    return unit !== null && (deployed.has(unit) || globs.some((glob) => glob.matches(unit)));
   };
 }
 

@@ -25,8 +25,7 @@ export function withMachineOption(command: Command, description: string): Comman
  * @throws {CommandFailedError} if no machine or more than one matches
  */
 export async function findMachine(client: ApiClient, text: string): Promise<string> {
-  const [id] = await findMachines(client, [text]);
-  if (id === undefined) throw new CommandFailedError(`no machine is "${text}"`);
+  const [id = text] = await findMachines(client, [text]);
   return id;
 }
 

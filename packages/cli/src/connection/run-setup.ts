@@ -25,7 +25,7 @@ export async function spawnMusterdSetup(
   const child = startMusterd();
   const show = async ({ type, text, fields }: SetupMessage): Promise<void> => {
     Object.assign(result, fields);
-    if (type === 'result') return;
+    if (type === 'step' && text === '') return;
     terminal.progress(null);
     if (type === 'say' && output === 'text') terminal.print(text);
     else if (type === 'say' || type === 'note') terminal.printError(text);

@@ -54,7 +54,7 @@ export function misspeltStateWarnings(options: FilterOptions): string[] {
   return [...(parseStateFilter(options) ?? [])].flatMap((word) => {
     const near = closestWordWithin(word, commonUnitStates, 2);
     const advice = near === null ? 'try active, failed or unhealthy' : `did you mean ${near}?`;
-    return near === word ? [] : `warning: --state "${word}" is no usual state; ${advice}`;
+    return near === word ? [] : `warning: --state "${word}" is not a known state; ${advice}`;
   });
 }
 

@@ -64,8 +64,8 @@ function withIdleTemplateWarnings(plan: ProjectPlanBody, { units = [] }: Project
   const changes = plan.changes.map((change) => {
     const { unit, action, to, warnings } = change;
     const isStored = action === 'create' && to === 'inactive' && parseUnitName(unit).isTemplate;
-    const line = `${unit.replace(/\.service$/, '')}: 1`;
-    const warning = `no instance of this template runs: add "${line}" under "units:" in muster.yaml`;
+    const key = unit.replace(/\.service$/, '');
+    const warning = `no instance of this template runs: add "${key}: 1" under "units:" in muster.yaml, or "${key}: 0" if that is intended`;
     return isStored && !used.has(unit) ? { ...change, warnings: [...warnings, warning] } : change;
   });
   return { ...plan, changes };

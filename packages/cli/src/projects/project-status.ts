@@ -57,6 +57,14 @@ export async function fetchProjectStatus(client: ApiClient, project: string) {
   };
 }
 
+/** Judges these units, and the instances of these templates, as it is done for a project. */
+export async function areUnitsHealthy(client: ApiClient, names: readonly string[]) {
+  const [all, states] = await Promise.all([client.units(), client.statesAfter(0)]);
+  const chosen = new Set(names);
+  const units = all.filter(({ name }) => chosen.has(name) || chosen.has(templateOrName(name)));
+  return unitGroupStatuses(units, states).every(({ isHealthy }) => isHealthy);
+}
+
 function unitGroupStatuses(
   units: readonly UnitBody[],
   { states, pending }: UnitStatesBody,

@@ -15,15 +15,17 @@ export class ApiProxy {
   readonly #cli: CliCluster;
   readonly #server: Server;
   readonly #socket: string;
+  readonly #endpoint: string;
 
-  private constructor(cli: CliCluster) {
+  private constructor(cli: CliCluster, endpoint: string) {
+    this.#endpoint = endpoint;
     this.#cli = cli;
     this.#socket = path.join(cli.dir, 'proxy.sock');
     this.#server = createServer((asked, answer) => void this.#pass(asked, answer));
   }
 
-  static async open(cli: CliCluster): Promise<ApiProxy> {
-    const proxy = new ApiProxy(cli);
+  static async open(cli: CliCluster, endpoint = cli.socket): Promise<ApiProxy> {
+    const proxy = new ApiProxy(cli, endpoint);
     await once(proxy.#server.listen(proxy.#socket), 'listening');
     return proxy;
   }
@@ -44,7 +46,7 @@ export class ApiProxy {
     this.calls.push(call);
     await this.before(call, answer);
     if (answer.writableEnded || answer.destroyed) return;
-    const socketPath = this.#cli.socket.slice('unix:'.length);
+    const socketPath = this.#endpoint.slice('unix:'.length);
     const passed = request({ socketPath, method, path: url, headers, agent: false }, (real) =>
       real.pipe(answer.writeHead(real.statusCode ?? 502, real.headers)),
     );

@@ -141,7 +141,7 @@ export async function resolveUnitArguments(
   if (selection.missing.length > 0 && context.programName === 'musterctl') {
     const { groupNameHint, resolveGroupNames } = await import('./group-names.ts');
     const bare = selection.missing.flatMap((name) => /^([^@]+)\.service$/.exec(name)?.[1] ?? []);
-    for (const name of await resolveGroupNames(context.connect(), bare)) {
+    for (const name of await resolveGroupNames(context.connect(), bare).catch(() => [])) {
       const hint = groupNameHint(name, verb);
       if (hint !== null) context.terminal.printError(hint);
     }

@@ -4,6 +4,7 @@ import { escapeGlob, parseUnitName, templateOf } from '@muster/core';
 import type { UnitBody } from '@muster/protocol';
 import { expandBraces } from '../args/expand-braces.ts';
 import { isUnitGlob, unitNameOf } from '../directory/file-names.ts';
+import { fetchUnitsForArguments } from './select-units.ts';
 
 /** An argument of a verb that accepts units, templates and projects. */
 export interface ResolvedName {
@@ -43,6 +44,15 @@ export async function resolveGroupNames(
       return { kind: 'project', name: word, patterns: projectPatterns(units, word) };
     return resolveLiteralName(names.has(`${word}@.service`) ? `${word}@` : word);
   });
+}
+
+/** Like `resolveGroupNames`, but lists all units only if an argument is not a known service. */
+export async function lookUpGroupNames(client: ApiClient, args: readonly string[]) {
+  const bare = args.flatMap(expandBraces).filter((word) => bareName.test(word));
+  // Reading single units needs etcd, while the lists are also served during an outage.
+  const units = await fetchUnitsForArguments(client, bare).catch(() => []);
+  const known = units.map(({ name }) => name);
+  return resolveGroupNames(client, args, known);
 }
 
 /** Resolves an argument without asking the cluster: only `web@` stands for several units. */

@@ -6,6 +6,7 @@ import { FailureLogCache } from '../projects/failure-logs.ts';
 import { addFileLocations, nullLineMapper } from '../projects/located-plan.ts';
 import { withFileChanges } from '../projects/plan-files.ts';
 import { planLines, planWarningLines } from '../projects/plan-lines.ts';
+import { restoreHoldNotice } from '../units/change-units.ts';
 import { asPlainObject } from './allowed-calls.ts';
 import { compareRevisions } from './compare-revisions.ts';
 import { httpError } from './guards.ts';
@@ -34,6 +35,11 @@ async function readUndoPlan(client: ApiClient, project: string, undo: number) {
   const style = { machineOf: await hostNamer(client), hasColour: false, isFull: false };
   const { id, base, hasChanges, refusals } = plan;
   const lines = [...planLines(plan, style), ...planWarningLines(plan)];
+  if (plan.changes.some(({ action }) => action === 'leave'))
+    lines.push(
+      `To remove the units that are left, use: musterctl rollout undo --prune ${project} ${undo}`,
+    );
+  if (plan.isHeld === true) lines.push(restoreHoldNotice);
   return { id, base, hasChanges, refusals, lines };
 }
 

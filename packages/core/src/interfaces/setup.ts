@@ -71,8 +71,8 @@ export type SetupRequest =
 
 /** A message of `musterd setup`. The last three types are errors, named after exit statuses. */
 export interface SetupMessage {
-  readonly type: 'step' | 'result' | 'say' | 'note' | 'ask' | 'failed' | 'usage' | 'unreachable';
+  readonly type: 'step' | 'say' | 'note' | 'ask' | 'failed' | 'usage' | 'unreachable';
   readonly text: string;
-  /** Facts for programs, which `-o json` prints at the end. A `result` has nothing else. */
+  /** Facts for programs, which `-o json` prints at the end. An empty step only carries these. */
   readonly fields?: object | undefined;
 }

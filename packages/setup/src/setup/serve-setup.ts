@@ -44,7 +44,8 @@ export async function serveSetupRequest(
     const request = await receive<SetupRequest>();
     const setup = await prepare(request, send);
     await carryOut(setup, request);
-    send('result', '', await machineResult(setup));
+    // An older musterctl takes a new type of message for an error, but ignores these fields.
+    send('step', '', await machineResult(setup));
   } catch (error) {
     send(errorType(error), messageOf(error));
     status = 1;

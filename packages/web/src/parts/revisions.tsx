@@ -56,7 +56,7 @@ export function RevisionList({ of, outcome }: { of: Project; outcome: string }) 
                     Changes
                   </button>
                 )}
-                {canWrite && number !== current && (
+                {canWrite && number !== current && revision.state === 'done' && (
                   <button onClick={() => setUndoTo(number === undoTo ? 0 : number)}>
                     {number === undoTo ? 'Cancel' : 'Roll back …'}
                   </button>
@@ -110,7 +110,8 @@ function UndoPanel({ project, to, onDone }: { project: string; to: number; onDon
     setSent({});
     requestJson<ProjectAppliedBody>(path, { undo: to, base, plan: id }).then(
       onDone,
-      (error: unknown) => setSent({ problem: messageOf(error) }),
+      (error: unknown) =>
+        setSent({ problem: `${messageOf(error)}\nCancel and reopen for a new plan.` }),
     );
   };
   return (

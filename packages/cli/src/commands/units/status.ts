@@ -5,7 +5,6 @@ import {
   healthCheckNote,
   describeCrash,
   explainFailure,
-  groupBy,
   unitFactsOf,
   isActive,
   parseUnitName,
@@ -46,7 +45,10 @@ export function addStatusCommand(program: Command, context: CommandContext): voi
       '--machine <machine>',
       `ask this machine, even if another one has the unit: ${machineArgHelp}`,
     )
-    .option('--exit-code', 'exit with status 4 if anything is wrong, and 3 only without an answer')
+    .option(
+      '--exit-code',
+      'exit with status 4 if anything is wrong, and 3 if the cluster cannot be reached',
+    )
     .addOption(textFormatOption())
     .action((args: string[], options: Options) =>
       args.length === 0 ? showCluster(context, options) : showUnits(context, args, options),
@@ -113,7 +115,14 @@ async function select(
   args: string[],
 ): Promise<Selection> {
   const client = connect();
-  const units = await fetchUnitsIncludingKept(client, args);
+  let outage: ApiError | undefined;
+  // Units are read from etcd, but a project can be shown as it was last known.
+  const units = await fetchUnitsIncludingKept(client, args).catch((error: unknown) => {
+    if (!(error instanceof ApiError) || error.status !== 503 || programName === 'fleetctl')
+      throw error;
+    outage = error;
+    return [];
+  });
   const selection = { ...selectUnits(args, units), projects: [] };
   if (selection.missing.length === 0 || programName === 'fleetctl') return selection;
   // This code is loaded on demand, so that the status of a unit does not wait for it.
@@ -122,6 +131,7 @@ async function select(
   const known = units.map(({ name }) => name);
   const names = await resolveGroupNames(client, args, known);
   const named = names.filter(({ kind }) => kind === 'project');
+  if (outage !== undefined && named.length < names.length) throw outage;
   const projects = await Promise.all(named.map(({ name }) => fetchProjectStatus(client, name)));
   const rest = names.filter(({ kind }) => kind !== 'project').map(({ name }) => name);
   return { ...selectUnits(rest, await fetchUnitsIncludingKept(client, rest)), projects };
@@ -137,52 +147,48 @@ async function showUnits(context: CommandContext, args: string[], options: Optio
       throw new UsageError('--machine needs a unit, not a project');
     for (const name of selection.missing)
       context.terminal.printError(`Unit ${name} does not exist.`);
-    statuses = [
-      ...selection.missing.map(() => unknownStatus(context)),
-      ...(output === 'text'
-        ? await showStatus(context, selection, options)
-        : await showData(context, selection, output, exitCode)),
-    ];
+    statuses = selection.missing.map(() => unknownStatus(context));
+    if (output === 'text') statuses.push(...(await showStatus(context, selection, options)));
+    else await showData(context, selection, output);
+    if (exitCode) {
+      // systemctl also calls a finished job or a stopped unit not active, so the cluster decides.
+      statuses = statuses.filter((status) => status !== notActive);
+      if (await hasProblems(context.connect(), selection)) statuses.push(notActive);
+    }
+    if (exitCode || selection.projects.length > 0) assertFreshResponse(context);
   } catch (error) {
     if (!isUnavailableError(error) || exitCode) throw error;
     throw new ExitStatusError(unknownStatus(context), error.message, { cause: error });
   }
-  if (exitCode) assertFreshResponse(context);
   const worst = Math.max(0, ...statuses);
   if (worst !== 0) throw new ExitStatusError(exitCode ? exitStatus.needsAttention : worst);
 }
 
-/**
- * Prints what the cluster knows about each unit and project. It sends no request to the machines.
- * @returns their exit statuses if `isJudged`, and otherwise none
- */
+async function hasProblems(client: ApiClient, { units, projects }: Selection): Promise<boolean> {
+  const { areUnitsHealthy } = await import('../../projects/project-status.ts');
+  const names = units.map(({ name }) => name);
+  return projects.some((each) => each.hasProblems) || !(await areUnitsHealthy(client, names));
+}
+
+/** Prints what the cluster knows about each unit and project, without asking the machines. */
 async function showData(
   { terminal, connect }: CommandContext,
   { units, projects }: Selection,
   output: 'json' | 'yaml',
-  isJudged: boolean,
-): Promise<number[]> {
+): Promise<void> {
   const client = connect();
   // A unit kept since a restore may have no record in etcd. Print its selected entry instead.
   const details = await Promise.all(
     units.map(async (unit) => (await client.unit(unit.name)) ?? (unit.keptOn ? unit : null)),
   );
   await printData(terminal, output, [...details.filter((unit) => unit !== null), ...projects]);
-  if (!isJudged) return [];
-  const [all, states] = await Promise.all([client.units(), client.statesAfter(0)]);
-  const statesOf = groupBy(states.states, ({ unit }) => unit);
-  const isWell = ({ name }: SelectableUnit): boolean =>
-    parseUnitName(name).isTemplate
-      ? templateSummaryLine(name, all, states).areAllActive
-      : (statesOf.get(name)?.every(isServingAndHealthy) ?? false);
-  return units.every(isWell) && !projects.some((each) => each.hasProblems) ? [] : [notActive];
 }
 
 /** Prints each unit and project as text. @returns their exit statuses */
 async function showStatus(
   context: CommandContext,
   selection: Selection,
-  { machine, exitCode = false }: Options,
+  { machine }: Options,
 ): Promise<number[]> {
   const client = context.connect();
   const { terminal, programName } = context;
@@ -224,7 +230,7 @@ async function showStatus(
     const { printProjectStatus } = await import('../../projects/print-project-status.ts');
     await printProjectStatus(context, project);
     const isDown = project.units.some(({ isHealthy }) => !isHealthy);
-    statuses.push(isDown || (exitCode && project.hasProblems) ? notActive : 0);
+    statuses.push(isDown ? notActive : 0);
   }
   return statuses;
 }

@@ -25,7 +25,7 @@ import type { LiveScreen } from '../../output/live-screen.ts';
 import { machineLabel } from '../../output/machine-label.ts';
 import { pluralize } from '../../output/plain-text.ts';
 import { untilInterrupted } from '../../progress/until-interrupted.ts';
-import { resolveGroupNames } from '../../units/group-names.ts';
+import { lookUpGroupNames } from '../../units/group-names.ts';
 import { filterByUnit, selectUnits } from '../../units/select-units.ts';
 
 interface Options extends ListOptions, FilterOptions {
@@ -57,7 +57,7 @@ async function top(
   options: Options,
 ): Promise<void> {
   const client = context.connect();
-  const names = (await resolveGroupNames(client, args))
+  const names = (await lookUpGroupNames(client, args))
     .flatMap(({ patterns }) => patterns)
     .map((word) => (isUnitGlob(word) ? word : unitNameOf(word)));
   const query = await queryOf(client, names, options);
