@@ -11,6 +11,7 @@ function read(fleet: string, service = '', strategy = 'blue-green') {
 
 test('a routed service with an automatic port may be blue-green', () => {
   expect(read(routed, 'CacheDirectory=web')).toEqual({ isBlueGreen: true, problems: [] });
+  expect(read(routed, 'RuntimeDirectory=%p\nPIDFile=%t/web/pid').problems).toEqual([]);
   expect(read('', '', 'rolling')).toEqual({ isBlueGreen: undefined, problems: [] });
   expect(read(routed, '', 'green').problems).toEqual([
     'Strategy=green is neither rolling nor blue-green',
@@ -26,6 +27,11 @@ test.each([
   [`${routed}\nSticky=yes`, '', 'the data of Sticky=yes'],
   [`${routed}\nSticky=no`, 'StateDirectory=web', 'the data of StateDirectory=web'],
   [routed, 'ExecStartPre=/usr/bin/docker create --name web%i nginx', 'container name'],
+  [routed, 'ExecStart=podman run --cidfile=%t/%n.ctr-id nginx', 'the ID file of --cidfile'],
+  [routed, 'ExecStart=/usr/bin/docker compose up', 'a Compose project'],
+  [routed, 'ExecStart=/usr/bin/docker-compose up', 'a Compose project'],
+  [routed, 'PIDFile=/run/%N.pid', 'cannot share PIDFile=/run/%N.pid'],
+  [routed, 'RuntimeDirectory=web\nPIDFile=/run/web.pid', 'cannot share PIDFile='],
 ])('%j with %j is refused', (fleet, service, reason) => {
   expect(read(fleet, service)).toEqual({
     isBlueGreen: undefined,

@@ -1,8 +1,9 @@
-import { optionValues } from '../unit-file/parser.ts';
+import { expandNameSpecifiers } from '../files/paths.ts';
+import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { surgeNameOf } from '../unit-file/surge-name.ts';
 import { checkUnitName } from '../unit-file/unit-name.ts';
-import { fleetSection } from './option-values.ts';
+import { fleetSection, splitWords } from './option-values.ts';
 import type { UnitResources } from './resources.ts';
 import { localDataMounts } from './sticky.ts';
 
@@ -47,16 +48,32 @@ export function blueGreenObstacle(
   const data = localDataMounts(file, name)[0]?.option ?? (isSticky ? 'Sticky=yes' : null);
   if (data !== null)
     return `${twice}, and both would write the data of ${data}: keep the data in another unit, or remove it`;
-  if (namesContainerByArgument(file))
-    return `${twice}, which cannot share the container name of --name: use ContainerName= in a .container file`;
+  const shared = sharedContainerHandle(file) ?? sharedPidFile(file, name);
+  if (shared !== null) return `${twice}, which cannot share ${shared}`;
   return checkUnitName(surgeNameOf(name)) === null ? null : 'needs a shorter unit name';
 }
 
-/** Such a unit usually removes the container of that name first, which would be the old version. */
-function namesContainerByArgument(file: UnitFile): boolean {
+/** Returns what would let one version stop or remove the other's container, with a remedy. */
+function sharedContainerHandle(file: UnitFile): string | null {
   const commands = ['ExecStartPre', 'ExecStart']
     .flatMap((option) => optionValues(file, 'Service', option))
-    .filter((command) => /\b(?:docker|podman)\s/.test(command));
-  const all = [...commands, ...optionValues(file, 'Container', 'PodmanArgs')];
-  return all.some((words) => /--name[=\s]/.test(words));
+    .filter((command) => /\b(?:docker|podman)(?:-compose)?\s/.test(command));
+  const all = [...commands, ...optionValues(file, 'Container', 'PodmanArgs')].join('\n');
+  if (/--name[=\s]/.test(all))
+    return 'the container name of --name: use ContainerName= in a .container file';
+  if (/--(?:cidfile|pod-id-file)[=\s]/.test(all))
+    return 'the ID file of --cidfile or --pod-id-file: use a .container file without it';
+  const isCompose = commands.some((command) => /(?:\s|docker-|podman-)compose\s/.test(command));
+  return isCompose ? 'a Compose project: use a .container file' : null;
+}
+
+/** A surge copy has its own PID file only in a runtime directory, because those are renamed. */
+function sharedPidFile(file: UnitFile, name: string): string | null {
+  const written = lastOption(file, 'Service', 'PIDFile') ?? '';
+  if (written === '') return null;
+  const path = /^(?:\/var\/run|\/run|%t)\/(.+)/.exec(expandNameSpecifiers(name, written))?.[1];
+  const isOwn = optionValues(file, 'Service', 'RuntimeDirectory')
+    .flatMap((value) => splitWords(expandNameSpecifiers(name, value)))
+    .some((word) => path?.startsWith(`${word.replace(/:.*/, '')}/`) === true);
+  return isOwn ? null : `PIDFile=${written}: write a full path in a RuntimeDirectory=`;
 }

@@ -116,6 +116,11 @@ export function surgeFaultOf(
   { unit, copy: own }: ChangeMember,
 ): (ChangeFault & { readonly machine: string }) | null {
   if (surgeVersionOf(model.snapshot, unit.name) !== unit.hash) return null;
+  const sidecar = dependencyStoppedWith(model.snapshot, unit);
+  if (sidecar !== null) {
+    const reason = `its surge copy needs ${sidecar}, which stops when the instance restarts: use Wants= for it, or remove Strategy=blue-green`;
+    return { code: 'failed', reason, invocationId: null, machine: own.machine };
+  }
   const copy = currentSurgeCopy(model.snapshot, unit);
   if (copy !== undefined && model.hosts.has(copy.machine)) {
     const fault = rollingChangeFaultOf(model, copy);
@@ -132,6 +137,20 @@ export function surgeFaultOf(
   if (refusal === null || !isFull || !upTimer.hasRunLasted(spec.name, placementMs)) return null;
   const reason = `no machine can take its surge copy (${refusal.reason})`;
   return { code: 'failed', reason, invocationId: null, machine: host.id };
+}
+
+/** Returns a unit through which systemd would pass the instance's restart on to its surge copy. */
+function dependencyStoppedWith(snapshot: ClusterSnapshot, { name, hash }: Unit): string | null {
+  const own = unitFactsIn(snapshot, name, hash).stopping;
+  const needed = new Set(own.stoppedBy);
+  for (const other of needed) {
+    const unit = snapshot.units.get(other);
+    const stoppedBy =
+      unit === undefined ? [] : unitFactsIn(snapshot, other, unit.hash).stopping.stoppedBy;
+    if (stoppedBy.includes(name) || own.stops.includes(other)) return other;
+    for (const each of stoppedBy) needed.add(each);
+  }
+  return null;
 }
 
 /** Whether a surge copy of this template or unit still exists on a machine with an agent. */

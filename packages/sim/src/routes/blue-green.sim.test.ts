@@ -33,13 +33,19 @@ function send(request: ProjectApplyRequest): void {
   void applyProject(writer, 'shop', { ...request, prune: true, most: 100 });
 }
 
-function deploy(version: string, { count = 2, health = 'after-1', more = '' } = {}): void {
+function deploy(
+  version: string,
+  { count = 2, health = 'after-1', more = '', sidecar = '' } = {},
+): void {
   const file = `[Service]\nExecStart=/bin/${version}\nEnvironment=HEALTH=${health}\n[X-Fleet]\nPorts=auto\nRoute=${shopHost}\nCheck=/up\nCheckStartSec=5s\nMinReadySec=2s\nStrategy=blue-green\n${more}\n`;
   const instances = Array.from({ length: count }, (_, i) => `web@${i + 1}.service`);
   send({
     units: [
       { name: 'web@.service', file, desiredState: 'inactive', isCounted: true },
       ...instances.map((name) => ({ name, desiredState: 'launched' as const })),
+      ...(sidecar === ''
+        ? []
+        : [{ name: 'side.service', file: sidecar, desiredState: 'launched' as const }]),
     ],
   });
 }
@@ -123,6 +129,19 @@ test('a version that never passes gets no request, and no instance is touched', 
     await until(() => !versions().includes('bad'));
     await pass(10);
     expect([served, versions(), startsOfInstances()]).toEqual([['v1'], ['v1', 'v1'], starts]);
+  }));
+
+test('a sidecar that would stop the surge copy fails the update before the switch', () =>
+  play(1, 1, async () => {
+    const starts = startsOfInstances();
+    const sidecar =
+      '[Unit]\nPartOf=web@1.service\n[Service]\nExecStart=/bin/side\n[X-Fleet]\nPorts=auto\n';
+    deploy('v2', { count: 1, more: '[Unit]\nRequires=side.service', sidecar });
+    await pass(30);
+    expect([served, versions(), startsOfInstances()]).toEqual([['v1'], ['v1'], starts]);
+    expect(JSON.stringify(scene.records.fields('change/web@.service'))).toContain(
+      'its surge copy needs side.service',
+    );
   }));
 
 test.each<[string, () => void]>([

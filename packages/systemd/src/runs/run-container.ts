@@ -1,7 +1,6 @@
 import { embeddedSectionPrefix, optionValues, parseUnitName } from '@muster/core';
 import type { ExecRequest, UnitFile, UnitOption } from '@muster/core';
-import { withSharedSelinuxLabel } from '@muster/core/files';
-import { expandNameSpecifiers } from '@muster/core/files';
+import { expandNameSpecifiers, withSharedSelinuxLabel } from '@muster/core/files';
 import { deriveService } from '../commands/service-copy.ts';
 import type { OriginalService } from '../commands/service-copy.ts';
 import { mountDependenciesOf, parseOptionLines, quoteExecWords } from './run-services.ts';
