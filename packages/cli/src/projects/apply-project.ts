@@ -15,7 +15,7 @@ import { restoreHoldNotice } from '../units/change-units.ts';
 import { FailureLogCache, stuckRolloutMessage } from './failure-logs.ts';
 import { nullLineMapper } from './located-plan.ts';
 import type { PlanWithLocations } from './located-plan.ts';
-import { planAtomicUndo } from './plan-atomic-undo.ts';
+import { hasFailedUnit, planAtomicUndo } from './plan-atomic-undo.ts';
 import { fetchPlan, printPlan, printPlanRefusals, throwUnitErrors } from './plan-project.ts';
 import type { FetchedPlan, DesiredProject } from './plan-project.ts';
 import type { ApplyOptions } from './project-options.ts';
@@ -168,7 +168,7 @@ export async function followRollout(
     }
   }
   const rollout = isText ? end.rollout : end.rollout && (await runs.added(end.rollout));
-  if (options.atomic === true && end.result === 'stuck' && rollout !== null)
+  if (options.atomic === true && end.result === 'stuck' && rollout && hasFailedUnit(rollout))
     return undoStuckRevision(apply, rollout);
   await printResult(apply, end.result, rollout);
   const note = options.atomic === true ? '; it is not undone if it fails' : '';
@@ -176,6 +176,8 @@ export async function followRollout(
     throw new InterruptedError(`interrupted; the rollout goes on${note}`);
   if (end.result !== 'done') {
     const text = failureText(apply, number, end) + (end.result === 'timed-out' ? note : '');
+    if (options.atomic === true && end.result === 'stuck')
+      terminal.printError(`Revision ${number} is not undone, because no unit has failed.`);
     throw new CommandFailedError(labelAndEscape(text, machineOf));
   }
   progress?.showDestroyed();
@@ -196,8 +198,8 @@ async function undoStuckRevision(apply: Following, rollout: RolloutBody): Promis
     const text = `revision ${rollout.number} of ${project} has failed: ${rollout.why}. ${outcome}`;
     throw new CommandFailedError(labelAndEscape(text, machineOf));
   };
-  const { request, plan } = await planAtomicUndo(apply, rollout).catch((error: unknown) =>
-    fail('stuck', `It is not undone: ${messageOf(error)}`),
+  const { request, plan, remaining } = await planAtomicUndo(apply, rollout).catch(
+    (error: unknown) => fail('stuck', `It is not undone: ${messageOf(error)}`),
   );
   const undoOptions = { ...options, block: true, atomic: false, plan: plan.id };
   await applyProject(
@@ -205,7 +207,10 @@ async function undoStuckRevision(apply: Following, rollout: RolloutBody): Promis
     { project, request, locator: nullLineMapper },
     undoOptions,
   ).catch((error: unknown) => fail('stuck', `Its undo is not done: ${messageOf(error)}`));
-  return fail('undone', `The units of revision ${plan.restores} are back`);
+  const back = `The units of revision ${plan.restores} are back`;
+  if (remaining.length === 0) return fail('undone', back);
+  const command = `${apply.programName} destroy ${remaining.join(' ')}`;
+  return fail('undone', `${back}, but the added units stay. To remove them: ${command}`);
 }
 
 /**
