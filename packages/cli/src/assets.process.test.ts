@@ -3,7 +3,11 @@ import path from 'node:path';
 import { parseUnitFile } from '@muster/core';
 import { verifyConfinedText } from '@muster/core/confinement';
 import { sourcesWithDigests } from '@muster/core/files';
+import { createExplainer } from '@muster/scheduler';
+import { assetMergeKey } from '../../api/src/files/merge-assets.ts';
+import type { AssetMerge } from '../../api/src/files/merge-assets.ts';
 import { setLimits } from '../../api/src/limits/write-limits.ts';
+import { applyProject } from '../../api/src/projects/apply-project.ts';
 import { m1, m2, simple, useCliCluster } from './testing/cli-cluster.ts';
 import { writeFiles } from './testing/write-files.ts';
 
@@ -50,7 +54,10 @@ async function deploy(version: string, isCompleted = true): Promise<void> {
   rmSync(path.join(current().dir, 'dist'), { recursive: true, force: true });
   writeFiles(current().dir, { [`dist/${version}`]: '', [`dist/static/${version}.js`]: version });
   expect(await run(apply)).toMatchObject({ status: 0 });
-  if (!isCompleted) return;
+  if (isCompleted) await complete();
+}
+
+async function complete(): Promise<void> {
   const { project } = await stored();
   const completed = { ...project, done: [...project.done, project.revision] };
   await current().cluster.units.projects.switchTo({
@@ -105,6 +112,26 @@ test('a lost bundle is built again, and a lost earlier version is left out with 
   await current().keepers.lose(first.digest);
   expect(await run(apply)).toMatchObject(ending(0, '/srv/site/static lacks its assets'));
   expect(await files()).toEqual(['b', ...scripts('b')]);
+});
+
+test('the assets are merged again if a revision is completed during the merge', async () => {
+  await deploy('a');
+  const { text: file } = await stored();
+  for (const version of 'bcd') await deploy(version);
+  await deploy('e', false);
+  const { digest } = await stored();
+  const earlierCounts: number[] = [];
+  const mergeAssets = async (merges: readonly AssetMerge[]) => {
+    if (earlierCounts.push(merges[0]?.earlier.length ?? 0) === 1) await complete();
+    return new Map(merges.map((merge) => [assetMergeKey(merge), digest]));
+  };
+  const { units } = current().cluster;
+  const writer = { units, explainer: createExplainer(), origin: { by: 'root' }, mergeAssets };
+  await applyProject(writer, 'shop', {
+    units: [{ name: 'shop-web@.service', file, desiredState: 'inactive' }],
+  });
+  expect(earlierCounts).toEqual([4, 3]);
+  expect(await stored()).toMatchObject({ digest, project: { revision: 6 } });
 });
 
 test('an undo goes ahead if its bundle cannot be built', async () => {

@@ -48,3 +48,6 @@ export class DeployerWriteBudgets {
     throw new HttpError(429, 'over-budget', message, { headers: { 'Retry-After': `${seconds}` } });
   }
 }
+
+/** Each entry is charged this much, because it takes disk space even if its content is known. */
+export const budgetBytesPerTreeEntry = 256;

@@ -3,6 +3,7 @@ import { NotFoundError } from '@muster/core';
 import { selectedFiles, buildSelection, treeLimits } from '@muster/core/files';
 import type { Digest, Manifest, TreeStore } from '@muster/core/files';
 import { treeDigest, localTreeQuery, treeUploadQuery } from '@muster/protocol/schemas/tree-schemas';
+import { budgetBytesPerTreeEntry } from '../access/hourly-budgets.ts';
 import { addAuditFields } from '../http/audit.ts';
 import type { Caller } from '../http/caller.ts';
 import type { ApiContext } from '../http/context.ts';
@@ -38,8 +39,6 @@ interface TreeRequest extends ApiContext {
 
 /** A manifest is charged at most this much against `BodyMemoryLimit`, so that any one fits. */
 const maxCountedBytes = 16 * 1024 ** 2;
-/** Each entry is charged this much, because it takes disk space even if its content is known. */
-const entryBytes = 256;
 
 export function fileHandlers(context: ApiContext): HandlersOf<typeof fileOperations> {
   const streams = new FileStreams();
@@ -93,7 +92,7 @@ async function putTree(request: TreeRequest): Promise<void> {
   const selection = await transfer.take(Math.ceil(manifest.entries.length / 8));
   const sent = selectedFiles(manifest, selection).reduce((sum, { size }) => sum + size, length);
   exchange.budget?.spend('etcd', downloads.join().length);
-  exchange.budget?.spend('files', sent + manifest.entries.length * entryBytes);
+  exchange.budget?.spend('files', sent + manifest.entries.length * budgetBytesPerTreeEntry);
   let isUnread = true;
   async function* chunks(): AsyncGenerator<Uint8Array> {
     isUnread = false;

@@ -2,7 +2,9 @@ import { Readable } from 'node:stream';
 import { messageOf } from '@muster/core';
 import { buildSelection, mergeEarlierAssets } from '@muster/core/files';
 import type { Digest, Manifest, TreeContentStream } from '@muster/core/files';
+import { budgetBytesPerTreeEntry } from '../access/hourly-budgets.ts';
 import type { ApiContext } from '../http/context.ts';
+import type { ProjectByteBudget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { tryMachinesInOrder } from './ask-machines.ts';
 import { rankKeepersForUpload } from './holders.ts';
@@ -26,6 +28,7 @@ export function assetMergeKey(merge: AssetMerge): string {
 export async function storeMergedAssets(
   context: ApiContext & { readonly signal: AbortSignal },
   merges: readonly AssetMerge[],
+  budget: ProjectByteBudget | undefined,
 ): Promise<MergedAssetTrees> {
   const { units, self, signal } = context;
   const merged = new Map<string, Digest>();
@@ -36,13 +39,13 @@ export async function storeMergedAssets(
       rankKeepersForUpload(snapshot, merge.own, self.machineId),
       {
         here: (store) =>
-          buildTree(merge, {
+          buildTree(merge, budget, {
             read: async (each) => (await store.manifest(each)) ?? throwMissing(each),
             add: (manifest, files) =>
               storeAndReplicateTree(context, store, { manifest, files, downloads: [] }),
           }),
         there: (client) =>
-          buildTree(merge, {
+          buildTree(merge, budget, {
             read: (each) => client.treeManifest(each, signal),
             add: (manifest, files) => client.putTree(manifest, files, { signal }),
           }),
@@ -59,7 +62,11 @@ interface Keeper {
   readonly add: (manifest: Manifest, files: TreeContentStream) => Promise<unknown>;
 }
 
-async function buildTree(merge: AssetMerge, keeper: Keeper): Promise<Digest> {
+async function buildTree(
+  merge: AssetMerge,
+  budget: ProjectByteBudget | undefined,
+  keeper: Keeper,
+): Promise<Digest> {
   const own = await keeper.read(merge.own);
   const earlier = [];
   for (const each of merge.earlier)
@@ -72,7 +79,9 @@ async function buildTree(merge: AssetMerge, keeper: Keeper): Promise<Digest> {
     throw new HttpError(409, 'refused', message, { cause });
   }
   const noFiles = { selection: buildSelection(manifest, () => false), chunks: Readable.from([]) };
-  if (manifest !== own) await keeper.add(manifest, noFiles);
+  if (manifest === own) return own.digest;
+  budget?.spend('files', manifest.entries.length * budgetBytesPerTreeEntry);
+  await keeper.add(manifest, noFiles);
   return manifest.digest;
 }
 

@@ -18,6 +18,7 @@ import type { ProjectAppliedBody, ProjectPlanBody, ProjectApplyRequest } from '@
 import { projectNotConfinedError } from '../access/deployer-rights.ts';
 import { budgetBytesForUnits } from '../access/hourly-budgets.ts';
 import { protectTreesFromGc } from '../files/check-texts.ts';
+import { assetMergeKey } from '../files/merge-assets.ts';
 import type { AssetMerge, MergedAssetTrees } from '../files/merge-assets.ts';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { ProjectByteBudget } from '../http/exchange.ts';
@@ -132,14 +133,14 @@ function withStoredFiles({ request: { units = [] }, wanted }: RevisionDraft): Pr
 /**
  * Stores the unit files, and then switches the project to a new revision in one transaction. Before
  * that nothing has changed, and after it the leader does the rest. A second call writes nothing.
- * @param merged - the trees of `Assets=`, once they have been built
+ * @param merged - the trees of `Assets=`, as far as they are built. Null goes on without them.
  * @throws {HttpError} 409 when it is refused, or when another apply has come first
  */
 export async function applyProject(
   writer: ProjectApplyContext,
   name: string,
   request: ProjectApplyRequest,
-  merged?: MergedAssetTrees,
+  merged: MergedAssetTrees | null = new Map(),
 ): Promise<ProjectAppliedBody> {
   const { units, budget } = writer;
   let asked = request;
@@ -153,10 +154,11 @@ export async function applyProject(
     const isPlanned = last !== undefined && last.id === asked.plan;
     const forecast = isPlanned ? last.forecast : forecastRollout(writer.explainer, planned);
     assertAllowed(planned, forecast);
-    const { assetMerges } = planned.wanted;
-    if (assetMerges.length > 0 && merged === undefined)
-      return mergeAssetsAndApply(writer, name, asked, assetMerges);
-    const draft = merged ? draftRevision(snapshot, name, asked, reader, merged) : planned;
+    // A revision that is completed during a merge changes which earlier versions are wanted.
+    const missing = planned.wanted.assetMerges.filter((each) => !merged?.has(assetMergeKey(each)));
+    if (missing.length > 0 && merged !== null)
+      return mergeAssetsAndApply(writer, name, asked, missing, merged);
+    const draft = merged?.size ? draftRevision(snapshot, name, asked, reader, merged) : planned;
     const { project, next } = draft;
     const change = withSynced(draft, next.isNeeded ? switchOf(writer, draft, forecast) : null);
     const files = filesToStore(draft);
@@ -182,15 +184,16 @@ async function mergeAssetsAndApply(
   name: string,
   request: ProjectApplyRequest,
   merges: readonly AssetMerge[],
+  built: MergedAssetTrees,
 ): Promise<ProjectAppliedBody> {
-  const merging: Promise<MergedAssetTrees> =
-    writer.mergeAssets?.(merges) ?? Promise.resolve(new Map());
+  if (writer.mergeAssets === undefined) return applyProject(writer, name, request, null);
+  const merging = writer.mergeAssets(merges).then((more) => new Map([...built, ...more]));
   if (request.undo === undefined) return applyProject(writer, name, request, await merging);
   const merged = await withTimeout(merging, undoMergeMs, realTimer).catch(messageOf);
   if (merged instanceof Map) return applyProject(writer, name, request, merged);
   const why = typeof merged === 'string' ? merged : 'the keepers have not stored them in time';
   const warnings = [`the assets of the undone version are not kept: ${why}`];
-  return { ...(await applyProject(writer, name, request, new Map())), warnings };
+  return { ...(await applyProject(writer, name, request, null)), warnings };
 }
 
 function switchTo(

@@ -19,7 +19,7 @@ export function projectHandlers(context: ApiContext): HandlersOf<typeof projectO
   const read = async (exchange: HttpExchange): Promise<Parameters<typeof applyProject>> => {
     const request = await readValidJson(exchange, projectApplyRequest);
     const mergeAssets = (merges: readonly AssetMerge[]) =>
-      storeMergedAssets({ ...context, signal: exchange.signal }, merges);
+      storeMergedAssets({ ...context, signal: exchange.signal }, merges, exchange.budget);
     const writer = { ...writeContextOf(exchange, context), budget: exchange.budget, mergeAssets };
     return [writer, projectInPath(exchange), request];
   };
