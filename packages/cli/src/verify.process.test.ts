@@ -1,4 +1,4 @@
-import { cpSync, mkdirSync, readFileSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { simple, useCliCluster } from './testing/cli-cluster.ts';
 import type { Ended } from './testing/cli-cluster.ts';
@@ -213,10 +213,8 @@ test('--confined names the file, the line, the rule and a remedy', async () => {
   ]);
 });
 
-test('the example shop can be confined without Strategy=, as its README says', async () => {
-  cpSync(path.join(__dirname, '../../../units/shop'), `${cli().dir}/shop`, { recursive: true });
-  const web = 'shop/shop-web@.service';
-  cli().unitFile(web, readFileSync(`${cli().dir}/${web}`, 'utf8').replace(/^Strategy=.*/m, ''));
-  const ended = await verify('--confined', 'shop');
+test('the example shop can be confined', async () => {
+  const ended = await verify('--confined', path.join(__dirname, '../../../units/shop'));
   expect(ended).toMatchObject({ status: 0, out: expect.stringContaining('can be confined') });
+  expect(ended.out).toContain('warning: Strategy=blue-green has no effect');
 });

@@ -2,7 +2,11 @@
 
 export { quotaUsageOf } from './confinement/amounts.ts';
 export type { QuotaUsage } from './confinement/amounts.ts';
-export { verifyConfinedText, confineUnit } from './confinement/confine-unit.ts';
+export {
+  verifyConfinedText,
+  confinementWarnings,
+  confineUnit,
+} from './confinement/confine-unit.ts';
 export { projectMachineMismatch } from './confinement/machines.ts';
 export { readConfinedMark } from './confinement/mark.ts';
 export {

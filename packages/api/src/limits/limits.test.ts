@@ -68,6 +68,17 @@ test('a plan shows the sandbox only when it changes, and systemd sees only confi
   await expect(set('bank', { ...quota, ...ports(8000) })).rejects.toThrow('still allows 8000');
 });
 
+test('Strategy=blue-green falls back to a rolling update, with a warning', async () => {
+  const routed = '[X-Fleet]\nPorts=auto\nRoute=shop.example.com';
+  const units = [unit('shop-a', `${routed}\nStrategy=blue-green`)];
+  expect(await plan({ units })).toMatchObject({
+    refusals: [],
+    changes: [{ warnings: expect.arrayContaining([expect.stringContaining('a rolling update')]) }],
+  });
+  await rollOut(...units);
+  expect(await apply({ units: [unit('shop-a', routed)] })).toMatchObject({ hasChanges: false });
+});
+
 test('each known way out of the sandbox is refused, and nothing is stored', async () => {
   for (const [section, line, rule] of escapes) {
     const lines = `[${section}]\n${line}\n`;

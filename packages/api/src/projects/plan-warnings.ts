@@ -1,4 +1,5 @@
 import { isHolder, templateOrName, unitFactsIn } from '@muster/core';
+import { confinementWarnings } from '@muster/core/confinement';
 import { treeDigestsBySource } from '@muster/core/files';
 import type { PlannedUnitChangeBody } from '@muster/protocol';
 import { machinesWithTree } from '../files/holders.ts';
@@ -48,12 +49,18 @@ export function planWarningFinder(
           `no machine has the files for ${place}, so it cannot start: apply the directory as it was then`,
       );
   };
+  const given = new Map(draft.request.units?.map(({ name, file }) => [name, file]));
+  const ofLimits = (unit: string): string[] =>
+    draft.limits === null
+      ? []
+      : confinementWarnings(given.get(unit) ?? given.get(templateOrName(unit)));
   return (change) => [
     ...ofData(change),
     ...(hashes.has(change.unit) ? ofSharedData(change.unit) : []),
     ...(peers.get(change.unit) ?? []),
     ...ofPlace(change),
     ...ofFiles(change),
+    ...ofLimits(change.unit),
     ...[wanted.assetWarnings.get(templateOrName(change.unit)) ?? []].flat(),
     ...[ofRoutes.get(change.unit) ?? []].flat(),
     ...(ofLostRoutes.get(change.unit) ?? []),

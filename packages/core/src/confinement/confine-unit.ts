@@ -1,3 +1,4 @@
+import { fleetSection } from '../options/option-values.ts';
 import { quadletTypeIn } from '../quadlet/stored-text.ts';
 import { UnitFileSyntaxError } from '../runtime/errors.ts';
 import { namedCredentials } from '../unit-file/named-credentials.ts';
@@ -112,11 +113,25 @@ function keyOf({ section, name, value }: UnitOption): string {
   return `[${section}]${name}=${/^(?:true|on|1)$/.test(value) ? 'yes' : value}`;
 }
 
-/** Returns the lines to drop silently, such as an earlier sandbox that an undo brings back. */
+/** Returns the lines to drop, such as an earlier sandbox that an undo brings back. */
 function tolerated(type: string, file: UnitFile, project: string): UnitOption[] {
   const isMarked = file.options.map(keyOf).includes(keyOf(confinementMarkOption(project)));
   const earlier = isMarked ? sandboxOptions(type, file, readSandboxLimits(project, file)) : [];
-  return [...impliedByDynamicUser, ...earlier];
+  const strategies = ['rolling', 'blue-green'].map((value) => ({
+    section: fleetSection,
+    name: 'Strategy',
+    value,
+  }));
+  return [...impliedByDynamicUser, ...earlier, ...strategies];
+}
+
+/** Warns that `confineUnit` drops `Strategy=blue-green`, as the sandbox has no rules for surge copies. */
+export function confinementWarnings(text: string | undefined): string[] {
+  const file = text?.includes('blue-green') === true ? tryParseUnitFile(text) : null;
+  if (file === null || lastOption(file, fleetSection, 'Strategy') !== 'blue-green') return [];
+  return [
+    'Strategy=blue-green has no effect in a project with limits: the unit gets a rolling update',
+  ];
 }
 
 function faultOf(

@@ -46,7 +46,6 @@ describe.each(labSystems)('a confined shop on %s', (system) => {
     await admin(`${/musterctl (login .*)/.exec(invitation)?.[1]} --directory /root/ci`);
     await lab.sh(1, `printf secret | ${asDeployer} credential set shop-db-password`);
     await lab.sh(1, `cp -r ${units}/shop /root; echo '${more}' >>/root/shop/shop-worker.service`);
-    await lab.sh(1, 'sed -i /^Strategy=/d /root/shop/shop-web@.service');
     await deployer('apply --yes /root/shop');
   });
   afterAll(() => lab.down());

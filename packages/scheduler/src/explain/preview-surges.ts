@@ -1,5 +1,6 @@
 import { blueGreenObstacle, tryParseUnitFile, withoutSurgePrefix } from '@muster/core';
 import type { Unit, UnitWrite } from '@muster/core';
+import { readConfinedMark } from '@muster/core/confinement';
 import { holderOf } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { surgeCopyWrite } from '../surge/plan-surge-copies.ts';
@@ -41,8 +42,9 @@ export function surgeCapacityWarnings(
 /** Suggests `Strategy=blue-green` for a unit that is restarted in place, if it could have it. */
 export function blueGreenSuggestion({ specs, snapshot }: Model, name: string): string | null {
   const spec = specs.get(name);
-  const file = tryParseUnitFile(snapshot.files.get(spec?.hash ?? ''));
-  if (spec === undefined || file === null) return null;
+  const text = snapshot.files.get(spec?.hash ?? '') ?? '';
+  const file = tryParseUnitFile(text);
+  if (spec === undefined || file === null || readConfinedMark(text) !== null) return null;
   return blueGreenObstacle(file, name, spec.requirements) === null
     ? 'requests wait while it restarts: Strategy=blue-green in [X-Fleet] starts the new version beside the old one'
     : null;

@@ -113,7 +113,7 @@ async function confinementCheck(
   sources: readonly VerifiedSource[],
 ): Promise<Check> {
   if (project === null) throw missingProject();
-  const { confineUnit, defaultDenyAddresses, unprivilegedPorts } =
+  const { confinementWarnings, confineUnit, defaultDenyAddresses, unprivilegedPorts } =
     await import('@muster/core/confinement');
   const limits = {
     project,
@@ -126,7 +126,19 @@ async function confinementCheck(
   return (name, text) => {
     // A file with a syntax error is skipped here, because `verifyUnit` reports it.
     const refusals = tryParseUnitFile(text) ? confineUnit(name, text, limits, units).refusals : [];
-    return refusals.map(({ line, code, message }) => ({ line, severity: 'error', code, message }));
+    return [
+      ...refusals.map(({ line, code, message }): LintFinding => ({
+        line,
+        severity: 'error',
+        code,
+        message,
+      })),
+      ...confinementWarnings(text).map((message): LintFinding => ({
+        line: null,
+        severity: 'warning',
+        message,
+      })),
+    ];
   };
 }
 
