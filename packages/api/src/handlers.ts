@@ -76,7 +76,7 @@ export function createApiRoutes(options: ApiRoutesOptions): readonly ApiRoute[] 
     ...credentialHandlers(options),
     ...fileHandlers(options),
     ...backupHandlers(options, options.backups),
-    ...restoreHandlers(options),
+    ...restoreHandlers(options, options.access),
     ...eventHandlers(options),
   };
   const routes = Object.entries(handlers).map(([path, methods]) => ({ path, methods }));

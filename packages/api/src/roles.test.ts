@@ -32,6 +32,7 @@ const forAnybody = ['POST /v1/join'];
 const forAllRoles = [...forAnybody, 'POST /v1/renew', 'GET /v1/version', 'GET /v1/openapi.json'];
 const forWorkers = [
   ...forAllRoles,
+  'POST /v1/join/role',
   'GET /v1/routes/ca',
   'GET /v1/trees',
   'GET /v1/trees/{digest}',

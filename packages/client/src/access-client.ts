@@ -13,6 +13,8 @@ export function tokenAndCertClient({ json }: RequestFunctions) {
   return {
     /** Sends the token's secret. Prefer `joinCluster`, which verifies the server first. */
     join: (request: JoinRequest) => json<IssuedCertificates>('POST', '/v1/join', request),
+    tokenRole: (secret: string) =>
+      json<Pick<TokenInfoBody, 'role'>>('POST', '/v1/join/role', { secret }),
     renewCertificate: () => json<IssuedCertificates>('POST', '/v1/renew'),
     createToken: (request: CreateTokenRequest) => json<NewTokenBody>('POST', '/v1/tokens', request),
     tokens: () => json<{ readonly tokens: readonly TokenInfoBody[] }>('GET', '/v1/tokens'),

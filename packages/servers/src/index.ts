@@ -23,6 +23,7 @@ export {
   saveCertificates,
 } from './members/own-certificates.ts';
 export { etcdEndpointAddresses, findEtcdMember, maxVoters } from './members/plan-members.ts';
+export { findAuthority } from './members/renew-certificates.ts';
 export { addServerToRoster } from './members/add-server.ts';
 export { trustRestoredEtcd } from './notices/accept-restored-store.ts';
 export { ClusterAdmissionState } from './notices/admission.ts';
@@ -34,7 +35,10 @@ export {
 } from './notices/ask-machines.ts';
 export { lastKnownAddresses, MachineAddressFile } from './notices/known-machines.ts';
 export { stepDownMarkerFile, steppedDownMessage } from './notices/notice-files.ts';
+export { oldCaNoticeFile } from './notices/old-ca-notices.ts';
+export type { OldCaNotice } from './notices/old-ca-notices.ts';
 export { createRestoreNotice } from './notices/server-rounds.ts';
+export { signRestoreNotice } from './notices/signed-notice.ts';
 export { etcdLivenessWindowMs } from './notices/store-watch.ts';
 export { RevocationFile } from './notices/revocation-file.ts';
 export type { VerifiedEtcdReport } from './notices/ask-machines.ts';

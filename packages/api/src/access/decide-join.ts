@@ -61,6 +61,7 @@ export function decideJoinIdentity(facts: JoinFacts): Identity {
     before?.role === role &&
     before.project === token.project &&
     before.revoked === undefined &&
+    before.hasOldKeys !== true &&
     (machine === undefined || before.keyHash === keyHash);
   if (machine === undefined) assertOneRolePerName(before, token, origin.at);
   else if (!isSame) assertIdIsFree(facts);
@@ -101,7 +102,7 @@ function assertIdIsFree({ name, token, before, present }: JoinFacts): void {
     );
   }
   // The existing worker may only be rebooting, and a newcomer would inherit its units and metadata.
-  if (before !== null && token.role === 'worker') {
+  if (before !== null && before.hasOldKeys !== true && token.role === 'worker') {
     throw new ConflictError(
       `${before.hostname} has joined with the machine-id ${name} and another key; if this machine replaces it, run "musterctl machine forget ${name}" on a server first`,
     );

@@ -16,7 +16,7 @@ import { validateBody, readValidJson } from '../v1/check-body.ts';
 import { serverApiUrls } from './cluster-access.ts';
 import type { ClusterAuthServices } from './cluster-access.ts';
 import { snapshotWithProjectLimits } from './deployer-rights.ts';
-import { handleCertificateRenewal, handleJoin, JoinRateLimiter } from './join.ts';
+import { findToken, handleCertificateRenewal, handleJoin, JoinRateLimiter } from './join.ts';
 import type { accessOperations } from './operations.ts';
 import { revokeCertificates } from './revoke.ts';
 
@@ -42,6 +42,14 @@ export function accessHandlers(
       POST: answer(200, (exchange, access) =>
         handleJoin(exchange, { access, units, limits, clock }),
       ),
+    },
+    '/v1/join/role': {
+      POST: answer(200, async (exchange, access) => {
+        const { secret } = await readValidJson(exchange, schemas.tokenRoleRequest);
+        const from = exchange.req.socket.remoteAddress ?? 'socket';
+        limits.assertNotBlocked(from);
+        return { role: (await findToken(secret, from, { access, units, limits, clock })).role };
+      }),
     },
     '/v1/renew': { POST: answer(200, handleCertificateRenewal) },
     '/v1/tokens': {

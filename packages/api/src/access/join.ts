@@ -126,7 +126,7 @@ async function readRequest(exchange: HttpExchange): Promise<JoinRequest> {
   }
 }
 
-async function findToken(
+export async function findToken(
   secret: string,
   from: string,
   { access, limits, clock }: JoinContext,

@@ -13,6 +13,15 @@ export const accessOperations = {
       errors: [...errors, 'clock-skew', 'machine-present', 'too-many-attempts'],
     },
   },
+  '/v1/join/role': {
+    POST: {
+      summary: 'Returns the role of a token, so that a worker knows whether to become a server.',
+      roles: ['worker', 'server'],
+      body: access.tokenRoleRequest,
+      responses: { 200: access.tokenRoleResponse },
+      errors: ['no-authority', 'too-many-attempts'],
+    },
+  },
   '/v1/renew': {
     POST: {
       summary: "Renews the caller's certificates for the same key, even if they are not valid yet.",

@@ -25,6 +25,7 @@ import {
   acceptRestoreRequest,
   releaseKeptCopiesRequest,
 } from '@muster/protocol/schemas/restore-schemas';
+import type { ClusterAuthServices } from '../access/cluster-access.ts';
 import { setCredential } from '../credentials/write-credential.ts';
 import { addAuditFields, addAuditUnits } from '../http/audit.ts';
 import { writeContextOf } from '../http/context.ts';
@@ -40,13 +41,20 @@ import type { restoreOperations } from './operations.ts';
 import { HttpError } from '../http/http-error.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
 
-export function restoreHandlers(context: ApiContext): HandlersOf<typeof restoreOperations> {
+export function restoreHandlers(
+  context: ApiContext,
+  access?: ClusterAuthServices,
+): HandlersOf<typeof restoreOperations> {
   return {
     '/v1/restore': {
       GET: async (exchange) => {
         const isOpen = (await context.units.cluster()).snapshot().restore?.hold === 'held';
         const refusal = isOpen ? await restoreAcceptanceBlocker(context.servers) : null;
-        await snapshotGetHandler(context, (snapshot) => renderRestore(snapshot, refusal))(exchange);
+        const withOldKeys = await machinesWithOldKeys(access);
+        await snapshotGetHandler(context, (snapshot) => ({
+          ...renderRestore(snapshot, refusal),
+          ...(withOldKeys.length === 0 ? {} : { withOldKeys }),
+        }))(exchange);
       },
     },
     '/v1/restore/accept': {
@@ -62,6 +70,13 @@ export function restoreHandlers(context: ApiContext): HandlersOf<typeof restoreO
     '/v1/machines/{id}/kept-files': { GET: (exchange) => getKeptFiles(exchange, context) },
     '/v1/local/kept-files': { GET: (exchange) => getOwnKeptFiles(exchange, context) },
   };
+}
+
+async function machinesWithOldKeys(access?: ClusterAuthServices): Promise<string[]> {
+  const holders = (await access?.registry.follow())?.holders().values() ?? [];
+  return [...holders].flatMap(({ name, hasOldKeys, revoked }) =>
+    hasOldKeys === true && revoked === undefined ? name : [],
+  );
 }
 
 async function postRelease(exchange: HttpExchange, context: ApiContext): Promise<void> {

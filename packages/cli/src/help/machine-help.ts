@@ -10,7 +10,7 @@ export const setupHelp = {
   },
   join: {
     details:
-      'It needs root. The token decides whether the machine becomes a server or a worker. A machine that the cluster knows needs none, for example after a restore; an old server sets its data aside and copies the new. If it is interrupted, run it again.',
+      'It needs root. The token decides whether the machine becomes a server or a worker. A machine that the cluster knows needs none, for example after a restore; an old server sets its data aside and copies the new. It offers the same to a server whose etcd keeps exiting. With a token for servers, a worker becomes a server, and its units keep running. If it is interrupted, run it again.',
     examples: [
       ['join --wait 10m 10.0.0.1 -', 'reads the token from stdin; waits for a server'],
       ['join 10.0.0.9', 'brings this machine back, to the server at that address'],
@@ -37,7 +37,10 @@ export const setupHelp = {
   recover: {
     details:
       'It needs root. It is "restore" from the data of this server, for a cluster that has lost most of its servers for good. It is refused if another server has newer data. It stops etcd while it copies the data, and needs room for two copies. If it is interrupted, run it again.',
-    examples: [['recover', 'makes this server the only one']],
+    examples: [
+      ['recover', 'makes this server the only one'],
+      ['recover --new-keys --force', 'replaces the keys of a working cluster, as after a theft'],
+    ],
   },
 } as const;
 

@@ -119,6 +119,14 @@ export function missingMachinesMessage(body: RestoreStatusBody): string | null {
   return `The units of ${machineList(body, body.missing)} will start elsewhere.`;
 }
 
+/** Names the machines that have not joined since `--new-keys`. */
+export function oldKeysNotes(body: RestoreStatusBody): string[] {
+  if (body.withOldKeys === undefined) return [];
+  return [
+    `The old keys still open ${machineList(body, body.withOldKeys)}. Run "musterctl join" with a new token there, or "musterctl machine forget" for a machine that is lost.`,
+  ];
+}
+
 export function machineDisplayName(
   { hostnames }: RestoreStatusBody,
   machine: string | null,

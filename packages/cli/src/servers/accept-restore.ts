@@ -22,6 +22,7 @@ import {
   restorePreviewTable,
   keptCopiesTable,
   missingMachinesMessage,
+  oldKeysNotes,
   resumingWorkNotes,
   staysKeptAfterHold,
 } from './accept-lines.ts';
@@ -62,6 +63,7 @@ export async function acceptRestore(
   };
   const run = { ...context, client: context.connect(), options, say };
   assertFreshResponse(context);
+  say(...oldKeysNotes(first));
   // Save first. This throws if any file cannot be saved, so that nothing is replaced then.
   const saved = save === undefined ? {} : { saved: await saveFiles(run, first, save) };
   let body = first;

@@ -40,6 +40,8 @@ export interface RecoverRequest {
   readonly address?: string;
   /** Go on although the cluster has a majority, or another server has newer data. */
   readonly isForced: boolean;
+  /** Replace the cluster's certificate authorities. */
+  readonly hasNewKeys?: true;
 }
 
 export interface RestoreRequest extends Omit<RecoverRequest, 'verb'> {

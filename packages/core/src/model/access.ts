@@ -62,6 +62,8 @@ export interface Identity {
   /** The id of the token used to get the newest certificate. Null if none was, as in a renewal. */
   readonly token: string | null;
   readonly revoked?: Origin;
+  /** The CAs were replaced, and this machine has not joined since. It is still expected back. */
+  readonly hasOldKeys?: true;
   readonly modRevision: Revision;
 }
 

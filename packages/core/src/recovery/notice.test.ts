@@ -40,6 +40,12 @@ test.each<[string, Partial<NoticeReceiverState>, RestoreNotice, RestoreNoticeOut
   ['a hiccup', { store: 'unsure' }, noticeOf(first), 'unsure'],
   ['--force, for a worker', { store: 'works' }, forced, 'follow'],
   ['--force, for a server', { role: 'server', store: 'works' }, forced, 'step-down'],
+  [
+    '--new-keys, for a worker',
+    { store: 'works' },
+    noticeOf({ ...first, isForced: true, hasNewKeys: true }),
+    'step-down',
+  ],
   ['a higher revision', { revision: 1000 }, noticeOf(first), 'ahead'],
   ['--force against a higher revision', { revision: 1000, store: 'works' }, forced, 'ahead'],
   ['another cluster', { cluster: 'd' }, forced, 'outdated'],

@@ -10,7 +10,7 @@ export interface RestoreNotice {
   /** The id of the cluster, which a restore keeps. */
   readonly cluster: string;
   /** Null if muster has never restored this cluster. */
-  readonly restore: (RestoreIdentity & Pick<Restore, 'server' | 'isForced'>) | null;
+  readonly restore: (RestoreIdentity & Pick<Restore, 'server' | 'isForced' | 'hasNewKeys'>) | null;
   readonly isHeld: boolean;
   /** The IP addresses of the servers. */
   readonly servers: readonly string[];
@@ -71,7 +71,8 @@ export interface EtcdLogPosition {
 /**
  * What a machine does with a restore notice. Only the first three outcomes change anything.
  * - `follow`: a worker switches to the notice's servers, and trusts the restored etcd.
- * - `step-down`: a server stops its etcd, and waits for `musterctl join`.
+ * - `step-down`: a server stops its etcd, and waits for `musterctl join`. After `--new-keys` a
+ *   worker waits too, because its certificates no longer open the restored etcd.
  * - `update`: the notice is about the machine's own etcd, and is saved. A machine that has lost
  *   contact also switches to the notice's servers.
  * - `outdated`: the machine has newer information.
@@ -136,5 +137,5 @@ export function evaluateRestoreNotice(
   const outlives = isOpen && notice.at > followed.at;
   const servesLater = machine.role === 'server' && isSameRestore(machine.restore, own);
   if (!isLater && (!outlives || servesLater)) return 'outdated';
-  return machine.role === 'worker' ? 'follow' : 'step-down';
+  return machine.role === 'worker' && restore.hasNewKeys !== true ? 'follow' : 'step-down';
 }

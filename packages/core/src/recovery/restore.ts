@@ -71,6 +71,8 @@ export interface Restore {
   readonly isForced: boolean;
   /** Absent if an older version has made the restore. */
   readonly revocations?: RestoredRevocations;
+  /** The operator used `--new-keys`, so the restore has replaced the certificate authorities. */
+  readonly hasNewKeys?: true;
   readonly hold: RestoreHoldState;
   /** Who confirmed `musterctl accept`. Absent until the restore is accepted. */
   readonly acceptedBy?: Origin;

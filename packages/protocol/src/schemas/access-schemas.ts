@@ -41,6 +41,9 @@ export const joinRequest = strictObject({
   details: Type.Optional(details),
 });
 
+export const tokenRoleRequest = strictObject({ secret: joinRequest.properties.secret });
+export const tokenRoleResponse = Type.Object({ role });
+
 export const issuedCertificatesResponse = Type.Object(
   {
     cluster: Type.String({ description: 'The name of the cluster, for people.' }),

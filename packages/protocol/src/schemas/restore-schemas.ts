@@ -104,6 +104,9 @@ export const restoreStatusResponse = Type.Object(
         description: 'The secrets that are newer on machines than in the backup.',
       }),
     ),
+    withOldKeys: Type.Optional(
+      stringList('The IDs of the machines that have not joined since `--new-keys`.'),
+    ),
     hostnames: Type.Record(Type.String(), Type.String(), { description: 'By machine ID.' }),
     refusal: nullableString('Why the restore cannot be accepted now.'),
     silentSince,

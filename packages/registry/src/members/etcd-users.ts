@@ -31,6 +31,20 @@ export class EtcdUsers {
     await this.#change((auth) => auth.authEnable());
   }
 
+  /**
+   * Removes all users and roles, also those that muster has not made, and adds one server's user.
+   * Authentication is off meanwhile, so only the caller must be able to reach this etcd.
+   */
+  async resetTo(server: string): Promise<void> {
+    await this.#change((auth) => auth.authDisable());
+    const { users } = await this.#store.request('list its users', ({ auth }) => auth.userList());
+    for (const name of users) await this.#change((auth) => auth.userDelete({ name }));
+    const { roles } = await this.#store.request('list its roles', ({ auth }) => auth.roleList());
+    for (const role of roles) await this.#change((auth) => auth.roleDelete({ role }));
+    await this.addServer(server);
+    await this.enforce();
+  }
+
   /** Adds the user of a server, which gets the role root. */
   async addServer(name: string): Promise<void> {
     await this.#change((auth) => auth.roleAdd({ name: 'root' }), /already exists/);

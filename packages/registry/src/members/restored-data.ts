@@ -129,6 +129,20 @@ export class RestoredEtcdEditor {
     });
   }
 
+  /**
+   * Stores new CAs with the records of their holders. It also deletes the internal CA of routes and
+   * the ACME account, which the leader creates again for the next certificate.
+   */
+  async replaceAuthorities(authorities: Authorities, holders: readonly Identity[]): Promise<void> {
+    const keys = this.#keys;
+    const ops = [
+      put(keys.authorities, JSON.stringify(authorities)),
+      ...[keys.routeAuthority, keys.accountKey, keys.acme].map((key) => remove(key)),
+      ...holders.map((holder) => put(keys.holder(holder.name), encodeIdentity(holder, newNonce()))),
+    ];
+    for (const op of ops) await this.#store.txn({ success: [op] });
+  }
+
   async #all(range: KeyRange, at?: Revision): Promise<StoredKey[]> {
     const first = get(range, { limit: pageKeys, ...(at === undefined ? {} : { revision: at }) });
     const { gets, revision } = await this.#store.txn({ success: [first] });

@@ -48,4 +48,5 @@ export const { parse: parseHolder } = singletonCodec<Identity>({
   origin: field.origin,
   token: field.nullable(field.text),
   revoked: field.optional(field.origin),
+  hasOldKeys: field.trueOrAbsent,
 });

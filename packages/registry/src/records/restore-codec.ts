@@ -23,6 +23,7 @@ export const { encodeWithoutNonce: encodeRestore, parse: parseRestore } = single
   revocations: field.optional(
     field.object({ carried: field.texts, reported: field.texts, isComplete: field.flag }),
   ),
+  hasNewKeys: field.trueOrAbsent,
   hold: field.oneOf(restoreHoldStates),
   acceptedBy: field.optional(field.origin),
   late: field.optional(field.texts),

@@ -21,7 +21,12 @@ export function createJoinAndRevokeHooks(
         );
       }
       const { clusterId, machines } = (await units.cluster()).snapshot();
-      const { boundTo, serverProblem, actedOn } = details;
+      const { memberOf, boundTo, serverProblem, actedOn } = details;
+      if (typeof memberOf === 'string' && memberOf !== clusterId) {
+        throw new ConflictError(
+          'this machine belongs to another cluster; run "musterctl leave" first',
+        );
+      }
       if (typeof boundTo === 'string' && boundTo !== clusterId) throw foreignUnitsError();
       const before = await roster.read();
       if (typeof actedOn === 'number' && actedOn > before.revision)

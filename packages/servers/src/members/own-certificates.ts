@@ -5,8 +5,10 @@ import type { IssuedCertificates } from '@muster/protocol';
 import { createKey, certificateExpiryOf } from '@muster/trust';
 
 /** Returns the private key of this machine, and creates it if there is none. */
-export async function ensureMachineKey(state: string): Promise<string> {
-  const path = tlsPaths(state, 'api').key;
+export async function ensureMachineKey(
+  state: string,
+  path = tlsPaths(state, 'api').key,
+): Promise<string> {
   const stored = await readFileIfPresent(path);
   if (stored !== null) return stored;
   const key = createKey();
@@ -24,8 +26,9 @@ export async function saveCertificates(
     const texts = use === 'api' ? credentials : credentials.etcd;
     if (texts === undefined) continue;
     const { ca, cert } = tlsPaths(state, use);
-    await writeFileAtomically(ca, texts.ca, 0o600);
     await writeFileAtomically(cert, texts.cert, 0o600);
+    // The API's CA comes last, because it tells `join` whether a change of keys is complete.
+    await writeFileAtomically(ca, texts.ca, 0o600);
   }
 }
 
@@ -34,5 +37,5 @@ export async function checkCertificateExpiry(state: string, now: number): Promis
   const end = certificateExpiryOf(await readFile(tlsPaths(state, 'api').cert, 'utf8'));
   if (now < end) return null;
   const day = new Date(end).toISOString().slice(0, 10);
-  return `the certificate of this machine expired on ${day}; run musterctl join again, with a new token`;
+  return `the certificate of this machine expired on ${day}; run musterctl join again, with a new token, or "musterctl recover" on one server if those of all servers have expired`;
 }

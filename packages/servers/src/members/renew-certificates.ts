@@ -103,7 +103,7 @@ const overlap = 500;
  * that etcd rejects. It relies only on etcd storing values verbatim, so etcd may be running.
  * @returns null if the file does not contain the key
  */
-async function findAuthority(database: string, cert: string): Promise<CaKeyPair | null> {
+export async function findAuthority(database: string, cert: string): Promise<CaKeyPair | null> {
   const fingerprint = caFingerprintOf(cert);
   let text = '';
   for await (const chunk of createReadStream(database, 'latin1')) {

@@ -49,7 +49,10 @@ export function stepDownMarkerFile(state: string): NoticeFile {
   return new NoticeFile(state, 'etcd/stepped-down.json');
 }
 
-export function steppedDownMessage({ servers: [address = 'ADDRESS'] }: RestoreNotice): string {
+export function steppedDownMessage({ servers, restore }: RestoreNotice): string {
+  const [address = 'ADDRESS'] = servers;
+  if (restore?.hasNewKeys === true)
+    return `the cluster has new keys; run "musterctl join ${address} TOKEN" here, with a new token`;
   return `the cluster was restored without this server, so its etcd is stopped; run "musterctl join ${address}" here`;
 }
 

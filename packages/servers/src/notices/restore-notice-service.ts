@@ -99,13 +99,13 @@ export class RestoreNoticeService implements LocalEtcdStatusApi {
 
   /** Checks whether the cluster was restored without this server. No unit may start before that. */
   async begin(): Promise<void> {
-    if (this.#isServer) await this.#askIfDue();
+    await (this.#isServer ? this.#askIfDue() : this.#follower.facts());
     this.#refuse();
   }
 
   /** Returns why this server must not trust its store, or null if no restore has replaced it. */
   async objection(): Promise<string | null> {
-    if (!this.#isServer) return null;
+    if (!this.#isServer) return this.refusal;
     await this.#askIfDue();
     if (this.refusal === null) this.#watch.answered();
     this.#watch.asked();
@@ -283,7 +283,7 @@ export class RestoreNoticeService implements LocalEtcdStatusApi {
 
   async #stopEtcd(): Promise<void> {
     this.#refuse();
-    if (this.#hasStoppedEtcd) return;
+    if (this.#hasStoppedEtcd || !this.#isServer) return;
     await systemctl('stop', '--no-block', etcdService);
     this.#hasStoppedEtcd = true;
   }

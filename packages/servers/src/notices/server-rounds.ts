@@ -9,6 +9,7 @@ import { lastKnownAddresses } from './known-machines.ts';
 import type { MachineAddress, MachineAddressFile } from './known-machines.ts';
 import type { VerifiedNotice } from './notice-files.ts';
 import type { RestoreNoticeSender } from './notice-sender.ts';
+import { OldCaNoticeSender } from './old-ca-notices.ts';
 import { signRestoreNotice } from './signed-notice.ts';
 
 interface RoundOptions extends MemberContext {
@@ -29,10 +30,12 @@ const joinLastsMs = 60_000;
 /** Every 10 s while etcd works, a server saves the machines' addresses and sends its notice. */
 export class RestoreNoticeLoop {
   readonly #options: RoundOptions;
+  readonly #oldCaSender: OldCaNoticeSender;
   #readAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: RoundOptions) {
     this.#options = options;
+    this.#oldCaSender = new OldCaNoticeSender(options.state);
   }
 
   /** @returns whether the next round should come soon */
@@ -42,6 +45,7 @@ export class RestoreNoticeLoop {
     const view = await registry.access.follow();
     const { restore, isAnnounced, revision } = await admin.notices.grounds();
     const old = oldMachines(restore, view);
+    await this.#oldCaSender.send(old, view.holders(), { limitMs: callTimeoutMs, signal });
     const before = [...old, ...(await machines.load())];
     const present = await this.#present(isLeading, this.#awaitsAddress(view, before));
     const known = lastKnownAddresses(view.holders().values(), present, before);

@@ -32,6 +32,7 @@ export function verifyRestoreNotice(
         firstRevision: restore.count('firstRevision'),
         server: restore.text('server'),
         isForced: restore.flag('isForced'),
+        ...restore.marks('hasNewKeys'),
       },
       isHeld: f.flag('isHeld'),
       servers: f.listOfTexts('servers'),

@@ -1,7 +1,12 @@
 import { lookup } from 'node:dns/promises';
-import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ApiError, joinCluster, UnreachableError, urlOfAddress } from '@muster/client';
+import {
+  ApiError,
+  joinCluster,
+  UnreachableError,
+  urlOfAddress,
+  WrongClusterError,
+} from '@muster/client';
 import { InvalidInputError, isMachineRole, messageOf, recordVersion } from '@muster/core';
 import type { JoinRequest } from '@muster/core';
 import {
@@ -10,19 +15,17 @@ import {
   isEtcdLocation,
   isOwnAddress,
   ports,
-  tlsPaths,
   writeMembership,
 } from '@muster/host';
 import type { Membership } from '@muster/host';
 import {
   checkCertificateExpiry,
   findEtcdMember,
-  LocalEtcd,
   maxVoters,
   ensureMachineKey,
   saveCertificates,
 } from '@muster/servers';
-import { caFingerprintOf, splitJoinToken } from '@muster/trust';
+import { splitJoinToken } from '@muster/trust';
 import {
   checkCanRunEtcd,
   checkPortIsFree,
@@ -36,9 +39,12 @@ import {
   pendingCaFileName,
   removeStateFiles,
 } from '../setup/local-state.ts';
-import { startMusterd, stopMusterd } from '../setup/services.ts';
+import { startMusterd, stopMusterd, withMusterdStopped } from '../setup/services.ts';
 import { SetupError, waitFor } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
+import { confirmNewRole, isServerToken } from './become-server.ts';
+import { otherClusterError, prepareKeyChange } from './change-keys.ts';
+import type { KeyChange } from './change-keys.ts';
 import { splitClusterWarning } from './evaluate-rejoin.ts';
 import { confirmJoin, NeedsTokenError, rejoin } from './rejoin.ts';
 import { lastRevisionIfRestored, switchToStore } from './switch-store.ts';
@@ -58,7 +64,6 @@ interface Outcome {
 export async function join(setup: Setup, request: JoinRequest): Promise<void> {
   const { facts, say } = setup;
   const { token, waitMs } = request;
-  if (token !== null) await assertNoOtherCluster(setup, splitJoinToken(token).fingerprint);
   const { membership, when } = await retrying(setup, waitMs, () =>
     token === null ? byCertificate(setup, request) : byToken(setup, { ...request, token }),
   );
@@ -71,7 +76,11 @@ export async function join(setup: Setup, request: JoinRequest): Promise<void> {
       : 'musterd is running and starts at boot.';
   say(`${facts.hostname} (${address}) is a ${role} ${when}. ${more}`);
   if (when !== 'now' && token !== null) {
-    say('The token was not used. For another role, run musterctl leave first.');
+    const other =
+      role === 'worker'
+        ? 'A valid token for servers makes this machine a server, if the named server is upgraded.'
+        : 'To make this machine a worker, run musterctl leave first.';
+    say(`The token was not used. ${other}`);
   }
 }
 
@@ -91,13 +100,22 @@ async function byCertificate(setup: Setup, request: JoinRequest): Promise<Outcom
 
 /** Joins with the token, unless the existing certificates of this machine are sufficient. */
 async function byToken(setup: Setup, request: TokenRequest): Promise<Outcome> {
+  const change = await prepareKeyChange(setup, splitJoinToken(request.token).fingerprint);
+  if (change !== null) {
+    const membership = await enrol(setup, request, change).catch((error: unknown) => {
+      throw error instanceof WrongClusterError ? otherClusterError(setup) : error;
+    });
+    return { membership, when: 'now' };
+  }
   let failure: Error | null = null;
+  let outcome: Outcome | null = null;
   try {
-    if (setup.membership?.etcd === null) return await byCertificate(setup, request);
+    if (setup.membership?.etcd === null) outcome = await byCertificate(setup, request);
   } catch (error) {
     if (!(error instanceof NeedsTokenError) && !isUnavailable(error)) throw error;
     failure = error;
   }
+  if (outcome !== null) return (await becomeServer(setup, request, outcome.membership)) ?? outcome;
   const valid = await validMembership(setup);
   if (failure instanceof NeedsTokenError) {
     // The machine's old servers accept it but the named one does not, so there are two clusters.
@@ -107,12 +125,19 @@ async function byToken(setup: Setup, request: TokenRequest): Promise<Outcome> {
   return { membership: await enrol(setup, request), when: 'now' };
 }
 
-async function assertNoOtherCluster(setup: Setup, fingerprint: string): Promise<void> {
-  const { state } = setup.config;
-  if (setup.membership === null && (await new LocalEtcd(state).token()) === null) return;
-  if (caFingerprintOf(await readFile(tlsPaths(state, 'api').ca, 'utf8')) === fingerprint) return;
-  const leave = setup.membership === null ? 'leave --force' : 'leave';
-  throw new SetupError(`this machine belongs to another cluster; run "musterctl ${leave}" first`);
+/** Makes a worker a server while its units keep running. Null unless the token is for that. */
+async function becomeServer(
+  setup: Setup,
+  request: TokenRequest,
+  membership: Membership,
+): Promise<Outcome | null> {
+  if (membership.role !== 'worker' || !(await isServerToken(setup, request))) return null;
+  // A rejoin has stopped musterd, and the operator may decline the question.
+  await startMusterd(setup, membership);
+  await confirmNewRole(setup, membership);
+  // The server gives a machine's id a new role only while no musterd runs with it.
+  const joined = await withMusterdStopped(setup, () => enrol({ ...setup, membership }, request));
+  return { membership: joined, when: 'now' };
 }
 
 /** Returns the membership if the cluster still accepts it. The token is not needed then. */
@@ -122,7 +147,8 @@ async function validMembership(setup: Setup): Promise<Membership | null> {
     return null;
   const { registry } = await connectToEtcd(setup, membership);
   const holder = await registry.access.holder(membership.machine).catch(() => null);
-  return holder !== null && holder.revoked === undefined ? membership : null;
+  // The roles differ if a worker was interrupted while it became a server.
+  return holder?.role === membership.role && holder.revoked === undefined ? membership : null;
 }
 
 function isUnavailable(error: unknown): error is UnreachableError | ApiError {
@@ -146,7 +172,7 @@ async function retrying<T>(setup: Setup, waitMs: number, act: () => Promise<T>):
 }
 
 /** Exchanges the token for certificates, tests them against etcd, and writes the membership. */
-async function enrol(setup: Setup, request: TokenRequest): Promise<Membership> {
+async function enrol(setup: Setup, request: TokenRequest, change?: KeyChange): Promise<Membership> {
   const { config, facts, step, membership: former } = setup;
   const { state } = config;
   const pinned = former?.address ?? null;
@@ -156,7 +182,7 @@ async function enrol(setup: Setup, request: TokenRequest): Promise<Membership> {
   const problem = former === null ? await checkPortIsFree(address, 'api') : null;
   if (problem !== null) throw new SetupError(problem);
   step('creating the key');
-  const key = await ensureMachineKey(state);
+  const key = change?.key ?? (await ensureMachineKey(state));
   // The server evaluates these facts, because only it knows the token's role and cluster.
   const own = {
     boundTo: await clusterIdOfLocalUnits(setup),
@@ -170,14 +196,14 @@ async function enrol(setup: Setup, request: TokenRequest): Promise<Membership> {
     token: request.token,
     key,
     machine: { id: facts.id, hostname: facts.hostname, address },
-    details: own,
+    details: { ...own, ...change?.details },
   });
   const { role, details } = credentials;
   if (!isMachineRole(role) || !isEtcdLocation(details)) {
     throw new SetupError('the server has not said where etcd is; install the same version on both');
   }
   step('saving the certificates');
-  await saveCertificates(state, credentials);
+  await (change?.install(credentials) ?? saveCertificates(state, credentials));
   const membership: Membership = {
     role,
     machine: facts.id,

@@ -1,6 +1,11 @@
 import { lookup } from 'node:dns/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { ApiError, findServerAcceptingCertificate, UnreachableError } from '@muster/client';
+import {
+  ApiError,
+  findServerAcceptingCertificate,
+  UnreachableError,
+  WrongClusterError,
+} from '@muster/client';
 import { messageOf } from '@muster/core';
 import type { JoinRequest } from '@muster/core';
 import {
@@ -36,6 +41,7 @@ import { withMusterdStopped } from '../setup/services.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
 import { evaluateRejoin } from './evaluate-rejoin.ts';
+import { repairOwnEtcd } from './repair-etcd.ts';
 import { inspectOwnStore, isStoreTrusted, switchToStore } from './switch-store.ts';
 
 /** The cluster does not accept the certificates of this machine, so it needs a token. */
@@ -75,7 +81,8 @@ export async function rejoin(
     former.address === null || (await isOwnAddress(former.address)) ? null : former.address;
   if (isSameStore && isSeated) {
     if (lost !== null) throw new SetupError(lostAddressMessage(lost));
-    return takeServers(setup, former, servers);
+    const isRepaired = await repairOwnEtcd(setup, former, connection);
+    return (await takeServers(setup, former, servers)) ?? (isRepaired ? former : null);
   }
   const chosen =
     (await configuredAddress(setup, request.address)) ?? (lost === null ? former.address : null);
@@ -130,6 +137,8 @@ async function findStore(
   const tls = await readApiTls(tlsPaths(config.state, 'api'));
   const search = findServerAcceptingCertificate(addresses, { tls, owner: 'this machine' });
   const { url } = await search.catch((error: unknown) => {
+    if (error instanceof WrongClusterError)
+      throw new SetupError(`${error.message}; after "--new-keys", join with a new token`);
     throw error instanceof ApiError && error.status === 403 ? unknown : error;
   });
   // Use only the named server: after a restore, the other listed servers may have stale data.

@@ -2,7 +2,13 @@ import { lstat, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { UnpackedBackup } from '@muster/backup';
 import { decodeLeniently, InvalidInputError, manualPage } from '@muster/core';
-import { errorCode, currentListenAddress, readFileIfPresent, tlsPaths } from '@muster/host';
+import {
+  errorCode,
+  EtcdIdentityFile,
+  currentListenAddress,
+  readFileIfPresent,
+  tlsPaths,
+} from '@muster/host';
 import type { Membership } from '@muster/host';
 import type { BackupClusterInfo } from '@muster/registry';
 import { LocalEtcd } from '@muster/servers';
@@ -63,8 +69,15 @@ export function requireServerWithData({ config, membership }: Setup): Membership
   );
 }
 
-/** @throws {SetupError} if this machine, its data or its units are another cluster's */
-export async function assertSameCluster(setup: Setup, saved: BackupClusterInfo): Promise<void> {
+/**
+ * @throws {SetupError} if this machine, its data or its units are another cluster's, or if the
+ *   restore would bring back keys that were replaced
+ */
+export async function assertSameCluster(
+  setup: Setup,
+  saved: BackupClusterInfo,
+  hasNewKeys: boolean,
+): Promise<void> {
   const { config, membership } = setup;
   const isSetUp = membership !== null || (await new LocalEtcd(config.state).token()) !== null;
   const ca = isSetUp ? await readFileIfPresent(tlsPaths(config.state, 'api').ca) : null;
@@ -72,6 +85,13 @@ export async function assertSameCluster(setup: Setup, saved: BackupClusterInfo):
     ca !== null && caFingerprintOf(ca) !== caFingerprintOf(saved.authorities.api.cert);
   if (!isOtherCa && ((await clusterIdOfLocalUnits(setup)) ?? saved.clusterId) === saved.clusterId)
     return;
+  const known = await new EtcdIdentityFile(config.state).load().catch(() => null);
+  if (known?.clusterId === saved.clusterId) {
+    if (hasNewKeys) return;
+    throw new SetupError(
+      'the backup has other keys than this machine, so one of them is from before "--new-keys"; add --new-keys, which leaves both invalid',
+    );
+  }
   const leave = membership === null ? 'leave --force' : 'leave';
   throw new SetupError(
     `the backup is of the cluster ${saved.authorities.cluster}, and this machine belongs to another one; run "musterctl ${leave}" first`,

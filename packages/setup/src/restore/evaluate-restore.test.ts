@@ -53,6 +53,13 @@ test.each<[string, Partial<PreRestoreSurvey>, Partial<RestoreParameters>, string
   ],
   ['another file replaces one that is held', inHold, { fileHash: 'newer' }, 'free'],
   ['it is repeated with --force', inHold, { isForced: true }, 'free'],
+  ['it is repeated with --new-keys', inHold, { hasNewKeys: true }, 'free'],
+  [
+    '--new-keys is repeated',
+    { ownStore: { restore: { ...held, hasNewKeys: true } } },
+    { hasNewKeys: true },
+    'done',
+  ],
   ['a machine is ahead of the held one', { ...inHold, ...saying({ revision: 1000 }) }, {}, 'free'],
   ['recover meets a held restore', inHold, recover, `works ${self.address}`],
   ['recover is repeated', { ownStore: { restore: { ...held, fileHash: null } } }, recover, 'done'],

@@ -24,6 +24,7 @@ export interface RestoreParameters {
   /** The hash of the backup file. Null for `recover`, which uses the server's own data. */
   readonly fileHash: string | null;
   readonly isForced: boolean;
+  readonly hasNewKeys?: boolean;
   /** For `recover`, the revision of this server's data. Null if it is not known yet. */
   readonly ownRevision: Revision | null;
 }
@@ -46,11 +47,12 @@ export function evaluateRestore(
   const last = survey.ownStore?.restore;
   const held = last?.hold === 'held' && last.server === self.id ? last : null;
   // An earlier restore that is still on hold is reused, unless a machine has newer data than it, or
-  // `--force` was added since.
+  // `--force` or `--new-keys` was added since.
   const isEnough =
     held !== null &&
     highestSeenRevision(survey) < held.firstRevision &&
-    (held.isForced || !isForced);
+    (held.isForced || !isForced) &&
+    (held.hasNewKeys === true || attempt.hasNewKeys !== true);
   if (isEnough && held.fileHash === fileHash) return { type: 'done' };
   // A restore that is on hold has had no effect yet, so the operator may replace it with another.
   const replaced = held !== null && (fileHash !== null || held.fileHash === null) ? held.id : null;

@@ -25,7 +25,9 @@ import {
   missingTreesWarning,
   revocationNotes,
 } from './describe.ts';
+import { newKeysWarning } from './new-keys.ts';
 import { withOwnDatabaseCopy } from './own-data.ts';
+import { reportNewKeys } from './report-new-keys.ts';
 import { stageNewServer } from './stage-server.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
 import { stageSnapshot } from './stage-snapshot.ts';
@@ -59,9 +61,16 @@ export async function restore(
         ? fromBackup(setup, request, place)
         : fromOwnData(setup, request, place),
     );
-  } else if (interrupted.file !== file || isDryRun) {
+  } else if (
+    interrupted.file !== file ||
+    isDryRun ||
+    (request.hasNewKeys && !interrupted.hasNewKeys)
+  ) {
     const command = interrupted.file === null ? 'recover' : `restore ${interrupted.file}`;
-    throw new SetupError(`"musterctl ${command}" was interrupted here; run that again first`);
+    const flag = interrupted.hasNewKeys === true ? ' --new-keys' : '';
+    throw new SetupError(
+      `"musterctl ${command}${flag}" was interrupted here; run that again first`,
+    );
   }
   const mark = await readPendingRestore(state);
   if (mark !== null) await switchToStagedFiles(setup, { state, mark, services });
@@ -74,7 +83,7 @@ async function fromBackup(
   place: RestoreWorkspace,
 ): Promise<void> {
   const { config, membership, clock, step, say } = setup;
-  const { file, isForced, revoke } = request;
+  const { file, isForced, hasNewKeys = false, revoke } = request;
   const server = await checkRestoreTarget(setup, request.isDryRun ? null : request);
   const identities = await Promise.all(request.identityFiles.map(readAgeKeyFile));
   step('checking the backup');
@@ -89,7 +98,8 @@ async function fromBackup(
   const snapshot = unpacked.snapshotPath;
   if (!request.isDryRun) {
     const backup = { ...unpacked, file };
-    return stageNewServer(setup, place, { snapshot, prefix, server, isForced, revoke, backup });
+    const options = { isForced, hasNewKeys, revoke };
+    return stageNewServer(setup, place, { snapshot, prefix, server, ...options, backup });
   }
   step('opening the data');
   const now = clock.now();
@@ -112,14 +122,14 @@ async function fromOwnData(
   const membership = requireServerWithData(setup);
   const { prefix, servers } = membership;
   const server = await checkRestoreTarget(setup, request);
-  const { isForced } = request;
+  const { isForced, hasNewKeys = false } = request;
   const others = [server.address];
   const evaluate = async (): Promise<RestoreEvaluation> => {
     setup.step('asking the other servers');
     const options = { certificates: state, prefix, servers, others, state, membership };
     const survey = await surveyCluster(options);
     const ownRevision = survey.reports.get(server.address)?.data?.revision ?? null;
-    const attempt = { self: server, fileHash: null, isForced, ownRevision };
+    const attempt = { self: server, fileHash: null, isForced, hasNewKeys, ownRevision };
     return evaluateRestoreOrThrow(survey, attempt, []);
   };
   const first = await evaluate();
@@ -128,9 +138,10 @@ async function fromOwnData(
   setup.say(type === 'forced' ? forcedRestoreWarning : 'The cluster has no majority.');
   if (type === 'free')
     for (const line of staleDataWarning(first.survey, server.address)) setup.say(line);
+  if (hasNewKeys) setup.say(newKeysWarning);
   await confirmRestore(setup, server, evaluate);
   await withOwnDatabaseCopy(setup, place, (snapshot) =>
-    stageNewServer(setup, place, { snapshot, prefix, server, isForced, backup: null }),
+    stageNewServer(setup, place, { snapshot, prefix, server, isForced, hasNewKeys, backup: null }),
   );
 }
 
@@ -159,6 +170,10 @@ async function awaitAndReportRestore(setup: Setup): Promise<void> {
   });
   if (saved === null || saved.restore === null) {
     throw new SetupError('etcd does not have the restored data; see journalctl -u muster-etcd');
+  }
+  if (saved.restore.hasNewKeys === true) {
+    await reportNewKeys(setup, membership);
+    return missingTreesWarning(saved, await listStoredTrees(state)).forEach((line) => say(line));
   }
   const { revocations } = saved.restore;
   const machines = saved.restore.machines.filter(({ id }) => !revocations?.carried.includes(id));

@@ -14,6 +14,7 @@ import { confirmRestore, evaluateRestoreOrThrow, printRestoreSummary } from './c
 import type { RestoreEvaluation } from './consent.ts';
 import { highestSeenRevision, quotaForDatabase } from './evaluate-restore.ts';
 import type { PreRestoreSurvey } from './evaluate-restore.ts';
+import { authoritiesInUse, newKeysWarning, replaceKeys } from './new-keys.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
 import { assertDiskSpace, stagedStateDirectory, stageSnapshot } from './stage-snapshot.ts';
 import type { RestoreTargetMachine, RestoredEtcdData } from './stage-snapshot.ts';
@@ -33,6 +34,7 @@ interface Source {
   readonly prefix: string;
   readonly server: RestoreTargetMachine;
   readonly isForced: boolean;
+  readonly hasNewKeys: boolean;
   readonly revoke?: readonly string[];
   /** Null if the data is this server's own. */
   readonly backup: (UnpackedBackup & { readonly file: string }) | null;
@@ -45,7 +47,7 @@ export async function stageNewServer(
   source: Source,
 ): Promise<void> {
   const { config, membership, clock, step } = setup;
-  const { prefix, server, isForced, backup } = source;
+  const { prefix, server, hasNewKeys, backup } = source;
   const files = stagedStateDirectory(place);
   let isConfirmed = backup === null;
   const identity = await new EtcdIdentityFile(config.state).load().catch(() => null);
@@ -54,10 +56,11 @@ export async function stageNewServer(
     const staged = await stageSnapshot(place, { ...source, above, now: clock.now() });
     try {
       const { saved, firstRevision } = staged;
-      await assertSameCluster(setup, saved);
+      await assertSameCluster(setup, saved, hasNewKeys);
       const savedAt =
         backup === null ? clock.now() : assertClockAfterBackup(saved, backup, clock.now());
-      const { holder } = await issueServerCertificates(files, saved, { server, now: clock.now() });
+      const inUse = { ...saved, authorities: await authoritiesInUse(config.state, saved) };
+      const { holder } = await issueServerCertificates(files, inUse, { server, now: clock.now() });
       const known = machinesInBackup(saved, server.id);
       const evaluate = async (): Promise<RestoreEvaluation> => {
         step('asking the machines');
@@ -66,7 +69,12 @@ export async function stageNewServer(
         const { state } = config;
         const options = { certificates: files, prefix, servers, others, state, membership };
         const ownRevision = backup === null ? staged.formerRevision : null;
-        const attempt = { self: server, fileHash: backup?.fileHash ?? null, isForced, ownRevision };
+        const attempt = {
+          ...source,
+          self: server,
+          fileHash: backup?.fileHash ?? null,
+          ownRevision,
+        };
         return evaluateRestoreOrThrow(await surveyCluster(options), attempt, known);
       };
       let last = await evaluate();
@@ -74,6 +82,7 @@ export async function stageNewServer(
       if (!isConfirmed && backup !== null) {
         const { summary: revocations } = await findRevocations(setup, source, staged, last.survey);
         await printRestoreSummary(setup, { staged, backup, known, revocations, ...last });
+        if (hasNewKeys) setup.say(newKeysWarning);
         last = (await confirmRestore(setup, server, evaluate)) ?? last;
         isConfirmed = true;
       }
@@ -82,6 +91,7 @@ export async function stageNewServer(
 
       step('making this machine the only server');
       const record = await takeOver(setup, source, staged, { ...last, holder, savedAt });
+      if (hasNewKeys) await replaceKeys(setup, staged, { files, server, record, ...last });
       await staged.close();
       if (identity !== null) await new EtcdIdentityFile(files).save(identity);
       await trustRestoredEtcd(files, { clusterId: saved.clusterId, restore: record });
@@ -99,14 +109,15 @@ async function takeOver(
   staged: RestoredEtcdData,
   { survey, holder, savedAt }: { survey: PreRestoreSurvey; holder: Identity; savedAt: number },
 ): Promise<Omit<Restore, 'modRevision'>> {
-  const { server, isForced, backup } = source;
+  const { server, isForced, hasNewKeys, backup } = source;
   const { id, saved, firstRevision } = staged;
   const machines = withReportedAddresses(machinesInBackup(saved, server.id), survey, server);
   const lockedOut = workersTooOldForRestore(saved, machines, new Set(survey.reports.keys()));
   const fileHash = backup?.fileHash ?? null;
   const facts = { id, fileHash, firstRevision, savedAt, at: setup.clock.now(), isForced };
   const { revoked, summary: revocations } = await findRevocations(setup, source, staged, survey);
-  const record = { ...facts, server: server.id, machines, revocations, hold: 'held' as const };
+  const state = { hold: 'held' as const, ...(hasNewKeys && { hasNewKeys }) };
+  const record = { ...facts, ...state, server: server.id, machines, revocations };
   await makeOnlyServer(staged, { restore: record, server, holder, lockedOut, revoked });
   if (survey.ownStore?.alerts !== undefined)
     await staged.data.continueAlerts(survey.ownStore.alerts);
@@ -151,7 +162,7 @@ function assertNothingToRevoke(
 async function markReady(
   { config: { state }, step }: Setup,
   place: RestoreWorkspace,
-  { id, prefix, server, backup }: Source & { readonly id: string },
+  { id, prefix, server, hasNewKeys, backup }: Source & { readonly id: string },
 ): Promise<void> {
   const { id: machine, address } = server;
   const cluster = { prefix, servers: [address], etcd: null };
@@ -168,6 +179,7 @@ async function markReady(
   step('marking the data as ready');
   await writePendingRestore(state, {
     file: backup?.file ?? null,
+    hasNewKeys,
     member: { name: machine, address, peers: [], token: id, quotaBytes },
     unpacked: backup && { trees: backup.trees, treesDirectory: backup.treesDirectory },
   } satisfies PendingRestore);

@@ -7,6 +7,7 @@ import { unpackBackup } from '@muster/backup';
 import type { Authorities, Identity } from '@muster/core';
 import { openEtcdAdmin, RestoredEtcdEditor } from '@muster/registry';
 import type { EtcdAdmin } from '@muster/registry';
+import { oldCaNoticeFile } from '@muster/servers';
 import {
   createAuthorities,
   createKey,
@@ -22,6 +23,7 @@ import { freePort } from '../../../registry/src/testing/etcd.ts';
 import { facts } from '../../../registry/src/testing/fixture.ts';
 import { packagedEtcd } from '../../../registry/src/testing/packaged-etcd.ts';
 import { tlsPaths } from '../../../host/src/config/membership.ts';
+import { replaceKeys } from './new-keys.ts';
 import { isolatedEtcdFlags, startEtcdProgram, startPrivateEtcd } from './private-etcd.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
 import { stagedStateDirectory, stageSnapshot } from './stage-snapshot.ts';
@@ -216,6 +218,34 @@ test('a snapshot becomes a cluster with one server, which the former machines ca
     await expect(worker.txn({ success: [op] })).rejects.toThrow('permission denied');
   for (const unaware of [holders.old, holders.absent])
     await expect((await connect(unaware)).roster.read()).rejects.toThrow('permission denied');
+});
+
+test('new keys leave no login, user of etcd or CA of the old data', async () => {
+  const staged = await stage();
+  const { saved, id, firstRevision, admin, data } = staged;
+  const files = stagedStateDirectory(place);
+  await issueServerCertificates(files, saved, { server, now });
+  await admin.users.addServer('intruder');
+  const record = { id, firstRevision, at: now };
+  const setup = { config: { state: top }, step: () => undefined };
+  await replaceKeys(setup, staged, { files, server, record, survey: { reports: new Map() } });
+
+  const after = await data.read();
+  for (const use of ['api', 'etcd'] as const) {
+    expect(after?.authorities[use].key).not.toBe(authorities[use].key);
+    expect(await readFile(tlsPaths(files, use).ca, 'utf8')).toBe(after?.authorities[use].cert);
+  }
+  const named = (test: (holder: Identity) => unknown) =>
+    after?.holders.filter(test).map(({ name }) => name);
+  expect(named((each) => each.revoked)).toEqual(['kim', 'revoked']);
+  expect(named((each) => !each.hasOldKeys)).toEqual(['kim', 'new']);
+  const { users } = await admin.store.request('list', ({ auth }) => auth.userList());
+  expect(users).toEqual(['new.1', 'root']);
+  const { gets } = await admin.store.txn({ success: [get(prefixRange(`${prefix}.ca/`))] });
+  expect(gets[0]?.keys.map((each) => each.key).join()).not.toMatch(/routes|acme/);
+  expect((await oldCaNoticeFile(files).load())?.notices).toMatchObject([
+    { ca: authorities.api.cert },
+  ]);
 });
 
 test('the revision follows the clock, or is above what a machine has seen', async () => {

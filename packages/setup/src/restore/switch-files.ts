@@ -15,6 +15,7 @@ import { removeWorkDirectory, restoreWorkDirectory } from './work-directory.ts';
 export interface PendingRestore {
   /** The path of the backup, or null if the command is `recover`. */
   readonly file: string | null;
+  readonly hasNewKeys?: boolean;
   readonly member: EtcdMemberConfig;
   readonly unpacked: Pick<UnpackedBackup, 'trees' | 'treesDirectory'> | null;
 }

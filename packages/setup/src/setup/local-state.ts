@@ -22,6 +22,7 @@ const clusterFiles = [
   'alerts.json',
   'full-backup.json',
   'revocations.json',
+  'old-ca-notices.json',
 ];
 
 export async function removeStateFiles(

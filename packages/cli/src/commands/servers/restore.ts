@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
+import type { RecoverRequest } from '@muster/core/recovery';
 import type { CommandContext } from '../../connection/context.ts';
 import { spawnMusterdSetup } from '../../connection/run-setup.ts';
 import { yesOption } from '../../output/confirm.ts';
@@ -8,12 +9,14 @@ import { textFormatOption } from '../../output/print-data.ts';
 interface Options {
   readonly address?: string;
   readonly force?: boolean;
+  readonly newKeys?: true;
   readonly identity?: readonly string[];
   readonly revoke?: readonly string[];
   readonly dryRun?: boolean;
 }
 
 const addressHelp = 'the address at which other machines reach this one';
+const newKeysHelp = 'replace the certificate authorities, which ends all logins and tokens';
 
 export function addRestoreCommand(program: Command, context: CommandContext): void {
   program
@@ -33,6 +36,7 @@ export function addRestoreCommand(program: Command, context: CommandContext): vo
     )
     .option('--dry-run', 'only check the backup and list its contents')
     .option('--force', 'restore even if the cluster has a majority')
+    .option('--new-keys', newKeysHelp)
     .option('--address <ip>', addressHelp)
     .addOption(yesOption())
     .action((file: string, options: Options, command: Command) =>
@@ -53,6 +57,7 @@ export function addRecoverCommand(program: Command, context: CommandContext): vo
     .addOption(textFormatOption())
     .description('make this server the only one, with its own data')
     .option('--force', 'recover even if the cluster has a majority, or another server newer data')
+    .option('--new-keys', newKeysHelp)
     .option('--address <ip>', addressHelp)
     .addOption(yesOption())
     .action((options: Options, command: Command) =>
@@ -60,6 +65,10 @@ export function addRecoverCommand(program: Command, context: CommandContext): vo
     );
 }
 
-function shared({ address, force = false }: Options): { address?: string; isForced: boolean } {
-  return { ...(address === undefined ? {} : { address }), isForced: force };
+function shared({ address, force = false, newKeys }: Options): Omit<RecoverRequest, 'verb'> {
+  return {
+    ...(address === undefined ? {} : { address }),
+    ...(newKeys && { hasNewKeys: true }),
+    isForced: force,
+  };
 }
