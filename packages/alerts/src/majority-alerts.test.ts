@@ -21,12 +21,15 @@ let got: { cluster: string; text: string; changes: AlertEvent[] }[] = [];
 let elapsedMs = 0;
 /** The servers of five that run. */
 let running: number[] = [];
+/** The servers that run an older musterd. */
+let older: number[] = [];
 let settings: NotifySettings | null = null;
 const runUnit = jest.fn<Promise<ExecResult>, [{ input: string }]>();
 
 beforeEach(async () => {
   state = mkdtempSync(join(tmpdir(), 'muster-majority-'));
   [status, got, elapsedMs, running] = [200, [], 0, [1, 2, 3, 4, 5]];
+  older = [];
   const targets = { hasWebhook: true, unit: null, hasHeartbeat: false };
   settings = { ...targets, format: 'json', afterMs: 60_000, origin: { by: 'kim' }, modRevision: 1 };
   receiver = createServer((request, response) => {
@@ -49,7 +52,9 @@ const title = (n: number): string => `etcd has no majority, as seen from m${n}`;
 function survey(): ServerSurvey {
   const servers = [1, 2, 3, 4, 5].map((n) => {
     if (!running.includes(n)) return seenServer(n, silentMember, { health: null });
-    return seenServer(n, { hasLeader: hasLeader() });
+    const seen = seenServer(n, { hasLeader: hasLeader() });
+    if (!older.includes(n)) return seen;
+    return { ...seen, health: seen.health && { ...seen.health, version: '0.0.1' } };
   });
   return { servers };
 }
@@ -181,3 +186,10 @@ test.each(['', '[]', '{"target":{},"open":[],"unsent":[]}'])(
     expect(texts()).toEqual([`Began: ${title(1)}`]);
   },
 );
+
+test('a server does not leave the alert to an older musterd', async () => {
+  const server = await start(4);
+  [running, older] = [[2, 4], [2]];
+  await pass(100, server);
+  expect(texts()).toEqual([`Began: ${title(4)}`]);
+});

@@ -79,8 +79,11 @@ export class MajorityAlerts {
     if (this.#seen?.hasLeader !== hasLeader) this.#seen = { hasLeader, since: clock.monotonic() };
     const { target, open, unsent } = this.#saved;
     if (target === null || hasLeader === (open.length === 0)) return;
-    // Of several surviving servers, only the one with the lowest id begins an alert.
-    if (!hasLeader && survey.servers.some(({ health }) => health && health.machine < machine))
+    // Of several surviving servers, only the one with the lowest id begins an alert. Those with
+    // another version do not count, because an older musterd sends none.
+    const reports = survey.servers.flatMap(({ health }) => health ?? []);
+    const version = reports.find((each) => each.machine === machine)?.version;
+    if (!hasLeader && reports.some((each) => each.machine < machine && each.version === version))
       return;
     const waitMs = Math.max(settleMs, hasLeader ? 0 : target.settings.afterMs);
     if (clock.monotonic() - this.#seen.since < waitMs) return;

@@ -111,7 +111,7 @@ export {
   noteAgainstHome,
 } from './status/noted-records.ts';
 export {
-  keepCredentialRemedy,
+  keptCredentialRemedies,
   strayMachineAddresses,
   twoClustersRemedy,
 } from './status/restore-causes.ts';

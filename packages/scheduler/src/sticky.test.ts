@@ -202,3 +202,15 @@ test('without a home, the unit goes to the machine that has a note of its data',
     { assign: [{ machine: 'm2', reason: 'its data are there' }], home: { machine: 'm2' } },
   ]);
 });
+
+test('a note of data on an unknown machine is explained, and ignored if that is forgotten', () => {
+  const cluster = new PlannedCluster().machine('m1').unit(db, 'Sticky=yes');
+  const notes = { homes: [{ unit: db, machine: 'm2', revision: 900 }], credentials: [], runs: [] };
+  for (const [id, machine] of cluster.machines) cluster.machines.set(id, { ...machine, notes });
+  const explained = JSON.stringify(createExplainer().explain(cluster.snapshot(), db));
+  expect(explained).toContain('only m1 remembers these data');
+  expect(explained).not.toContain('machine forget');
+  const loss = { machine: 'm2', isForgotten: true, origin: { by: 'kim' }, modRevision: 1 };
+  cluster.losses.set('m2', loss);
+  expect(cluster.plan().changes).toMatchObject([{ assign: [{ machine: 'm1' }] }]);
+});

@@ -19,6 +19,7 @@ import type {
   WatchedRecords,
 } from '@muster/core';
 import { isUndoneByRestore } from '@muster/core/recovery';
+import { proxyCredentialPrefixes } from '@muster/core/routes';
 import { lastRequestedState } from '../decide/kept.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 import { InstalledCredentials } from './local-credentials.ts';
@@ -51,6 +52,8 @@ export class CredentialInstaller {
   #units: readonly UnitInput[] | null = null;
   /** `AgentSnapshot.acceptedAt` of the store that `#units` were compared with. */
   #acceptedAt: Revision | undefined;
+  /** The `acceptedAt` under which each name last had a record. If that is gone, it was removed. */
+  readonly #recordSeenAt = new Map<string, Revision | undefined>();
   /** Neither the cluster nor this machine has a credential. */
   #isIdle = false;
 
@@ -143,8 +146,8 @@ export class CredentialInstaller {
       const { name } = need;
       const record = records[index] ?? null;
       const isGone = (): boolean => !this.#records().has(name) && !this.#ofKeptUnits().has(name);
+      if (await this.#isKept(record ?? { name, modRevision: 0 }, this.#ofKeptUnits())) continue;
       if (record === null) await this.#values.remove(name, isGone);
-      else if (await this.#isKept(record, this.#ofKeptUnits())) continue;
       else if (!(await this.#update(need, record, required))) isCurrent = false;
     }
     // Separate reads form a consistent snapshot only if a second round gives the same records.
@@ -195,12 +198,22 @@ export class CredentialInstaller {
     return new Set(needs.map(({ name }) => name));
   }
 
-  /** Whether the record is from the backup, and must not replace a newer value or a kept unit's. */
-  async #isKept({ name, modRevision }: Credential, ofKept: ReadonlySet<string>): Promise<boolean> {
+  /**
+   * Whether the record is from the backup, and must not replace a newer value or a kept unit's.
+   * A `modRevision` of 0 stands for a missing record, of which this may be the only value.
+   */
+  async #isKept(
+    { name, modRevision }: Pick<Credential, 'name' | 'modRevision'>,
+    ofKept: ReadonlySet<string>,
+  ): Promise<boolean> {
     const acceptedAt = this.#acceptedAt ?? 0;
     if (modRevision > acceptedAt) return false;
     const installed = await this.#values.installed(name);
     if (installed === null || ofKept.has(name)) return installed !== null;
+    const wasRemoved = this.#recordSeenAt.get(name) === acceptedAt;
+    // muster issues the certificate of a route again when it is needed.
+    if (modRevision === 0 && (wasRemoved || name.startsWith(proxyCredentialPrefixes.issued)))
+      return false;
     const { keepsUnits = false } = this.#options.registry.snapshot();
     return keepsUnits && isUndoneByRestore(installed, modRevision, acceptedAt);
   }
@@ -214,8 +227,11 @@ export class CredentialInstaller {
     this.#isIdle = held.length + records.size === 0;
     if (this.#isIdle) return;
     const { assigned, used } = await this.#use.read(units, registry);
-    const { unreadable, isOnHold, acceptedAt } = registry.snapshot();
+    const { unreadable, isOnHold, keepsUnits, acceptedAt } = registry.snapshot();
     if (isOnHold === true || acceptedAt !== this.#acceptedAt) return;
+    // Right after a restore, the watch may still have the records of the previous etcd.
+    if (keepsUnits === true && (await this.#options.watched.isCompleteTo(acceptedAt ?? 0)))
+      for (const name of this.#records().keys()) this.#recordSeenAt.set(name, acceptedAt);
     const untouched = this.#ofKeptUnits();
     const isComplete = used !== null && unreadable.length === 0;
     const staying = new Set([...untouched, ...(this.#options.runs?.credentials() ?? [])]);
@@ -224,8 +240,7 @@ export class CredentialInstaller {
     const secrets = new Set(assigned.filter(({ isSecret }) => isSecret).map(({ name }) => name));
     await Promise.all([
       ...unused.map(async (name) => {
-        const record = records.get(name);
-        if (record !== undefined && (await this.#isKept(record, untouched))) return;
+        if (await this.#isKept(records.get(name) ?? { name, modRevision: 0 }, untouched)) return;
         await this.#values.remove(name, () => units === this.#units);
       }),
       ...[...wanted].map(async (record) => {

@@ -2,6 +2,7 @@ import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { recordVersion } from '@muster/core';
 import type { MachineNotes } from '@muster/core/recovery';
+import { setCredential } from '../credentials/write-credential.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 
 const [other, gone] = ['b'.repeat(32), 'c'.repeat(32)];
@@ -102,6 +103,28 @@ describe('a newer credential', () => {
     await api.request('PUT', '/v1/credentials/key', { body });
     await api.cluster.restore();
     expect([await value(), (await client.restore()).credentials]).toEqual(['new', []]);
+  });
+
+  test('that muster has issued for a route can only be reverted', async () => {
+    const [name, unknown] = ['route-acme.shop.example', 'route-acme.new.example'];
+    const write = { name, value: Buffer.from('pem'), origin: { by: 'muster' } };
+    await setCredential(api.cluster.units, {
+      ...write,
+      restartsUnits: false,
+      keepsPrevious: false,
+    });
+    const revision = api.cluster.store.revision + 1;
+    await note(
+      other,
+      { credentials: [name, unknown].map((each) => ({ name: each, revision })) },
+      'over',
+    );
+    expect(
+      (await client.causes()).causes.filter(({ code }) => code === 'credential-kept'),
+    ).toMatchObject([{ remedy: `To let the backup win: musterctl accept --replace ${name}` }]);
+    await client.releaseKept([], [name]);
+    await api.cluster.restore();
+    expect(await codes()).not.toContain('credential-kept');
   });
 
   test.each([

@@ -1,4 +1,4 @@
-import { describeRevocations, keepCredentialRemedy } from '@muster/core/recovery';
+import { describeRevocations, keptCredentialRemedies } from '@muster/core/recovery';
 import type { RestoreStatusBody } from '@muster/protocol';
 import { shortNameList } from '../output/fold-names.ts';
 import { escapeControls } from '../output/plain-text.ts';
@@ -28,9 +28,10 @@ export function keptCredentialLines(body: RestoreStatusBody): string[] {
   return (body.credentials ?? []).flatMap(({ name, machines, isInBackup }) => [
     isInBackup
       ? `The credential ${name} is newer on ${machineList(body, machines)}, and stays so there. Other machines get the old value.`
-      : `The credential ${name} is only on ${machineList(body, machines)}, and is removed when no kept unit names it.`,
-    `  ${keepCredentialRemedy(name, machines[0] ?? '', isRestoreOnHold(body))}`,
-    ...(isInBackup ? [`  To let the backup win: musterctl accept --replace ${name}`] : []),
+      : `The credential ${name} is only on ${machineList(body, machines)}, and stays there. Other machines get no value.`,
+    ...keptCredentialRemedies({ name, machines, isInBackup }, isRestoreOnHold(body)).map(
+      (line) => `  ${line}`,
+    ),
   ]);
 }
 

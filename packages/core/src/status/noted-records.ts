@@ -1,5 +1,6 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { HomeNote } from '../model/machine-notes.ts';
+import { proxyCredentialPrefixes } from '../model/credential.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 
@@ -51,6 +52,7 @@ export function keptCredentials(snapshot: ClusterSnapshot): KeptCredential[] {
     .flatMap(({ id, notes }) => notes?.credentials.map((note) => ({ ...note, id })) ?? [])
     .filter(({ name, revision }) => revision > (credentials.get(name)?.modRevision ?? 0))
     .filter(({ revision }) => revision <= snapshot.revision)
+    .filter(({ name }) => credentials.has(name) || !name.startsWith(proxyCredentialPrefixes.issued))
     .sort((a, b) => b.revision - a.revision || a.id.localeCompare(b.id));
   return [...groupBy(newer, ({ name }) => name)].map(([name, notes]) => ({
     name,

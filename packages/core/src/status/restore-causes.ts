@@ -1,5 +1,6 @@
 import { isRestorePending } from '../recovery/restore.ts';
 import type { ServerHealth, StrayMachine } from '../recovery/server-health.ts';
+import { proxyCredentialPrefixes } from '../model/credential.ts';
 import { shortList } from '../text/first-few.ts';
 import type { CauseEvidence, CauseFinder } from './finding.ts';
 import { isKeptCopyReleased, keptCopies } from './kept-copies.ts';
@@ -9,6 +10,7 @@ import {
   noteAgainstHome,
   unitsWithKeptCredential,
 } from './noted-records.ts';
+import type { KeptCredential } from './noted-records.ts';
 
 export const findPendingRestore: CauseFinder = ({ snapshot: { restore, machines } }) => {
   if (restore === null || !isRestorePending(restore)) return [];
@@ -43,23 +45,29 @@ export const findKeptUnits: CauseFinder = ({ snapshot }) => {
 };
 
 /** The operator passes the value on, because a worker's word alone must not change a secret. */
-export function keepCredentialRemedy(name: string, machine: string, isOnHold: boolean): string {
+export function keptCredentialRemedies(kept: KeptCredential, isOnHold: boolean): string[] {
+  const {
+    name,
+    machines: [machine],
+    isInBackup,
+  } = kept;
+  const revert = isInBackup ? [`To let the backup win: musterctl accept --replace ${name}`] : [];
+  // Only muster can set the certificates that it has issued.
+  if (name.startsWith(proxyCredentialPrefixes.issued)) return revert;
   const read = `musterctl ssh --machine ${machine} sudo cat /var/lib/muster/credstore/${name}`;
-  return `To give it to the cluster: ${read} | musterctl credential set ${isOnHold ? '--no-restart ' : ''}${name}`;
+  const set = `musterctl credential set ${isOnHold ? '--no-restart ' : ''}${name}`;
+  return [`To give it to the cluster: ${read} | ${set}`, ...revert];
 }
 
 export const findKeptCredentials: CauseFinder = ({ snapshot }) =>
   keptCredentials(snapshot).map((kept) => {
     const { name, machines, isInBackup } = kept;
     const users = shortList(unitsWithKeptCredential(snapshot, kept));
-    const keep = keepCredentialRemedy(name, machines[0] ?? '', false);
     return {
       subject: name,
       title: `The credential ${name} is newer on ${shortList(machines, 2)} than in the backup`,
       why: `${users && `It is used there by ${users}.\n`}Other machines get ${isInBackup ? 'the old value' : 'no value'}.`,
-      remedy: isInBackup
-        ? `${keep}\nTo let the backup win: musterctl accept --replace ${name}`
-        : keep,
+      remedy: keptCredentialRemedies(kept, false).join('\n'),
       machines,
     };
   });

@@ -58,12 +58,12 @@ export function stickyHomeOf(snapshot: ClusterSnapshot, unit: UnitSpec): string 
   if (!requirements.isSticky) return null;
   const stored = snapshot.homes.get(name);
   if (stored !== undefined) return stored.machine;
-  const [first] = [...(snapshot.assignments.get(name)?.values() ?? [])]
+  const assigned = [...(snapshot.assignments.get(name)?.values() ?? [])]
     .filter(({ role }) => role === 'holder')
     .map(({ machine }) => machine)
-    .filter((machine) => snapshot.losses.get(machine)?.isForgotten !== true)
     .sort();
-  return first ?? newerHomeNotes(snapshot).get(name)?.machine ?? null;
+  const noted = newerHomeNotes(snapshot).get(name)?.machine ?? [];
+  return assigned.concat(noted).find((id) => snapshot.losses.get(id)?.isForgotten !== true) ?? null;
 }
 
 /** Returns the machine to which a user moves the unit from this one, or null. */

@@ -221,9 +221,15 @@ function notesOn({ model, plan }: DryRun, unit: Unit, holders: PlacementVerdict[
   if (spec !== null) notes.push(...wayNotes(model, spec, holders));
   const home = spec && stickyHomeOf(snapshot, spec);
   if (home !== null && !model.hosts.has(home)) {
+    // Forgetting a machine removes the record of a home, but not another machine's note of it.
+    const witness = [...snapshot.machines.values()].find((machine) =>
+      machine.notes?.homes.some((note) => note.unit === unit.name && note.machine === home),
+    );
     notes.push(
       `if you have copied the data, musterctl move ${unit.name} MACHINE starts it there`,
-      `if the data are lost for good, musterctl machine forget ${home} lets it begin empty elsewhere`,
+      witness === undefined || snapshot.homes.has(unit.name)
+        ? `if the data are lost for good, musterctl machine forget ${home} lets it begin empty elsewhere`
+        : `only ${witness.hostname} remembers these data; if they do not matter, the same command starts it without them`,
     );
   }
   if (model.credentials.outdated.has(unit.name)) {

@@ -50,8 +50,8 @@ export class AutomaticBackups {
       if (signal.aborted) return;
       const problem = messageOf(error);
       if (problem !== this.#health.problem) log.warn({ err: error }, 'cannot save a backup');
+      this.#checkAt = clock.monotonic() + (this.#health.problem === undefined ? checkMs : retryMs);
       this.#health = { ...this.#health, problem };
-      this.#checkAt = clock.monotonic() + retryMs;
     }
     report(this.#health);
   }

@@ -15,7 +15,7 @@ export interface SavedBackup {
 const keptNewest = 6;
 /**
  * Besides the newest backups, one stays for each of the last periods that have any. An hour keeps
- * its oldest, so that a burst of changes cannot replace the backup that came before it.
+ * its oldest, so that a burst of changes leaves an earlier backup, though not always the last one.
  */
 const keptPeriods = [
   { ms: 600_000, count: 6, keeps: 'newest' },

@@ -256,7 +256,7 @@ describe('automatic backups', () => {
     expect(await after(30_000, backups)).toBe(1);
     expect(health?.problem).toContain('is not a public key of age');
     recipients = [recipient];
-    expect(await after(hourMs / 12, backups)).toBe(2);
+    expect(await after(30_000, backups)).toBe(2);
     recipients = [];
     const [{ name } = { name: '' }] = await listBackups(stores.folder());
     expect(name).toMatch(/^000002-.*\.backup\.age$/);

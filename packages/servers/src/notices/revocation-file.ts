@@ -5,10 +5,14 @@ import type { Identity, JsonFields } from '@muster/core';
 import type { Revocation } from '@muster/core/recovery';
 import { StateFile } from '@muster/host';
 
+/** A serial number has no room for the generation after this one. */
+const lastGeneration = 2 ** 32 - 1;
+
 export function readRevocations(f: JsonFields): Revocation[] {
   return f
     .objects('revocations')
-    .map((each) => ({ name: each.text('name'), generation: each.count('generation') }));
+    .map((each) => ({ name: each.text('name'), generation: each.count('generation') }))
+    .filter(({ generation }) => generation < lastGeneration);
 }
 
 /** The file `revocations.json`, from which a restore learns what was revoked since its backup. */

@@ -129,10 +129,14 @@ export async function createRestoreNotice(
   return { ...notice, signed: signRestoreNotice(notice, authorities.api.key) };
 }
 
-/** Lists the machines from before the restore. Forgotten servers count, as they may still boot. */
-function oldMachines(restore: Restore | null, view: IdentityView): MachineAddress[] {
+/**
+ * Lists the machines from before the restore. Forgotten servers count, as they may still boot. So
+ * do workers that the restore itself has revoked, as they may have become servers since the backup.
+ */
+export function oldMachines(restore: Restore | null, view: IdentityView): MachineAddress[] {
   return (restore?.machines ?? []).flatMap(({ id, role, address }) => {
-    const isForgotten = view.holders().get(id)?.revoked !== undefined;
+    const isCarried = restore?.revocations?.carried.includes(id) === true;
+    const isForgotten = !isCarried && view.holders().get(id)?.revoked !== undefined;
     return address === null || (isForgotten && role === 'worker') ? [] : [{ id, address }];
   });
 }

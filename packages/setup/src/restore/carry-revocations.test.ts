@@ -53,3 +53,13 @@ test('a new token cannot reuse a generation that was revoked since the backup', 
 test('a misspelt name is refused', () => {
   expect(() => carry({ requested: ['bbo'] })).toThrow('--revoke bbo: the backup has no such');
 });
+
+test('with new keys, only the operator revokes, so that the machines are expected back', () => {
+  const revocations = holders.map(({ name }) => ({ name, generation: 9 }));
+  const sources = { own: [{ name: 'w', generation: 1 }], reports: [{ ...server, revocations }] };
+  expect(carry({ ...sources, requested: ['bob'], hasNewKeys: true }).summary).toEqual({
+    carried: ['bob'],
+    reported: [],
+    isComplete: true,
+  });
+});

@@ -15,6 +15,7 @@ export interface RevocationSources {
   >[];
   /** The names or host names of `--revoke`. */
   readonly requested: readonly string[];
+  readonly hasNewKeys?: boolean;
   readonly origin: Origin;
 }
 
@@ -27,7 +28,11 @@ export function carryRevocations(sources: RevocationSources): {
   readonly revoked: readonly Identity[];
   readonly summary: RestoredRevocations;
 } {
-  const { holders, own, reports, requested, origin } = sources;
+  const { holders, requested, hasNewKeys, origin } = sources;
+  // New keys end all certificates anyway, and a report may come from the thief of the old ones.
+  const { own, reports }: Pick<RevocationSources, 'own' | 'reports'> = hasNewKeys
+    ? { own: [], reports: [] }
+    : sources;
   const named = requested.flatMap((text) => {
     const found = holders.filter(({ name, hostname }) => text === name || text === hostname);
     if (found.length > 0) return found;

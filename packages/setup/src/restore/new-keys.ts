@@ -14,6 +14,7 @@ import {
   issueCertificates,
   publicKeyOf,
 } from '@muster/trust';
+import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
 import type { PreRestoreSurvey } from './evaluate-restore.ts';
 import type { RestoredEtcdData, RestoreTargetMachine } from './stage-snapshot.ts';
@@ -41,6 +42,27 @@ export async function authoritiesInUse(
       inUse[use] = (await findAuthority(etcd.database, cert)) ?? saved[use];
   }
   return inUse;
+}
+
+/**
+ * Checks that the restore has the key of the CA that this machine trusts. Without it, a working
+ * cluster neither answers the survey nor follows the notice.
+ * @throws {SetupError} unless the restore is forced
+ */
+export async function checkKeysInUse(
+  { config, membership, say }: Pick<Setup, 'config' | 'membership' | 'say'>,
+  inUse: Authorities,
+  isForced: boolean,
+): Promise<void> {
+  const ca = membership && (await readFileIfPresent(tlsPaths(config.state, 'api').ca));
+  if (ca === null || caFingerprintOf(ca) === caFingerprintOf(inUse.api.cert)) return;
+  const problem = "lacks the cluster's current keys, so it cannot ask or stop the other servers";
+  if (!isForced) {
+    throw new SetupError(
+      `this machine ${problem}; restore on a server that has its data, or turn all servers off and add --force`,
+    );
+  }
+  say(`This machine ${problem}. Turn them off, or the cluster will run twice.`);
 }
 
 interface KeyReplacement {

@@ -1,11 +1,17 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
+import type { RestoreRequest } from '@muster/core/recovery';
+import { pendingRestorePath, tlsPaths } from '@muster/host';
+import { createAuthorities } from '@muster/trust';
 import { newKey, writeBackup } from '../../../backup/src/testing/write-backup.ts';
 import { bundleScript } from '../../../host/src/testing/test-process.ts';
+import type { Setup } from '../setup/setup.ts';
 import { readAgeKeyFile } from './checks.ts';
+import { checkKeysInUse } from './new-keys.ts';
 import { startEtcdProgram } from './private-etcd.ts';
+import { restore } from './restore.ts';
 
 const top = mkdtempSync(join(tmpdir(), 'muster-restore-'));
 afterAll(() => rmSync(top, { recursive: true }));
@@ -47,6 +53,37 @@ test('a missing etcdutl is not taken for a damaged backup', async () => {
     {},
   );
   await expect(child.output()).rejects.toThrow('etcdutl is not installed');
+});
+
+/** Returns the setup of a worker whose state directory has only this file. */
+function workerWith(pathIn: (state: string) => string, text: string): Setup {
+  const state = mkdtempSync(join(top, 'state-'));
+  mkdirSync(dirname(pathIn(state)), { recursive: true });
+  writeFileSync(pathIn(state), text);
+  const step = (name: string): never => {
+    throw new Error(`went on to ${name}`);
+  };
+  const setup = { config: { state }, membership: { role: 'worker' }, say: jest.fn(), step };
+  return setup as unknown as Setup;
+}
+
+test('an interrupted restore is not completed with a --revoke that it lacks', async () => {
+  const setup = workerWith(pendingRestorePath, '{"file":"b","revoke":["kim"],"member":{}}');
+  const resume = (...revoke: string[]) =>
+    restore(setup, { verb: 'restore', file: 'b', revoke } as unknown as RestoreRequest);
+  await expect(resume('kim', 'bob')).rejects.toThrow('restore b --revoke kim" was interrupted');
+  await expect(resume('kim')).rejects.toThrow('went on to stopping the services');
+});
+
+test('a machine without the key of its current CA restores only with --force', async () => {
+  const old = await createAuthorities('shop', Date.now());
+  const current = await createAuthorities('shop', Date.now());
+  const setup = workerWith((state) => tlsPaths(state, 'api').ca, current.api.cert);
+  await checkKeysInUse(setup, current, false);
+  await expect(checkKeysInUse(setup, old, false)).rejects.toThrow('add --force');
+  expect(setup.say).not.toHaveBeenCalled();
+  await checkKeysInUse(setup, old, true);
+  expect(setup.say).toHaveBeenCalledWith(expect.stringContaining('will run twice'));
 });
 
 describe('the file of --identity', () => {

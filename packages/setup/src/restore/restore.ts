@@ -53,6 +53,7 @@ export async function restore(
   const { state } = setup.config;
   const file = request.verb === 'restore' ? request.file : null;
   const isDryRun = request.verb === 'restore' && request.isDryRun;
+  const revoke = request.verb === 'restore' ? request.revoke : [];
   const interrupted = await readPendingRestore(state);
   if (interrupted === null) {
     const place = { directory: restoreWorkDirectory(state), etcd: etcdProgram() };
@@ -64,12 +65,14 @@ export async function restore(
   } else if (
     interrupted.file !== file ||
     isDryRun ||
+    revoke.some((name) => !interrupted.revoke?.includes(name)) ||
     (request.hasNewKeys && !interrupted.hasNewKeys)
   ) {
     const command = interrupted.file === null ? 'recover' : `restore ${interrupted.file}`;
     const flag = interrupted.hasNewKeys === true ? ' --new-keys' : '';
+    const names = (interrupted.revoke ?? []).map((name) => ` --revoke ${name}`).join('');
     throw new SetupError(
-      `"musterctl ${command}${flag}" was interrupted here; run that again first`,
+      `"musterctl ${command}${flag}${names}" was interrupted here; run that again first`,
     );
   }
   const mark = await readPendingRestore(state);
@@ -190,6 +193,14 @@ async function awaitAndReportRestore(setup: Setup): Promise<void> {
     `${describeReturnedMachines(machines, back)} No unit changes before "musterctl accept".`.trim(),
   );
   if (joining.length > 0) say(`To bring ${formatHostnames(joining)} back, run ${join} there.`);
+  const revoked = saved.restore.machines.filter(
+    (each) => !machines.includes(each) && !back.has(each.id),
+  );
+  if (revoked.length > 0) {
+    say(
+      `The certificates of ${formatHostnames(revoked)} were revoked or replaced. To bring such a machine back, join it with a new token.`,
+    );
+  }
   if (tooOld.length > 0) {
     say(
       `etcd is closed to ${formatHostnames(tooOld)}, where musterd may be too old to notice a restore. Upgrade muster there, and join with a new token.`,

@@ -14,7 +14,7 @@ import { confirmRestore, evaluateRestoreOrThrow, printRestoreSummary } from './c
 import type { RestoreEvaluation } from './consent.ts';
 import { highestSeenRevision, quotaForDatabase } from './evaluate-restore.ts';
 import type { PreRestoreSurvey } from './evaluate-restore.ts';
-import { authoritiesInUse, newKeysWarning, replaceKeys } from './new-keys.ts';
+import { authoritiesInUse, checkKeysInUse, newKeysWarning, replaceKeys } from './new-keys.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
 import { assertDiskSpace, stagedStateDirectory, stageSnapshot } from './stage-snapshot.ts';
 import type { RestoreTargetMachine, RestoredEtcdData } from './stage-snapshot.ts';
@@ -60,6 +60,7 @@ export async function stageNewServer(
       const savedAt =
         backup === null ? clock.now() : assertClockAfterBackup(saved, backup, clock.now());
       const inUse = { ...saved, authorities: await authoritiesInUse(config.state, saved) };
+      if (!isConfirmed) await checkKeysInUse(setup, inUse.authorities, source.isForced);
       const { holder } = await issueServerCertificates(files, inUse, { server, now: clock.now() });
       const known = machinesInBackup(saved, server.id);
       const evaluate = async (): Promise<RestoreEvaluation> => {
@@ -126,7 +127,7 @@ async function takeOver(
 
 async function findRevocations(
   { config, clock }: Setup,
-  { server, revoke = [], backup }: Source,
+  { server, revoke = [], hasNewKeys, backup }: Source,
   { saved }: RestoredEtcdData,
   { reports }: PreRestoreSurvey,
 ): Promise<ReturnType<typeof carryRevocations>> {
@@ -136,6 +137,7 @@ async function findRevocations(
     own: backup === null ? [] : await new RevocationFile(config.state).load(),
     reports: [...reports.values()],
     requested: revoke,
+    hasNewKeys,
     origin: { by: `root@${server.hostname}`, at: clock.now() },
   });
 }
@@ -162,7 +164,7 @@ function assertNothingToRevoke(
 async function markReady(
   { config: { state }, step }: Setup,
   place: RestoreWorkspace,
-  { id, prefix, server, hasNewKeys, backup }: Source & { readonly id: string },
+  { id, prefix, server, hasNewKeys, revoke = [], backup }: Source & { readonly id: string },
 ): Promise<void> {
   const { id: machine, address } = server;
   const cluster = { prefix, servers: [address], etcd: null };
@@ -180,6 +182,7 @@ async function markReady(
   await writePendingRestore(state, {
     file: backup?.file ?? null,
     hasNewKeys,
+    revoke,
     member: { name: machine, address, peers: [], token: id, quotaBytes },
     unpacked: backup && { trees: backup.trees, treesDirectory: backup.treesDirectory },
   } satisfies PendingRestore);

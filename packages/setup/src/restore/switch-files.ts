@@ -16,6 +16,8 @@ export interface PendingRestore {
   /** The path of the backup, or null if the command is `recover`. */
   readonly file: string | null;
   readonly hasNewKeys?: boolean;
+  /** The names of `--revoke`, which the staged data already have as revoked. */
+  readonly revoke?: readonly string[];
   readonly member: EtcdMemberConfig;
   readonly unpacked: Pick<UnpackedBackup, 'trees' | 'treesDirectory'> | null;
 }

@@ -251,6 +251,29 @@ test('a unit that the backup does not know keeps its name, its port and its cred
   });
 });
 
+test('the only copy of a credential outlasts its unit, unlike one that is removed', async () => {
+  await cluster.setCredential('key', 'old');
+  const backup = cluster.store.backup();
+  await cluster.setCredential('token', 'secret');
+  await cluster.write(
+    'db.service',
+    text(1, 'MachineID=m2', 'LoadCredential=key\nLoadCredential=token'),
+  );
+  await restore(backup);
+  await cluster.accept();
+  await pass();
+  await cluster.store
+    .connect('the test')
+    .txn({ success: [{ type: 'delete', key: '/muster/credential/key' }] });
+  await cluster.replace('db.service');
+  await pass();
+  const { installed } = cluster.machine(2).credentials;
+  expect(Object.fromEntries(installed)).toEqual({ token: 'secret' });
+  await cluster.setCredential('token', 'secret');
+  await pass();
+  expect(installed.size).toBe(0);
+});
+
 test('machines keep the newer value of a credential, until it is set again', async () => {
   await cluster.setCredential('key', 'old');
   await cluster.write('a.service', text(1, 'MachineID=m2', 'LoadCredential=key'));
