@@ -34,6 +34,7 @@ const otherTexts: Exceptions = {
   'registry/etcd/member-store.ts': [1, "etcd's errors"],
   'registry/members/etcd-users.ts': [6, "etcd's errors"],
   'registry/store/store.ts': [1, "etcd's errors"],
+  'setup/restore/private-etcd.ts': [1, "etcd's output after a crash"],
   'systemd/files/unit-files.ts': [1, 'the first line of a unit file, which is a stored format'],
   'systemd/manager/journal.ts': [4, "journalctl's errors"],
   'systemd/podman/adapt-service.ts': [1, 'a command that Quadlet has generated'],

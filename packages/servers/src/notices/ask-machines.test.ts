@@ -42,14 +42,17 @@ test('many concurrent calls with one signal cause no warning about listeners', a
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
   // The `process` of a test is a copy, and Node warns through the original.
-  const warn = jest.spyOn(runInThisContext('process') as NodeJS.Process, 'emitWarning');
+  const original = runInThisContext('process') as NodeJS.Process;
+  const warnings: string[] = [];
+  const onWarning = ({ name }: Error) => warnings.push(name);
+  original.on('warning', onWarning);
   const { signal } = new AbortController();
   const options = { tls: { ...api, ca: api.cert }, port, limitMs: 30_000, signal };
   try {
     await Promise.all(Array.from({ length: 20 }, () => fetchEtcdReport('127.0.0.1', options)));
-    expect(warn).not.toHaveBeenCalled();
+    expect(warnings).not.toContain('MaxListenersExceededWarning');
   } finally {
-    warn.mockRestore();
+    original.off('warning', onWarning);
     server.close();
   }
 });
