@@ -1,4 +1,4 @@
-// lab: 170 s, busy
+// lab: 380 s, busy
 // needs: etcdctl root:bare-trixie deb
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { copyFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
