@@ -23,6 +23,17 @@ test('the README shows the unit file of the shop as it is', () => {
   expect(read('README.md')).toContain(read('units/shop/shop-web@.service').replace(/^#.*\n/, ''));
 });
 
+test('a blue-green update of the shop fits on one machine with two CPUs', () => {
+  const percentOf = (file: string): number =>
+    Number(/^CPUQuota=(\d+)%$/m.exec(read(`units/shop/${file}`))?.[1]);
+  const instances = Number(/shop-web@: (\d+)/.exec(read('units/shop/muster.yaml'))?.[1]);
+  const total = readdirSync(path.join(repository, 'units/shop'))
+    .filter((file) => file.endsWith('.service'))
+    .map((file) => percentOf(file) * (file === 'shop-web@.service' ? 2 * instances : 1))
+    .reduce((sum, percent) => sum + percent);
+  expect(total).toBeLessThan(200);
+});
+
 test("the README's figures are those of the performance page", () => {
   const figuresOf = (page: string): string | undefined =>
     /^\| measurement .*\n(?:\|.*\n)+/m.exec(read(page))?.[0];
