@@ -81,5 +81,5 @@ test('the program gets the completed words', async () => {
   });
   expect(readdirSync(dir)).not.toContain('pwned');
   await type('musterctl st\tart x');
-  expect(shown()).toMatch(/status +-- show the state of units/);
+  expect(shown()).toMatch(/status +-- show the state of the cluster/);
 });
