@@ -59,7 +59,9 @@ export async function fetchPlan(
 }
 
 /** Warns of new templates of which nothing will run, unless muster.yaml asks for 0 instances. */
-function withIdleTemplateWarnings(plan: ProjectPlanBody, { units = [] }: ProjectApplyRequest) {
+function withIdleTemplateWarnings(plan: ProjectPlanBody, { units }: ProjectApplyRequest) {
+  // An undo sends no units, and has no muster.yaml to correct.
+  if (units === undefined) return plan;
   const used = new Set(units.map(({ name, isCounted }) => (isCounted ? name : templateOf(name))));
   const changes = plan.changes.map((change) => {
     const { unit, action, to, warnings } = change;
