@@ -119,8 +119,8 @@ test('a sticky unit that starts has a warning', async () => {
 test('a newer credential is named with its remedies, and --replace reverts it alone', async () => {
   const { cluster, kept } = cli();
   await cluster.restore({ hold: 'over' });
-  const same = { name: 'key', origin: { by: 'ann' }, restartsUnits: true, previous: null };
-  await cluster.units.credentials.set({ ...same, value: Buffer.from('old') });
+  const value = cli().unitFile('value', 'old');
+  expect(await cli().musterctl('credential', 'set', 'key', value)).toMatchObject({ status: 0 });
   const credentials = [{ name: 'key', revision: cluster.store.revision + 1 }];
   cluster.addMachine(m1, null, { recordVersion, notes: { homes: [], runs: [], credentials } });
   await cluster.restore();
