@@ -121,7 +121,8 @@ describe('an endpoint that is not musterd', () => {
     });
   });
 
-  test.each([['events'], ['journal', '--machine', id, 'web']])(
+  // The full names need no lookup, during which the signal itself would end the process.
+  test.each([['events'], ['journal', '--machine', id, 'web.service']])(
     'Ctrl-C before %s is complete exits with 130',
     async (...args) => {
       const command = [cli().program('musterctl'), '--endpoint', endpoint(), ...args];
