@@ -29,7 +29,7 @@ export interface TlsMaterial {
 /** Returns a client for another machine's API. Its tree requests are never forwarded. */
 export type Peers = (machine: string, apiUrl: string) => Promise<ApiClient>;
 
-/** What a server knows about a machine without etcd. */
+/** A machine as a server knows it while etcd is unavailable. */
 export interface MachineInOutage {
   readonly id: string;
   readonly names: string[];

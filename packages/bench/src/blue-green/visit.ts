@@ -2,7 +2,7 @@ import { monotonicMs } from '@muster/lab/fixtures/name-clients';
 
 export const siteHost = 'site.test';
 
-/** What a client has seen. The clients print each visit as a line of JSON. */
+/** The result of one request or page load. The clients print each one as a line of JSON. */
 export interface Visit {
   readonly kind: 'page' | 'open-tab' | 'use-tab' | 'request' | 'upload';
   /** Both times are ms of the monotonic clock. */

@@ -4,7 +4,7 @@ import { conditionOf, copyConditions, groupBy, parseUnitName, templateOrName } f
 import type { UnitBody, UnitStatesBody } from '@muster/protocol';
 import { projectUrls } from './project-urls.ts';
 
-/** What `status PROJECT` shows, and prints with `-o json`. */
+/** The data of `status PROJECT`, which `-o json` prints. */
 export type ProjectStatus = Awaited<ReturnType<typeof fetchProjectStatus>>;
 
 /** A unit, or all instances of a template. */

@@ -14,7 +14,7 @@ export interface RevisionNote {
   readonly revision: Revision;
 }
 
-/** What a machine remembers across reboots, and a restored backup may lack. */
+/** The facts that a machine keeps across reboots, because a restored backup may lack them. */
 export interface MachineNotes {
   readonly homes: readonly HomeNote[];
   /** The credentials on the machine, each with the mod revision of its value. */

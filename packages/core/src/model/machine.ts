@@ -112,7 +112,7 @@ export interface Machine {
   /** Absent if its musterd cannot reboot the machine, as with a user's systemd. */
   readonly system?: MachineOsStatus;
   /**
-   * What the machine knows and etcd lacks. The notes may also repeat records, and during the hold
+   * The machine's facts that etcd lacks. The notes may also repeat records, and during the hold
    * after a restore they have all homes and runs. Absent if there are none.
    */
   readonly notes?: MachineNotes | undefined;

@@ -21,7 +21,7 @@ export interface MachineInBackup {
   readonly address: string | null;
 }
 
-/** What a restore has learned about the revocations since the backup. */
+/** The revocations since the backup, as far as the restore has found them. */
 export interface RestoredRevocations {
   /** The names that it has revoked again. */
   readonly carried: readonly string[];

@@ -9,7 +9,7 @@ export type Project = ProjectsBody['projects'][number];
 interface ProjectHealth {
   readonly copies: readonly Copy[];
   readonly status: DisplayStatus;
-  /** What has become of the current revision, such as `deployed` or `failed`. */
+  /** The outcome of the current revision, such as `deployed` or `failed`. */
   readonly outcome: string;
   /** A phrase such as `4 of 5 instances up`. Finished jobs and stopped units do not count. */
   readonly instances: string;
