@@ -20,7 +20,7 @@ system_recipe() {
     return
   fi
   printf '%s\n' --variant=minbase \
-    --include=systemd,systemd-sysv,dbus,libnss-systemd,libpam-systemd,nodejs,etcd-server,iproute2,procps,ca-certificates,haproxy,pebble "$1"
+    --include=systemd,systemd-sysv,dbus,libnss-systemd,libpam-systemd,nodejs,etcd-server,iproute2,procps,ca-certificates,haproxy,pebble,nftables,rsync "$1"
 }
 
 # Prints the directory of a root. Its name depends on the recipe.

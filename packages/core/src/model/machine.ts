@@ -43,8 +43,9 @@ export interface Capacity {
  * - 12: `limits/<project>`, and confined units
  * - 13: `isOnTrial` in `credential/<name>`, and the format `chat` in `notify`
  * - 14: surge copies, `stage` in `change/<name>`, and `isStandby` in addresses
+ * - 15: route settings in addresses, and `connect` in `limits/<project>`
  */
-export const recordVersion = 14;
+export const recordVersion = 15;
 
 /**
  * The presence of a machine, stored under `machine/<id>`. The machine writes it on its lease, so
