@@ -134,3 +134,26 @@ test('every verb refuses a wrong check with its file, its line and an example', 
     expect([line, status, out + err]).toEqual([line, 1, refusal(place)]);
   }
 });
+
+test('a layer that names an environment never reaches production', async () => {
+  current().unitFile('layer/muster.yaml', 'environment: staging\n');
+  await run('apply --yes --no-block units');
+  expect(await data('apply --yes --no-block --prune units layer')).toMatchObject({
+    plan: { project: 'staging-shop', changes: [{ unit: 'staging-web.service' }] },
+  });
+  expect(await data('plan --env pr1 units layer')).toMatchObject({ project: 'pr1-shop' });
+  expect(await data('rollout history shop')).toHaveLength(1);
+  expect(await run('start units layer')).toMatchObject(ending(2, 'environment staging'));
+});
+
+test('plan and lint refuse a line of an environment that names production', async () => {
+  current().unitFile('units/web.service.d/a.conf', '[Service]\nEnvironment=URL=web.muster\n');
+  const line = 'a.conf:2: web.muster belongs to production: in a layer, write staging-web.muster';
+  expect(await run('plan --env staging units')).toMatchObject(ending(1, line));
+  expect(await run('lint --env staging units')).toMatchObject({
+    status: 1,
+    out: expect.stringContaining(line),
+  });
+  expect(await run('lint --env staging --share web.muster units')).toMatchObject({ status: 0 });
+  expect(await run('lint --env pr-1 units')).toMatchObject(ending(2, 'a-z and 0-9'));
+});

@@ -63,6 +63,16 @@ test('a commit is read like its checkout, with layers, drop-ins and links', asyn
   expect(JSON.parse(out)).toMatchObject({ base: 1, hasChanges: false });
 });
 
+test('an environment is synced beside production, although both share the cache', async () => {
+  await sync('repo');
+  const first = await sync('--prune', '--env', 'staging', 'repo');
+  expect(first.out).toContain('Revision 1 of staging-shop is being rolled out');
+  expect((await sync('--env', 'staging', 'repo')).out).toContain('Nothing new for staging-shop');
+  commit({ 'units/a.service': `${service(1)}[X-Fleet]\nFiles=run:/srv/run\n`, 'units/run': 'a.muster' });
+  expect(await sync('--env', 'staging', 'repo')).toMatchObject(failure('units/run:1: a.muster'));
+  expect(revision()).toBe(1);
+});
+
 test('during the hold after a restore it says why it waits, and then applies', async () => {
   await cli.cluster.restore();
   const waiting = 'waiting: the cluster was restored';

@@ -349,8 +349,9 @@ export {
   quadletGeneratorError,
   replaceQuadletNames,
 } from './quadlet/generator.ts';
-export { neededImages } from './quadlet/images.ts';
+export { neededImages, splitArguments } from './quadlet/images.ts';
 export type { NeededImage } from './quadlet/images.ts';
+export { dockerRunWritableMounts, writableQuadletMounts } from './quadlet/mounts.ts';
 export { noQuadletReason, podmanMismatch } from './quadlet/podman-version.ts';
 export {
   embeddedQuadletOptions,

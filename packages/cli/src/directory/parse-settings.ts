@@ -17,6 +17,7 @@ import type { FileLocation, ProblemCallback } from './problems.ts';
 /** The settings of one muster.yaml. */
 export interface ProjectSettings {
   readonly project: string | null;
+  readonly environment?: string;
   readonly units: ReadonlyMap<string, MusterYamlUnitEntry>;
 }
 
@@ -27,6 +28,10 @@ export interface MusterYamlUnitEntry {
   /** The full names of a template's instances. */
   readonly instances?: readonly string[];
 }
+
+/** Without dashes, the prefixes of two environments cannot give the same name. */
+export const environmentNamePattern = /^[a-z][a-z0-9]{0,19}$/;
+export const environmentNameRule = 'up to 20 of a-z and 0-9, beginning with a letter';
 
 /** Limits the size of muster.yaml. An entry such as `web@: 3` counts as three words. */
 const maxWords = 150_000;
@@ -72,6 +77,7 @@ class SettingsParser {
 
   parse(): ProjectSettings {
     let project: string | null = null;
+    let environment: string | null = null;
     let units = new Map<string, MusterYamlUnitEntry>();
     const [error] = this.#document.errors;
     if (error !== undefined) {
@@ -81,10 +87,17 @@ class SettingsParser {
     }
     for (const { key, value, place } of this.#pairs(this.#document.contents, 'project: shop')) {
       if (key === 'project') project = this.#project(value, place);
+      else if (key === 'environment') environment = this.#environment(value, place);
       else if (key === 'units') units = this.#units(value);
-      else this.#refuse(place, `the key "${key}" is unknown: there are only project and units`);
+      else this.#refuse(place, `the key "${key}" is unknown: there are only project, environment and units`);
     }
-    return { project, units };
+    return { project, units, ...(environment !== null && { environment }) };
+  }
+
+  #environment(value: unknown, place: FileLocation): string | null {
+    const name = this.#text(value) ?? '';
+    if (environmentNamePattern.test(name)) return name;
+    return this.#refuse(place, `the name of an environment has ${environmentNameRule}`);
   }
 
   #project(value: unknown, place: FileLocation): string | null {

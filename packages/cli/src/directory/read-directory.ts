@@ -36,6 +36,8 @@ import { subdirectoryHint } from './subdirectory-hint.ts';
 /** The desired state, as read from one or more directories of unit files. */
 export interface ParsedUnitDirectory {
   readonly project: string | null;
+  /** The environment that muster.yaml names. The units do not have its prefix yet. */
+  readonly environment?: string;
   /** The units, sorted by name. They include templates and the requested instances. */
   readonly units: readonly DirectoryUnit[];
 }
@@ -108,7 +110,8 @@ function inspect(
   }
   problems.sort((a, b) => compareByCodeUnit(a.path, b.path) || (a.line ?? 0) - (b.line ?? 0));
   const project = settings.findLast((each) => each.project !== null)?.project ?? null;
-  return { project, units, problems };
+  const environment = settings.findLast((each) => each.environment !== undefined)?.environment;
+  return { project, units, problems, ...(environment !== undefined && { environment }) };
 }
 
 type MergedUnit = LayeredUnit & Pick<DirectoryUnit, 'options'>;

@@ -13,6 +13,10 @@ const ageMark = Buffer.from('AGE-SECRET-KEY-');
 const lfsMark = Buffer.from('version https://git-lfs.');
 const lfsId = Buffer.from('\noid sha256:');
 
+export function isInLibrary(path: string): boolean {
+  return inLibrary.test(path);
+}
+
 export function isEnvFile(path: string): boolean {
   return envName.test(path) && !exampleName.test(path) && !inLibrary.test(path);
 }

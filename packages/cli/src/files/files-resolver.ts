@@ -31,6 +31,10 @@ export class XFilesDigestWriter {
     this.#options = options;
   }
 
+  get trees(): LocalTrees {
+    return this.#trees;
+  }
+
   get problems(): readonly DirectoryProblem[] {
     return [...this.#problems.values()];
   }

@@ -3,9 +3,14 @@ import type { ProjectApplyRequest } from '@muster/protocol';
 import { CommandFailedError, UsageError } from '../args/errors.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { locationOfMergedLine } from '../directory/merge-options.ts';
+import { DirectoryError } from '../directory/problems.ts';
 import { markDirtyIfSourcesChanged, readCheckedOutCommit } from '../directory/read-commit.ts';
 import { readUnitDirectories } from '../directory/read-directory.ts';
-import type { DirectoryUnit, ParsedUnitDirectory } from '../directory/read-directory.ts';
+import type { DirectoryUnit } from '../directory/read-directory.ts';
+import { checkEnvironmentInCluster } from '../environments/check-cluster.ts';
+import { findEnvironmentProblems } from '../environments/environment-problems.ts';
+import { selectDeployment } from '../environments/select-environment.ts';
+import type { SelectedDeployment } from '../environments/select-environment.ts';
 import { XFilesDigestWriter } from '../files/files-resolver.ts';
 import type { FileSourceOptions } from '../files/source-reader.ts';
 import { findLineOfMessage } from '../units/verify-unit.ts';
@@ -26,7 +31,8 @@ export async function readDesiredProject(
     readCheckedOutCommit(paths),
     readUnitDirectories(paths),
   ]);
-  const change = await buildDesiredProject(directory, commit, options, { terminal, connect });
+  const selected = selectDeployment(directory, options, paths);
+  const change = await buildDesiredProject(selected, commit, options, { terminal, connect });
   if (commit === null || change.trees === undefined) return change;
   const sources = [...change.trees.values()].flatMap(({ path }) => path ?? []);
   const marked = await markDirtyIfSourcesChanged(commit, paths[0] ?? '.', sources);
@@ -35,13 +41,13 @@ export async function readDesiredProject(
 
 /** Builds the project request for parsed directories, and reads the sources that units name. */
 export async function buildDesiredProject(
-  directory: ParsedUnitDirectory,
+  directory: SelectedDeployment,
   commit: NonNullable<ProjectApplyRequest['commit']> | null,
   options: PlanOptions,
   reading: Omit<FileSourceOptions, 'isProject'>,
 ): Promise<DesiredProject> {
   const flags = projectRequestFlags(options);
-  const project = options.project ?? directory.project;
+  const { project, environment } = directory;
   if (project === null) {
     throw new UsageError(
       'the project has no name: write "project: NAME" into muster.yaml, or say --project NAME',
@@ -56,6 +62,11 @@ export async function buildDesiredProject(
   const bound: DirectoryUnit[] = [];
   for (const unit of directory.units) bound.push(await binder.unit(unit));
   const trees = binder.finish();
+  if (environment !== null) {
+    const problems = await findEnvironmentProblems(environment, directory.units, binder);
+    if (problems.length > 0) throw new DirectoryError(problems);
+    if (reading.connect !== null) await checkEnvironmentInCluster(reading.connect(), reading.terminal, environment);
+  }
   const request = {
     units: requestedUnits(bound),
     ...flags,

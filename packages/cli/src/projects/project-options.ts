@@ -2,17 +2,17 @@ import type { Command } from 'commander';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
 import { parseCount, parseProjectName } from '../args/option-values.ts';
+import { withEnvironmentOptions } from '../environments/environment.ts';
+import type { EnvironmentOptions } from '../environments/environment.ts';
 import { yesOption } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
 import { textFormatOption } from '../output/print-data.ts';
 import type { OutputOptions } from '../output/print-data.ts';
 import type { WaitOptions } from '../progress/poll-operation.ts';
 
-export interface PlanOptions extends OutputOptions {
-  readonly project?: string;
+export interface PlanOptions extends OutputOptions, EnvironmentOptions {
   readonly prune?: boolean;
   readonly most?: number;
-  readonly adopt?: boolean;
   readonly reset?: boolean;
   readonly force?: boolean;
   readonly full?: boolean;
@@ -28,7 +28,7 @@ export interface ApplyOptions extends PlanOptions, ConfirmOptions, WaitOptions {
 }
 
 export function withDirectoryArguments(command: Command): Command {
-  return command
+  return withEnvironmentOptions(command)
     .argument('<directory...>', 'directories of unit files; later ones are layers over the first')
     .option('--project <name>', 'the project (default: from muster.yaml)', parseProjectName);
 }

@@ -9,6 +9,7 @@ import { InterruptedError, CommandFailedError } from '../args/errors.ts';
 import { assertFreshResponse, throwUpgradeHint } from '../connection/api-errors.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { readUnitDirectories } from '../directory/read-directory.ts';
+import { selectDeployment } from '../environments/select-environment.ts';
 import { importTreeUploader, storeAfterTreeUpload } from '../files/files-resolver.ts';
 import type { UploadContext } from '../files/upload-trees.ts';
 import { machineLabeler, withMachineLabels } from '../output/machine-label.ts';
@@ -110,7 +111,8 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
   const { url, branch, tag, signed, path: paths = ['.'] } = options;
   const isKnown = ({ project, hash }: Pick<UnitsFromCommit, 'project' | 'hash'>): boolean =>
     projects.some((each) => each.project === project && each.synced === hash);
-  const cacheKey = [cacheVersion, url, branch, tag, signed, paths, options.project];
+  const naming = [options.project, options.env, options.share];
+  const cacheKey = [cacheVersion, url, branch, tag, signed, paths, ...naming];
   const lastRead = new CommitCache(cacheKey);
   const last = lastRead.load();
   terminal.progress('Fetching the commit');
@@ -124,10 +126,11 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
   }
   const { id, subject, tree } = await fetchCommit(git, options, head);
   try {
-    const directory = await readUnitDirectories(paths, tree);
+    const read = await readUnitDirectories(paths, tree);
+    const directory = selectDeployment(read, options, paths, tree);
     // Detect a commit that an older version synced without files, so that its undo is not reverted.
     const isUnchanged = isKnown({
-      project: options.project ?? directory.project ?? '',
+      project: directory.project ?? '',
       hash: hashJson(requestedUnits(directory.units)),
     });
     const change = await buildDesiredProject(directory, { id: id.slice(0, 7), subject }, options, {

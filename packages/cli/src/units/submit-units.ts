@@ -163,7 +163,9 @@ function readSources(
   { terminal, programName }: CommandContext,
   args: readonly string[],
 ): readonly UnitArgumentSource[] {
-  const { sources, problems } = findUnitSources(args);
+  const { sources, problems, environment } = findUnitSources(args);
+  if (environment !== undefined)
+    throw new UsageError(`the files are for the environment ${environment}: use "musterctl apply"`);
   for (const problem of problems) {
     const text = formatProblem(problem);
     if (problem.kind === 'unreadable')

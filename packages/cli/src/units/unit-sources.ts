@@ -45,6 +45,9 @@ interface FoundUnitSources {
   readonly problems: readonly DirectoryProblem[];
   /** The project that the directories name. */
   readonly project: string | null;
+  /** The environment that the directories name. The units do not have its prefix. */
+  readonly environment?: string;
+  readonly directories: readonly string[];
 }
 
 /**
@@ -56,7 +59,7 @@ interface FoundUnitSources {
 export function findUnitSources(args: readonly string[]): FoundUnitSources {
   const given = withoutParts(args.flatMap(expandBraces)).map(sourceOrDirectory);
   const directories = given.filter((each) => typeof each === 'string');
-  const { units, problems, project } =
+  const { units, problems, ...names } =
     directories.length === 0
       ? { units: [], problems: [], project: null }
       : inspectUnitDirectories(directories, { followsAllLinks: true });
@@ -74,7 +77,7 @@ export function findUnitSources(args: readonly string[]): FoundUnitSources {
     if (typeof each !== 'string') return [each];
     return each === directories[0] ? sourcesOfDirectory(units) : [];
   });
-  return { sources: eachOnce(sources), problems, project };
+  return { sources: eachOnce(sources), problems, directories, ...names };
 }
 
 /** Returns a warning for each directory of drop-ins beside a file that is read on its own. */

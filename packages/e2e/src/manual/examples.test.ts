@@ -34,6 +34,15 @@ test('a blue-green update of the shop fits on one machine with two CPUs', () => 
   expect(total).toBeLessThan(200);
 });
 
+test("the shop's staging layer leaves that room to production", () => {
+  const services = readdirSync(path.join(repository, 'units/shop')).filter((file) =>
+    file.endsWith('.service'),
+  );
+  for (const service of services)
+    expect(read(`units/shop/staging/${service}.d/staging.conf`)).toContain('CPUReservation=0\n');
+  expect(services).toHaveLength(5);
+});
+
 test("the README's figures are those of the performance page", () => {
   const figuresOf = (page: string): string | undefined =>
     /^\| measurement .*\n(?:\|.*\n)+/m.exec(read(page))?.[0];

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { UsageError } from '../../args/errors.ts';
 import { collectRepeatedOption, parseProjectName } from '../../args/option-values.ts';
 import type { CommandContext } from '../../connection/context.ts';
+import { withEnvironmentOptions } from '../../environments/environment.ts';
 import { withPlanOptions } from '../../projects/project-options.ts';
 import type { SyncOptions } from '../../sync/sync-project.ts';
 
@@ -33,7 +34,7 @@ export function addGitSyncCommand(program: Command, context: CommandContext): vo
     )
     .option('--signed', 'take only a commit that `git verify-commit` accepts')
     .option('--project <name>', 'the project (default: from muster.yaml)', parseProjectName);
-  withPlanOptions(sync).action(async (url: string, _: unknown, command: Command) => {
+  withPlanOptions(withEnvironmentOptions(sync)).action(async (url: string, _: unknown, command: Command) => {
     if (url === '') throw new UsageError('the URL is empty: name a repository');
     // Other verbs start faster without the modules that run git.
     const { syncProjectFromGit } = await import('../../sync/sync-project.ts');

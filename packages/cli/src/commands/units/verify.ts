@@ -18,6 +18,10 @@ import { locationOfMergedLine } from '../../directory/merge-options.ts';
 import { formatProblem } from '../../directory/problems.ts';
 import type { DirectoryProblem } from '../../directory/problems.ts';
 import type { DirectoryUnit } from '../../directory/read-directory.ts';
+import { withEnvironmentOptions } from '../../environments/environment.ts';
+import type { EnvironmentOptions } from '../../environments/environment.ts';
+import { findEnvironmentProblems } from '../../environments/environment-problems.ts';
+import { selectDeployment } from '../../environments/select-environment.ts';
 import { XFilesDigestWriter } from '../../files/files-resolver.ts';
 import { pluralize } from '../../output/plain-text.ts';
 import { textFormatOption, printData } from '../../output/print-data.ts';
@@ -37,9 +41,8 @@ interface FileFinding extends LintFinding {
   readonly unit: string;
 }
 
-interface VerifyOptions extends OutputOptions {
+interface VerifyOptions extends OutputOptions, EnvironmentOptions {
   readonly confined?: boolean;
-  readonly project?: string;
 }
 
 type Check = (name: string, text: string) => LintFinding[];
@@ -48,8 +51,7 @@ export function addVerifyCommand(
   program: Command,
   { terminal, environment }: CommandContext,
 ): void {
-  program
-    .command('verify')
+  withEnvironmentOptions(program.command('verify'))
     .alias('lint')
     .description('check unit files as the cluster would, without a cluster')
     .argument('<file...>', 'unit files, directories of them, or instances of a template file')
@@ -58,8 +60,7 @@ export function addVerifyCommand(
     .addOption(textFormatOption())
     .action(async (args: string[], { output, ...options }: VerifyOptions) => {
       const found = findUnitSources(args);
-      const sources = found.sources.map(withFile);
-      const project = options.project ?? found.project;
+      const { sources, project, findProblems } = selectSources(found, options);
       if (options.project !== undefined && !options.confined)
         throw new UsageError('--project has an effect with --confined only');
       // If muster.yaml is broken, report that instead of the missing project name.
@@ -68,8 +69,9 @@ export function addVerifyCommand(
       const isProject = project !== null;
       const binder = new XFilesDigestWriter({ terminal, connect: null, isProject });
       const ofTexts = await verifySources(sources, binder, check, environment['PATH']);
+      const problems = [...found.problems, ...binder.problems, ...(await findProblems(binder))];
       const findings = [
-        ...[...found.problems, ...binder.problems].map((each) => findingOf(each, project)),
+        ...problems.map((each) => findingOf(each, project)),
         ...binder.warnings.map((each) => ({
           ...findingOf(each, null),
           severity: 'warning' as const,
@@ -101,6 +103,23 @@ interface VerifiedSource {
   readonly name: string;
   readonly file: string;
   readonly merged: DirectoryUnit | undefined;
+}
+
+/** Gives the units the names of their environment, if they have one. */
+function selectSources(found: ReturnType<typeof findUnitSources>, options: EnvironmentOptions) {
+  const files = found.sources.map(withFile);
+  const merged = files.flatMap((source) => source.merged ?? []);
+  const directory = { ...found, units: merged };
+  const { project, units, environment } = selectDeployment(directory, options, found.directories);
+  if (environment === null) return { project, sources: files, findProblems: async () => [] };
+  if (merged.length < files.length)
+    throw new UsageError('an environment consists of whole directories: name no single files');
+  return {
+    project,
+    sources: units.map((unit) => ({ name: unit.name, file: unit.path, merged: unit })),
+    findProblems: (binder: XFilesDigestWriter) =>
+      findEnvironmentProblems(environment, units, binder),
+  };
 }
 
 function missingProject(): UsageError {

@@ -1,0 +1,195 @@
+import { isAbsolute, relative } from 'node:path';
+import { checkUnitName, reservedNameProblem, serializeUnitFile } from '@muster/core';
+import { treesNamedIn } from '@muster/core/files';
+import type { OptionWithLocation } from '../directory/merge-options.ts';
+import { formatProblem } from '../directory/problems.ts';
+import type { DirectoryProblem, FileLocation } from '../directory/problems.ts';
+import type { DirectoryUnit } from '../directory/read-directory.ts';
+import { isInLibrary } from '../files/content-checks.ts';
+import type { XFilesDigestWriter } from '../files/files-resolver.ts';
+import { displayPath } from '../files/local-tree.ts';
+import type { LocalTree } from '../files/local-tree.ts';
+import type { Environment } from './environment.ts';
+import {
+  describeMention,
+  findProductionMentions,
+  indexOfWord,
+  isSharedPath,
+} from './production-mentions.ts';
+import { isNamedAfterPath } from './read-production.ts';
+import { optionKey, unitListOption } from './rename-option.ts';
+import {
+  effectiveOptions,
+  expandUnitSpecifiers,
+  fixedPortsOf,
+  hostPathsOf,
+} from './unit-resources.ts';
+
+type Ports = Parameters<typeof findProductionMentions>[2];
+type Finding = readonly [place: FileLocation, message: string];
+
+/**
+ * Returns the lines of renamed units, and of the files that they ship, that would touch production.
+ * @param binder - reads the files that the units ship
+ */
+export async function findEnvironmentProblems(
+  environment: Environment,
+  units: readonly DirectoryUnit[],
+  binder: XFilesDigestWriter,
+): Promise<DirectoryProblem[]> {
+  const all = new Set(units.flatMap(fixedPortsOf));
+  const findings: Finding[] = [];
+  const portsByTree = new Map<string, number[]>();
+  for (const unit of units) {
+    const own = fixedPortsOf(unit);
+    findings.push(...unitFindings(unit, environment, { all, own: new Set(own) }));
+    for (const digest of treesNamedIn(serializeUnitFile(await binder.unit(unit)))) {
+      const ofOthers = portsByTree.get(digest) ?? own;
+      const common = own.filter((port) => ofOthers.includes(port));
+      portsByTree.set(digest, common);
+    }
+  }
+  for (const [digest, tree] of binder.trees) {
+    const own = new Set(portsByTree.get(digest));
+    findings.push(...(await treeFindings(tree, environment, { all, own })));
+  }
+  const problems = findings.map(
+    ([{ path, line }, message]) => ({ kind: 'invalid', path, line, message }) as const,
+  );
+  // The instances of a template have the same problems.
+  return [...new Map(problems.map((each) => [formatProblem(each), each])).values()];
+}
+
+function unitFindings(unit: DirectoryUnit, environment: Environment, ports: Ports): Finding[] {
+  const { name, prefix, production } = environment;
+  const wrongName = isNamedAfterPath(unit.name)
+    ? 'an environment cannot rename a mount or swap unit: link this file to /dev/null in a layer'
+    : checkUnitName(unit.name);
+  if (wrongName !== null) return [[{ path: unit.path, line: null }, wrongName]];
+  const options = effectiveOptions(unit);
+  const ofLines = options.flatMap((written) => {
+    const option = { ...written, value: expandUnitSpecifiers(unit.name, written.value) };
+    const messages = [
+      unsupportedLine(option, options, environment) ?? [],
+      foreignUnits(option, environment),
+      mentionsInLine(option, environment, ports),
+    ];
+    return messages.flat().map((message): Finding => [option, message]);
+  });
+  const ofPaths = hostPathsOf(unit).flatMap(([path, option]): Finding[] => {
+    const isOwn = path.split(/[^a-z0-9]/).includes(name) && !production.paths.has(path);
+    if (isOwn || isSharedPath(path, environment)) return [];
+    const problem = `${path} may be production's`;
+    const remedy = `use StateDirectory= or RuntimeDirectory=, or in a layer a path with ${prefix} in it`;
+    return [[option, describeMention({ name: path, problem, remedy })]];
+  });
+  const hasPathProblem = ([place]: Finding): boolean =>
+    ofPaths.some(([{ path, line }]) => path === place.path && line === place.line);
+  return [...ofPaths, ...ofLines.filter((finding) => !hasPathProblem(finding))];
+}
+
+const maxUserNameLength = 31;
+
+function unsupportedLine(
+  option: OptionWithLocation,
+  all: readonly OptionWithLocation[],
+  { name: environment, prefix, shared }: Environment,
+): string | null {
+  const { name, value } = option;
+  if (optionKey(option) === 'X-Fleet Proxy')
+    return 'a cluster has one proxy for all environments: put this unit into a project of its own';
+  if (name === 'ImportCredential' && !shared.has(`credential:${value}`))
+    return `an environment cannot rename this credential: use LoadCredential=, or say --share credential:${value}`;
+  if (name === 'User' && value.startsWith(prefix) && value.length > maxUserNameLength)
+    return `the user ${value} has more than ${maxUserNameLength} characters: shorten its name, or that of the environment`;
+  if (!name.startsWith('Exec')) return null;
+  const hasFlag = all.some((each) => each.value.includes('--env'));
+  if (/\bmusterctl\s.*\b(?:sync|apply|deploy)\b/.test(value) && !hasFlag)
+    return `this command would deploy production: add --env ${environment} in a layer, or link the unit to /dev/null there`;
+  const isNamed = value.includes(prefix) || value.includes('MUSTER_PREFIX');
+  if (/\b(?:docker|podman)[\s-]compose\b/.test(value) && !isNamed)
+    return "Compose would take production's containers: add --project-name %p";
+  return null;
+}
+
+/** With these options, a unit starts, stops or displaces the unit that it names. */
+const controllingOption =
+  /^(?:Unit (?:Conflicts|Propagates\w+)|Install RequiredBy|\w+ (?:Unit|Service|Sockets)|X-Fleet Replaces)$/;
+
+function foreignUnits(option: OptionWithLocation, environment: Environment): string[] {
+  const { prefix, shared, production } = environment;
+  const key = optionKey(option);
+  if (!unitListOption.test(key)) return [];
+  return option.value
+    .split(/[\s"]+/)
+    .filter((name) => name !== '' && !name.startsWith(prefix) && !shared.has(name))
+    .filter((name) => reservedNameProblem(name) === null)
+    .filter((name) => production.names.has(name) || controllingOption.test(key))
+    .map((name) => {
+      const problem = `${option.name}= acts on ${name}, which is outside of the environment`;
+      return describeMention({ name, problem, remedy: 'replace this file in a layer' });
+    });
+}
+
+/** These options are prose, or have paths in a container. `hostPathsOf` checks their sources. */
+const unscannedOption = /^(?:Description|Documentation|Volume|Mount|Files|Assets|Tree|Route\w*)$/;
+
+function mentionsInLine(option: OptionWithLocation, environment: Environment, ports: Ports) {
+  const { name, value } = option;
+  if (unscannedOption.test(name)) return [];
+  const text = name === 'PodmanArgs' ? `podman ${value}` : value;
+  const mentions = findProductionMentions(text, environment, ports).map((mention) =>
+    // systemd expands variables only in commands.
+    /^(?:Exec|PodmanArgs|Check)/.test(name)
+      ? mention
+      : { ...mention, remedy: `in a layer, ${withPrefix(mention.remedy, environment)}` },
+  );
+  const hosts = [...environment.production.hosts]
+    .filter((host) => host.includes('.') && !environment.shared.has(host))
+    .filter((host) => indexOfWord(value, host, /[\w.@-]/) >= 0)
+    .map((host) => ({
+      name: host,
+      problem: `${host} belongs to production`,
+      remedy: "in a layer, write the environment's host",
+    }));
+  return [...mentions, ...hosts].map(describeMention);
+}
+
+function withPrefix(text: string, { prefix }: Environment): string {
+  return text.replace('${MUSTER_PREFIX}', prefix);
+}
+
+const maxScannedBytes = 32 * 1024 ** 2;
+const maxFindingsPerTree = 20;
+
+/** Scans the text files and links of a local source. Downloads and libraries are left out. */
+async function treeFindings(
+  tree: LocalTree,
+  environment: Environment,
+  ports: Ports,
+): Promise<Finding[]> {
+  if (tree.path === undefined) return [];
+  const top = isAbsolute(tree.path) ? relative('.', tree.path) || '.' : tree.path;
+  const findings: Finding[] = [];
+  for (const entry of tree.manifest.entries) {
+    if (entry.type === 'folder' || isInLibrary(entry.path) || entry.path.endsWith('.md')) continue;
+    const text = entry.type === 'link' ? entry.target : await readCode(tree, entry);
+    for (const mention of findProductionMentions(text, environment, ports)) {
+      const line = entry.type === 'link' ? null : text.slice(0, mention.index).split('\n').length;
+      findings.push([{ path: displayPath(top, entry.path), line }, describeMention(mention)]);
+    }
+    if (findings.length >= maxFindingsPerTree) break;
+  }
+  return findings;
+}
+
+/** Returns a file's text with its comment lines emptied, or '' for a binary or very large file. */
+async function readCode(tree: LocalTree, file: Parameters<LocalTree['read']>[0]): Promise<string> {
+  if (file.size > maxScannedBytes) return '';
+  let text = '';
+  for await (const piece of tree.read(file)) {
+    if (piece.includes(0)) return '';
+    text += Buffer.from(piece).toString('latin1');
+  }
+  return text.replace(/^[ \t]*(?:#|\/\/).*/gm, '');
+}

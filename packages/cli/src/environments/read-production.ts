@@ -1,0 +1,63 @@
+import { isSystemdTrue, lastOption, parseUnitName, quadletTypeIn, templateOrName } from '@muster/core';
+import type { DirectoryUnit } from '../directory/read-directory.ts';
+import type { Production } from './environment.ts';
+import { qualifiedName, renameOption } from './rename-option.ts';
+import type { NameKind } from './rename-option.ts';
+import {
+  containerArguments,
+  expandUnitSpecifiers,
+  fixedPortsOf,
+  hostPathsOf,
+} from './unit-resources.ts';
+
+/** The name of such a unit is the path that it mounts, so it cannot get a prefix. */
+export function isNamedAfterPath(unit: string): boolean {
+  return /\.(?:mount|automount|swap)$/.test(unit);
+}
+
+/**
+ * Collects the resources that an environment must not touch.
+ * @param stages - the units of the first layer, of the first two layers, and so on
+ */
+export function readProduction(
+  project: string | null,
+  stages: readonly (readonly DirectoryUnit[])[],
+): Production {
+  const [first = []] = stages;
+  const hosts = first.flatMap(claimedNames).filter(([kind]) => kind === 'host');
+  const others = stages
+    .flat()
+    .flatMap(claimedNames)
+    .filter(([kind]) => kind !== 'host');
+  return {
+    project,
+    names: new Set(others.map(([kind, name]) => qualifiedName(kind, name))),
+    hosts: new Set(hosts.map(([, host]) => host)),
+    ports: new Set(first.flatMap(fixedPortsOf)),
+    paths: new Set(first.flatMap(hostPathsOf).map(([path]) => path)),
+  };
+}
+
+/** Returns the names that a unit creates or occupies, with their specifiers expanded. */
+function claimedNames(unit: DirectoryUnit): [NameKind, string][] {
+  const found: [NameKind, string][] = [];
+  const claim = (kind: NameKind, name: string): string => {
+    // Lines are renamed with `%i` in them, and checked with the instance in its place.
+    for (const each of [templateOrName(unit.name), unit.name])
+      found.push([kind, expandUnitSpecifiers(each, name)]);
+    return name;
+  };
+  if (!isNamedAfterPath(unit.name)) claim('unit', `%N.${parseUnitName(unit.name).type}`);
+  for (const option of unit.options) {
+    renameOption(option, { claim, reference: (_, name) => name });
+    for (const [kind, name] of containerArguments(option)) claim(kind, name);
+  }
+  const { prefix, instance } = parseUnitName(unit.name);
+  if (quadletTypeIn(unit) === 'container')
+    claim('container', `systemd-${prefix}${instance === null ? '' : '_%i'}`);
+  if (isSystemdTrue(lastOption(unit, 'Service', 'DynamicUser'))) {
+    const user = lastOption(unit, 'Service', 'User') ?? prefix;
+    if (!/^\d+$/.test(user)) claim('user', user);
+  }
+  return found;
+}
