@@ -68,7 +68,10 @@ test('an environment is synced beside production, although both share the cache'
   const first = await sync('--prune', '--env', 'staging', 'repo');
   expect(first.out).toContain('Revision 1 of staging-shop is being rolled out');
   expect((await sync('--env', 'staging', 'repo')).out).toContain('Nothing new for staging-shop');
-  commit({ 'units/a.service': `${service(1)}[X-Fleet]\nFiles=run:/srv/run\n`, 'units/run': 'a.muster' });
+  commit({
+    'units/a.service': `${service(1)}[X-Fleet]\nFiles=run:/srv/run\n`,
+    'units/run': 'a.muster',
+  });
   expect(await sync('--env', 'staging', 'repo')).toMatchObject(failure('units/run:1: a.muster'));
   expect(revision()).toBe(1);
 });

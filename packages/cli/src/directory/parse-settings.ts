@@ -89,7 +89,11 @@ class SettingsParser {
       if (key === 'project') project = this.#project(value, place);
       else if (key === 'environment') environment = this.#environment(value, place);
       else if (key === 'units') units = this.#units(value);
-      else this.#refuse(place, `the key "${key}" is unknown: there are only project, environment and units`);
+      else
+        this.#refuse(
+          place,
+          `the key "${key}" is unknown: there are only project, environment and units`,
+        );
     }
     return { project, units, ...(environment !== null && { environment }) };
   }

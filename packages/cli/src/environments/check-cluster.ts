@@ -1,15 +1,19 @@
 import { nullOnErrorCode } from '@muster/client';
-import type { ApiClient } from '@muster/client';
 import { CommandFailedError } from '../args/errors.ts';
 import type { Terminal } from '../output/terminal.ts';
 import type { Environment } from './environment.ts';
+
+interface ClusterLists {
+  limits(): Promise<{ readonly limits: readonly { readonly project: string }[] }>;
+  credentials(): Promise<{ readonly credentials: readonly { readonly name: string }[] }>;
+}
 
 /**
  * Checks that an environment has the protections that production has outside of its files.
  * @throws {CommandFailedError} if production has limits and the environment has none
  */
 export async function checkEnvironmentInCluster(
-  client: Pick<ApiClient, 'limits' | 'credentials'>,
+  client: ClusterLists,
   terminal: Terminal,
   { name, prefix, production: { project, hosts } }: Environment,
 ): Promise<void> {

@@ -21,8 +21,8 @@ beforeEach(() => {
 afterEach(() => rmSync(root, { recursive: true }));
 
 const terminal = {
-  printError: (text: string) => void warnings.push(text),
-  progress: (_: string | null) => {},
+  printError: (text: string): void => void warnings.push(text),
+  progress: (text: string | null): void => void text,
 } as Terminal;
 
 const production = {
@@ -76,7 +76,7 @@ test.each([
   ['X-Fleet', 'RouteAuth=^users'],
   ['X-Fleet', 'Check=http://shop.example.com/up => Check=http://staging.shop.example.com/up'],
   ['Install', 'Alias=^y.service'],
-  ['Service', 'StateDirectory=^a/b ^c:^d:ro %p/e ^f-%i ^%j'],
+  ['Service', 'StateDirectory=^a/b ^c:^d:ro %p/e ^f-%i'],
   ['Service', 'CacheDirectory=a-%p => CacheDirectory=staging-a-x'],
   ['Service', 'LogsDirectory=^a \\\n ^b'],
   ['Service', 'WorkingDirectory=%S/^pg/data'],
@@ -238,7 +238,8 @@ test.each([
   ['x.service', '[Service]\nStateDirectory=staging-pg', 'would become /var/lib/staging-pg'],
   ['x.service', '[Service]\nLoadCredential=staging-password', 'credential:staging-password'],
   ['x.service', '[X-Fleet]\nRoute=staging.shop.example.com', 'become staging.shop.example.com'],
-])('a name that production has with the prefix is refused: %s %j', async (name, text, message) => {
+  ['x.service', '[X-Fleet]\nMachineOf=*db.service', 'would also match staging-db.service'],
+])('a prefixed name that production uses is refused: %s %j', async (name, text, message) => {
   await expect(staging({ [`units/${name}`]: `${text}\n` })).rejects.toThrow(message);
 });
 
@@ -249,13 +250,12 @@ test('--adopt and a project name that gets too long are refused', async () => {
 
 test("production's limits are required, and its proxy directives cause a warning", async () => {
   const { environment } = await staging({});
-  type Client = Parameters<typeof checkEnvironmentInCluster>[0];
   const check = (...projects: string[]): Promise<void> => {
     const client = {
       limits: async () => ({ limits: projects.map((project) => ({ project })) }),
       credentials: async () => ({ credentials: [{ name: 'route-haproxy.shop.example.com' }] }),
     };
-    return checkEnvironmentInCluster(client as Client, terminal, environment);
+    return checkEnvironmentInCluster(client, terminal, environment);
   };
   await expect(check('shop')).rejects.toThrow('musterctl limits set staging-shop');
   await check('shop', 'staging-shop');

@@ -1,4 +1,10 @@
-import { isSystemdTrue, lastOption, parseUnitName, quadletTypeIn, templateOrName } from '@muster/core';
+import {
+  isSystemdTrue,
+  lastOption,
+  parseUnitName,
+  quadletTypeIn,
+  templateOrName,
+} from '@muster/core';
 import type { DirectoryUnit } from '../directory/read-directory.ts';
 import type { Production } from './environment.ts';
 import { qualifiedName, renameOption } from './rename-option.ts';

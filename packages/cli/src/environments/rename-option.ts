@@ -5,14 +5,7 @@ type Root = (typeof directoryRoots)[keyof typeof directoryRoots];
 
 /** The kind of a name. For a directory that systemd manages, it is the parent directory. */
 export type NameKind =
-  | 'unit'
-  | 'credential'
-  | 'user'
-  | 'container'
-  | 'volume'
-  | 'network'
-  | 'host'
-  | Root;
+  'unit' | 'credential' | 'user' | 'container' | 'volume' | 'network' | 'host' | Root;
 
 /** Callbacks that return the replacement for a name in an option. */
 export interface Renamer {

@@ -1,5 +1,6 @@
 import {
   compileGlob,
+  parseRequirements,
   parseUnitName,
   projectNamePattern,
   quadletTypeIn,
@@ -57,6 +58,7 @@ export function selectDeployment(
   const environment = { name, prefix, shared: new Set(options.share), production };
   assertDistinctNames(environment);
   const units = directory.units.map((unit) => renameUnit(unit, environment));
+  assertNoFollowers(directory.units, units);
   return { project: project && prefix + project, units, environment };
 }
 
@@ -70,6 +72,20 @@ function assertDistinctNames({ name: environment, prefix, production }: Environm
     throw new CommandFailedError(
       `${name} would become ${renamed}, which the files name too: write names without the prefix, also in a layer, or choose another name for the environment`,
     );
+  }
+}
+
+/** A pattern such as `MachineOf=*-db.service` would tie production's unit to the environment. */
+function assertNoFollowers(own: readonly DirectoryUnit[], renamed: readonly DirectoryUnit[]): void {
+  for (const unit of own) {
+    for (const pattern of parseRequirements(unit, unit.name).requirements.machineOf) {
+      const glob = compileGlob(pattern);
+      const match = isUnitGlob(pattern) && renamed.find(({ name }) => glob.matches(name));
+      if (!match) continue;
+      throw new CommandFailedError(
+        `${unit.path}: in production, MachineOf=${pattern} would also match ${match.name}: begin the pattern with a name`,
+      );
+    }
   }
 }
 

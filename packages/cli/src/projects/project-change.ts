@@ -65,7 +65,8 @@ export async function buildDesiredProject(
   if (environment !== null) {
     const problems = await findEnvironmentProblems(environment, directory.units, binder);
     if (problems.length > 0) throw new DirectoryError(problems);
-    if (reading.connect !== null) await checkEnvironmentInCluster(reading.connect(), reading.terminal, environment);
+    if (reading.connect !== null)
+      await checkEnvironmentInCluster(reading.connect(), reading.terminal, environment);
   }
   const request = {
     units: requestedUnits(bound),

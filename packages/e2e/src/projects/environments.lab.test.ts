@@ -20,7 +20,9 @@ function request(method: string, host: string, path: string): Promise<string> {
 const psql = (unit: string, statement: string): Promise<string> =>
   sh(`musterctl run ${unit} -- /srv/shop-env psql -Atc '${statement}'`);
 const productionProcesses = (): Promise<string> =>
-  sh('systemctl show -p Id,InvocationID,MainPID shop-db shop-worker shop-web@1 shop-web@2 shop-web@3');
+  sh(
+    'systemctl show -p Id,InvocationID,MainPID shop-db shop-worker shop-web@1 shop-web@2 shop-web@3',
+  );
 
 beforeAll(async () => {
   // Debian 12's own etcd is too old for `init`.

@@ -34,12 +34,14 @@ export function addGitSyncCommand(program: Command, context: CommandContext): vo
     )
     .option('--signed', 'take only a commit that `git verify-commit` accepts')
     .option('--project <name>', 'the project (default: from muster.yaml)', parseProjectName);
-  withPlanOptions(withEnvironmentOptions(sync)).action(async (url: string, _: unknown, command: Command) => {
-    if (url === '') throw new UsageError('the URL is empty: name a repository');
-    // Other verbs start faster without the modules that run git.
-    const { syncProjectFromGit } = await import('../../sync/sync-project.ts');
-    await syncProjectFromGit(context, { ...command.optsWithGlobals<SyncOptions>(), url });
-  });
+  withPlanOptions(withEnvironmentOptions(sync)).action(
+    async (url: string, _: unknown, command: Command) => {
+      if (url === '') throw new UsageError('the URL is empty: name a repository');
+      // Other verbs start faster without the modules that run git.
+      const { syncProjectFromGit } = await import('../../sync/sync-project.ts');
+      await syncProjectFromGit(context, { ...command.optsWithGlobals<SyncOptions>(), url });
+    },
+  );
 }
 
 /** Validates a branch or tag name. It goes into a git refspec, where `:` and `*` are special. */
