@@ -1,6 +1,7 @@
 import { nullOnErrorCode } from '@muster/client';
+import { parseRequirements } from '@muster/core';
 import { CommandFailedError } from '../args/errors.ts';
-import type { Terminal } from '../output/terminal.ts';
+import type { DirectoryUnit } from '../directory/read-directory.ts';
 import type { Environment } from './environment.ts';
 
 interface ClusterLists {
@@ -8,14 +9,11 @@ interface ClusterLists {
   credentials(): Promise<{ readonly credentials: readonly { readonly name: string }[] }>;
 }
 
-/**
- * Checks that an environment has the protections that production has outside of its files.
- * @throws {CommandFailedError} if production has limits and the environment has none
- */
-export async function checkEnvironmentInCluster(
+/** @throws {CommandFailedError} if production has limits or proxy directives that these units lack */
+export async function assertProtectedLikeProduction(
   client: ClusterLists,
-  terminal: Terminal,
-  { name, prefix, production: { project, hosts } }: Environment,
+  { prefix, shared, production: { project, hosts } }: Environment,
+  units: readonly DirectoryUnit[],
 ): Promise<void> {
   const { limits = [] } = (await client.limits().catch(nullOnErrorCode('older-version'))) ?? {};
   const hasLimits = (each: string | null): boolean => limits.some((row) => row.project === each);
@@ -26,11 +24,14 @@ export async function checkEnvironmentInCluster(
   }
   if (hosts.size === 0) return;
   const stored = new Set((await client.credentials()).credentials.map((each) => each.name));
-  for (const host of hosts) {
-    if (!stored.has(`route-haproxy.${host}`) || stored.has(`route-haproxy.${name}.${host}`))
-      continue;
-    terminal.printError(
-      `warning: the directives in route-haproxy.${host}, such as a password, do not apply to the hosts of ${name}`,
-    );
-  }
+  const guard = [...hosts]
+    .map((host) => `route-haproxy.${host}`)
+    .find((name) => stored.has(name) && !shared.has(`credential:${name}`));
+  const open = units
+    .flatMap((unit) => parseRequirements(unit, unit.name).requirements.routes ?? [])
+    .find(({ host }) => !stored.has(`route-haproxy.${host}`));
+  if (guard === undefined || open === undefined) return;
+  throw new CommandFailedError(
+    `${open.host} would lack the directives in ${guard}, which may restrict access: set route-haproxy.${open.host}, or to go without them say --share credential:${guard}`,
+  );
 }

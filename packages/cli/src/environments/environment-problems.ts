@@ -1,8 +1,7 @@
 import { isAbsolute, relative } from 'node:path';
-import { checkUnitName, reservedNameProblem, serializeUnitFile } from '@muster/core';
+import { checkUnitName, groupBy, reservedNameProblem, serializeUnitFile } from '@muster/core';
 import { treesNamedIn } from '@muster/core/files';
 import type { OptionWithLocation } from '../directory/merge-options.ts';
-import { formatProblem } from '../directory/problems.ts';
 import type { DirectoryProblem, FileLocation } from '../directory/problems.ts';
 import type { DirectoryUnit } from '../directory/read-directory.ts';
 import { isInLibrary } from '../files/content-checks.ts';
@@ -15,6 +14,7 @@ import {
   findProductionMentions,
   indexOfWord,
   isSharedPath,
+  otherPathRemedy,
 } from './production-mentions.ts';
 import { isNamedAfterPath } from './read-production.ts';
 import { optionKey, unitListOption } from './rename-option.ts';
@@ -53,15 +53,13 @@ export async function findEnvironmentProblems(
     const own = new Set(portsByTree.get(digest));
     findings.push(...(await treeFindings(tree, environment, { all, own })));
   }
-  const problems = findings.map(
-    ([{ path, line }, message]) => ({ kind: 'invalid', path, line, message }) as const,
-  );
-  // The instances of a template have the same problems.
-  return [...new Map(problems.map((each) => [formatProblem(each), each])).values()];
+  // A line is reported once, although several checks and all instances of a template find it.
+  const byLine = groupBy(findings, ([{ path, line }]) => `${path}:${line}`);
+  return [...byLine.values()].map(([[{ path, line }, message]]) => ({ kind: 'invalid', path, line, message }));
 }
 
 function unitFindings(unit: DirectoryUnit, environment: Environment, ports: Ports): Finding[] {
-  const { name, prefix, production } = environment;
+  const { name, production } = environment;
   const wrongName = isNamedAfterPath(unit.name)
     ? 'an environment cannot rename a mount or swap unit: link this file to /dev/null in a layer'
     : checkUnitName(unit.name);
@@ -80,12 +78,9 @@ function unitFindings(unit: DirectoryUnit, environment: Environment, ports: Port
     const isOwn = path.split(/[^a-z0-9]/).includes(name) && !production.paths.has(path);
     if (isOwn || isSharedPath(path, environment)) return [];
     const problem = `${path} may be production's`;
-    const remedy = `use StateDirectory= or RuntimeDirectory=, or in a layer a path with ${prefix} in it`;
-    return [[option, describeMention({ name: path, problem, remedy })]];
+    return [[option, describeMention({ name: path, problem, remedy: otherPathRemedy(environment) })]];
   });
-  const hasPathProblem = ([place]: Finding): boolean =>
-    ofPaths.some(([{ path, line }]) => path === place.path && line === place.line);
-  return [...ofPaths, ...ofLines.filter((finding) => !hasPathProblem(finding))];
+  return [...ofLines, ...ofPaths];
 }
 
 const maxUserNameLength = 31;
@@ -103,10 +98,10 @@ function unsupportedLine(
   if (name === 'User' && value.startsWith(prefix) && value.length > maxUserNameLength)
     return `the user ${value} has more than ${maxUserNameLength} characters: shorten its name, or that of the environment`;
   if (!name.startsWith('Exec')) return null;
-  const hasFlag = all.some((each) => each.value.includes('--env'));
+  const hasFlag = all.some((each) => /--env[\s=]/.test(each.value));
   if (/\bmusterctl\s.*\b(?:sync|apply|deploy)\b/.test(value) && !hasFlag)
     return `this command would deploy production: add --env ${environment} in a layer, or link the unit to /dev/null there`;
-  const isNamed = value.includes(prefix) || value.includes('MUSTER_PREFIX');
+  const isNamed = new RegExp(`\\s(?:-p|--project-name)[\\s=]+(?:${prefix}|..MUSTER_PREFIX)`).test(value);
   if (/\b(?:docker|podman)[\s-]compose\b/.test(value) && !isNamed)
     return "Compose would take production's containers: add --project-name %p";
   return null;
@@ -114,7 +109,7 @@ function unsupportedLine(
 
 /** With these options, a unit starts, stops or displaces the unit that it names. */
 const controllingOption =
-  /^(?:Unit (?:Conflicts|Propagates\w+)|Install RequiredBy|\w+ (?:Unit|Service|Sockets)|X-Fleet Replaces)$/;
+  /^(?:Unit (?:Conflicts|OnSuccess|Upholds|Propagates\w+)|Install RequiredBy|\w+ (?:Unit|Service|Sockets)|X-Fleet Replaces)$/;
 
 function foreignUnits(option: OptionWithLocation, environment: Environment): string[] {
   const { prefix, shared, production } = environment;
@@ -134,6 +129,8 @@ function foreignUnits(option: OptionWithLocation, environment: Environment): str
 /** These options are prose, or have paths in a container. `hostPathsOf` checks their sources. */
 const unscannedOption = /^(?:Description|Documentation|Volume|Mount|Files|Assets|Tree|Route\w*)$/;
 
+const variable = '${MUSTER_PREFIX}';
+
 function mentionsInLine(option: OptionWithLocation, environment: Environment, ports: Ports) {
   const { name, value } = option;
   if (unscannedOption.test(name)) return [];
@@ -142,7 +139,7 @@ function mentionsInLine(option: OptionWithLocation, environment: Environment, po
     // systemd expands variables only in commands.
     /^(?:Exec|PodmanArgs|Check)/.test(name)
       ? mention
-      : { ...mention, remedy: `in a layer, ${withPrefix(mention.remedy, environment)}` },
+      : { ...mention, remedy: `in a layer, ${mention.remedy.replace(variable, environment.prefix)}` },
   );
   const hosts = [...environment.production.hosts]
     .filter((host) => host.includes('.') && !environment.shared.has(host))
@@ -153,10 +150,6 @@ function mentionsInLine(option: OptionWithLocation, environment: Environment, po
       remedy: "in a layer, write the environment's host",
     }));
   return [...mentions, ...hosts].map(describeMention);
-}
-
-function withPrefix(text: string, { prefix }: Environment): string {
-  return text.replace('${MUSTER_PREFIX}', prefix);
 }
 
 const maxScannedBytes = 32 * 1024 ** 2;
@@ -176,7 +169,10 @@ async function treeFindings(
     const text = entry.type === 'link' ? entry.target : await readCode(tree, entry);
     for (const mention of findProductionMentions(text, environment, ports)) {
       const line = entry.type === 'link' ? null : text.slice(0, mention.index).split('\n').length;
-      findings.push([{ path: displayPath(top, entry.path), line }, describeMention(mention)]);
+      // Production does not have the variable, and `set -u` would end a script there.
+      const inScript = mention.remedy.replace(variable, '${MUSTER_PREFIX-}');
+      const remedy = `in a script ${inScript}, or ship another file in a layer`;
+      findings.push([{ path: displayPath(top, entry.path), line }, describeMention({ ...mention, remedy })]);
     }
     if (findings.length >= maxFindingsPerTree) break;
   }

@@ -14,7 +14,7 @@ export interface EnvironmentOptions {
 export interface Environment {
   readonly name: string;
   readonly prefix: string;
-  /** The qualified names that are neither renamed nor refused. */
+  /** The qualified names of production that the environment may use. */
   readonly shared: ReadonlySet<string>;
   readonly production: Production;
 }
@@ -24,11 +24,10 @@ export interface Production {
   readonly project: string | null;
   /** The qualified names in all layers, including those that a later layer removes. */
   readonly names: ReadonlySet<string>;
-  /** The hosts of the first layer's routes. Later layers may belong to the environment. */
+  /** The hosts in production's own layers. Ports and paths come from the same layers. */
   readonly hosts: ReadonlySet<string>;
-  /** The first layer's fixed ports. */
   readonly ports: ReadonlySet<number>;
-  /** The first layer's paths on the machine, as `hostPathsOf` returns them. */
+  /** The paths on the machine, as `hostPathsOf` returns them. */
   readonly paths: ReadonlySet<string>;
 }
 

@@ -7,21 +7,19 @@ import { XFilesDigestWriter } from '../files/files-resolver.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { writeFiles } from '../testing/write-files.ts';
 import type { Files } from '../testing/write-files.ts';
-import { checkEnvironmentInCluster } from './check-cluster.ts';
+import { assertProtectedLikeProduction } from './check-cluster.ts';
 import type { EnvironmentOptions } from './environment.ts';
 import { findEnvironmentProblems } from './environment-problems.ts';
 import { selectDeployment } from './select-environment.ts';
 
 let root: string;
-let warnings: string[];
 beforeEach(() => {
   root = mkdtempSync(path.join(tmpdir(), 'muster-env-'));
-  warnings = [];
 });
 afterEach(() => rmSync(root, { recursive: true }));
 
 const terminal = {
-  printError: (text: string): void => void warnings.push(text),
+  printError: (text: string): void => void text,
   progress: (text: string | null): void => void text,
 } as Terminal;
 
@@ -32,11 +30,11 @@ LoadCredential=password\n[X-Fleet]\nPorts=5432\n`,
   'units/web@.service': '[Service]\nExecStart=/bin/web\n[X-Fleet]\nRoute=shop.example.com\n',
 };
 
-/** Deploys `production` with more files as staging. The folder `layer` is a second layer. */
+/** Deploys `production` with more files as staging. Other folders than `units` are layers. */
 async function staging(files: Files, options: EnvironmentOptions = {}) {
   writeFiles(root, { ...production, ...files });
-  const hasLayer = Object.keys(files).some((file) => file.startsWith('layer/'));
-  const paths = ['units', ...(hasLayer ? ['layer'] : [])].map((each) => path.join(root, each));
+  const folders = new Set(['units', ...Object.keys(files).map((file) => file.split('/')[0] ?? '')]);
+  const paths = [...folders].map((each) => path.join(root, each));
   const directory = await readUnitDirectories(paths);
   const selected = selectDeployment(directory, { env: 'staging', ...options }, paths);
   const { units, environment } = selected;
@@ -84,6 +82,7 @@ test.each([
   ['Service', 'ReadOnlyPaths=/var/lib/pg2 /opt/var/lib/pg'],
   ['Service', 'SupplementaryGroups=^db adm'],
   ['Service', 'User=www-data'],
+  ['Service', 'ExecStart=/srv/a /var/lib/${MUSTER_PREFIX}pg/data /var/lib/%p'],
   ['Service', 'DynamicUser=yes\nUser=^app\nGroup=^app'],
   ['Service', 'LoadCredential=key => LoadCredential=key:staging-key'],
   ['Service', 'LoadCredential=id:^key-%i'],
@@ -143,6 +142,9 @@ test.each([
   ['Service', 'ExecStart=/bin/docker run -v data:/data image', 'volume:data'],
   ['Service', 'ExecStart=/bin/docker run -v /srv/data:/data image', '/srv/data'],
   ['Service', 'ReadWritePaths=/srv/staging/data', '/srv/staging/data'],
+  ['Service', 'ExecStart=/srv/app/bin --data /var/lib/app', '/var/lib/app'],
+  ['Service', 'Environment=URL=sqlite:////srv/app/db.sqlite', '/srv/app/db.sqlite'],
+  ['Unit', 'OnSuccess=other.service', 'other.service'],
   ['Service', 'BindPaths=/srv/data:/data', '/srv/data'],
   ['Service', 'WorkingDirectory=/opt/app', '/opt/app'],
   ['Service', 'PIDFile=app.pid', '/run/app.pid'],
@@ -168,8 +170,8 @@ test.each([
 
 test.each([
   ['x.service', '[X-Fleet]\nProxy=haproxy', 'one proxy'],
-  ['x.service', '[Service]\nExecStart=musterctl sync --prune URL', 'add --env staging'],
-  ['x.service', '[Service]\nExecStart=docker compose up', '--project-name %p'],
+  ['x.service', '[Service]\nExecStart=musterctl sync --prune --env-file URL', 'add --env staging'],
+  ['x.service', '[Service]\nExecStart=docker compose -f /opt/%p.yml up', '--project-name %p'],
   ['x.service', `[Service]\nDynamicUser=yes\nUser=${'u'.repeat(24)}`, 'more than 31'],
   ['x@db.service', '[Unit]\nBindsTo=%i.service', 'acts on db.service'],
   ['srv.mount', '[Mount]\nWhere=/srv', 'cannot rename a mount'],
@@ -179,10 +181,10 @@ test.each([
   expect(problems).toEqual([expect.stringContaining(message)]);
 });
 
-test('a shared name keeps its spelling, and other kinds of that name do not', async () => {
+test('a shared credential keeps its name, but a unit never gets production\'s directories', async () => {
   const { text } = await staging({}, { share: ['credential:password', '/run/pg'] });
   expect(text('db.service')).toContain(
-    'StateDirectory=staging-pg\nRuntimeDirectory=pg\nLoadCredential=password\n',
+    'StateDirectory=staging-pg\nRuntimeDirectory=staging-pg\nLoadCredential=password\n',
   );
 });
 
@@ -195,6 +197,14 @@ ReadWritePaths=/srv/data-staging\nPIDFile=%p.pid\n[X-Fleet]\nRoute=\nRoute=try.e
   });
   expect(problems).toEqual([]);
   expect(text('web@.service')).toContain('Route=try.example.com\nRoute=staging.shop.example.com\n');
+});
+
+test("the layers before the one that names the environment are production's", async () => {
+  const { text } = await staging({
+    'live/web@.service.d/a.conf': '[X-Fleet]\nRoute=live.example.com\n',
+    'layer/muster.yaml': 'environment: staging\n',
+  });
+  expect(text('web@.service')).toContain('Route=staging.live.example.com\n');
 });
 
 test("production's names count even if a layer removes them", async () => {
@@ -229,7 +239,7 @@ test('shipped text files and links are checked, but not comments, binaries and l
   });
   expect(problems).toEqual([
     expect.stringContaining('units/app/data: /var/lib/pg belongs to production'),
-    'units/app/env:3: db.muster belongs to production: write ${MUSTER_PREFIX}db.muster, or say --share db.muster',
+    'units/app/env:3: db.muster belongs to production: in a script write ${MUSTER_PREFIX-}db.muster, or ship another file in a layer, or say --share db.muster',
   ]);
 });
 
@@ -248,16 +258,20 @@ test('--adopt and a project name that gets too long are refused', async () => {
   await expect(staging({}, { project: 'a'.repeat(56) })).rejects.toThrow('more than 63');
 });
 
-test("production's limits are required, and its proxy directives cause a warning", async () => {
-  const { environment } = await staging({});
-  const check = (...projects: string[]): Promise<void> => {
+test("an environment needs limits and proxy directives if production has them", async () => {
+  const files = { 'units/web@.service.d/a.conf': '[X-Fleet]\nPorts=auto\n' };
+  const check = async (projects: string[], hosts: string[], share: string[] = []) => {
+    const { environment, units } = await staging(files, { share });
+    const credentials = hosts.map((host) => ({ name: `route-haproxy.${host}` }));
     const client = {
       limits: async () => ({ limits: projects.map((project) => ({ project })) }),
-      credentials: async () => ({ credentials: [{ name: 'route-haproxy.shop.example.com' }] }),
+      credentials: async () => ({ credentials }),
     };
-    return checkEnvironmentInCluster(client, terminal, environment);
+    return assertProtectedLikeProduction(client, environment, units);
   };
-  await expect(check('shop')).rejects.toThrow('musterctl limits set staging-shop');
-  await check('shop', 'staging-shop');
-  expect(warnings).toEqual([expect.stringContaining('do not apply to the hosts of staging')]);
+  const host = 'shop.example.com';
+  await expect(check(['shop'], [])).rejects.toThrow('musterctl limits set staging-shop');
+  await expect(check([], [host])).rejects.toThrow(`set route-haproxy.staging.${host}`);
+  await check(['shop', 'staging-shop'], [host, `staging.${host}`]);
+  await check([], [host], [`credential:route-haproxy.${host}`]);
 });

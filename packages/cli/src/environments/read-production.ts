@@ -23,24 +23,22 @@ export function isNamedAfterPath(unit: string): boolean {
 
 /**
  * Collects the resources that an environment must not touch.
- * @param stages - the units of the first layer, of the first two layers, and so on
+ * @param own - the units of production's layers
+ * @param all - the units as they are after each layer
  */
 export function readProduction(
   project: string | null,
-  stages: readonly (readonly DirectoryUnit[])[],
+  own: readonly DirectoryUnit[],
+  all: readonly DirectoryUnit[],
 ): Production {
-  const [first = []] = stages;
-  const hosts = first.flatMap(claimedNames).filter(([kind]) => kind === 'host');
-  const others = stages
-    .flat()
-    .flatMap(claimedNames)
-    .filter(([kind]) => kind !== 'host');
+  const hosts = own.flatMap(claimedNames).filter(([kind]) => kind === 'host');
+  const others = all.flatMap(claimedNames).filter(([kind]) => kind !== 'host');
   return {
     project,
     names: new Set(others.map(([kind, name]) => qualifiedName(kind, name))),
     hosts: new Set(hosts.map(([, host]) => host)),
-    ports: new Set(first.flatMap(fixedPortsOf)),
-    paths: new Set(first.flatMap(hostPathsOf).map(([path]) => path)),
+    ports: new Set(own.flatMap(fixedPortsOf)),
+    paths: new Set(own.flatMap(hostPathsOf).map(([path]) => path)),
   };
 }
 
@@ -51,6 +49,7 @@ function claimedNames(unit: DirectoryUnit): [NameKind, string][] {
     // Lines are renamed with `%i` in them, and checked with the instance in its place.
     for (const each of [templateOrName(unit.name), unit.name])
       found.push([kind, expandUnitSpecifiers(each, name)]);
+    if (name.endsWith('.volume')) found.push([kind, `systemd-${parseUnitName(name).stem}`]);
     return name;
   };
   if (!isNamedAfterPath(unit.name)) claim('unit', `%N.${parseUnitName(unit.name).type}`);

@@ -53,8 +53,12 @@ export function selectDeployment(
     throw new UsageError(`${prefix}${project} has more than 63 characters: shorten either name`);
   const earlier = paths
     .slice(1)
-    .map((_, last) => inspectUnitDirectories(paths.slice(0, last + 1), { tree }).units);
-  const production = readProduction(project, [...earlier, directory.units]);
+    .map((_, last) => inspectUnitDirectories(paths.slice(0, last + 1), { tree }));
+  const stages = [...earlier, directory];
+  // Production's layers end before the one that names an environment, or else after the first.
+  const last = Math.max(0, stages.findIndex((each) => each.environment !== undefined) - 1);
+  const all = stages.flatMap((each) => each.units);
+  const production = readProduction(project, stages[last]?.units ?? [], all);
   const environment = { name, prefix, shared: new Set(options.share), production };
   assertDistinctNames(environment);
   const units = directory.units.map((unit) => renameUnit(unit, environment));
@@ -110,7 +114,9 @@ function renamerFor(unit: string, environment: Environment): Renamer {
   const { prefix, shared, production } = environment;
   const rename = (isClaim: boolean) => (kind: NameKind, written: string) => {
     const name = expandNameSpecifiers(unit, written);
-    if (shared.has(qualifiedName(kind, name))) return name;
+    // Sharing a name for one harmless line must not give away production's data or processes.
+    const mayStay = /^(?:credential|network|user|\/etc)$/.test(kind) || (kind === 'unit' && !isClaim);
+    if (mayStay && shared.has(qualifiedName(kind, name))) return name;
     // A host that only a later layer has is the environment's own.
     if (kind === 'host') return production.hosts.has(name) ? `${environment.name}.${name}` : name;
     // These specifiers begin with the prefix anyway.

@@ -74,6 +74,10 @@ export function hostPathsOf(unit: DirectoryUnit): [string, OptionWithLocation][]
   });
 }
 
+/** Matches a path where data usually lies, unless it is the program or ends in a variable. */
+const dataPath = /(?<!^[-@:+!]*|[\w.}])\/(?:var|srv|home|data|mnt)(?:\/[\w.@-]+)*(?=\/?(?![\w./@$-]))/g;
+const containerCommand = /\b(?:docker|podman)\s/;
+
 function pathsInOption(option: OptionWithLocation, unit: UnitFile): string[] {
   const { name, value } = option;
   if (/^(?:ReadWrite(?:Paths|Directories)|BindPaths|Symlinks|EnvironmentFile)$/.test(name))
@@ -81,12 +85,13 @@ function pathsInOption(option: OptionWithLocation, unit: UnitFile): string[] {
   if (/^(?:LoadCredential|Standard)/.test(name)) return [value.replace(/^[^:]*:?/, '')];
   if (name.startsWith('Listen')) return [value];
   if (name === 'PIDFile') return [/^[/%]/.test(value) ? value : `/run/${value}`];
-  if (name === 'WorkingDirectory' || name === 'RootDirectory') {
-    const isReadOnly =
-      isSystemdTrue(lastOption(unit, 'Service', 'DynamicUser')) ||
-      lastOption(unit, 'Service', 'ProtectSystem') === 'strict';
-    return isReadOnly ? [] : [value];
-  }
+  const isReadOnly =
+    isSystemdTrue(lastOption(unit, 'Service', 'DynamicUser')) ||
+    lastOption(unit, 'Service', 'ProtectSystem') === 'strict';
+  if (name === 'WorkingDirectory' || name === 'RootDirectory') return isReadOnly ? [] : [value];
+  // Without a sandbox, a program can write to any path that it is given.
+  if (/^Service (?:Exec|Environment$)/.test(optionKey(option)) && !containerCommand.test(value))
+    return isReadOnly ? [] : (value.replaceAll('/private/', '/').match(dataPath) ?? []);
   const mounts = name.startsWith('Exec')
     ? dockerRunWritableMounts(value)
     : writableQuadletMounts({ options: [option] });
@@ -99,7 +104,7 @@ export function containerArguments({
   value,
 }: OptionWithLocation): ['container' | 'volume', string][] {
   const command = name === 'PodmanArgs' ? `podman run ${value}` : value;
-  if (!/\b(?:docker|podman)\s/.test(command)) return [];
+  if (!containerCommand.test(command)) return [];
   const containers = [...command.matchAll(/\s--name[=\s]+["']?([\w.%-]+)/g)];
   const volumes = dockerRunWritableMounts(command).filter(({ source }) =>
     /^(?:\w|%[pNij])/.test(source),

@@ -7,7 +7,7 @@ import { DirectoryError } from '../directory/problems.ts';
 import { markDirtyIfSourcesChanged, readCheckedOutCommit } from '../directory/read-commit.ts';
 import { readUnitDirectories } from '../directory/read-directory.ts';
 import type { DirectoryUnit } from '../directory/read-directory.ts';
-import { checkEnvironmentInCluster } from '../environments/check-cluster.ts';
+import { assertProtectedLikeProduction } from '../environments/check-cluster.ts';
 import { findEnvironmentProblems } from '../environments/environment-problems.ts';
 import { selectDeployment } from '../environments/select-environment.ts';
 import type { SelectedDeployment } from '../environments/select-environment.ts';
@@ -66,7 +66,7 @@ export async function buildDesiredProject(
     const problems = await findEnvironmentProblems(environment, directory.units, binder);
     if (problems.length > 0) throw new DirectoryError(problems);
     if (reading.connect !== null)
-      await checkEnvironmentInCluster(reading.connect(), reading.terminal, environment);
+      await assertProtectedLikeProduction(reading.connect(), environment, directory.units);
   }
   const request = {
     units: requestedUnits(bound),

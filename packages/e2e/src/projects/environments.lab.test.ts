@@ -49,6 +49,9 @@ test("dropping staging's tables and destroying it leaves production untouched", 
   expect(await request('GET', host, '/up')).toContain('staging-shop-web@1');
   expect(await psql('staging-shop-db', 'SELECT product FROM orders')).toBe('Coffee');
 
+  const astray = 'musterctl run staging-shop-db -- /srv/shop-env psql -p 8032 -c SELECT';
+  expect(await sh(`! ${astray} 2>&1`)).toContain('no pg_hba.conf entry');
+
   await psql('staging-shop-db', 'DROP TABLE orders');
   expect(await request('GET', host, '/orders')).toContain('does not answer');
   await sh('musterctl destroy --yes --project staging-shop');
