@@ -55,7 +55,12 @@ export async function findEnvironmentProblems(
   }
   // A line is reported once, although several checks and all instances of a template find it.
   const byLine = groupBy(findings, ([{ path, line }]) => `${path}:${line}`);
-  return [...byLine.values()].map(([[{ path, line }, message]]) => ({ kind: 'invalid', path, line, message }));
+  return [...byLine.values()].map(([[{ path, line }, message]]) => ({
+    kind: 'invalid',
+    path,
+    line,
+    message,
+  }));
 }
 
 function unitFindings(unit: DirectoryUnit, environment: Environment, ports: Ports): Finding[] {
@@ -78,7 +83,9 @@ function unitFindings(unit: DirectoryUnit, environment: Environment, ports: Port
     const isOwn = path.split(/[^a-z0-9]/).includes(name) && !production.paths.has(path);
     if (isOwn || isSharedPath(path, environment)) return [];
     const problem = `${path} may be production's`;
-    return [[option, describeMention({ name: path, problem, remedy: otherPathRemedy(environment) })]];
+    return [
+      [option, describeMention({ name: path, problem, remedy: otherPathRemedy(environment) })],
+    ];
   });
   return [...ofLines, ...ofPaths];
 }
@@ -101,7 +108,9 @@ function unsupportedLine(
   const hasFlag = all.some((each) => /--env[\s=]/.test(each.value));
   if (/\bmusterctl\s.*\b(?:sync|apply|deploy)\b/.test(value) && !hasFlag)
     return `this command would deploy production: add --env ${environment} in a layer, or link the unit to /dev/null there`;
-  const isNamed = new RegExp(`\\s(?:-p|--project-name)[\\s=]+(?:${prefix}|..MUSTER_PREFIX)`).test(value);
+  const isNamed = new RegExp(`\\s(?:-p|--project-name)[\\s=]+(?:${prefix}|..MUSTER_PREFIX)`).test(
+    value,
+  );
   if (/\b(?:docker|podman)[\s-]compose\b/.test(value) && !isNamed)
     return "Compose would take production's containers: add --project-name %p";
   return null;
@@ -139,7 +148,10 @@ function mentionsInLine(option: OptionWithLocation, environment: Environment, po
     // systemd expands variables only in commands.
     /^(?:Exec|PodmanArgs|Check)/.test(name)
       ? mention
-      : { ...mention, remedy: `in a layer, ${mention.remedy.replace(variable, environment.prefix)}` },
+      : {
+          ...mention,
+          remedy: `in a layer, ${mention.remedy.replace(variable, environment.prefix)}`,
+        },
   );
   const hosts = [...environment.production.hosts]
     .filter((host) => host.includes('.') && !environment.shared.has(host))
@@ -172,7 +184,10 @@ async function treeFindings(
       // Production does not have the variable, and `set -u` would end a script there.
       const inScript = mention.remedy.replace(variable, '${MUSTER_PREFIX-}');
       const remedy = `in a script ${inScript}, or ship another file in a layer`;
-      findings.push([{ path: displayPath(top, entry.path), line }, describeMention({ ...mention, remedy })]);
+      findings.push([
+        { path: displayPath(top, entry.path), line },
+        describeMention({ ...mention, remedy }),
+      ]);
     }
     if (findings.length >= maxFindingsPerTree) break;
   }

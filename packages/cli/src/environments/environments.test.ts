@@ -181,7 +181,7 @@ test.each([
   expect(problems).toEqual([expect.stringContaining(message)]);
 });
 
-test('a shared credential keeps its name, but a unit never gets production\'s directories', async () => {
+test("a shared credential keeps its name, but a unit never gets production's directories", async () => {
   const { text } = await staging({}, { share: ['credential:password', '/run/pg'] });
   expect(text('db.service')).toContain(
     'StateDirectory=staging-pg\nRuntimeDirectory=staging-pg\nLoadCredential=password\n',
@@ -258,7 +258,7 @@ test('--adopt and a project name that gets too long are refused', async () => {
   await expect(staging({}, { project: 'a'.repeat(56) })).rejects.toThrow('more than 63');
 });
 
-test("an environment needs limits and proxy directives if production has them", async () => {
+test('an environment needs limits and proxy directives if production has them', async () => {
   const files = { 'units/web@.service.d/a.conf': '[X-Fleet]\nPorts=auto\n' };
   const check = async (projects: string[], hosts: string[], share: string[] = []) => {
     const { environment, units } = await staging(files, { share });

@@ -69,7 +69,12 @@ export function findProductionMentions(
       const candidates = program.endsWith('ctl')
         ? [templateOrName(withDefaultSuffix(name))]
         : (['container', 'volume', 'credential'] as const).map((kind) => qualifiedName(kind, name));
-      for (const each of candidates) addIfOwn(index, each, name.replace(/^(?:systemd-)?/, (start) => `${start}\${MUSTER_PREFIX}`));
+      for (const each of candidates)
+        addIfOwn(
+          index,
+          each,
+          name.replace(/^(?:systemd-)?/, (start) => `${start}\${MUSTER_PREFIX}`),
+        );
     }
   }
   for (const { 1: loopback, 2: digits = '', index } of text.matchAll(port)) {
@@ -81,7 +86,8 @@ export function findProductionMentions(
   // A path with one part, such as /data, is too common in other meanings.
   for (const path of [...production.paths].filter((each) => each.lastIndexOf('/') > 0)) {
     const index = indexOfWord(text, path, /[\w.]/);
-    if (index >= 0 && !isSharedPath(path, environment)) add(index, path, otherPathRemedy(environment));
+    if (index >= 0 && !isSharedPath(path, environment))
+      add(index, path, otherPathRemedy(environment));
   }
   return [...found.values()];
 }

@@ -115,7 +115,8 @@ function renamerFor(unit: string, environment: Environment): Renamer {
   const rename = (isClaim: boolean) => (kind: NameKind, written: string) => {
     const name = expandNameSpecifiers(unit, written);
     // Sharing a name for one harmless line must not give away production's data or processes.
-    const mayStay = /^(?:credential|network|user|\/etc)$/.test(kind) || (kind === 'unit' && !isClaim);
+    const mayStay =
+      /^(?:credential|network|user|\/etc)$/.test(kind) || (kind === 'unit' && !isClaim);
     if (mayStay && shared.has(qualifiedName(kind, name))) return name;
     // A host that only a later layer has is the environment's own.
     if (kind === 'host') return production.hosts.has(name) ? `${environment.name}.${name}` : name;

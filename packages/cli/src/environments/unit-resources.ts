@@ -75,7 +75,8 @@ export function hostPathsOf(unit: DirectoryUnit): [string, OptionWithLocation][]
 }
 
 /** Matches a path where data usually lies, unless it is the program or ends in a variable. */
-const dataPath = /(?<!^[-@:+!]*|[\w.}])\/(?:var|srv|home|data|mnt)(?:\/[\w.@-]+)*(?=\/?(?![\w./@$-]))/g;
+const dataPath =
+  /(?<!^[-@:+!]*|[\w.}])(?:\/(?:var|srv|home|data|mnt)|%S)(?:\/[\w.@%-]+)*(?=\/?(?![\w./@%$-]))/g;
 const containerCommand = /\b(?:docker|podman)\s/;
 
 function pathsInOption(option: OptionWithLocation, unit: UnitFile): string[] {
