@@ -5,6 +5,7 @@ type AddVerb = (program: Command, context: CommandContext) => void;
 
 /** The verbs in the order in which the help lists them. Each is loaded when it is needed. */
 export const verbs: Readonly<Record<string, () => Promise<AddVerb>>> = {
+  new: async () => (await import('./commands/projects/new.ts')).addNewCommand,
   plan: async () => (await import('./commands/projects/plan.ts')).addPlanCommand,
   apply: async () => (await import('./commands/projects/apply.ts')).addApplyCommand,
   sync: async () => (await import('./commands/projects/sync.ts')).addGitSyncCommand,

@@ -257,6 +257,7 @@ const latestVerbs: ReadonlySet<string> = new Set([
   'list-timers',
   'notify',
   'limits',
+  'new',
 ]);
 
 /**

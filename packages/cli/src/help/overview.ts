@@ -6,6 +6,7 @@ export const overviewHelp = `Usage: musterctl [options] VERB …
 Runs applications on a cluster. A project is a directory of systemd unit files.
 NAME is a project, a unit, or a template for all its instances.
 
+  new STACK             write the unit files for node, django, php and others
   apply DIRECTORY       deploy a project; "plan" only shows the changes
   status [NAME]         show what runs, and what is wrong
   logs NAME             show the logs; -f follows them (also: journal)

@@ -75,6 +75,14 @@ export const unitChangeHelp = {
 
 /** The help of the verbs that apply directories of unit files. */
 export const projectHelp = {
+  new: {
+    details:
+      'It needs no cluster, and prints the steps that are left before the first deploy. If "units" exists, it writes nothing. For node, django and php it also writes a .musterignore, unless there is one.',
+    examples: [
+      ['new node --host shop.example.com', 'writes the units for a Node.js program'],
+      ['new static --project docs', 'writes the project docs, which serves the folder dist'],
+    ],
+  },
   plan: {
     details:
       'It lists new units with their machines, restarts with their reasons, removed units, and changes that were made by hand. It warns of hosts that would lose their route or proxy. Nothing is stored. The exit status is 1 if an apply would be refused.',

@@ -1,0 +1,13 @@
+// Reads the templates of `musterctl new`, for scripts/build/bundle.mjs.
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import path from 'node:path';
+
+const top = path.resolve(import.meta.dirname, '../../packages/cli/templates');
+
+/** Returns the files as JSON: a list of pairs of a path, which begins with the stack, and a text. */
+export function readTemplates() {
+  const files = readdirSync(top, { recursive: true, encoding: 'utf8' })
+    .filter((name) => statSync(path.join(top, name)).isFile())
+    .sort();
+  return JSON.stringify(files.map((name) => [name, readFileSync(path.join(top, name), 'utf8')]));
+}
