@@ -11,7 +11,7 @@ test('--help fits on a screen, and help --all has the rest', async () => {
   expect(lines.length).toBeLessThanOrEqual(24);
   expect(lines.filter((line) => line.length > 80)).toEqual([]);
   const { out: all } = await run('help --all');
-  expect(all).toMatch(/--ca-file.*\nProjects:\n {2}plan.*\nNetworking:\n {2}names.*Exit status/s);
+  expect(all).toMatch(/--ca-file.*\nProjects:\n {2}new.*\nNetworking:\n {2}names.*Exit status/s);
   expect(/\nOther:\n(.*?)\n\n/s.exec(all)?.[1]?.match(/(?<=^ {2})[a-z-]+/gm)).toEqual([
     'fd-forward',
     'verify',

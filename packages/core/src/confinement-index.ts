@@ -7,15 +7,18 @@ export {
   confinementWarnings,
   confineUnit,
 } from './confinement/confine-unit.ts';
+export { laterConfinedLine } from './confinement/later-lines.ts';
 export { projectMachineMismatch } from './confinement/machines.ts';
 export { readConfinedMark } from './confinement/mark.ts';
 export {
+  confinedProjectOf,
   hasProjectPrefix,
   isConfinableProjectName,
   isProjectOwnedName,
   isProjectUnitName,
   owningProjectOf,
   projectNamePrefix,
+  projectServiceName,
 } from './confinement/ownership.ts';
 export type { ConfinementRefusal } from './confinement/refusal.ts';
 export {

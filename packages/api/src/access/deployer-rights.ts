@@ -1,5 +1,5 @@
 import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
-import { hasProjectPrefix, readConfinedMark } from '@muster/core/confinement';
+import { confinedProjectOf, readConfinedMark } from '@muster/core/confinement';
 import { treesNamedIn } from '@muster/core/files';
 import { HttpError } from '../http/http-error.ts';
 import { viewCatchUpTimeoutMs } from '../http/retry.ts';
@@ -39,7 +39,7 @@ export function projectOwnsUnitName(
   project: string,
   name: string,
 ): boolean {
-  if (!hasProjectPrefix(project, name)) return false;
+  if (confinedProjectOf(name, snapshot.units, [project]) === null) return false;
   const unit = snapshot.units.get(name);
   if (unit === undefined) return true;
   return unit.project?.name === project && isFileConfinedToProject(snapshot, project, unit.hash);

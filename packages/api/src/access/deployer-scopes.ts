@@ -91,7 +91,7 @@ function checkProject({ project, params: { project: named = '' } }: Asked): void
     forbid(`a deployer of ${project} cannot do this in project ${quoted(named)}`);
 }
 
-/** Unit names need no check here: the confinement rules refuse any without the project's prefix. */
+/** Unit names need no check here: the confinement rules refuse any that the project may not have. */
 function checkRevision(asked: Asked): void {
   checkProject(asked);
   if (validateBody(projectApplyRequest, asked.body).adopt !== true) return;

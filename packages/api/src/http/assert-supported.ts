@@ -1,5 +1,6 @@
 import { unitFactsOf, machinesTooOldFor } from '@muster/core';
 import type { ClusterSnapshot, VersionedFeature, UnitRegistry, UnitWrite } from '@muster/core';
+import { laterConfinedLine } from '@muster/core/confinement';
 import { HttpError } from './http-error.ts';
 
 /** @throws {HttpError} 409 when a musterd that may become the leader would ignore the request */
@@ -25,6 +26,8 @@ function newerOptions(files: readonly NewFile[]): NewerOption[] {
   const phrases = new Map<VersionedFeature, string>();
   for (const [name, text] of files) {
     const facts = unitFactsOf(name, text);
+    const line = phrases.has('laterConfinedLines') ? null : laterConfinedLine(name, text ?? '');
+    if (line !== null) phrases.set('laterConfinedLines', `${name} is confined and has ${line}`);
     if (!phrases.has('sticky') && facts.isSticky) phrases.set('sticky', `${name} has Sticky=yes`);
     if (!phrases.has('files') && facts.trees.length > 0)
       phrases.set('files', `${name} brings files`);

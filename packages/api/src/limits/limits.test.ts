@@ -4,6 +4,7 @@ import { keptUnitFileExcerpt } from '@muster/core/recovery';
 import type { LimitsRequest } from '@muster/protocol';
 import { escapes } from '../../../core/src/testing/escapes.ts';
 import { encodeUnitState } from '../../../registry/src/records/state-codec.ts';
+import { projectOwnsUnitName } from '../access/deployer-rights.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { setLimits } from './write-limits.ts';
 
@@ -206,6 +207,44 @@ test.each([
   await expect(
     set('shop', { ...quota, ...ports(8001), hosts: ['shop.example.com'] }),
   ).rejects.toThrow(what);
+});
+
+const ownsService = async () => projectOwnsUnitName(await snapshot(), 'shop', 'shop.service');
+
+test("the project's plain name is its own once it uses it, and counts for the quota", async () => {
+  expect(await ownsService()).toBe(false);
+  await rollOut(unit('shop', 'StateDirectory=shop\nMemoryMax=3G'));
+  const b = unit('shop-b', 'MemoryMax=2G');
+  expect(await apply({ units: [b] })).toMatchObject(refusal('5G of memory'));
+  expect(await ownsService()).toBe(true);
+  for (const answer of [
+    await submit({ ...unit('shop'), replace: true }),
+    await submit(unit('shop@1')),
+    await submit(unit('a', 'StateDirectory=shop/a')),
+    await apply({ units: [unit('shop')], adopt: true }, 'bank'),
+  ])
+    expect(answer).toMatchObject(refusal('of the confined project shop'));
+});
+
+test.each([unit('shop'), unit('shop@1'), unit('a', 'StateDirectory=shop')])(
+  "$name outside the project keeps the project's plain name",
+  async (outside) => {
+    await submit(outside);
+    for (const inside of [unit('shop'), unit('shop-a', 'StateDirectory=shop')])
+      expect(await apply({ units: [inside] })).toMatchObject(refusal('outside the project'));
+    await rollOut(unit('shop-a'));
+    const changed = { ...outside, file: `${outside.file}UMask=077\n`, replace: true };
+    expect(await submit(changed)).toMatchObject({ units: [{ result: 'updated' }] });
+    expect(await ownsService()).toBe(false);
+  },
+);
+
+test('a line that an older agent would refuse needs all machines upgraded', async () => {
+  fixture.cluster.addMachine(here, '10.0.0.1', { recordVersion: 14 });
+  expect(await apply({ units: [unit('shop-a', 'Nice=10')] })).toMatchObject(
+    refusal('is confined and has Nice=10, but'),
+  );
+  expect(await apply({ units: [unit('shop-a')] })).toMatchObject({ number: 1 });
 });
 
 test('another project keeps its hashes, and cannot be confined while it exists', async () => {

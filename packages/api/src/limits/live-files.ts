@@ -1,6 +1,6 @@
 import { dueUnitWrites, isRolledOut, templateOf, currentProjectRevision } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
-import { hasProjectPrefix } from '@muster/core/confinement';
+import { hasProjectPrefix, projectServiceName, readConfinedMark } from '@muster/core/confinement';
 
 /** A unit with one of its files. */
 export interface UnitNameAndFile {
@@ -16,11 +16,14 @@ export interface UnitNameAndFile {
  */
 export function unitFilesInUse(snapshot: ClusterSnapshot, project?: string): UnitNameAndFile[] {
   const found = new Map<string, UnitNameAndFile>();
-  const isAsked = (name: string): boolean =>
-    project === undefined || hasProjectPrefix(project, name);
+  const isAsked = (name: string, text: string): boolean =>
+    project === undefined ||
+    hasProjectPrefix(project, name) ||
+    (name === projectServiceName(project) && readConfinedMark(text)?.project === project);
   const add = (name: string, hash: string | undefined, excerpt = ''): void => {
-    if (hash !== undefined && isAsked(name))
-      found.set(`${hash} ${name}`, { name, text: snapshot.files.get(hash) ?? excerpt });
+    if (hash === undefined) return;
+    const text = snapshot.files.get(hash) ?? excerpt;
+    if (isAsked(name, text)) found.set(`${hash} ${name}`, { name, text });
   };
   for (const { name, hash } of snapshot.units.values()) {
     add(name, hash);

@@ -1,6 +1,7 @@
-import { unitFactsOf, tryParseUnitFile } from '@muster/core';
-import type { UnitFacts, UnitRegistry, UnitWrite } from '@muster/core';
+import { parseUnitName, unitFactsOf, tryParseUnitFile } from '@muster/core';
+import type { ClusterSnapshot, UnitFacts, UnitRegistry, UnitWrite } from '@muster/core';
 import {
+  allProjectLimits,
   unitOwnedDirectories,
   owningProjectOf,
   projectNamePrefix,
@@ -76,6 +77,36 @@ export function confinedResourceConflict(owners: Owners, unit: UnitNameAndFile):
   return `${unit.name} has Confined= in [X-Muster], which only muster writes: remove that line, or apply the unit in its project with limits`;
 }
 
+/** Whether the unit is named like the project, or has a directory that is. */
+function usesProjectName(project: string, { name, text }: UnitNameAndFile): boolean {
+  if (parseUnitName(name).prefix === project) return true;
+  const isPossible = text.includes('Directory=') && (name + text).includes(project);
+  const file = isPossible ? tryParseUnitFile(text) : null;
+  return (file === null ? [] : unitOwnedDirectories(name, file)).some(
+    (path) => /^\/(?:run|var\/\w+)\/["']?([^/:"']+)/.exec(path)?.[1] === project,
+  );
+}
+
+/**
+ * Returns why a unit cannot use the plain name of a confined project, or null. Unlike the prefix,
+ * that name is not reserved: it is either for the project or for outside units, whichever come first.
+ */
+export function projectNameConflict(snapshot: ClusterSnapshot, unit: UnitNameAndFile): string | null {
+  for (const project of allProjectLimits(snapshot).keys()) {
+    if (!usesProjectName(project, unit)) continue;
+    const isInside = (text: string): boolean => readConfinedMark(text)?.project === project;
+    for (const { name, hash } of snapshot.units.values()) {
+      const text = snapshot.files.get(hash) ?? '';
+      if (isInside(text) === isInside(unit.text) || !usesProjectName(project, { name, text }))
+        continue;
+      return isInside(text)
+        ? `${unit.name} uses the name ${project} for itself or a directory, like ${name} of the confined project ${project}: choose another name, or apply the unit in that project`
+        : `${unit.name} uses the name ${project} for itself or a directory, like ${name} outside the project: choose a name that begins with ${projectNamePrefix(project)}`;
+    }
+  }
+  return null;
+}
+
 /**
  * Refuses unit files that use a confined project's resources. Call it before any write of a file
  * outside a revision. If limits are set concurrently, the leader places no unit with the prefix.
@@ -87,8 +118,15 @@ export async function assertNoConfinementViolations(
 ): Promise<void> {
   if (writes.length === 0) return;
   const owners = await registry.projects.limits();
+  const mayShareName = writes.some(({ name, set }) =>
+    [...owners.keys()].some((project) => set && usesProjectName(project, { name, text: set.file })),
+  );
+  const snapshot = mayShareName ? (await registry.cluster()).snapshot() : null;
   const problems = writes.flatMap(({ name, set }) => {
-    const reason = set && confinedResourceConflict(owners, { name, text: set.file });
+    const unit = set && { name, text: set.file };
+    const reason =
+      unit &&
+      (confinedResourceConflict(owners, unit) ?? (snapshot && projectNameConflict(snapshot, unit)));
     if (reason === null) return [];
     return { name, status: 409, code: 'confined', message: reason, reason, line: null } as const;
   });

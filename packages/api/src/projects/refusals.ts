@@ -23,7 +23,7 @@ import { onceOptionProblem } from '../units/once-files.ts';
 import { homeMachineName } from '../units/sticky-files.ts';
 import { unitFilesInUse, withLastGoodFiles } from '../limits/live-files.ts';
 import { quotaRefusals, quotaUsageOfFiles } from '../limits/quota.ts';
-import { confinedResourceConflict } from '../limits/violations.ts';
+import { confinedResourceConflict, projectNameConflict } from '../limits/violations.ts';
 import { unitFilesOfRevision } from './wanted-units.ts';
 
 /** This many units may always be pruned, even if they are most of a small project. */
@@ -211,6 +211,8 @@ function limitRefusals(draft: RevisionDraft): string[] {
   if (!next.isNeeded) return [];
   const units = limits === null ? due : [...due, ...lateInstances(draft)];
   const written = units.map(({ name, hash }) => ({ name, text: wanted.files.get(hash) ?? '' }));
+  const shared = written.flatMap((unit) => projectNameConflict(snapshot, unit) ?? []);
+  if (shared.length > 0) return firstFewSentences(shared, String);
   if (limits === null) {
     const owners = allProjectLimits(snapshot);
     const problems = written.flatMap((unit) => confinedResourceConflict(owners, unit) ?? []);

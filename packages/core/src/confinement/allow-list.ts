@@ -16,6 +16,7 @@ import {
   isProjectOwnedName,
   isProjectUnitName,
   projectNamePrefix,
+  projectServiceName,
 } from './ownership.ts';
 import type { ConfinementViolation } from './refusal.ts';
 import {
@@ -46,9 +47,8 @@ export function allowListContextOf(
   // A template never runs, so it is checked as instance 1. Real instances are checked separately.
   const instance = isTemplate ? name.replace('@.', '@1.') : name;
   const expand = (text: string): string => expandSpecifiers(text, instance);
-  const destinations = new Set(
-    readFileSources(file).sources.flatMap((each) => each.destination ?? []),
-  );
+  const { sources } = readFileSources(file);
+  const destinations = new Set(sources.flatMap((each) => each.destination ?? []));
   return {
     ...limits,
     prefix: projectNamePrefix(limits.project),
@@ -59,6 +59,7 @@ export function allowListContextOf(
     isOpen: (text: string): boolean => isTemplate && /%[inN]/.test(text),
     directories: new Set(unitOwnedDirectories(instance, file)),
     destinations: groupBy([...destinations], expand),
+    environmentSources: sources.flatMap((s) => (s.option === 'EnvironmentFile' ? s.source : [])),
     strayCheck: isTemplate ? null : strayCheck(name, file),
   };
 }
@@ -100,6 +101,10 @@ function dependency(...others: readonly string[]): Rule {
       (isOpen(word) || (revision?.has(expand(word)) ?? true));
     if (splitAtSpacesAndTabs(value).every((word) => others.includes(word) || isKnown(word)))
       return null;
+    const own = projectServiceName(project);
+    // A machine without this unit of the project may have one of its own with that name.
+    if (!others.includes(own) && splitAtSpacesAndTabs(expand(value)).includes(own))
+      return ['confined-dependency', `cannot name ${own}: rename that unit to ${project}-NAME`];
     const allowed = ['units that are applied with this one', ...others].join(', ');
     return [
       'confined-dependency',
@@ -116,39 +121,50 @@ function started(...others: readonly string[]): Rule {
       : dependency(...others)(value, context);
 }
 
-const patterns: Rule = (value, { project, prefix, expand }) =>
-  splitAtSpacesAndTabs(expand(value)).every(
-    (w) => hasProjectPrefix(project, w) && /^[a-z0-9.@*?[\]^-]+$/.test(w),
+const after: Rule = (value, context) => dependency(...network, ...ownService(context))(value, context);
+
+/** Returns the service that has the project's name, if the revision has it. */
+function ownService({ project, revision }: AllowListContext): string[] {
+  return [projectServiceName(project)].filter((name) => revision?.has(name) ?? true);
+}
+
+const patterns: Rule = (value, context) =>
+  splitAtSpacesAndTabs(context.expand(value)).every(
+    (w) =>
+      ownService(context).includes(w) ||
+      (hasProjectPrefix(context.project, w) && /^[a-z0-9.@*?[\]^-]+$/.test(w)),
   )
     ? null
     : [
         'confined-dependency',
-        `could match units of others: begin each name or pattern with ${prefix}, and use no quotes or backslashes`,
+        `could match units of others: begin each name or pattern with ${context.prefix}, and use no quotes or backslashes`,
       ];
 
 const directories: Rule = (value, { project, prefix, expand }) =>
-  splitAtSpacesAndTabs(value).every((word) => isProjectOwnedName(project, expand(word)))
+  splitAtSpacesAndTabs(value).map(expand).every((name) => name === project || isProjectOwnedName(project, name))
     ? null
     : [
         'confined-directory',
-        `is not a directory of ${project}: write a name such as ${prefix}data, with that prefix and only a-z, 0-9, "-" and "."`,
+        `is not a directory of ${project}: write ${project}, or a name such as ${prefix}data, with that prefix and only a-z, 0-9, "-" and "."`,
       ];
 
 const workingDirectory: Rule = (value, context) => {
-  const path = expandPath(value.replace(/^-/, ''), context).replace(/\/$/, '');
-  if (context.directories.has(path) || context.destinations.has(path)) return null;
+  const path = expandConfinedPath(value.replace(/^-/, ''), context).replace(/\/$/, '');
+  // systemd enters the directory as the unit's user and in its sandbox, so a link gains nothing.
+  const isInside = (top: string): boolean => /^(?:\.?\w[\w.@-]*(?:\/|$))*$/.test(pathBelow(top, path) ?? '/');
+  if ([...context.directories, ...context.destinations.keys()].some(isInside)) return null;
   return [
     'confined-directory',
     `is not a directory of this unit: name a destination of Files=, or for example /var/lib/${context.prefix}data with StateDirectory=${context.prefix}data`,
   ];
 };
 
-function expandPath(path: string, { expand }: AllowListContext): string {
+export function expandConfinedPath(path: string, { expand }: AllowListContext): string {
   return expand(path.replace(/^%[CLSt](?=\/)/, (top) => directorySpecifiers[top] ?? top));
 }
 
 function isOwnCredentialPath(path: string, context: AllowListContext): boolean {
-  const name = pathBelow('/run/credstore', expandPath(path, context));
+  const name = pathBelow('/run/credstore', expandConfinedPath(path, context));
   return name !== null && isProjectOwnedName(context.project, name);
 }
 
@@ -163,19 +179,31 @@ const credential: Rule = (value, context) => {
   ];
 };
 
+function isPlainRelativePath(path: string): boolean {
+  return /^[\w.][\w./-]*$/.test(path);
+}
+
 const environmentFile: Rule = (value, context) => {
   const path = value.replace(/^-/, '');
-  if (expandPath(path, context) === '/run/muster/machine.env') return null;
-  if (isOwnCredentialPath(path, context)) return null;
+  if (expandConfinedPath(path, context) === '/run/muster/machine.env') return null;
+  // A relative path is a source of its own. The root of a tree is never a link.
+  if (isOwnCredentialPath(path, context) || isPlainRelativePath(path)) return null;
   return [
     'confined-credential',
-    `would be read by root: name a credential as /run/credstore/${context.prefix}NAME, or /run/muster/machine.env, or write Environment=`,
+    `would be read by root: name a file beside the unit file such as app.env, a credential as /run/credstore/${context.prefix}NAME, or /run/muster/machine.env`,
   ];
 };
 
 function amount(passes: (value: string) => boolean, what: string): Rule {
   const phrase = `is not an amount that a confined project may have: write ${what}`;
   return (value) => (passes(value) ? null : ['confined-amount', phrase]);
+}
+
+/** Allows a number that can only put the unit behind others. */
+function upTo(most: number): Rule {
+  const phrase = `is not allowed in a confined project: write a number from 0 to ${most}`;
+  return (value) =>
+    value === '0' || isPositiveIntegerUpTo(value, most) ? null : ['confined-value', phrase];
 }
 
 const memory = amount((v) => parseStrictBytes(v) !== null, 'a size from 1M up, such as 512M');
@@ -283,6 +311,7 @@ const files: Rule = (value, context) => {
 
 const tree: Rule = (value, context) => {
   const place = readTreeLine(value.replace(`:${ownTreePrefix}`, ':'))?.place ?? '';
+  if (context.environmentSources.includes(place)) return null;
   return destinationFault(place.replace(/:arch=[\w-]+$/, ''), context);
 };
 
@@ -297,7 +326,7 @@ const network = ['network.target', 'network-online.target', 'nss-lookup.target']
 const table: Readonly<Record<string, readonly (readonly [names: string, rule: Rule])[]>> = {
   Unit: [
     ['Description Documentation StartLimitIntervalSec StartLimitBurst', any],
-    ['After', dependency(...network)],
+    ['After', after],
     ['Before PartOf', dependency()],
     ['Wants', started(...network)],
     ['Requires BindsTo OnFailure', started()],
@@ -328,6 +357,13 @@ const table: Readonly<Record<string, readonly (readonly [names: string, rule: Ru
     ['CPUQuota', cpu],
     ['TasksMax', tasks],
     ['LimitNOFILE', openFiles],
+    ['StandardOutput StandardError', oneOf('journal', 'null', 'inherit')],
+    ['Nice', upTo(19)],
+    ['OOMScoreAdjust', upTo(1000)],
+    ['CPUSchedulingPolicy', oneOf('other', 'batch', 'idle')],
+    ['IOSchedulingClass', oneOf('idle')],
+    // The default of these options is their loosest setting.
+    ['MemoryDenyWriteExecute ProcSubset', any],
   ],
   Timer: [
     ['OnActiveSec OnBootSec OnStartupSec OnUnitActiveSec OnUnitInactiveSec', any],
@@ -374,7 +410,6 @@ export const confinedSections: ReadonlyMap<string, readonly string[]> = new Map(
 const remedies: readonly (readonly [names: RegExp, remedy: string])[] = [
   [/^(?:User|Group|SupplementaryGroups|DynamicUser)$/, 'remove it; the project has its own user'],
   [/Capabilit/, 'remove it, and use Route= in place of a port below 1024'],
-  [/^Standard(?:Output|Error)$/, 'remove it; the output goes to the journal'],
   [/^PIDFile$/, 'keep the program in the foreground, with Type=exec'],
   [/^(?:ReadWrite|Bind)Paths$/, 'keep data in StateDirectory='],
   [/^(?:BindReadOnlyPaths|Root\w+|ConfigurationDirectory)$/, 'bring files with Files='],
@@ -383,7 +418,7 @@ const remedies: readonly (readonly [names: RegExp, remedy: string])[] = [
   [/^PassEnvironment$/, 'write Environment='],
   [/^(?:Condition|Assert)/, 'test it with ExecCondition='],
   [/^Memory(?:Reservation|Min|Low|Limit)$/, 'write MemoryMax=, which is also reserved'],
-  [/^CPU(?:Reservation|Weight|Shares)$|^Nice$/, 'write CPUQuota=, which is also reserved'],
+  [/^CPU(?:Reservation|Weight|Shares)$/, 'write CPUQuota=, which is also reserved'],
   [/^Global$/, 'write a template, and give it a number of instances in muster.yaml'],
   [/Machine(?:Boot)?ID$/, 'choose machines with MachineMetadata=, or write Sticky=yes'],
   [/^X-Con(?:dition|flicts)/, 'write MachineOf=, MachineMetadata= or Conflicts='],

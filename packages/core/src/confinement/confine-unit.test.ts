@@ -6,6 +6,7 @@ import { parseUnitFile } from '../unit-file/parser.ts';
 import { confinementAllowList } from './allow-list.ts';
 import { quotaUsageOf } from './amounts.ts';
 import { verifyConfinedText, confineUnit } from './confine-unit.ts';
+import { laterConfinedLine } from './later-lines.ts';
 import { readConfinedMark } from './mark.ts';
 import { confinementErrorCodes } from './refusal.ts';
 
@@ -33,6 +34,7 @@ test.each<readonly [string, string, string]>([
   ['Service', 'Environment=A=b\rExecStart=+/bin/id', 'confined-syntax'],
   ['Service', 'Environment=A=\uFFFE', 'confined-syntax'],
   ['Service', 'ExecStart=/bin/true\t;\\\n+/bin/id', 'confined-command'],
+  ['Service', 'WorkingDirectory=/srv/a/../../root\n[X-Fleet]\nFiles=a:/srv/a', 'confined-directory'],
   ['X-Fleet', 'Files=a:/srv/1\nFiles=b:/srv/%i/b', 'confined-files'],
 ])('[%s] %j is refused, also in a marked text', (section, line, code) => {
   const isOther = section === 'Timer' || section === 'Socket';
@@ -46,7 +48,7 @@ test.each<readonly [string, string, string]>([
 });
 
 test('names and types outside the project are refused', () => {
-  const stems = String.raw`ssh shop shop- shopping-a shop-A shop-a\x2f shop-a@.. shop-a@-1 shop-a@b@c shop-a:b shop-a-@1`;
+  const stems = String.raw`ssh shop@ shop@1 shop- shopping-a shop-A shop-a\x2f shop-a@.. shop-a@-1 shop-a@b@c shop-a:b shop-a-@1`;
   for (const stem of stems.split(' '))
     expect([stem, ...codes(`${stem}.service`, service)]).toEqual([stem, 'confined-name']);
   for (const type of ['path', 'mount', 'automount', 'swap', 'slice', 'target'])
@@ -84,8 +86,34 @@ test.each([
 ])('%j passes both checks, and gets no new warning', (lines) => {
   const text = confined(web, service + lines);
   expect(verifyConfinedText(web, text)).toEqual([]);
+  expect(laterConfinedLine(web, text)).toBeNull();
   const { warnings } = checkUnitFile(parseUnitFile(service + lines), web);
   expect(checkUnitFile(parseUnitFile(text), web)).toMatchObject({ problems: [], warnings });
+});
+
+test.each([
+  ['StandardOutput=journal', ''],
+  ['Nice=10', ''],
+  ['MemoryDenyWriteExecute=yes', ''],
+  ['StateDirectory=shop', 'WorkingDirectory=%S/shop'],
+  ['WorkingDirectory=/srv/a/public/', '[X-Fleet]\nFiles=a:/srv/a'],
+  ['EnvironmentFile=app.env', `[X-Files]\nTree=sha256:${'0'.repeat(64)}:app.env`],
+])('%s passes, but needs newer agents', (line, more) => {
+  const text = confined(web, `${service}${line}\n${more}`);
+  expect(verifyConfinedText(web, text)).toEqual([]);
+  expect(laterConfinedLine(web, text)).toBe(line);
+});
+
+test("one service may have the project's name, and others may follow it", () => {
+  expect(laterConfinedLine('shop.service', confined('shop.service', service))).not.toBeNull();
+  expect(codes('shop.timer', '[Timer]\nOnCalendar=daily')).toEqual(['confined-name']);
+  expect(codes('rescue.service', service, { project: 'rescue' })).toEqual(['confined-name']);
+  const both = new Set([web, 'shop.service']);
+  const follower = `${service}[Unit]\nAfter=shop.service\n[X-Fleet]\nMachineOf=shop.service\n`;
+  const { text } = confineUnit(web, follower, limits, both);
+  expect(laterConfinedLine(web, text ?? '')).toBe('After=shop.service');
+  expect(verifyConfinedText(web, text ?? '')).toEqual([]);
+  expect(confineUnit(web, `${service}[Unit]\nWants=shop.service`, limits, both).text).toBeNull();
 });
 
 test('[Install] is left out, and the agent refuses it', () => {

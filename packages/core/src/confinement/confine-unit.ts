@@ -9,6 +9,7 @@ import {
   serializeUnitFile,
 } from '../unit-file/parser.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
+import { reservedNameProblem } from '../unit-file/reserved-names.ts';
 import { maxUnitFileBytes } from '../unit-file/size-limits.ts';
 import { parseUnitName } from '../unit-file/unit-name.ts';
 import {
@@ -24,6 +25,7 @@ import {
   isProjectOwnedName,
   isProjectUnitName,
   projectNamePrefix,
+  projectServiceName,
 } from './ownership.ts';
 import { confinementLineRefusal, confinementUnitRefusal } from './refusal.ts';
 import type { ConfinementRefusal, ConfinementViolation } from './refusal.ts';
@@ -179,6 +181,7 @@ function nameRefusals(name: string, project: string): ConfinementRefusal[] {
     return [confinementUnitRefusal(name, 'confined-name', message)];
   }
   if (isProjectUnitName(project, name)) return [];
+  if (name === projectServiceName(project) && reservedNameProblem(name) === null) return [];
   const message = `the names of a confined project begin with ${prefix}, and have only a-z, 0-9, and "-" or "." inside, also in the instance: rename the unit`;
   return [confinementUnitRefusal(name, 'confined-name', message)];
 }

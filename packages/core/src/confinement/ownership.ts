@@ -1,4 +1,5 @@
 import { isProxyCredential } from '../model/credential.ts';
+import type { Unit } from '../model/unit.ts';
 import { reservedNameProblem } from '../unit-file/reserved-names.ts';
 import { checkUnitName } from '../unit-file/unit-name.ts';
 
@@ -14,6 +15,28 @@ export function hasProjectPrefix(project: string, name: string): boolean {
 /** Returns the confined project that owns the name of a unit, directory or credential, or null. */
 export function owningProjectOf(name: string, projects: Iterable<string>): string | null {
   for (const project of projects) if (hasProjectPrefix(project, name)) return project;
+  return null;
+}
+
+/**
+ * Returns the one unit name without the prefix that a project may have. The name is not reserved,
+ * so a unit of that name belongs to the project only if the project has applied it.
+ */
+export function projectServiceName(project: string): string {
+  return `${project}.service`;
+}
+
+/** Returns the project, among these confined ones, in whose sandbox a unit has to run, or null. */
+export function confinedProjectOf(
+  name: string,
+  units: ReadonlyMap<string, Pick<Unit, 'project'>>,
+  projects: Iterable<string>,
+): string | null {
+  const applied = units.get(name)?.project?.name;
+  for (const project of projects) {
+    if (hasProjectPrefix(project, name)) return project;
+    if (project === applied && name === projectServiceName(project)) return project;
+  }
   return null;
 }
 

@@ -19,6 +19,7 @@ const firstVersions = {
   routes: 10,
   notify: 11,
   limits: 12,
+  laterConfinedLines: 15,
   trials: 13,
   chat: 13,
   blueGreen: 14,

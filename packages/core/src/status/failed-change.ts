@@ -1,4 +1,4 @@
-import { owningProjectOf } from '../confinement/ownership.ts';
+import { confinedProjectOf } from '../confinement/ownership.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
 import type { Assignment } from '../model/assignment.ts';
@@ -62,7 +62,7 @@ export function lastGoodFile(
   if (good === undefined) return null;
   const own = good.get(name);
   if (own !== undefined) return own;
-  if (owningProjectOf(name, records.limits.keys()) !== null) return null;
+  if (confinedProjectOf(name, records.units, records.limits.keys()) !== null) return null;
   for (const [other, file] of good) if (records.units.get(other)?.hash === hash) return file;
   return null;
 }

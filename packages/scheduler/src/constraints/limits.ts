@@ -3,7 +3,7 @@ import type { ClusterSnapshot } from '@muster/core';
 import {
   allProjectLimits,
   projectMachineMismatch,
-  owningProjectOf,
+  confinedProjectOf,
 } from '@muster/core/confinement';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -21,7 +21,7 @@ export const projectLimitsConstraint: Constraint = {
 
 function limitViolation(unit: UnitSpec, host: Host, snapshot: ClusterSnapshot): string | null {
   const all = allProjectLimits(snapshot);
-  const project = all.size === 0 ? null : owningProjectOf(unit.name, all.keys());
+  const project = all.size === 0 ? null : confinedProjectOf(unit.name, snapshot.units, all.keys());
   if (project === null) return null;
   // An older API server knows no limits, and may have stored the unit without a sandbox.
   if (unit.confinedIn !== project)

@@ -6,7 +6,7 @@ import type {
   CorruptRecord,
   PackingStrategy,
 } from '@muster/core';
-import { allProjectLimits, owningProjectOf } from '@muster/core/confinement';
+import { allProjectLimits, confinedProjectOf } from '@muster/core/confinement';
 import type { LimitsByProject } from '@muster/core/confinement';
 import { keptCopiesOf } from '@muster/core/recovery';
 import { keptSinceRestoreReason } from '../model/kept-units.ts';
@@ -429,7 +429,7 @@ class ChangedLimits {
     );
     if (changed.length === 0) return [];
     this.#known = new Map(all);
-    return [...snapshot.units.keys()].filter((name) => owningProjectOf(name, changed) !== null);
+    return [...snapshot.units.keys()].filter((name) => confinedProjectOf(name, snapshot.units, changed) !== null);
   }
 }
 

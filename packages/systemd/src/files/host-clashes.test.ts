@@ -22,7 +22,7 @@ test('the files and directories of the project itself are no clash', () => {
   put('etc/systemd/system/shop.service', '[Service]\nStateDirectory=shop\n');
   put('var/lib/private/shop-db/data');
   symlinkSync('private/shop-db', join(root, 'var/lib/shop-db'));
-  expect([findUnitWithProjectPrefix('shop', root), clash()]).toEqual([null, null]);
+  expect([findUnitWithProjectPrefix('shop', 'shop-db.service', root), clash()]).toEqual([null, null]);
 });
 
 test.each([
@@ -32,7 +32,7 @@ test.each([
   'etc/systemd/system/shop-.service.d/user.conf',
 ])('%s is a unit of the host', (path) => {
   put(path);
-  expect(findUnitWithProjectPrefix('shop', root)).toContain(path.replace('/user.conf', ''));
+  expect(findUnitWithProjectPrefix('shop', 'shop-db.service', root)).toContain(path.replace('/user.conf', ''));
 });
 
 test.each([
@@ -48,4 +48,23 @@ test('a link to another place takes a directory', () => {
   put('var/lib/other/data');
   symlinkSync('other', join(root, 'var/lib/shop-db'));
   expect(clash()).toContain('has /var/lib/shop-db');
+});
+
+test.each(['usr/lib/systemd/system/shop.service', 'etc/systemd/system/shop.service.d/user.conf'])(
+  "%s clashes only with the unit that has the project's name",
+  (path) => {
+    put(path);
+    expect(findUnitWithProjectPrefix('shop', 'shop-db.service', root)).toBeNull();
+    expect(findUnitWithProjectPrefix('shop', 'shop.service', root)).toContain('rename the unit');
+  },
+);
+
+test("shop.service may have the project's directory only if it is confined", () => {
+  const head = `# Written by muster, do not edit: it will be overwritten. sha1=${'0'.repeat(40)}`;
+  const text = `${head}\n[Service]\nStateDirectory=shop\n`;
+  const conflict = () => findHostDirectoryConflict('shop', ['/var/lib/shop'], root);
+  put('run/systemd/system/shop.service', text);
+  expect(conflict()).toContain('shop.service uses /var/lib/shop');
+  put('run/systemd/system/shop.service', `${text}\n[X-Muster]\nConfined=shop 1\n`);
+  expect(conflict()).toBeNull();
 });

@@ -5,6 +5,8 @@ import {
   hasProjectPrefix,
   unitOwnedDirectories,
   projectNamePrefix,
+  projectServiceName,
+  readConfinedMark,
 } from '@muster/core/confinement';
 import { healthCheckUnitPrefix, execUnitNamePrefix } from '../dbus/unit-names.ts';
 import { readManagedUnitFile } from './unit-files.ts';
@@ -26,12 +28,16 @@ const dynamicUsers = { first: 61_184, last: 65_519 };
 /**
  * Returns an error message if the host has a unit with the project's prefix, which the project
  * could start or read. A drop-in counts too, because it could undo the sandbox.
+ * @param unit - the project's unit that is to be started or read. Its name may lack the prefix.
  */
-export function findUnitWithProjectPrefix(project: string, root = '/'): string | null {
+export function findUnitWithProjectPrefix(project: string, unit: string, root = '/'): string | null {
+  const isTaken = (name: string): boolean => name === unit || hasProjectPrefix(project, name);
   const found = unitPaths(root).find(
-    (path) => hasProjectPrefix(project, basename(path)) && readManagedUnitFile(path) === null,
+    (path) => isTaken(basename(path, '.d')) && readManagedUnitFile(path) === null,
   );
   if (found === undefined) return null;
+  if (!hasProjectPrefix(project, basename(found)))
+    return `this machine has ${found} of its own: rename the unit to ${projectNamePrefix(project)}NAME`;
   return `this machine has ${found} of its own, but names with ${projectNamePrefix(project)} belong to a confined project: rename or remove it`;
 }
 
@@ -53,12 +59,17 @@ export function findHostDirectoryConflict(
       (own) => unit.startsWith(own),
     );
     if (isOwn || !unit.endsWith('.service')) continue;
+    if (unit === projectServiceName(project) && isConfinedFile(path, project)) continue;
     const files = path.endsWith('.d') ? pathsIn(path) : [path];
     const named = files.flatMap((file) => directoriesIn(file, unit, project));
     const used = directories.find((directory) => named.includes(directory));
     if (used !== undefined) return `${unit} uses ${used} on this machine: choose another directory`;
   }
   return null;
+}
+
+function isConfinedFile(path: string, project: string): boolean {
+  return readConfinedMark(readManagedUnitFile(path)?.text ?? '')?.project === project;
 }
 
 /** Returns whether a path is unused, or is owned by a dynamic user or links into `private`. */

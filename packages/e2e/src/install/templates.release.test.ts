@@ -1,0 +1,159 @@
+import { resolve } from 'node:path';
+import { Cluster } from '@muster/lab/cluster';
+import { pushImage, putFiles, registry, startRegistry } from '@muster/lab/fixtures/podman-cluster';
+import { Lab, longLease } from '@muster/lab/lab';
+
+// `npm run test:recipes` runs this file, and `scripts/recipe-test templates` runs it alone.
+
+jest.setTimeout(900_000);
+
+const { TEST_TEMPLATE_DEBS: debs = '', TEST_TEMPLATE_NEXT: next = '' } = process.env;
+const proxy = resolve(__dirname, '../../../../units/proxy');
+const lab = new Lab();
+
+/** The texts are shell commands, which run in the application's folder. */
+interface Application {
+  /** Creates the first version. */
+  readonly create: string;
+  /** The user's steps between `new` and `apply`. */
+  readonly adapt?: string;
+  /** Creates the second version. */
+  readonly change: string;
+  /** This page contains `version 1` or `version 2`. */
+  readonly page?: string;
+  /** Returns a check of the first version's data, which runs after the change and the undo. */
+  readonly use?: (get: Get) => Promise<() => Promise<void>>;
+}
+
+/** Fetches a path over HTTPS. The result has the body, and the status in its last line. */
+type Get = (path: string, options?: string) => Promise<string>;
+
+const work = (stack: string, commands: string): Promise<string> =>
+  lab.sh(1, `set -e; export HOME=/root; mkdir -p /var/tmp/${stack}; cd /var/tmp/${stack}\n${commands}`);
+const raise = (file: string): string => `sed -i 's/version 1/version 2/' ${file}`;
+
+const applications: Readonly<Record<string, Application>> = {
+  static: {
+    create: 'mkdir dist; echo version 1 >dist/index.html; echo about >dist/about.html',
+    change: raise('dist/index.html'),
+    use: async (get) => async () => expect(await get('/about')).toBe('about\n\n200'),
+  },
+  node: {
+    create: `cp -rL /usr/share/nodejs node_modules; echo SECRET=1 >.env
+      echo "require('express')().get('/', (_, r) => r.send('version 1')).listen(process.env.PORT)" >index.js`,
+    change: raise('index.js'),
+  },
+  nextjs: {
+    create: `cp -r ${next}/1/. .`,
+    change: `rm -r .next; cp -r ${next}/2/. .`,
+    use: async (get) => {
+      const [script = 'none'] = /\/_next\/static\/[^"]+\/index-\w+\.js/.exec(await get('/')) ?? [];
+      return async () => {
+        expect(await get(script)).toMatch(/version 1.*\n200$/s);
+        expect(await get('/robots.txt')).toMatch(/^User-agent.*\n200$/s);
+      };
+    },
+  },
+  django: {
+    create: `django-admin startproject blog .
+      echo 'from django.http import HttpResponse; urlpatterns += [path("", lambda _: HttpResponse("version 1"))]' >>blog/urls.py`,
+    adapt: `sed -i s/=mysite/=blog/ units/*.service
+      openssl rand -hex 32 | musterctl credential set django-secret-key`,
+    change: raise('blog/urls.py'),
+    use: async (get) => {
+      const add = 'python3 manage.py createsuperuser --no-input --username ada --email a@a.test';
+      await work('django', `musterctl run django-web -- env DJANGO_SUPERUSER_PASSWORD=b ${add}`);
+      const jar = '-b /root/jar -c /root/jar -H "Origin: https://django.test"';
+      const form = await get('/admin/login/', jar);
+      const [, token] = /name="csrfmiddlewaretoken" value="(\w+)"/.exec(form) ?? [];
+      await get('/admin/login/', `${jar} -d 'username=ada&password=b&csrfmiddlewaretoken=${token}'`);
+      return async () => {
+        expect(await get('/admin/', jar)).toMatch(/<strong>ada<.*\n200$/s);
+        expect(await get('/static/admin/css/base.css')).toMatch(/\n200$/);
+      };
+    },
+  },
+  php: {
+    // Debian spreads DokuWiki over three folders. This puts it together as its makers ship it.
+    create: `cp -rL /usr/share/dokuwiki/. .; rm -rf inc/preload.php conf data
+      cp -rL /etc/dokuwiki conf; cp -rL /var/lib/dokuwiki/data data; rm -f conf/local.php
+      echo '<?php $conf["savedir"] = "./data"; $conf["useacl"] = 0;' >conf/local.php
+      echo shipped words >data/pages/start.txt; echo '<?php echo "version 1";' >version.php`,
+    adapt: `sed -i 's/WRITABLE=data/WRITABLE=data conf/; s|^Check=/|Check=/doku.php|' units/*.service`,
+    change: `${raise('version.php')}; echo other words >data/pages/start.txt`,
+    page: '/version.php',
+    use: async (get) => {
+      await get('/doku.php', `-d 'id=notes&do[save]=1&wikitext=written+words'`);
+      return async () => {
+        expect(await get('/doku.php?id=start')).toContain('shipped words');
+        expect(await get('/doku.php?id=notes&do=export_raw')).toBe('written words\n200');
+        for (const path of ['/data/pages/notes.txt', '//data/pages/notes.txt', '/conf/local.php'])
+          expect(await get(path, '--path-as-is')).toBe('403');
+        expect(await get('/.musterignore')).toBe('403');
+        expect(await get('/units/muster.yaml')).not.toContain('project:');
+      };
+    },
+  },
+  binary: {
+    create: 'install -D /usr/bin/caddy dist/binary',
+    adapt: `sed -i '/^ExecStart=/s/$/ respond --listen :\${PORT} "version 1"/' units/*.service`,
+    change: raise('units/*.service'),
+  },
+  container: {
+    create: 'true',
+    adapt: `sed -i 's|^Image=.*|Image=${registry}/web:version-1|; s/:8080$/:80/' units/*.container`,
+    change: 'sed -i s/version-1/version-2/ units/*.container',
+  },
+};
+
+/** Deploys, changes and undoes an application. Returns the size of the first deploy's steps. */
+async function deploy(stack: string, application: Application) {
+  const { create, adapt = '', change, page = '/', use } = application;
+  const get: Get = (path, options = '') => {
+    const curl = `curl -sS --cacert /dev/stdin --connect-to ::127.0.0.1: -w '\\n%{http_code}'`;
+    return work(stack, `musterctl routes --ca | ${curl} ${options} 'https://${stack}.test${path}'`);
+  };
+  const version = async () => /version.(\d).*\n200$/s.exec(await get(page))?.[1];
+  const apply = 'musterctl apply --yes units';
+  await work(stack, create);
+  const steps = `musterctl new ${stack} --host ${stack}.test; cp -r units ../${stack}.new\n${adapt}\n${apply}`;
+  await work(stack, steps);
+  const edits = await work(stack, `diff -r ../${stack}.new units | grep -c '^>' || true`);
+  const versions = [await version()];
+  const check = await use?.(get);
+  for (const step of [`${change}\n${apply}`, `musterctl rollout undo --yes ${stack}`]) {
+    await work(stack, step);
+    versions.push(await version());
+    await check?.();
+  }
+  return { versions, commands: steps.split('musterctl ').length - 1, editedLines: Number(edits) };
+}
+
+beforeAll(async () => {
+  if (debs === '' || next === '') throw new Error('run this file with npm run test:recipes');
+  await Cluster.up(1, { ...longLease, system: 'podman', binds: [debs, next, proxy] }, lab);
+  await putFiles(lab, 1, {
+    '/etc/containers/registries.conf.d/lab.conf': `[[registry]]\nlocation="${registry}"\ninsecure=true\n`,
+    '/etc/docker/registry/config.yml':
+      'version: 0.1\nstorage: { inmemory: {} }\nhttp: { addr: ":5000" }\n',
+    '/usr/sbin/policy-rc.d': '#!/bin/sh\nexit 101\n',
+  });
+  await lab.sh(
+    1,
+    `set -e; echo 127.0.0.1 registry.test >>/etc/hosts; : >/etc/apt/sources.list; chmod +x /usr/sbin/policy-rc.d
+    DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends ${debs}/*.deb
+    musterctl apply --yes --project proxy ${proxy}`,
+  );
+  await startRegistry(lab);
+  for (const tag of ['version-1', 'version-2']) await pushImage(lab, tag);
+});
+
+afterAll(() => lab.down());
+
+test.each(Object.entries(applications))('%s deploys, changes and undoes', async (stack, each) => {
+  const { versions, commands, editedLines } = await deploy(stack, each);
+  process.stdout.write(`${stack}: ${commands} commands, ${editedLines} edited lines\n`);
+  expect(versions).toEqual(['1', '2', '1']);
+  expect(commands).toBeLessThanOrEqual(3);
+  expect(editedLines).toBeLessThanOrEqual(5);
+});
