@@ -47,6 +47,22 @@ test('a running unit is not given a text without the mark', () => {
   expect(places()).toEqual([]);
 });
 
+test('shop.service obeys the limits only if the project has applied it', () => {
+  const name = 'shop.service';
+  const apply = (text: string): void => {
+    const stored = cluster.file(name, text).units.get(name);
+    if (stored) cluster.units.set(name, { ...stored, project: { name: 'shop', revision: 1 } });
+  };
+  cluster.file(name, plain);
+  expect(places(name)).toEqual(['m1']);
+  apply(`${plain}UMask=077\n`);
+  expect(places(name)).toEqual([]);
+  apply(marked);
+  expect(places(name)).toEqual(['m1']);
+  limit('zone=b');
+  expect(places(name)).toEqual([]);
+});
+
 test('a unit cannot widen the machines of its project, and follows when they change', () => {
   change('m1', { metadata: { zone: 'a' } });
   change('m2', { metadata: { zone: 'b' } });
