@@ -27,7 +27,11 @@ test.each(stackNames)('the template %s passes lint without a warning', async (st
   writeFiles(cli().dir, Object.fromEntries(files.map((name) => [name, 'a'])));
   const made = await run(`new ${stack} --project shop --host my-app.example.org`);
   expect(made).toMatchObject({ status: 0, err: '' });
-  const written = made.out.match(/(?<=^ {2})\S+/gm)?.map(read).join('') ?? '';
+  const written =
+    made.out
+      .match(/(?<=^ {2})\S+/gm)
+      ?.map(read)
+      .join('') ?? '';
   expect(written).toContain('\nRoute=my-app.example.org\n');
   expect((written + made.out).replaceAll('my-app.example.org', '')).not.toContain('my-app');
   const passed = { status: 0, out: expect.stringMatching(/^\d unit files? can be submitted\n$/) };

@@ -91,7 +91,10 @@ function usesProjectName(project: string, { name, text }: UnitNameAndFile): bool
  * Returns why a unit cannot use the plain name of a confined project, or null. Unlike the prefix,
  * that name is not reserved: it is either for the project or for outside units, whichever come first.
  */
-export function projectNameConflict(snapshot: ClusterSnapshot, unit: UnitNameAndFile): string | null {
+export function projectNameConflict(
+  snapshot: ClusterSnapshot,
+  unit: UnitNameAndFile,
+): string | null {
   for (const project of allProjectLimits(snapshot).keys()) {
     if (!usesProjectName(project, unit)) continue;
     const isInside = (text: string): boolean => readConfinedMark(text)?.project === project;

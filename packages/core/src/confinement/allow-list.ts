@@ -121,7 +121,8 @@ function started(...others: readonly string[]): Rule {
       : dependency(...others)(value, context);
 }
 
-const after: Rule = (value, context) => dependency(...network, ...ownService(context))(value, context);
+const after: Rule = (value, context) =>
+  dependency(...network, ...ownService(context))(value, context);
 
 /** Returns the service that has the project's name, if the revision has it. */
 function ownService({ project, revision }: AllowListContext): string[] {
@@ -141,7 +142,9 @@ const patterns: Rule = (value, context) =>
       ];
 
 const directories: Rule = (value, { project, prefix, expand }) =>
-  splitAtSpacesAndTabs(value).map(expand).every((name) => name === project || isProjectOwnedName(project, name))
+  splitAtSpacesAndTabs(value)
+    .map(expand)
+    .every((name) => name === project || isProjectOwnedName(project, name))
     ? null
     : [
         'confined-directory',
@@ -151,7 +154,8 @@ const directories: Rule = (value, { project, prefix, expand }) =>
 const workingDirectory: Rule = (value, context) => {
   const path = expandConfinedPath(value.replace(/^-/, ''), context).replace(/\/$/, '');
   // systemd enters the directory as the unit's user and in its sandbox, so a link gains nothing.
-  const isInside = (top: string): boolean => /^(?:\.?\w[\w.@-]*(?:\/|$))*$/.test(pathBelow(top, path) ?? '/');
+  const isInside = (top: string): boolean =>
+    /^(?:\.?\w[\w.@-]*(?:\/|$))*$/.test(pathBelow(top, path) ?? '/');
   if ([...context.directories, ...context.destinations.keys()].some(isInside)) return null;
   return [
     'confined-directory',

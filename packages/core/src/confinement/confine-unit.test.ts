@@ -34,7 +34,11 @@ test.each<readonly [string, string, string]>([
   ['Service', 'Environment=A=b\rExecStart=+/bin/id', 'confined-syntax'],
   ['Service', 'Environment=A=\uFFFE', 'confined-syntax'],
   ['Service', 'ExecStart=/bin/true\t;\\\n+/bin/id', 'confined-command'],
-  ['Service', 'WorkingDirectory=/srv/a/../../root\n[X-Fleet]\nFiles=a:/srv/a', 'confined-directory'],
+  [
+    'Service',
+    'WorkingDirectory=/srv/a/../../root\n[X-Fleet]\nFiles=a:/srv/a',
+    'confined-directory',
+  ],
   ['X-Fleet', 'Files=a:/srv/1\nFiles=b:/srv/%i/b', 'confined-files'],
 ])('[%s] %j is refused, also in a marked text', (section, line, code) => {
   const isOther = section === 'Timer' || section === 'Socket';

@@ -29,7 +29,10 @@ interface Application {
 type Get = (path: string, options?: string) => Promise<string>;
 
 const work = (stack: string, commands: string): Promise<string> =>
-  lab.sh(1, `set -e; export HOME=/root; mkdir -p /var/tmp/${stack}; cd /var/tmp/${stack}\n${commands}`);
+  lab.sh(
+    1,
+    `set -e; export HOME=/root; mkdir -p /var/tmp/${stack}; cd /var/tmp/${stack}\n${commands}`,
+  );
 const raise = (file: string): string => `sed -i 's/version 1/version 2/' ${file}`;
 
 const applications: Readonly<Record<string, Application>> = {
@@ -66,7 +69,10 @@ const applications: Readonly<Record<string, Application>> = {
       const jar = '-b /root/jar -c /root/jar -H "Origin: https://django.test"';
       const form = await get('/admin/login/', jar);
       const [, token] = /name="csrfmiddlewaretoken" value="(\w+)"/.exec(form) ?? [];
-      await get('/admin/login/', `${jar} -d 'username=ada&password=b&csrfmiddlewaretoken=${token}'`);
+      await get(
+        '/admin/login/',
+        `${jar} -d 'username=ada&password=b&csrfmiddlewaretoken=${token}'`,
+      );
       return async () => {
         expect(await get('/admin/', jar)).toMatch(/<strong>ada<.*\n200$/s);
         expect(await get('/static/admin/css/base.css')).toMatch(/\n200$/);

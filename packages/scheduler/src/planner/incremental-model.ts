@@ -429,7 +429,9 @@ class ChangedLimits {
     );
     if (changed.length === 0) return [];
     this.#known = new Map(all);
-    return [...snapshot.units.keys()].filter((name) => confinedProjectOf(name, snapshot.units, changed) !== null);
+    return [...snapshot.units.keys()].filter(
+      (name) => confinedProjectOf(name, snapshot.units, changed) !== null,
+    );
   }
 }
 

@@ -22,7 +22,10 @@ test('the files and directories of the project itself are no clash', () => {
   put('etc/systemd/system/shop.service', '[Service]\nStateDirectory=shop\n');
   put('var/lib/private/shop-db/data');
   symlinkSync('private/shop-db', join(root, 'var/lib/shop-db'));
-  expect([findUnitWithProjectPrefix('shop', 'shop-db.service', root), clash()]).toEqual([null, null]);
+  expect([findUnitWithProjectPrefix('shop', 'shop-db.service', root), clash()]).toEqual([
+    null,
+    null,
+  ]);
 });
 
 test.each([
@@ -32,7 +35,9 @@ test.each([
   'etc/systemd/system/shop-.service.d/user.conf',
 ])('%s is a unit of the host', (path) => {
   put(path);
-  expect(findUnitWithProjectPrefix('shop', 'shop-db.service', root)).toContain(path.replace('/user.conf', ''));
+  expect(findUnitWithProjectPrefix('shop', 'shop-db.service', root)).toContain(
+    path.replace('/user.conf', ''),
+  );
 });
 
 test.each([

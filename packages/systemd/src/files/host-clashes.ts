@@ -30,7 +30,11 @@ const dynamicUsers = { first: 61_184, last: 65_519 };
  * could start or read. A drop-in counts too, because it could undo the sandbox.
  * @param unit - the project's unit that is to be started or read. Its name may lack the prefix.
  */
-export function findUnitWithProjectPrefix(project: string, unit: string, root = '/'): string | null {
+export function findUnitWithProjectPrefix(
+  project: string,
+  unit: string,
+  root = '/',
+): string | null {
   const isTaken = (name: string): boolean => name === unit || hasProjectPrefix(project, name);
   const found = unitPaths(root).find(
     (path) => isTaken(basename(path, '.d')) && readManagedUnitFile(path) === null,
