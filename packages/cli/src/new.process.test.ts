@@ -1,5 +1,5 @@
 // suite: quick
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { appendFileSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { stackNames } from './projects/stack-templates.ts';
 import { useCliCluster } from './testing/cli-cluster.ts';
@@ -10,6 +10,12 @@ const cli = useCliCluster();
 const run = (line: string): Promise<Ended> =>
   cli().run('musterctl', line.split(' '), { MUSTER_ENDPOINT: 'unix:/nowhere.sock' });
 const read = (name: string): string => readFileSync(path.join(cli().dir, name), 'utf8');
+
+/** The folder of the test has the socket of its cluster, which no source may contain. */
+function lint(options: string): Promise<Ended> {
+  appendFileSync(path.join(cli().dir, '.musterignore'), 'muster.sock\n');
+  return run(`lint ${options}`);
+}
 
 /** These files stand for the build output that the templates name. */
 const built = {
@@ -35,7 +41,7 @@ test.each(stackNames)('the template %s passes lint without a warning', async (st
   expect(written).toContain('\nRoute=my-app.example.org\n');
   expect((written + made.out).replaceAll('my-app.example.org', '')).not.toContain('my-app');
   const passed = { status: 0, out: expect.stringMatching(/^\d unit files? can be submitted\n$/) };
-  expect(await run('lint units')).toMatchObject(passed);
+  expect(await lint('units')).toMatchObject(passed);
 });
 
 test.each(['static', 'node', 'django', 'php', 'binary'])('%s can be confined', async (stack) => {
@@ -46,7 +52,7 @@ test.each(['static', 'node', 'django', 'php', 'binary'])('%s can be confined', a
     [`units/${unit}.service.d/limits.conf`]: '[Service]\nMemoryMax=256M\nCPUQuota=50%\n',
   });
   const passed = { status: 0, out: expect.stringContaining('can be confined') };
-  expect(await run('lint --confined units')).toMatchObject(passed);
+  expect(await lint('--confined units')).toMatchObject(passed);
 });
 
 test('nothing is overwritten', async () => {

@@ -40,7 +40,7 @@ export function createConfinementCheck({ config, env }: ComponentContext): Confi
         return `this machine has a credential ${name} of its own: choose another name`;
     }
     return (
-      findUnitWithProjectPrefix(project, unit) ??
+      findUnitWithProjectPrefix(project, [unit]) ??
       findHostDirectoryConflict(project, unitOwnedDirectories(unit, parseUnitFile(text)))
     );
   };

@@ -213,6 +213,7 @@ const ownsService = async () => projectOwnsUnitName(await snapshot(), 'shop', 's
 
 test("the project's plain name is its own once it uses it, and counts for the quota", async () => {
   expect(await ownsService()).toBe(false);
+  expect(await submit(unit('a', 'StateDirectory=shop'))).toMatchObject(refusal('directory shop'));
   await rollOut(unit('shop', 'StateDirectory=shop\nMemoryMax=3G'));
   const b = unit('shop-b', 'MemoryMax=2G');
   expect(await apply({ units: [b] })).toMatchObject(refusal('5G of memory'));
@@ -229,9 +230,13 @@ test("the project's plain name is its own once it uses it, and counts for the qu
 test.each([unit('shop'), unit('shop@1'), unit('a', 'StateDirectory=shop')])(
   "$name outside the project keeps the project's plain name",
   async (outside) => {
+    await ask('DELETE', '/v1/limits/shop');
     await submit(outside);
-    for (const inside of [unit('shop'), unit('shop-a', 'StateDirectory=shop')])
-      expect(await apply({ units: [inside] })).toMatchObject(refusal('outside the project'));
+    await set('shop', quota);
+    for (const inside of [unit('shop'), unit('shop-a', 'StateDirectory=shop')]) {
+      const answer = await apply({ units: [inside], adopt: true });
+      expect(answer).toMatchObject(refusal('outside the project'));
+    }
     await rollOut(unit('shop-a'));
     const changed = { ...outside, file: `${outside.file}UMask=077\n`, replace: true };
     expect(await submit(changed)).toMatchObject({ units: [{ result: 'updated' }] });

@@ -9,6 +9,7 @@ import {
 } from '@muster/core/confinement';
 import type { ProjectLimits } from '@muster/core/confinement';
 import { assertNoUnitRefusals } from '../http/http-error.ts';
+import { unitFilesInUse } from './live-files.ts';
 import type { UnitNameAndFile } from './live-files.ts';
 
 type Owners = ReadonlyMap<string, Pick<ProjectLimits, 'ports' | 'hosts'> | null>;
@@ -78,8 +79,11 @@ export function confinedResourceConflict(owners: Owners, unit: UnitNameAndFile):
 }
 
 /** Whether the unit is named like the project, or has a directory that is. */
-function usesProjectName(project: string, { name, text }: UnitNameAndFile): boolean {
-  if (parseUnitName(name).prefix === project) return true;
+function usesProjectName(project: string, unit: UnitNameAndFile): boolean {
+  return parseUnitName(unit.name).prefix === project || hasProjectDirectory(project, unit);
+}
+
+function hasProjectDirectory(project: string, { name, text }: UnitNameAndFile): boolean {
   const isPossible = text.includes('Directory=') && (name + text).includes(project);
   const file = isPossible ? tryParseUnitFile(text) : null;
   return (file === null ? [] : unitOwnedDirectories(name, file)).some(
@@ -89,7 +93,7 @@ function usesProjectName(project: string, { name, text }: UnitNameAndFile): bool
 
 /**
  * Returns why a unit cannot use the plain name of a confined project, or null. Unlike the prefix,
- * that name is not reserved: it is either for the project or for outside units, whichever come first.
+ * that name may belong to outside units that had it first. The project and they never share it.
  */
 export function projectNameConflict(
   snapshot: ClusterSnapshot,
@@ -97,15 +101,24 @@ export function projectNameConflict(
 ): string | null {
   for (const project of allProjectLimits(snapshot).keys()) {
     if (!usesProjectName(project, unit)) continue;
-    const isInside = (text: string): boolean => readConfinedMark(text)?.project === project;
-    for (const { name, hash } of snapshot.units.values()) {
-      const text = snapshot.files.get(hash) ?? '';
-      if (isInside(text) === isInside(unit.text) || !usesProjectName(project, { name, text }))
-        continue;
-      return isInside(text)
-        ? `${unit.name} uses the name ${project} for itself or a directory, like ${name} of the confined project ${project}: choose another name, or apply the unit in that project`
-        : `${unit.name} uses the name ${project} for itself or a directory, like ${name} outside the project: choose a name that begins with ${projectNamePrefix(project)}`;
+    const isMarked = ({ text }: UnitNameAndFile) => readConfinedMark(text)?.project === project;
+    // A last good file may come from an earlier unit of that name, so the unit's record decides.
+    const isInside = (each: UnitNameAndFile): boolean => {
+      const stored = snapshot.units.get(each.name);
+      return stored === undefined ? isMarked(each) : stored.project?.name === project;
+    };
+    const users = unitFilesInUse(snapshot).filter((each) => usesProjectName(project, each));
+    const other = users.find((each) => isInside(each) !== isMarked(unit));
+    const uses = `${unit.name} uses the name ${project} for itself or a directory, like ${other?.name}`;
+    if (other !== undefined) {
+      return isMarked(unit)
+        ? `${uses} outside the project: choose a name that begins with ${projectNamePrefix(project)}`
+        : `${uses} of the confined project ${project}: choose another name, or apply the unit in that project`;
     }
+    // A deployer may have left code in the directory, which an outside unit would run as root.
+    const isFirst = !users.some((each) => hasProjectDirectory(project, each));
+    if (isFirst && !isMarked(unit) && hasProjectDirectory(project, unit))
+      return describeConfinementViolation(unit.name, { project, kind: 'directory', what: project });
   }
   return null;
 }

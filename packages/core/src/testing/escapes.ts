@@ -37,7 +37,7 @@ Unit option Conflicts=musterd.service|OnSuccess=reboot.target|OnFailureJobMode=i
 Unit option SuccessAction=reboot|StartLimitAction=reboot|DefaultDependencies=no
 Unit dependency Wants=reboot.target|Requires=network.target|Before=network.target|After=bank-a.service
 Unit dependency OnFailure=shop-db.service halt.target|BindsTo=shop-a.mount|Wants=shop-web@.service
-Unit dependency Wants=shop.service|Before=shop.service|After=shop.service
+Unit dependency Wants=shop.service|Before=shop.service
 Timer option WakeSystem=yes
 Timer dependency Unit=reboot.target|Unit=shop.service
 Socket option ExecStartPre=/bin/id|ListenFIFO=/a|Symlinks=/a|Accept=yes|ReusePort=yes|SocketUser=root

@@ -58,7 +58,8 @@ const applications: Readonly<Record<string, Application>> = {
     },
   },
   django: {
-    create: `django-admin startproject blog .
+    create: `django-admin startproject blog .; python3 -m venv --system-site-packages --without-pip .venv
+      (cd .venv/lib/*/site-packages; touch only_here.py); echo import only_here >>blog/urls.py
       echo 'from django.http import HttpResponse; urlpatterns += [path("", lambda _: HttpResponse("version 1"))]' >>blog/urls.py`,
     adapt: `sed -i s/=mysite/=blog/ units/*.service
       openssl rand -hex 32 | musterctl credential set django-secret-key`,

@@ -22,7 +22,7 @@ test('the files and directories of the project itself are no clash', () => {
   put('etc/systemd/system/shop.service', '[Service]\nStateDirectory=shop\n');
   put('var/lib/private/shop-db/data');
   symlinkSync('private/shop-db', join(root, 'var/lib/shop-db'));
-  expect([findUnitWithProjectPrefix('shop', 'shop-db.service', root), clash()]).toEqual([
+  expect([findUnitWithProjectPrefix('shop', ['shop-db.service'], root), clash()]).toEqual([
     null,
     null,
   ]);
@@ -35,7 +35,7 @@ test.each([
   'etc/systemd/system/shop-.service.d/user.conf',
 ])('%s is a unit of the host', (path) => {
   put(path);
-  expect(findUnitWithProjectPrefix('shop', 'shop-db.service', root)).toContain(
+  expect(findUnitWithProjectPrefix('shop', ['shop-db.service'], root)).toContain(
     path.replace('/user.conf', ''),
   );
 });
@@ -59,8 +59,9 @@ test.each(['usr/lib/systemd/system/shop.service', 'etc/systemd/system/shop.servi
   "%s clashes only with the unit that has the project's name",
   (path) => {
     put(path);
-    expect(findUnitWithProjectPrefix('shop', 'shop-db.service', root)).toBeNull();
-    expect(findUnitWithProjectPrefix('shop', 'shop.service', root)).toContain('rename the unit');
+    expect(findUnitWithProjectPrefix('shop', ['shop-db.service'], root)).toBeNull();
+    const both = ['shop-db.service', 'shop.service'];
+    expect(findUnitWithProjectPrefix('shop', both, root)).toContain('rename the unit');
   },
 );
 

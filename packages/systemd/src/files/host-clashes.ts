@@ -28,14 +28,15 @@ const dynamicUsers = { first: 61_184, last: 65_519 };
 /**
  * Returns an error message if the host has a unit with the project's prefix, which the project
  * could start or read. A drop-in counts too, because it could undo the sandbox.
- * @param unit - the project's unit that is to be started or read. Its name may lack the prefix.
+ * @param units - the project's units that are to be started or read. One of them may lack the prefix.
  */
 export function findUnitWithProjectPrefix(
   project: string,
-  unit: string,
+  units: readonly string[],
   root = '/',
 ): string | null {
-  const isTaken = (name: string): boolean => name === unit || hasProjectPrefix(project, name);
+  const isTaken = (name: string): boolean =>
+    units.includes(name) || hasProjectPrefix(project, name);
   const found = unitPaths(root).find(
     (path) => isTaken(basename(path, '.d')) && readManagedUnitFile(path) === null,
   );

@@ -23,7 +23,7 @@ const timeoutMs = 20_000;
 export function openInspector(options: InspectorOptions): UnitInspector {
   return {
     status: async (unit, project) => {
-      refuseClash(project, unit);
+      refuseClash(project, [unit]);
       refusePatterns(unit);
       return runSystemctl(systemctlStatusArgs(options.manager, unit), options.env);
     },
@@ -35,8 +35,9 @@ export function openInspector(options: InspectorOptions): UnitInspector {
       return parseUse(await runSystemctl(useArgs(options.manager, running), options.env));
     },
     journal: (unit, query, signal, project) => {
-      refuseClash(project, unit);
-      for (const name of [unit, ...(query.forMerge?.moreUnits ?? [])]) refusePatterns(name);
+      const units = [unit, ...(query.forMerge?.moreUnits ?? [])];
+      refuseClash(project, units);
+      for (const name of units) refusePatterns(name);
       return readJournal(options.env, { manager: options.manager, unit, query }, signal);
     },
   };
@@ -47,8 +48,8 @@ function refusePatterns(unit: string): void {
   if (/[*?[\]]/.test(unit)) throw new InvalidInputError(`${unit} is a pattern, not a unit name`);
 }
 
-function refuseClash(project: string | undefined, unit: string): void {
-  const clash = project === undefined ? null : findUnitWithProjectPrefix(project, unit);
+function refuseClash(project: string | undefined, units: readonly string[]): void {
+  const clash = project === undefined ? null : findUnitWithProjectPrefix(project, units);
   if (clash !== null) throw new InvalidInputError(clash);
 }
 
