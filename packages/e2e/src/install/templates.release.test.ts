@@ -83,7 +83,7 @@ const applications: Readonly<Record<string, Application>> = {
   php: {
     // Debian spreads DokuWiki over three folders. This puts it together as its makers ship it.
     create: `cp -rL /usr/share/dokuwiki/. .; rm -rf inc/preload.php conf data
-      cp -rL /etc/dokuwiki conf; cp -rL /var/lib/dokuwiki/data data; rm -f conf/local.php
+      cp -r /etc/dokuwiki conf; cp -r /var/lib/dokuwiki/data data; rm conf/*.auth.php
       echo '<?php $conf["savedir"] = "./data"; $conf["useacl"] = 0;' >conf/local.php
       echo shipped words >data/pages/start.txt; echo '<?php echo "version 1";' >version.php`,
     adapt: `sed -i 's/WRITABLE=data/WRITABLE=data conf/; s|^Check=/|Check=/doku.php|' units/*.service`,
