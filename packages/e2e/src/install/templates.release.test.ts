@@ -35,7 +35,7 @@ const work = (stack: string, commands: string): Promise<string> =>
   );
 const raise = (file: string): string => `sed -i 's/version 1/version 2/' ${file}`;
 
-const applications: Readonly<Record<string, Application>> = {
+const applications = {
   static: {
     create: 'mkdir dist; echo version 1 >dist/index.html; echo about >dist/about.html',
     change: raise('dist/index.html'),
@@ -111,7 +111,7 @@ const applications: Readonly<Record<string, Application>> = {
     adapt: `sed -i 's|^Image=.*|Image=${registry}/web:version-1|; s/:8080$/:80/' units/*.container`,
     change: 'sed -i s/version-1/version-2/ units/*.container',
   },
-};
+} satisfies Record<string, Application>;
 
 /** Deploys, changes and undoes an application. Returns the size of the first deploy's steps. */
 async function deploy(stack: string, application: Application) {
@@ -157,10 +157,19 @@ beforeAll(async () => {
 
 afterAll(() => lab.down());
 
-test.each(Object.entries(applications))('%s deploys, changes and undoes', async (stack, each) => {
-  const { versions, commands, editedLines } = await deploy(stack, each);
-  process.stdout.write(`${stack}: ${commands} commands, ${editedLines} edited lines\n`);
-  expect(versions).toEqual(['1', '2', '1']);
-  expect(commands).toBeLessThanOrEqual(3);
-  expect(editedLines).toBeLessThanOrEqual(5);
-});
+// No template may need more than three commands of musterctl and five edited lines.
+test.each([
+  ['static', 2, 0],
+  ['node', 2, 0],
+  ['nextjs', 2, 0],
+  ['django', 3, 1],
+  ['php', 2, 2],
+  ['binary', 2, 1],
+  ['container', 2, 2],
+] as const)(
+  '%s deploys with %i commands and %i edited lines, changes and undoes',
+  async (stack, commands, editedLines) => {
+    const versions = ['1', '2', '1'];
+    expect(await deploy(stack, applications[stack])).toEqual({ versions, commands, editedLines });
+  },
+);
