@@ -1,3 +1,4 @@
+// oxlint-disable jest/no-standalone-expect -- The tests call the checks of each application.
 import { resolve } from 'node:path';
 import { Cluster } from '@muster/lab/cluster';
 import { pushImage, putFiles, registry, startRegistry } from '@muster/lab/fixtures/podman-cluster';

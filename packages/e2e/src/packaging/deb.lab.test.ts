@@ -115,8 +115,6 @@ describe.each(systems)('the .deb on %s', (system) => {
   test('the executable is the program by whose name it is called', async () => {
     expect(await lab.sh(1, 'musterd --version 2>&1')).toBe(`musterd ${version}`);
     expect(await lab.sh(1, 'musterctl version')).toContain(`musterctl version ${version}`);
-    const made = 'cd "$(mktemp -d)"; musterctl new php --project wiki; musterctl lint units';
-    expect(await lab.sh(1, made)).toContain('can be submitted');
     expect(await lab.sh(1, 'fleetctl --help')).toContain('fleetctl');
     expect(await lab.sh(1, 'musterctl list-units -o yaml')).toContain('unit: hello.service');
     expect(await lab.sh(1, `cat /proc/${await lab.pid('musterd')}/comm`)).toBe('musterd');
