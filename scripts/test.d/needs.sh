@@ -32,7 +32,7 @@ programs_of() {
     pebble) echo pebble-challtestsrv:pebble ;;
     postgresql) echo pg_ctlcluster:postgresql ;;
     promtool) echo promtool:prometheus ;;
-    caddy | chromium | curl | fish | git | haproxy | jq | nginx | restic | strace | tmux | zsh) echo "$1:$1" ;;
+    caddy | chromium | curl | fish | git | haproxy | jq | nginx | restic | rsync | strace | tmux | zsh) echo "$1:$1" ;;
     man) echo lowdown:lowdown man:man-db ;;
     packaged-etcd) echo curl:curl ar:binutils xz:xz-utils ;;
     deb | release:*) echo curl:curl ar:binutils xz:xz-utils lowdown:lowdown ;;

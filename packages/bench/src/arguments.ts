@@ -14,6 +14,7 @@ const ownCases = [
   'files',
   'join',
   'lost-server',
+  'move',
   'names',
   'outage',
   'route-outage',

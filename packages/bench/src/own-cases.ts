@@ -8,6 +8,7 @@ import { blueGreenRows } from './blue-green/blue-green-rows.ts';
 import { containerRows } from './containers.ts';
 import { fileRows } from './files/file-rows.ts';
 import { lostServerRows } from './lost-server.ts';
+import { moveDataRows } from './move-data.ts';
 import { nameOutageRows, nameRows } from './names.ts';
 import { step } from './progress.ts';
 import type { AddRows } from './row.ts';
@@ -44,6 +45,7 @@ const measures: Record<OwnCase, (lab: Lab, add: AddRows, options: Arguments) => 
     ),
   join: setupRows,
   'lost-server': (lab, add, { isQuick }) => lostServerRows(lab, { rounds: isQuick ? 2 : 10, add }),
+  move: moveDataRows,
   names: nameRows,
   outage: nameOutageRows,
   'route-outage': routeOutageRows,

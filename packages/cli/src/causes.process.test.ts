@@ -34,6 +34,7 @@ test('status names a crash loop and a sticky unit without its machine, with what
     `      Bring it back, or give it up for good: musterctl machine forget ${idOf(1)}`,
     '      Sticky units then begin elsewhere, without their data.',
     expect.stringMatching(/copy them from \S+ first, and run: musterctl move UNIT MACHINE$/),
+    '      If it returns, this does both: musterctl move --with-data UNIT MACHINE',
     '    web.service is flapping on aaaaaaaa...',
     '      flapping, 6 restarts in 10 min',
     '      Read its log: musterctl journal --machine aaaaaaaa web.service',

@@ -2,6 +2,7 @@ import type {
   BrakeBody,
   CordonBody,
   CordonRequest,
+  DataMovePlanBody,
   DrainBegunBody,
   DrainProgressBody,
   DrainRequest,
@@ -91,10 +92,12 @@ export function machineAdminClient({ json, longPoll }: RequestFunctions) {
       return patch === null ? json('DELETE', groupPath) : json('PATCH', groupPath, patch);
     },
     /** Asks the leader to move a unit. Does not wait for it. */
-    moveUnit: (name: string, machine: string, consent?: Pick<MoveRequest, 'leaveData'>) => {
+    moveUnit: (name: string, machine: string, consent?: Omit<MoveRequest, 'machine'>) => {
       const body = { machine, ...consent };
       return json<MoveBegunBody>('POST', `/v1/units/${encodeURIComponent(name)}/move`, body);
     },
+    dataMovePlan: (name: string, machine: string) =>
+      json<DataMovePlanBody>('GET', `/v1/units/${encodeURIComponent(name)}/data-move-plan?machine=${machine}`),
     /** Long-polls the moves of units, like `statesAfter`. */
     movesAfter: (revision: number, signal?: AbortSignal) =>
       longPoll<MovesBody>('/v1/moves', revision, signal),

@@ -126,6 +126,7 @@ export type DrainProgressBody = BodyOf<typeof moves.drainProgressResponse>;
 export type DrainBegunBody = BodyOf<typeof moves.drainBegunResponse>;
 export type MoveRequest = BodyOf<typeof requests.moveRequest>;
 export type MovesBody = BodyOf<typeof moves.movesResponse>;
+export type DataMovePlanBody = BodyOf<typeof moves.dataMovePlanResponse>;
 export type MoveBegunBody = BodyOf<typeof moves.moveBegunResponse>;
 
 export type ProjectApplyRequest = BodyOf<typeof projects.projectApplyRequest>;

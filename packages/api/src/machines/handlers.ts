@@ -25,7 +25,9 @@ import {
 import { renderHomes } from './homes.ts';
 import { machineNamesWithoutEtcd, renderMachineNames } from './machine-names.ts';
 import { requestUnitMove } from './move-unit.ts';
+import { dataMoveQuery } from './operations.ts';
 import type { machineOperations } from './operations.ts';
+import { planDataMove } from './plan-data-move.ts';
 import { drainRefusal, writeCordon, requestDrain } from './write-maintenance.ts';
 import { declareMachinesLost, forgetMachine } from './write-losses.ts';
 import { writeMetadata } from './write-metadata.ts';
@@ -85,6 +87,7 @@ export function machineHandlers(
         sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
       },
     },
+    '/v1/units/{name}/data-move-plan': { GET: (exchange) => sendDataMovePlan(exchange, context) },
     '/v1/moves': { GET: snapshotGetHandler(context, renderMoves) },
     '/v1/homes': { GET: snapshotGetHandler(context, renderHomes) },
     '/v1/brake': {
@@ -119,4 +122,11 @@ async function deleteMachine(
 
 function renderList(s: ClusterSnapshot): MachinesBody {
   return { revision: s.revision, machines: renderMachines(s), absent: renderAbsentMachines(s) };
+}
+
+async function sendDataMovePlan(exchange: HttpExchange, context: ApiContext): Promise<void> {
+  const name = unitNameInPath(exchange);
+  const { machine } = validateQuery(dataMoveQuery, exchange.query);
+  const snapshot = (await context.units.cluster()).snapshot();
+  sendJson(exchange.res, 200, planDataMove(snapshot, context.explainer, { name, machine }));
 }

@@ -5,7 +5,7 @@ import {
   NotFoundError,
   parseUnitName,
 } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
 import { noteAgainstHome } from '@muster/core/recovery';
 import type { MoveBegunBody, MoveRequest } from '@muster/protocol';
 import { unitsRolledBackByMove } from '../changes/failed-file.ts';
@@ -29,13 +29,14 @@ export async function requestUnitMove(
   writer: PlanningWriteContext,
   name: string,
   machine: string,
-  consent: Pick<MoveRequest, 'leaveData'> = {},
+  consent: Omit<MoveRequest, 'machine'> = {},
 ): Promise<MoveBegunBody> {
   const attempt = (snapshot: ClusterSnapshot): Promise<MoveBegunBody | null> => {
     // Writing a disputed home again records that the operator has chosen it.
     const confirmsHome =
       snapshot.homes.get(name)?.machine === machine && noteAgainstHome(snapshot, name) !== null;
-    const write = confirmsHome || isStickyAndUnplaced(snapshot, name) ? writeHome : writeMove;
+    const isHomeOnly = confirmsHome || isStickyAndUnplaced(snapshot, name);
+    const write = isHomeOnly && consent.unchangedSince === undefined ? writeHome : writeMove;
     return write(writer, snapshot, { name, machine, ...consent });
   };
   return retryWithSnapshot(writer, 'many units are being moved, try again', attempt, maxAttempts);
@@ -57,6 +58,11 @@ async function writeMove(
   }
   const move = explainer.move(snapshot, name, machine);
   if (typeof move === 'string') throw notNow(name, move);
+  // A later start changes the assignment, and the leader then drops the move.
+  const changed = move.units.find(
+    (unit) => (snapshot.units.get(unit)?.modRevision ?? 0) > (wish.unchangedSince ?? Infinity),
+  );
+  if (changed !== undefined) throw notNow(name, `${changed} was started or changed meanwhile`);
   const underWay = movesUnderWay(stored).length;
   if (underWay >= maxParallelMoves) throw notNow(name, `${underWay} moves are under way`);
   const sticky = move.units.filter((unit) => keepsData(snapshot, unit));
@@ -64,11 +70,7 @@ async function writeMove(
     assertFeatureSupported(snapshot, 'sticky');
     assertConsent(wish, sticky, snapshot.machines.get(move.from)?.hostname ?? move.from);
   }
-  const runAgain = explainer
-    .drain(snapshot, move.from, false)
-    .flatMap(({ unit, runsAgain }) =>
-      runsAgain === true && move.units.includes(unit) ? unit : [],
-    );
+  const runAgain = jobsRunAgainByMove(snapshot, explainer, move);
   const next = { ...move, reason: `moved by ${by}`, asker: { type: 'user' as const, by } };
   const written = await registry.writeMoves(
     [...(stored?.moves ?? []), { ...next, failedOn: [] }],
@@ -82,6 +84,16 @@ async function writeMove(
     ...unitsRolledBackByMove(snapshot, move.units),
   };
   return runAgain.length === 0 ? begun : { ...begun, runAgain };
+}
+
+export function jobsRunAgainByMove(
+  snapshot: ClusterSnapshot,
+  explainer: PlacementExplainer,
+  { from, units }: { readonly from: string; readonly units: readonly string[] },
+): string[] {
+  return explainer
+    .drain(snapshot, from, false)
+    .flatMap(({ unit, runsAgain }) => (runsAgain === true && units.includes(unit) ? unit : []));
 }
 
 /** Sets the home of a sticky unit that has no copy to move. The leader then places it there. */
@@ -130,7 +142,7 @@ function isStickyAndUnplaced(snapshot: ClusterSnapshot, name: string): boolean {
 
 function assertConsent({ leaveData }: Wish, units: readonly string[], from: string): void {
   if (leaveData === true) return;
-  const message = `the data of ${units.join(', ')} stay behind on ${from} (Sticky=yes). To take them along: stop, copy, move, start`;
+  const message = `the data of ${units.join(', ')} stay behind on ${from} (Sticky=yes). To take them along: musterctl move --with-data`;
   throw new HttpError(409, 'leaves-data', message);
 }
 

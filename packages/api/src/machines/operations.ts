@@ -11,6 +11,8 @@ import * as requests from '@muster/protocol/schemas/requests';
 import { snapshotGetOperation } from '../v1/openapi.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 
+export const dataMoveQuery = Type.Object({ machine: requests.machineId });
+
 export const machineOperations = {
   '/v1/machines': {
     GET: {
@@ -79,6 +81,14 @@ export const machineOperations = {
       body: requests.moveRequest,
       responses: { 200: moves.moveBegunResponse, 202: moves.moveBegunResponse },
       errors: ['conflict', 'leaves-data', 'not-found', 'not-now', 'older-version', 'store-full'],
+    },
+  },
+  '/v1/units/{name}/data-move-plan': {
+    GET: {
+      summary: 'Returns what `musterctl move --with-data` has to move, or why it cannot.',
+      query: dataMoveQuery,
+      responses: { 200: moves.dataMovePlanResponse },
+      errors: ['not-found', 'not-now'],
     },
   },
   '/v1/homes': {

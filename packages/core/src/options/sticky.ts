@@ -67,6 +67,16 @@ function serviceDirectories(file: UnitFile): WritableMount[] {
   );
 }
 
+/** Returns the paths of `StateDirectory=`. Specifiers that only systemd can expand stay in them. */
+export function stateDirectoriesOf(file: UnitFile, name: string): string[] {
+  // `%I` differs from `%i` only if the instance has escapes.
+  const hasEscapes = /@.*[-\\]/.test(name);
+  return optionValues(file, 'Service', 'StateDirectory')
+    .flatMap(splitArguments)
+    .map((word) => `%S/${word.replace(/:.*/s, '')}`)
+    .map((path) => (path.includes('\\') || (hasEscapes && path.includes('%I')) ? path : normalised(path, name)));
+}
+
 function normalised(source: string, name: string): string {
   const expanded = source.replace(/%./g, (each) => {
     return directorySpecifiers[each] ?? expandSpecifiers(each === '%I' ? '%i' : each, name);

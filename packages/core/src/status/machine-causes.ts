@@ -113,7 +113,7 @@ function absence(
     subject: id,
     why: lines.filter(Boolean).join('\n') || 'no unit waits for it',
     ...(sticky && {
-      remedy: `${forget}\nSticky units then begin elsewhere, without their data.\n${move}`,
+      remedy: `${forget}\nSticky units then begin elsewhere, without their data.\n${move}\nIf it returns, this does both: musterctl move --with-data UNIT MACHINE`,
     }),
     units: waiting.map(({ unit }) => unit),
     machines: [id],

@@ -67,6 +67,17 @@ export const moveBegunResponse = Type.Object(
   { title: 'MoveBegun' },
 );
 
+export const dataMovePlanResponse = Type.Object(
+  {
+    from: machine,
+    units: stringList('The unit, and those that go with it. Empty if it is there already.'),
+    launched: stringList('Those of the units that are launched.'),
+    directories: stringList('Their state directories, without nested ones.'),
+    runAgain: stringList('Finished jobs that the move runs again.'),
+  },
+  { title: 'DataMovePlan' },
+);
+
 const state = enumOf([...new Set([...drainStates, ...rebootStates])], {
   description:
     '`drained`: every unit that could go has left the machine. A reboot is `waiting`, `draining`, `rebooting` and then `checking`.',

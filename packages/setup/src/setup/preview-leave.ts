@@ -14,7 +14,7 @@ export async function stickyUnitsWarning(
     .filter((state) => !isDown(state) && unitFactsIn(snapshot, state.unit, state.hash).isSticky)
     .map(({ unit }) => unit);
   if (running.length === 0) return null;
-  return `warning: this stops ${shortList(running.sort())}, whose data stay here (Sticky=yes). To take them along first: stop, copy, move, start`;
+  return `warning: this stops ${shortList(running.sort())}, whose data stay here (Sticky=yes). To take them along first: musterctl move --with-data UNIT MACHINE`;
 }
 
 /** Prints what a drain would do with each unit of this machine. */

@@ -24,6 +24,8 @@ interface Options extends OutputOptions, WaitOptions {
   readonly strict?: boolean;
 }
 
+const stickyHint = '`musterctl move --with-data UNIT MACHINE` moves a sticky unit with its data.';
+
 export function addDrainCommand(program: Command, context: CommandContext): void {
   program
     .command('drain')
@@ -47,10 +49,13 @@ async function drain(
   const client = connect();
   const machine = await findMachine(client, name);
   const nameOf = await hostnameResolver(client);
+  const sticky = (await client.homes()).filter((home) => home.machine === machine);
+  const hintFor = ({ units }: DrainProgressBody): string[] =>
+    units.some(({ unit }) => sticky.some((home) => home.unit === unit)) ? [stickyHint] : [];
   if (dryRun) {
     const plan = await client.drainStatus(machine, { isForced: force }).catch(throwUpgradeHint);
     if (output !== 'text') await printData(terminal, output, plan);
-    else for (const line of planLines(plan, nameOf, terminal.hasColour)) terminal.print(line);
+    else for (const line of [...planLines(plan, nameOf, terminal.hasColour), ...hintFor(plan)]) terminal.print(line);
     if (strict) throwIfLeftRunning(plan, nameOf);
     return;
   }
@@ -65,7 +70,7 @@ async function drain(
   const waiting = { revision: begun.revision, machine, timeout, nameOf, terminal, isQuiet };
   const ended = await waitForDrain(client, waiting);
   if (output !== 'text') await printData(terminal, output, ended);
-  else for (const line of resultLines(ended, nameOf)) terminal.print(line);
+  else for (const line of resultLines(ended, nameOf).toSpliced(-1, 0, ...hintFor(ended))) terminal.print(line);
   throwIfHeld(ended, nameOf);
   if (strict) throwIfLeftRunning(ended, nameOf);
 }

@@ -1,10 +1,11 @@
 import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { CommandFailedError } from '../../args/errors.ts';
+import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import { throwUpgradeHint } from '../../connection/api-errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { findMachine, hostnameResolver, machineArgHelp } from '../../connection/find-machine.ts';
+import { moveWithData } from '../../data-move/move-with-data.ts';
 import { unitNameOf } from '../../directory/file-names.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
@@ -13,12 +14,13 @@ import { escapeControls } from '../../output/plain-text.ts';
 import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 import { createUnitReporter, waitTimeoutMs } from '../../progress/change-options.ts';
-import { pollOperationOrThrow } from '../../progress/poll-operation.ts';
 import type { WaitOptions } from '../../progress/poll-operation.ts';
+import { waitForMove } from '../../progress/wait-for-move.ts';
 import { printGoodFileFallbackNotice } from '../../units/notices.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
 
-type Options = OutputOptions & ConfirmOptions & WaitOptions;
+type Options = OutputOptions & ConfirmOptions & WaitOptions & { readonly withData?: boolean };
+type Request = Options & { readonly unit: string; readonly machine: string };
 
 export function addMoveCommand(program: Command, context: CommandContext): void {
   program
@@ -26,18 +28,32 @@ export function addMoveCommand(program: Command, context: CommandContext): void 
     .description('move a unit to another machine')
     .argument('<unit>', 'name of a unit')
     .argument('<machine>', machineArgHelp)
+    .option('--with-data', "take a sticky unit's StateDirectory= along")
     .option('--no-block', 'do not wait for the move')
     .addOption(yesOption())
     .addOption(textFormatOption())
     .action((unit: string, machine: string, options: Options) =>
-      move(context, { ...options, unit, machine }),
+      (options.withData === true ? moveAlongWithData : move)(context, { ...options, unit, machine }),
     );
 }
 
-async function move(
-  context: CommandContext,
-  request: Options & { readonly unit: string; readonly machine: string },
-): Promise<void> {
+async function moveAlongWithData(context: CommandContext, request: Request): Promise<void> {
+  const { connect, terminal } = context;
+  if (!request.block) throw new UsageError('--with-data copies the data itself: leave out --no-block');
+  const machine = await findMachine(connect(), request.machine);
+  const nameOf = await hostnameResolver(connect());
+  const name = unitNameOf(request.unit);
+  const moved = await moveWithData(context, { ...request, name, machine, nameOf });
+  if (request.output !== 'text') {
+    const result = moved === null ? { result: 'there', units: [name] } : { result: 'moved', ...moved };
+    return printData(terminal, request.output, { ...result, machine });
+  }
+  terminal.print(`${name} is on ${nameOf(machine)}${moved === null ? ' already' : ', with its data'}.`);
+  for (const path of moved?.oldData ?? [])
+    terminal.print(escapeControls(`The old data stay in ${path} until you remove them.`));
+}
+
+async function move(context: CommandContext, request: Request): Promise<void> {
   const { connect, terminal } = context;
   const client = connect();
   const machine = await findMachine(client, request.machine);
@@ -76,22 +92,7 @@ async function move(
   const others = units.filter((unit) => unit !== name);
   const along = others.length === 0 ? '' : `, with ${others.join(', ')}`;
   if (!request.block) return print(`${name} goes to ${nameOf(machine)}${along}.`);
-  let failure: string | undefined;
-  await pollOperationOrThrow({
-    throwsOnTimeout: true,
-    revision,
-    timeout: request.timeout,
-    terminal,
-    ask: (known, signal) => client.movesAfter(known, signal),
-    pauseMs: () => 0,
-    isOver: ({ moves }) => {
-      const own = moves.find((each) => each.units.includes(name));
-      failure ??= own?.failure;
-      return own === undefined;
-    },
-    timedOut: () => `it is not there after ${request.timeout} s, and goes on`,
-    goesOn: 'the move goes on',
-  });
+  const failure = await waitForMove(client, name, { revision, timeout: request.timeout, terminal });
   const holder = await holderOf(client, name);
   if (holder?.machine === machine && holder.isUp) {
     return print(`${name} is on ${nameOf(machine)}${along}.`);

@@ -1,0 +1,100 @@
+import {
+  holderAssignmentsOf,
+  NotFoundError,
+  stateDirectoriesOf,
+  tryParseUnitFile,
+  unitFactsIn,
+} from '@muster/core';
+import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
+import { noteAgainstHome } from '@muster/core/recovery';
+import type { DataMovePlanBody } from '@muster/protocol';
+import { HttpError } from '../http/http-error.ts';
+import { jobsRunAgainByMove } from './move-unit.ts';
+
+/**
+ * Returns the units and directories that `musterctl move --with-data` has to move.
+ * @throws {HttpError} 409 if the move is impossible, or would leave data behind
+ */
+export function planDataMove(
+  snapshot: ClusterSnapshot,
+  explainer: PlacementExplainer,
+  { name, machine }: { readonly name: string; readonly machine: string },
+): DataMovePlanBody {
+  const refusal = (reason: string): HttpError =>
+    new HttpError(409, 'not-now', `${name} cannot be moved with its data: ${reason}`);
+  const factsOf = (unit: string) => unitFactsIn(snapshot, unit, snapshot.units.get(unit)?.hash ?? '');
+  if (!snapshot.units.has(name)) throw new NotFoundError(`unit "${name}" does not exist`);
+  if (!factsOf(name).isSticky)
+    throw refusal('it lacks Sticky=yes; add that, or name the sticky unit that it follows');
+  const [holder] = holderAssignmentsOf(snapshot, name);
+  if (holder === undefined) throw refusal('it is on no machine; load it, or see musterctl explain');
+  if (noteAgainstHome(snapshot, name) !== null)
+    throw refusal('a restore has left it with old data; see musterctl status');
+  if (holder.machine === machine)
+    return { from: machine, units: [], launched: [], directories: [], runAgain: [] };
+  const move = explainer.move(snapshot, name, machine);
+  if (typeof move === 'string') throw refusal(move);
+  const { from, units } = move;
+  const isUpdating = (unit: string): boolean =>
+    snapshot.assignments.get(unit)?.get(from)?.hash !== snapshot.units.get(unit)?.hash;
+  const updating = units.find(isUpdating);
+  if (updating !== undefined) throw refusal(`${updating} has an unfinished update; see musterctl rollout`);
+  // A follower with `Sticky=no` may lose its own data.
+  const keepers = units.filter((unit) => factsOf(unit).isSticky || factsOf(unit).dataToKeep.length > 0);
+  const directories = outermost(keepers.flatMap((unit) => stateDirectoriesIn(snapshot, unit)));
+  const left = [...directories, ...keepers.flatMap((unit) => factsOf(unit).data)].find(
+    (path) => !isMovable(path) || !directories.some((directory) => contains(directory, path)),
+  );
+  if (left !== undefined) throw refusal(`${left} is no plain StateDirectory=; copy the data by hand`);
+  if (directories.length === 0) throw refusal('it has no StateDirectory=; copy the data by hand');
+  const shared = sharedDirectoryRefusal(snapshot, move, directories);
+  if (shared !== null) throw refusal(shared);
+  const launched = units.filter((unit) => snapshot.units.get(unit)?.desiredState === 'launched');
+  const runAgain = jobsRunAgainByMove(snapshot, explainer, move);
+  return { from, units, launched, directories, runAgain };
+}
+
+/** Finds a unit outside the move that uses one of the directories on either machine. */
+function sharedDirectoryRefusal(
+  snapshot: ClusterSnapshot,
+  { units, from, to }: { readonly units: readonly string[]; readonly from: string; readonly to: string },
+  directories: readonly string[],
+): string | null {
+  for (const { name, hash } of snapshot.units.values()) {
+    const machine = [from, to].find(
+      (id) => snapshot.assignments.get(name)?.has(id) || snapshot.homes.get(name)?.machine === id,
+    );
+    if (machine === undefined || units.includes(name)) continue;
+    const own = stateDirectoriesIn(snapshot, name);
+    // A mount of a parent such as /var/lib is not about these data, but a state directory is.
+    const shared = directories.find(
+      (directory) =>
+        [...own, ...unitFactsIn(snapshot, name, hash).data].some((path) => contains(directory, path)) ||
+        own.some((path) => contains(path, directory)),
+    );
+    if (shared === undefined) continue;
+    const remedy = machine === from ? 'tie it to this unit with MachineOf=' : 'choose another machine';
+    return `${name} also uses ${shared} on ${snapshot.machines.get(machine)?.hostname ?? machine}; ${remedy}`;
+  }
+  return null;
+}
+
+function stateDirectoriesIn({ units, files }: ClusterSnapshot, name: string): string[] {
+  const file = tryParseUnitFile(files.get(units.get(name)?.hash ?? '') ?? null);
+  return file === null ? [] : stateDirectoriesOf(file, name);
+}
+
+function outermost(paths: readonly string[]): string[] {
+  const unique = [...new Set(paths)].sort();
+  return unique.filter((path) => !unique.some((other) => other !== path && contains(other, path)));
+}
+
+/** With `DynamicUser=yes`, a state directory has a second name below /var/lib/private. */
+function contains(directory: string, path: string): boolean {
+  return `${path.replace(/^\/var\/lib\/private\//, '/var/lib/')}/`.startsWith(`${directory}/`);
+}
+
+/** Excludes muster's own state, and paths with a specifier that only systemd can expand. */
+function isMovable(path: string): boolean {
+  return !/%|\/\.\.(?:\/|$)|^\/var\/lib(?:\/private|\/muster(?:\/.*)?)?$|[\\\s]$/.test(path);
+}

@@ -1,0 +1,182 @@
+// lab: 80 s
+// needs: rsync
+import { spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { Cluster } from '@muster/lab/cluster';
+import { putFiles } from '@muster/lab/fixtures/podman-cluster';
+import { Lab, longLease, testLabName, untilText } from '@muster/lab/lab';
+
+jest.setTimeout(600_000);
+
+/** The size of the unit's data in MB. */
+const megabytes = Number(process.env['TEST_MOVE_MB'] ?? 4);
+const data = '/var/lib/private/db-1';
+const lab = new Lab(testLabName('move'));
+let cluster: Cluster;
+/** The number of the machine that has the unit. */
+let home = 1;
+const other = (): number => 3 - home;
+
+/** The unit confirms each line that it has stored. Each of its starts checks the other files. */
+const files = {
+  '/srv/db': `cd ${data}; while :; do line=$(date +%s%N); echo $line >>wal/log && echo $line; sleep 0.1; done`,
+  '/srv/check': `cd ${data} && cksum blob link sparse | cmp - sums || echo partial >>/srv/partial`,
+  '/srv/on-stop': '',
+  '/srv/confirmed': '',
+  '/srv/partial': '',
+  '/srv/db@1.service': `[Service]
+ExecStartPre=+/bin/sh /srv/check
+ExecStart=/bin/sh /srv/db
+ExecStopPost=+/bin/sh /srv/on-stop
+StandardOutput=append:/srv/confirmed
+StandardError=journal
+StateDirectory=db-%i db-%i/wal
+DynamicUser=yes
+[X-Fleet]
+Sticky=yes
+MinReadySec=0
+`,
+  '/srv/job.service': `[Service]
+Type=oneshot
+ExecStart=/bin/sh -c 'echo ran >>/var/lib/job/log'
+StateDirectory=job
+User=daemon
+[X-Fleet]
+MachineOf=db@1.service
+`,
+  '/srv/job.timer': '[Timer]\nOnCalendar=yearly\n[X-Fleet]\nMachineOf=job.service\n',
+};
+
+beforeAll(async () => {
+  cluster = await Cluster.up(2, longLease, lab);
+  for (const machine of [1, 2]) {
+    await putFiles(lab, machine, files);
+    await lab.sh(machine, 'mkdir -p /var/lib/private; mount -t tmpfs -o mode=700 data /var/lib/private');
+  }
+  await lab.sh(
+    1,
+    `set -e; mkdir ${data}; cd ${data}; head -c ${megabytes}MB /dev/urandom >blob
+     echo small >file; ln file link; ln -s nowhere dangling; truncate -s 8M sparse
+     cksum blob link sparse >sums; cd /srv; musterctl submit db@1.service
+     musterctl move db@1 ${cluster.at(1).name}; musterctl start db@1
+     musterctl load job.service; musterctl start job.timer; musterctl run job`,
+  );
+});
+afterAll(() => lab.down());
+
+/** Moves the unit to the other machine, and calls `act` once when musterctl prints `step`. */
+async function move(step = '', act: (child: ChildProcess) => unknown = () => {}) {
+  const endpoint = `unix:${cluster.at(1).socket}`;
+  const args = ['move', '--with-data', 'db@1', cluster.at(other()).name];
+  const child = spawn(process.execPath, ['dist/musterctl.cjs', '--endpoint', endpoint, ...args]);
+  let output = '';
+  let acted: Promise<unknown> | undefined;
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.on('data', (text) => {
+      output += text;
+      if (output.includes(step)) acted ??= Promise.resolve(act(child));
+    });
+  }
+  const [status] = await once(child, 'close');
+  await acted;
+  expect(output).toContain(step);
+  return { status, output };
+}
+
+const ended = (status: number, text: string) => ({ status, output: expect.stringContaining(text) });
+const mainPid = (): Promise<string> => lab.sh(home, 'systemctl show -P MainPID db@1');
+
+/** Checks that the units run at home with all confirmed lines, and that the move has left nothing. */
+async function expectWhole(): Promise<void> {
+  const confirmed = await lab.sh(other(), 'cat /srv/confirmed');
+  const leftovers = 'cat /srv/partial; find /var/lib /var/lib/private -maxdepth 1 -name ".muster-move*"';
+  const lost = await lab.try(
+    home,
+    `cat - /srv/confirmed | grep . | grep -vxFf ${data}/wal/log; ${leftovers}
+     systemctl is-active db@1 job.timer; cat /var/lib/job/log; stat -c '%U' /var/lib/job; stat -c %h ${data}/link`,
+    `${confirmed}\n`,
+  );
+  expect(lost.stdout + lost.stderr).toBe('active\nactive\nran\ndaemon\n2\n');
+  expect(await lab.sh(other(), `${leftovers}; systemctl is-active db@1 || true`)).toBe('inactive');
+  const units = await (await cluster.api()).units();
+  expect(units.map(({ name, desiredState }) => `${name} ${desiredState}`)).toEqual([
+    'db@1.service launched',
+    'job.service loaded',
+    'job.timer launched',
+  ]);
+}
+
+async function expectMoved(): Promise<void> {
+  home = other();
+  await expectWhole();
+  const old = `set -e; test ! -e ${data}; cd ${data}.moved-*; cksum blob link sparse | cmp - sums`;
+  await lab.sh(other(), `${old}; rm -r ${data}.moved-* /var/lib/job.moved-*`);
+}
+
+test('a drain names the command, which moves the unit with its followers and ends its runs', async () => {
+  const { name } = cluster.at(home);
+  expect(await lab.sh(1, `musterctl drain ${name}`)).toContain('musterctl move --with-data');
+  const run = lab.musterctl(['run', '--nohup', 'db@1', '--', 'sleep', 'infinity']);
+  await untilText(() => lab.sh(home, 'pgrep -cf "^sleep infinity"'), '1');
+  expect(await move()).toEqual(ended(0, `The old data stay in ${name}:${data}.moved-`));
+  expect((await run).status).toBe(143);
+  await expectMoved();
+  await lab.sh(1, `musterctl uncordon ${name}`);
+});
+
+test.each([
+  ['old data', `mkdir ${data}; echo only >${data}/a`, `rm ${data}/a`, `${data} already has data`],
+  ['no rsync', 'mv /usr/bin/rsync /srv', 'mv /srv/rsync /usr/bin', 'rsync is missing'],
+  ['a small disk', 'mount -o remount,size=1M /var/lib/private', 'true', 'make room'],
+])('a target with %s is refused before anything stops', async (_, prepare, undo, text) => {
+  const before = await mainPid();
+  await lab.sh(other(), prepare);
+  expect(await move()).toEqual(ended(1, text));
+  await lab.sh(other(), undo);
+  expect(await mainPid()).toBe(before);
+  await expectWhole();
+});
+
+test('if the disk fills during the last copy, the unit starts at its old home', async () => {
+  await lab.sh(other(), `mount -o remount,size=${megabytes + 4}M /var/lib/private`);
+  const more = 8 + Math.ceil(megabytes / 10);
+  await lab.sh(home, `echo 'head -c ${more}M /dev/urandom >${data}/more' >/srv/on-stop`);
+  expect(await move('Stopping')).toEqual(ended(1, 'No space left on device'));
+  await expectWhole();
+  await lab.sh(home, `: >/srv/on-stop; rm ${data}/more`);
+  await lab.sh(other(), 'mount -o remount,size=50% /var/lib/private');
+});
+
+test('after Ctrl-C the unit starts at its old home', async () => {
+  expect(await move('Stopping', (child) => child.kill('SIGINT'))).toEqual(ended(130, 'again'));
+  await expectWhole();
+});
+
+test('the move gives up if somebody starts the unit meanwhile', async () => {
+  const start = async (child: ChildProcess): Promise<void> => {
+    child.kill('SIGSTOP');
+    await lab.musterctl(['start', 'db@1']);
+    child.kill('SIGCONT');
+  };
+  expect(await move('Copying the last', start)).toEqual(ended(1, 'again'));
+  await expectWhole();
+});
+
+test.each(['Copying /', 'Stopping', 'Copying the last', 'Verifying', 'Moving', 'Starting'])(
+  'a move that is killed at "%s" is finished by the same command',
+  async (step) => {
+    await move(step, (child) => child.kill('SIGKILL'));
+    expect(await move()).toEqual(ended(0, `db@1.service is on ${cluster.at(other()).name}`));
+    await cluster.wait(['db@1.service', 'job.timer'], { until: 'launched' });
+    await expectMoved();
+  },
+);
+
+test('a change that keeps the size and time of a file is copied too', async () => {
+  const change = `cd ${data}; touch -r file /srv/time; echo other >file; touch -r /srv/time file`;
+  await lab.sh(home, `echo '${change}; cksum blob link sparse >sums' >/srv/on-stop`);
+  expect(await move()).toEqual(ended(0, 'Comparing the content'));
+  await expectMoved();
+  expect(await lab.sh(home, `cat ${data}/file`)).toBe('other');
+});
