@@ -17,8 +17,13 @@ export async function moveDataRows(lab: Lab, add: AddRows): Promise<void> {
   const cluster = await Cluster.up(2, longLease, lab);
   const [first, second] = [cluster.at(1), cluster.at(2)];
   await putFiles(lab, 1, { '/srv/db.service': unit });
-  await putFiles(lab, 2, { '/srv/rsyncd.conf': '[db]\npath=/var/lib/db\nread only=no\nuid=0\ngid=0\n' });
-  await lab.sh(2, 'mkdir /var/lib/db; systemd-run rsync --daemon --no-detach --config=/srv/rsyncd.conf');
+  await putFiles(lab, 2, {
+    '/srv/rsyncd.conf': '[db]\npath=/var/lib/db\nread only=no\nuid=0\ngid=0\n',
+  });
+  await lab.sh(
+    2,
+    'mkdir /var/lib/db; systemd-run rsync --daemon --no-detach --config=/srv/rsyncd.conf',
+  );
   await lab.sh(
     1,
     `set -e; musterctl submit /srv/db.service; musterctl move db ${first.name}; musterctl start db
@@ -28,7 +33,9 @@ export async function moveDataRows(lab: Lab, add: AddRows): Promise<void> {
     const began = performance.now();
     await lab.sh(1, `set -e; ${command}`);
     const totalMs = performance.now() - began;
-    const times = (await lab.sh(to, 'sleep 1; cat /var/lib/db/log; : >/var/lib/db/log')).split('\n');
+    const times = (await lab.sh(to, 'sleep 1; cat /var/lib/db/log; : >/var/lib/db/log')).split(
+      '\n',
+    );
     const gaps = times.slice(1).map((time, i) => Number(time) - Number(times[i]));
     return { totalMs, downMs: Math.max(...gaps) };
   };
@@ -37,7 +44,10 @@ export async function moveDataRows(lab: Lab, add: AddRows): Promise<void> {
   const plain = await measure([...steps, 'musterctl start db'].join('; '), 2);
   await lab.sh(1, 'rm -r /var/lib/db');
   const own = await measure(`musterctl move --with-data db ${first.name}`, 1);
-  for (const [what, key] of [['downtime', 'downMs'], ['whole command', 'totalMs']] as const) {
+  for (const [what, key] of [
+    ['downtime', 'downMs'],
+    ['whole command', 'totalMs'],
+  ] as const) {
     add({
       what: `move --with-data of 1 GB: ${what}`,
       measured: seconds(own[key]),

@@ -2,6 +2,7 @@ import type {
   CredentialListBody,
   CredentialValueBody,
   CredentialWrittenBody,
+  DataMovePlanBody,
   StickyHomesBody,
   DnsNamesBody,
   CredentialRestartsBody,
@@ -24,6 +25,11 @@ export function discoveryClient({ json }: RequestFunctions) {
     homes: async () =>
       (await json<StickyHomesBody>('GET', '/v1/homes').catch(nullOnErrorCode('no-such-path')))
         ?.homes ?? [],
+    dataMovePlan: (name: string, machine: string) =>
+      json<DataMovePlanBody>(
+        'GET',
+        `/v1/units/${encodeURIComponent(name)}/data-move-plan?machine=${machine}`,
+      ),
     credentials: () => json<CredentialListBody>('GET', '/v1/credentials'),
     /** Stores a credential's value. Does not wait for the restarts of its units. */
     setCredential: (

@@ -2,7 +2,6 @@ import type {
   BrakeBody,
   CordonBody,
   CordonRequest,
-  DataMovePlanBody,
   DrainBegunBody,
   DrainProgressBody,
   DrainRequest,
@@ -96,8 +95,6 @@ export function machineAdminClient({ json, longPoll }: RequestFunctions) {
       const body = { machine, ...consent };
       return json<MoveBegunBody>('POST', `/v1/units/${encodeURIComponent(name)}/move`, body);
     },
-    dataMovePlan: (name: string, machine: string) =>
-      json<DataMovePlanBody>('GET', `/v1/units/${encodeURIComponent(name)}/data-move-plan?machine=${machine}`),
     /** Long-polls the moves of units, like `statesAfter`. */
     movesAfter: (revision: number, signal?: AbortSignal) =>
       longPoll<MovesBody>('/v1/moves', revision, signal),

@@ -109,6 +109,7 @@ export type { ProcessExit } from './model/exit-status.ts';
 export { knowsFeature, machinesTooOldFor } from './model/feature-versions.ts';
 export type { VersionedFeature } from './model/feature-versions.ts';
 export type { StickyHome, StickyHomeFields } from './model/home.ts';
+export { dataMoveHelperPrefix } from './model/home.ts';
 export { stateDirectoriesOf } from './options/sticky.ts';
 export {
   describeFailedJobRun,

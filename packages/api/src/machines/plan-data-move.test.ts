@@ -11,7 +11,8 @@ let client: ApiClient;
 beforeEach(async () => {
   api = await ApiFixture.open();
   client = createApiClient({ endpoint: `unix:${api.socketPath}` });
-  for (const id of [here, other]) api.cluster.addMachine(id, null, { recordVersion, bootId: 'boot' });
+  for (const id of [here, other])
+    api.cluster.addMachine(id, null, { recordVersion, bootId: 'boot' });
 });
 afterEach(() => api.close());
 
@@ -30,8 +31,15 @@ const refusal = (text: string) => ({
 });
 
 test('the plan has the followers, and the outermost state directories of all that keep data', async () => {
-  await run(db, 'StateDirectory=gone\nStateDirectory=\nStateDirectory=%p-%i/wal "%p-%i" x/y:link z::ro');
-  await run('dump.service', 'StateDirectory=dump\nReadWritePaths=/var/lib/private/x/y/a', `MachineOf=${db}`);
+  await run(
+    db,
+    'StateDirectory=gone\nStateDirectory=\nStateDirectory=%p-%i/wal "%p-%i" x/y:link z::ro',
+  );
+  await run(
+    'dump.service',
+    'StateDirectory=dump\nReadWritePaths=/var/lib/private/x/y/a',
+    `MachineOf=${db}`,
+  );
   await run('cache.service', 'StateDirectory=cache', `MachineOf=${db}\nSticky=no`);
   await run('agent.service', 'ReadWritePaths=/var/lib', 'Sticky=no');
   expect(await plan()).toEqual({
@@ -78,7 +86,8 @@ test('a unit whose machine still has the old file is refused', async () => {
 
 test('a move with unchangedSince is refused after a later write, and without its old machine', async () => {
   const revision = await run(db, 'StateDirectory=db');
-  const move = (unchangedSince: number) => client.moveUnit(db, other, { leaveData: true, unchangedSince });
+  const move = (unchangedSince: number) =>
+    client.moveUnit(db, other, { leaveData: true, unchangedSince });
   await expect(move(revision - 1)).rejects.toThrow('was started or changed meanwhile');
   expect(await move(revision)).toMatchObject({ result: 'begun' });
   await api.cluster.removeMachine(here);

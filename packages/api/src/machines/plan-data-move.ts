@@ -22,7 +22,8 @@ export function planDataMove(
 ): DataMovePlanBody {
   const refusal = (reason: string): HttpError =>
     new HttpError(409, 'not-now', `${name} cannot be moved with its data: ${reason}`);
-  const factsOf = (unit: string) => unitFactsIn(snapshot, unit, snapshot.units.get(unit)?.hash ?? '');
+  const factsOf = (unit: string) =>
+    unitFactsIn(snapshot, unit, snapshot.units.get(unit)?.hash ?? '');
   if (!snapshot.units.has(name)) throw new NotFoundError(`unit "${name}" does not exist`);
   if (!factsOf(name).isSticky)
     throw refusal('it lacks Sticky=yes; add that, or name the sticky unit that it follows');
@@ -38,14 +39,18 @@ export function planDataMove(
   const isUpdating = (unit: string): boolean =>
     snapshot.assignments.get(unit)?.get(from)?.hash !== snapshot.units.get(unit)?.hash;
   const updating = units.find(isUpdating);
-  if (updating !== undefined) throw refusal(`${updating} has an unfinished update; see musterctl rollout`);
+  if (updating !== undefined)
+    throw refusal(`${updating} has an unfinished update; see musterctl rollout`);
   // A follower with `Sticky=no` may lose its own data.
-  const keepers = units.filter((unit) => factsOf(unit).isSticky || factsOf(unit).dataToKeep.length > 0);
+  const keepers = units.filter(
+    (unit) => factsOf(unit).isSticky || factsOf(unit).dataToKeep.length > 0,
+  );
   const directories = outermost(keepers.flatMap((unit) => stateDirectoriesIn(snapshot, unit)));
   const left = [...directories, ...keepers.flatMap((unit) => factsOf(unit).data)].find(
     (path) => !isMovable(path) || !directories.some((directory) => contains(directory, path)),
   );
-  if (left !== undefined) throw refusal(`${left} is no plain StateDirectory=; copy the data by hand`);
+  if (left !== undefined)
+    throw refusal(`${left} is no plain StateDirectory=; copy the data by hand`);
   if (directories.length === 0) throw refusal('it has no StateDirectory=; copy the data by hand');
   const shared = sharedDirectoryRefusal(snapshot, move, directories);
   if (shared !== null) throw refusal(shared);
@@ -57,7 +62,11 @@ export function planDataMove(
 /** Finds a unit outside the move that uses one of the directories on either machine. */
 function sharedDirectoryRefusal(
   snapshot: ClusterSnapshot,
-  { units, from, to }: { readonly units: readonly string[]; readonly from: string; readonly to: string },
+  {
+    units,
+    from,
+    to,
+  }: { readonly units: readonly string[]; readonly from: string; readonly to: string },
   directories: readonly string[],
 ): string | null {
   for (const { name, hash } of snapshot.units.values()) {
@@ -69,11 +78,13 @@ function sharedDirectoryRefusal(
     // A mount of a parent such as /var/lib is not about these data, but a state directory is.
     const shared = directories.find(
       (directory) =>
-        [...own, ...unitFactsIn(snapshot, name, hash).data].some((path) => contains(directory, path)) ||
-        own.some((path) => contains(path, directory)),
+        [...own, ...unitFactsIn(snapshot, name, hash).data].some((path) =>
+          contains(directory, path),
+        ) || own.some((path) => contains(path, directory)),
     );
     if (shared === undefined) continue;
-    const remedy = machine === from ? 'tie it to this unit with MachineOf=' : 'choose another machine';
+    const remedy =
+      machine === from ? 'tie it to this unit with MachineOf=' : 'choose another machine';
     return `${name} also uses ${shared} on ${snapshot.machines.get(machine)?.hostname ?? machine}; ${remedy}`;
   }
   return null;

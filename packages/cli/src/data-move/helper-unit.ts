@@ -1,5 +1,5 @@
 import type { ApiClient } from '@muster/client';
-import { optionValues, parseUnitName } from '@muster/core';
+import { dataMoveHelperPrefix, optionValues, parseUnitName } from '@muster/core';
 import { CommandFailedError } from '../args/errors.ts';
 import { throwOnConflicts } from '../units/change-units.ts';
 
@@ -20,7 +20,7 @@ export interface DataMoveRecord {
 }
 
 export function dataMoveHelperName(unit: string): string {
-  return `move-with-data-${parseUnitName(unit).stem.replace('@', ':')}.service`;
+  return `${dataMoveHelperPrefix}${parseUnitName(unit).stem.replace('@', ':')}.service`;
 }
 
 export async function readDataMoveRecord(

@@ -59,7 +59,8 @@ export async function moveWithData(
 }
 
 function unfinishedText(name: string, record: DataMoveRecord, nameOf: (id: string) => string) {
-  const start = record.launched.length === 0 ? '' : `; musterctl start ${record.launched.join(' ')}`;
+  const start =
+    record.launched.length === 0 ? '' : `; musterctl start ${record.launched.join(' ')}`;
   return [
     `the move of ${name} is unfinished`,
     `To finish it: musterctl move --with-data ${name} ${nameOf(record.to)}`,
@@ -203,16 +204,25 @@ class DataMove {
     throw new CommandFailedError(escapeControls(`cannot stop the runs: ${failed.reason}`));
   }
 
-  async #copyAndVerify(machines: Machines, directories: readonly string[], signal: AbortSignal): Promise<void> {
+  async #copyAndVerify(
+    machines: Machines,
+    directories: readonly string[],
+    signal: AbortSignal,
+  ): Promise<void> {
     const { source, target } = machines;
     const { paths } = this.#record;
     // A job that had never run may have created its directory since.
-    if (paths.length < directories.length && (await source.locate(directories)).paths.length > paths.length)
+    if (
+      paths.length < directories.length &&
+      (await source.locate(directories)).paths.length > paths.length
+    )
       throw new CommandFailedError(changedDirectoriesText);
     await source.run('remember', paths, signal);
     // The second round finds changes that left a file's size and time alone.
     for (const comparesContent of [false, true]) {
-      this.#say(comparesContent ? 'Comparing the content of all files' : 'Copying the last changes');
+      this.#say(
+        comparesContent ? 'Comparing the content of all files' : 'Copying the last changes',
+      );
       await this.#copy(machines, { isLive: false, comparesContent, signal });
       this.#say('Verifying the copy');
       const [original, copy] = await allOrThrow([
@@ -259,7 +269,8 @@ class DataMove {
   async #giveUp({ source, target }: Machines, cause: unknown): Promise<never> {
     const { launched, paths } = this.#record;
     try {
-      if (launched.length > 0) this.#say(`Starting ${launched.join(', ')} on ${source.hostname} again`);
+      if (launched.length > 0)
+        this.#say(`Starting ${launched.join(', ')} on ${source.hostname} again`);
       const revision = await this.#writeState(launched, 'launched');
       await target.run('discard', paths);
       await this.#removeHelper();
@@ -276,7 +287,9 @@ class DataMove {
     const homes = (await this.#client.homes()).filter(({ unit }) => units.includes(unit));
     if (homes.every(({ machine }) => machine === from)) return false;
     if (homes.every(({ machine }) => machine === to)) return true;
-    throw new CommandFailedError('the units were moved elsewhere meanwhile: see musterctl list-units');
+    throw new CommandFailedError(
+      'the units were moved elsewhere meanwhile: see musterctl list-units',
+    );
   }
 
   async #plan(): Promise<DataMovePlanBody> {
@@ -296,7 +309,10 @@ class DataMove {
     return revision;
   }
 
-  async #writeState(units: readonly string[], desiredState: 'loaded' | 'launched'): Promise<number> {
+  async #writeState(
+    units: readonly string[],
+    desiredState: 'loaded' | 'launched',
+  ): Promise<number> {
     // A write would create an instance again that somebody has destroyed.
     const stored = await Promise.all(units.map((name) => this.#client.unit(name)));
     const names = stored.flatMap((unit) => unit?.name ?? []);

@@ -53,7 +53,7 @@ export class DataMoveStepRunner {
   /** Takes the machine's lock, which ends with the connection. @returns a function that frees it */
   async lock(): Promise<() => void> {
     const run = await this.#start('lock', []);
-    await new Promise((resolve, reject) => this.#follow(run, resolve, {}).catch(reject));
+    await new Promise((resolve, reject) => void this.#follow(run, resolve, {}).catch(reject));
     return () => run.detach();
   }
 

@@ -87,7 +87,10 @@ export const machineHelp = {
   move: {
     details:
       'The unit moves as in a drain, even with MaxUnavailable=0. Units that MachineOf= ties to it move too. If it fails on the new machine, it stays on the old one. For a unit with Sticky=yes it asks first, because the data stay behind. It can also be moved while it is unloaded or its machine is unreachable. With --with-data, musterctl copies its StateDirectory= with rsync, stops the units, copies and verifies the rest, and starts them on the new machine. If that is interrupted, run it again.',
-    examples: [['move ledger node-1', 'moves a service to this machine'], ['move --with-data shop-db node-1', 'moves a sticky unit and its data']],
+    examples: [
+      ['move ledger node-1', 'moves a service to this machine'],
+      ['move --with-data shop-db node-1', 'moves a sticky unit and its data'],
+    ],
   },
   servers: { examples: [['servers', 'shows which servers vote and respond']] },
   'servers list': {

@@ -20,3 +20,6 @@ export interface StickyHome {
 }
 
 export type StickyHomeFields = Omit<StickyHome, 'unit' | 'modRevision'>;
+
+/** The name of the global unit in which `musterctl move --with-data` runs its steps begins so. */
+export const dataMoveHelperPrefix = 'move-with-data-';

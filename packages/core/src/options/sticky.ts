@@ -74,7 +74,9 @@ export function stateDirectoriesOf(file: UnitFile, name: string): string[] {
   return optionValues(file, 'Service', 'StateDirectory')
     .flatMap(splitArguments)
     .map((word) => `%S/${word.replace(/:.*/s, '')}`)
-    .map((path) => (path.includes('\\') || (hasEscapes && path.includes('%I')) ? path : normalised(path, name)));
+    .map((path) =>
+      path.includes('\\') || (hasEscapes && path.includes('%I')) ? path : normalised(path, name),
+    );
 }
 
 function normalised(source: string, name: string): string {

@@ -52,7 +52,10 @@ beforeAll(async () => {
   cluster = await Cluster.up(2, longLease, lab);
   for (const machine of [1, 2]) {
     await putFiles(lab, machine, files);
-    await lab.sh(machine, 'mkdir -p /var/lib/private; mount -t tmpfs -o mode=700 data /var/lib/private');
+    await lab.sh(
+      machine,
+      'mkdir -p /var/lib/private; mount -t tmpfs -o mode=700 data /var/lib/private',
+    );
   }
   await lab.sh(
     1,
@@ -90,10 +93,11 @@ const mainPid = (): Promise<string> => lab.sh(home, 'systemctl show -P MainPID d
 /** Checks that the units run at home with all confirmed lines, and that the move has left nothing. */
 async function expectWhole(): Promise<void> {
   const confirmed = await lab.sh(other(), 'cat /srv/confirmed');
-  const leftovers = 'cat /srv/partial; find /var/lib /var/lib/private -maxdepth 1 -name ".muster-move*"';
+  const leftovers =
+    'cat /srv/partial; find /var/lib /var/lib/private -maxdepth 1 -name ".muster-move*"';
   const lost = await lab.try(
     home,
-    `cat - /srv/confirmed | grep . | grep -vxFf ${data}/wal/log; ${leftovers}
+    `cat - /srv/confirmed | grep . >/srv/lines; grep -vxFf ${data}/wal/log /srv/lines; ${leftovers}
      systemctl is-active db@1 job.timer; cat /var/lib/job/log; stat -c '%U' /var/lib/job; stat -c %h ${data}/link`,
     `${confirmed}\n`,
   );

@@ -185,7 +185,9 @@ export const moveRequest = strictObject(
     machine: machineId,
     leaveData: optionalBoolean('Also moves units with `Sticky=yes`. Their data stays behind.'),
     unchangedSince: Type.Optional(
-      uint({ description: 'Refuses the move if one of its units was written after this revision.' }),
+      uint({
+        description: 'Refuses the move if one of its units was written after this revision.',
+      }),
     ),
   },
   { title: 'MoveRequest' },

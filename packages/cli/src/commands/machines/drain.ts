@@ -55,7 +55,9 @@ async function drain(
   if (dryRun) {
     const plan = await client.drainStatus(machine, { isForced: force }).catch(throwUpgradeHint);
     if (output !== 'text') await printData(terminal, output, plan);
-    else for (const line of [...planLines(plan, nameOf, terminal.hasColour), ...hintFor(plan)]) terminal.print(line);
+    else
+      for (const line of [...planLines(plan, nameOf, terminal.hasColour), ...hintFor(plan)])
+        terminal.print(line);
     if (strict) throwIfLeftRunning(plan, nameOf);
     return;
   }
@@ -70,7 +72,9 @@ async function drain(
   const waiting = { revision: begun.revision, machine, timeout, nameOf, terminal, isQuiet };
   const ended = await waitForDrain(client, waiting);
   if (output !== 'text') await printData(terminal, output, ended);
-  else for (const line of resultLines(ended, nameOf).toSpliced(-1, 0, ...hintFor(ended))) terminal.print(line);
+  else
+    for (const line of resultLines(ended, nameOf).toSpliced(-1, 0, ...hintFor(ended)))
+      terminal.print(line);
   throwIfHeld(ended, nameOf);
   if (strict) throwIfLeftRunning(ended, nameOf);
 }

@@ -33,22 +33,30 @@ export function addMoveCommand(program: Command, context: CommandContext): void 
     .addOption(yesOption())
     .addOption(textFormatOption())
     .action((unit: string, machine: string, options: Options) =>
-      (options.withData === true ? moveAlongWithData : move)(context, { ...options, unit, machine }),
+      (options.withData === true ? moveAlongWithData : move)(context, {
+        ...options,
+        unit,
+        machine,
+      }),
     );
 }
 
 async function moveAlongWithData(context: CommandContext, request: Request): Promise<void> {
   const { connect, terminal } = context;
-  if (!request.block) throw new UsageError('--with-data copies the data itself: leave out --no-block');
+  if (!request.block)
+    throw new UsageError('--with-data copies the data itself: leave out --no-block');
   const machine = await findMachine(connect(), request.machine);
   const nameOf = await hostnameResolver(connect());
   const name = unitNameOf(request.unit);
   const moved = await moveWithData(context, { ...request, name, machine, nameOf });
   if (request.output !== 'text') {
-    const result = moved === null ? { result: 'there', units: [name] } : { result: 'moved', ...moved };
+    const result =
+      moved === null ? { result: 'there', units: [name] } : { result: 'moved', ...moved };
     return printData(terminal, request.output, { ...result, machine });
   }
-  terminal.print(`${name} is on ${nameOf(machine)}${moved === null ? ' already' : ', with its data'}.`);
+  terminal.print(
+    `${name} is on ${nameOf(machine)}${moved === null ? ' already' : ', with its data'}.`,
+  );
   for (const path of moved?.oldData ?? [])
     terminal.print(escapeControls(`The old data stay in ${path} until you remove them.`));
 }
