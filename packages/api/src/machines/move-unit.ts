@@ -72,8 +72,10 @@ async function writeMove(
   }
   const runAgain = jobsRunAgainByMove(snapshot, explainer, move);
   const next = { ...move, reason: `moved by ${by}`, asker: { type: 'user' as const, by } };
+  // Units whose data were copied must not go back to the old data if they fail.
+  const stays = wish.unchangedSince === undefined ? {} : { wasDown: true as const };
   const written = await registry.writeMoves(
-    [...(stored?.moves ?? []), { ...next, failedOn: [] }],
+    [...(stored?.moves ?? []), { ...next, ...stays, failedOn: [] }],
     stored?.modRevision ?? 0,
   );
   if (written.type === 'conflict') return null;

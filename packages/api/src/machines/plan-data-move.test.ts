@@ -76,6 +76,15 @@ test.each([
   expect(await plan()).toEqual(refusal(text));
 });
 
+test('an unloaded follower with data of its own is refused', async () => {
+  await run(db, 'StateDirectory=db');
+  await run('archive.service', 'StateDirectory=archive', `Sticky=yes\nMachineOf=${db}`);
+  await api.cluster.withdraw('archive.service', here);
+  api.cluster.store.put('/muster/home/archive.service', JSON.stringify({ machine: here }));
+  await client.movesAfter(api.cluster.store.revision - 1);
+  expect(await plan()).toEqual(refusal('archive.service follows it, but is not loaded'));
+});
+
 test('a unit whose machine still has the old file is refused', async () => {
   await run(db, 'StateDirectory=db');
   const file = '[Service]\nExecStart=/bin/db\nStateDirectory=new\n[X-Fleet]\nSticky=yes\n';
@@ -90,6 +99,7 @@ test('a move with unchangedSince is refused after a later write, and without its
     client.moveUnit(db, other, { leaveData: true, unchangedSince });
   await expect(move(revision - 1)).rejects.toThrow('was started or changed meanwhile');
   expect(await move(revision)).toMatchObject({ result: 'begun' });
+  expect(api.cluster.store.value('/muster/moves')).toContain('"wasDown":true');
   await api.cluster.removeMachine(here);
   await client.movesAfter(api.cluster.store.revision - 1);
   await expect(move(revision)).rejects.toThrow('it is on no machine that is present');

@@ -59,7 +59,7 @@ export function planDataMove(
   return { from, units, launched, directories, runAgain };
 }
 
-/** Finds a unit outside the move that uses one of the directories on either machine. */
+/** Finds a unit outside the move that would be parted from its data, or from these directories. */
 function sharedDirectoryRefusal(
   snapshot: ClusterSnapshot,
   {
@@ -74,11 +74,14 @@ function sharedDirectoryRefusal(
       (id) => snapshot.assignments.get(name)?.has(id) || snapshot.homes.get(name)?.machine === id,
     );
     if (machine === undefined || units.includes(name)) continue;
+    const facts = unitFactsIn(snapshot, name, hash);
+    if (machine === from && facts.isSticky && facts.machineOf.some((peer) => units.includes(peer)))
+      return `${name} follows it, but is not loaded; load it first`;
     const own = stateDirectoriesIn(snapshot, name);
     // A mount of a parent such as /var/lib is not about these data, but a state directory is.
     const shared = directories.find(
       (directory) =>
-        [...own, ...unitFactsIn(snapshot, name, hash).data].some((path) =>
+        [...own, ...facts.data].some((path) =>
           contains(directory, path),
         ) || own.some((path) => contains(path, directory)),
     );

@@ -46,6 +46,8 @@ export async function moveWithData(
   const stored = await readDataMoveRecord(client, helper);
   if (stored !== null && stored.to !== machine)
     throw new CommandFailedError(unfinishedText(name, stored, nameOf));
+  // The move goes on if the terminal is lost, because the units may be stopped at that moment.
+  process.on('SIGHUP', () => {});
   let record = stored;
   if (record === null) {
     const { from } = await client.dataMovePlan(name, machine).catch(throwUpgradeHint);
@@ -64,7 +66,8 @@ function unfinishedText(name: string, record: DataMoveRecord, nameOf: (id: strin
   return [
     `the move of ${name} is unfinished`,
     `To finish it: musterctl move --with-data ${name} ${nameOf(record.to)}`,
-    `To give it up: musterctl destroy ${dataMoveHelperName(name)}${start}`,
+    `To end it as it is: musterctl destroy ${dataMoveHelperName(name)}${start}`,
+    'The units then stay where musterctl list-units shows them, and no copy is removed.',
   ]
     .map(escapeControls)
     .join('\n  ');
@@ -91,7 +94,8 @@ class DataMove {
     const unlocks: (() => void)[] = [];
     try {
       const machines = await this.#lockMachines(unlocks).catch(async (error: unknown) => {
-        if (isNew) await this.#removeHelper();
+        const left = isNew ? await readDataMoveRecord(this.#client, this.#helper) : null;
+        if (left?.units.length === 0) await this.#removeHelper();
         throw error;
       });
       // Another musterctl may have continued the move while this one waited for the locks.

@@ -25,6 +25,7 @@ export class DataMoveStepRunner {
   readonly #client: ApiClient;
   readonly #place: ExecTargetBody;
   readonly #id: string;
+  #hasLostLock = false;
 
   constructor(client: ApiClient, place: ExecTargetBody, id: string) {
     this.hostname = escapeControls(place.hostname);
@@ -54,6 +55,7 @@ export class DataMoveStepRunner {
   async lock(): Promise<() => void> {
     const run = await this.#start('lock', []);
     await new Promise((resolve, reject) => void this.#follow(run, resolve, {}).catch(reject));
+    void run.result.then(() => (this.#hasLostLock = true));
     return () => run.detach();
   }
 
@@ -88,6 +90,7 @@ export class DataMoveStepRunner {
   }
 
   async #start(step: string, args: readonly string[]): Promise<RemoteRun> {
+    if (this.#hasLostLock) throw new CommandFailedError(`contact with ${this.hostname} was lost`);
     const { unit, bootId } = this.#place;
     const id = process.getBuiltinModule('node:crypto').randomBytes(8).toString('hex');
     const words = ['bash', '-c', dataMoveScript, 'move', this.#id, step, ...args];

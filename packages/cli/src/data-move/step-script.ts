@@ -6,7 +6,7 @@
 export const dataMoveScript = String.raw`
 set -euo pipefail
 id=$1 step=$2; shift 2
-state=/run/muster-move.$id
+state=/run/muster-move.$id hint=
 fail() { echo "$*" >&2; exit 1; }
 work() { echo "$(dirname "$1")/.muster-move-$(basename "$1")"; }
 public() { echo "$1" | sed 's,^/var/lib/private/,/var/lib/,'; }
@@ -43,7 +43,7 @@ case $step in
     done ;;
   stage)
     command -v rsync >/dev/null || fail 'rsync is missing: install it'
-    need=$1; shift; mkdir -p -m 700 /var/lib/private
+    need=$(($1 * 11 / 10)); shift; mkdir -p -m 700 /var/lib/private
     for d; do
       mkdir -p -m 700 "$(work "$d")"; uninstall "$d"; mkdir -p "$(work "$d")/data"
       need=$((need - $(du -sk "$(work "$d")" | cut -f1)))
@@ -79,8 +79,9 @@ case $step in
   assert-installed)
     for d; do [[ -d $d && ! -e $(work "$d")/data ]] || fail "$d was not copied to the end"; done ;;
   assert-unchanged | retire)
+    [[ $step != retire ]] || hint='; the copy lacks that, and a plain move returns to these data'
     [[ ! -e $state || $(listing "$@") == "$(cat "$state")" ]] ||
-      fail "something has written to $* after the units stopped"
+      fail "something has written to $* after the units stopped$hint"
     [[ $step == retire ]] || exit 0
     rm -f "$state"
     for d; do

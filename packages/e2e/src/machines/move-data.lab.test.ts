@@ -44,6 +44,7 @@ StateDirectory=job
 User=daemon
 [X-Fleet]
 MachineOf=db@1.service
+MinReadySec=1h
 `,
   '/srv/job.timer': '[Timer]\nOnCalendar=yearly\n[X-Fleet]\nMachineOf=job.service\n',
 };
@@ -143,8 +144,8 @@ test.each([
 });
 
 test('if the disk fills during the last copy, the unit starts at its old home', async () => {
-  await lab.sh(other(), `mount -o remount,size=${megabytes + 4}M /var/lib/private`);
-  const more = 8 + Math.ceil(megabytes / 10);
+  await lab.sh(other(), `mount -o remount,size=${Math.ceil(megabytes * 1.1) + 4}M /var/lib/private`);
+  const more = 8 + Math.ceil(megabytes / 5);
   await lab.sh(home, `echo 'head -c ${more}M /dev/urandom >${data}/more' >/srv/on-stop`);
   expect(await move('Stopping')).toEqual(ended(1, 'No space left on device'));
   await expectWhole();
@@ -177,10 +178,11 @@ test.each(['Copying /', 'Stopping', 'Copying the last', 'Verifying', 'Moving', '
   },
 );
 
-test('a change that keeps the size and time of a file is copied too', async () => {
+test('a change that keeps the size and time of a file is copied too, also after a hangup', async () => {
   const change = `cd ${data}; touch -r file /srv/time; echo other >file; touch -r /srv/time file`;
   await lab.sh(home, `echo '${change}; cksum blob link sparse >sums' >/srv/on-stop`);
-  expect(await move()).toEqual(ended(0, 'Comparing the content'));
+  const hangUp = (child: ChildProcess) => child.kill('SIGHUP');
+  expect(await move('Stopping', hangUp)).toEqual(ended(0, 'Comparing the content'));
   await expectMoved();
   expect(await lab.sh(home, `cat ${data}/file`)).toBe('other');
 });

@@ -186,7 +186,7 @@ export const moveRequest = strictObject(
     leaveData: optionalBoolean('Also moves units with `Sticky=yes`. Their data stays behind.'),
     unchangedSince: Type.Optional(
       uint({
-        description: 'Refuses the move if one of its units was written after this revision.',
+        description: 'For stopped units whose data were copied. Refuses the move if one was written after this revision. They never go back by themselves.',
       }),
     ),
   },

@@ -7,10 +7,10 @@ import type { Constraint } from './constraint.ts';
  * already assigned there may stay, and may be started again.
  */
 export const cordonConstraint: Constraint = {
-  reject: ({ name, confinedIn }, { id, maintenance, lostAddress }, { snapshot }) => {
+  reject: ({ name, confinedIn, requirements }, { id, maintenance, lostAddress }, { snapshot }) => {
     if (maintenance === null && lostAddress === undefined) return null;
     // The helper of `move --with-data` has to reach the data on a drained machine.
-    if (name.startsWith(dataMoveHelperPrefix) && !confinedIn) return null;
+    if (name.startsWith(dataMoveHelperPrefix) && requirements.isGlobal && !confinedIn) return null;
     const { cordon: by, task } = maintenance ?? {};
     const isDrained = task !== undefined;
     if (hasPlace(snapshot, name, id) || isGoingBack(snapshot, name, id)) return null;

@@ -109,6 +109,7 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DisruptionBudg
   reserveTarget(plan, move, at('leaves'));
   const active = at('leaves', 'arrives', 'there');
   if (active.length === 0) return { type: 'void' };
+  if (isWithData(move) && at('leaves', 'arrives').length === 0) return { type: 'done' };
   // Use `filter`, not `some`: the first call of `isUpForMinReady` for each unit starts its timer.
   if (active.filter((unit) => !isUpForMinReady(plan, unit, move.to)).length === 0) {
     return { type: at('arrives').length === 0 ? 'done' : 'moves' };
@@ -257,6 +258,11 @@ function begin(plan: PlanState, move: StartedMove, { from, to, units, arriving }
     addUnit(to, unit);
     if (move.order === 'stop-first') plan.groupReservations.set(unit.name, to);
   }
+}
+
+/** `move --with-data` starts its units only after the move, so `MinReadySec=` would be downtime. */
+function isWithData(move: StartedMove | RequestedMove): boolean {
+  return 'asker' in move && move.asker.type === 'user' && move.wasDown === true;
 }
 
 /** Whether the move is part of a rolling change, and so gives its units their new file. */
