@@ -44,7 +44,7 @@ export interface RequestedMove extends StartedMove {
   readonly asker: MoveRequester;
   /** The machines on which the units failed in earlier attempts of this move. */
   readonly failedOn: readonly string[];
-  /** The units were down before the move, so a failure does not count against the new machine. */
+  /** The units were down before the move. After a failure they stay, and the machine is not blamed. */
   readonly wasDown?: true;
   /** The units that were not up before the move (see `Assignment.wasUp`). Absent if all were up. */
   readonly down?: readonly string[];

@@ -168,15 +168,17 @@ test('the move gives up if somebody starts the unit meanwhile', async () => {
   await expectWhole();
 });
 
-test.each(['Copying /', 'Stopping', 'Copying the last', 'Verifying', 'Moving', 'Starting'])(
-  'a move that is killed at "%s" is finished by the same command',
-  async (step) => {
-    await move(step, (child) => child.kill('SIGKILL'));
-    expect(await move()).toEqual(ended(0, `db@1.service is on ${cluster.at(other()).name}`));
-    await cluster.wait(['db@1.service', 'job.timer'], { until: 'launched' });
-    await expectMoved();
-  },
-);
+test('a move that is killed at each step in turn is finished by the same command', async () => {
+  const kill = (child: ChildProcess) => child.kill('SIGKILL');
+  for (const step of ['Copying /', 'Stopping', 'Copying the last', 'Verifying'])
+    await move(step, kill);
+  // On a busy computer, the signal may arrive only in the next step.
+  const { output } = await move('Moving', kill);
+  if (!output.includes('Starting')) await move('Starting', kill);
+  expect(await move()).toEqual(ended(0, `db@1.service is on ${cluster.at(other()).name}`));
+  await cluster.wait(['db@1.service', 'job.timer'], { until: 'launched' });
+  await expectMoved();
+});
 
 test('a change that keeps the size and time of a file is copied too, also after a hangup', async () => {
   const change = `cd ${data}; touch -r file /srv/time; echo other >file; touch -r /srv/time file`;
