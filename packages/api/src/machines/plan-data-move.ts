@@ -81,9 +81,8 @@ function sharedDirectoryRefusal(
     // A mount of a parent such as /var/lib is not about these data, but a state directory is.
     const shared = directories.find(
       (directory) =>
-        [...own, ...facts.data].some((path) =>
-          contains(directory, path),
-        ) || own.some((path) => contains(path, directory)),
+        [...own, ...facts.data].some((path) => contains(directory, path)) ||
+        own.some((path) => contains(path, directory)),
     );
     if (shared === undefined) continue;
     const remedy =

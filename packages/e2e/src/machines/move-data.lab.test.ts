@@ -144,7 +144,10 @@ test.each([
 });
 
 test('if the disk fills during the last copy, the unit starts at its old home', async () => {
-  await lab.sh(other(), `mount -o remount,size=${Math.ceil(megabytes * 1.1) + 4}M /var/lib/private`);
+  await lab.sh(
+    other(),
+    `mount -o remount,size=${Math.ceil(megabytes * 1.1) + 4}M /var/lib/private`,
+  );
   const more = 8 + Math.ceil(megabytes / 5);
   await lab.sh(home, `echo 'head -c ${more}M /dev/urandom >${data}/more' >/srv/on-stop`);
   expect(await move('Stopping')).toEqual(ended(1, 'No space left on device'));

@@ -186,7 +186,8 @@ export const moveRequest = strictObject(
     leaveData: optionalBoolean('Also moves units with `Sticky=yes`. Their data stays behind.'),
     unchangedSince: Type.Optional(
       uint({
-        description: 'For stopped units whose data were copied. Refuses the move if one was written after this revision. They never go back by themselves.',
+        description:
+          'For stopped units whose data were copied. Refuses the move if one was written after this revision. They never go back by themselves.',
       }),
     ),
   },
