@@ -10,7 +10,7 @@ import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 const unreadDrainMs = 10_000;
 /** A service with no known file may have routes, so it gets the default drain time of routes. */
 const unknownDrainMs = 30_000;
-/** The longest drain of a proxy, in which a load balancer must notice that it is not ready. */
+/** The default drain of a proxy, in which a load balancer must notice that it is not ready. */
 const proxyDrainMs = 10_000;
 
 export interface DrainSettingsWithRoutes extends ClientDrainSettings {
@@ -78,7 +78,7 @@ export class DrainSettingsCache {
     const deciding = files.find((file) => file.drainMs !== null);
     const drainMs = isRead || present !== null ? deciding?.drainMs : unreadDrainMs;
     const drain = { isDefault: deciding?.isDefault ?? true, hasName, isProxy, routes };
-    if (isProxy) return { ...drain, drainMs: Math.min(drainMs ?? Infinity, proxyDrainMs) };
+    if (isProxy) return { ...drain, drainMs: (drain.isDefault ? null : drainMs) ?? proxyDrainMs };
     if (!isRead && adopted === null && running == null && input.unit.endsWith('.service'))
       return { ...drain, drainMs: unknownDrainMs, isUnknown: true };
     return drainMs != null && (hasName || routes.length > 0) ? { ...drain, drainMs } : null;

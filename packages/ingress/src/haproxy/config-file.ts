@@ -214,6 +214,8 @@ function ownPaths({ thumbprint, isPartial }: StaticProxyConfig): Line[] {
     'acl leaving str(yes) -u 1 -m str',
     'monitor-uri /.well-known/muster/ready',
     `monitor fail if ${isPartial ? 'TRUE' : 'leaving'}`,
+    // Clients give up their kept connections while the proxy still accepts new ones.
+    'http-after-response set-header connection close if leaving !{ status 101 }',
     'acl alive path /.well-known/muster/alive',
     'http-request set-log-level silent if alive',
     'http-request return status 200 if alive',
