@@ -14,4 +14,4 @@ export { checkConfinedUnit } from './prepare/confinement.ts';
 export type { ConfinedHostClashCheck } from './prepare/confinement.ts';
 export { resolveUnitTreePaths } from './prepare/placed-unit.ts';
 export { wouldKeepAfterRestore } from './decide/kept.ts';
-export type { ProxyConfigUpdater, LocalProxyUnitState } from './prepare/proxy.ts';
+export type { ProxyConfigUpdater, LocalProxyUnitState, ProxyStart } from './prepare/proxy.ts';

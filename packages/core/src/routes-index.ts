@@ -11,10 +11,13 @@ export type {
   RouteClaimWrite,
   ProxyReport,
   Route,
+  RouteAccessRules,
   RouteCertificate,
   RouteHost,
   RoutePath,
+  TrustedProxies,
 } from './model/route.ts';
+export { isIpNetwork } from './options/networks.ts';
 export {
   backendsByRoute,
   receivesProxyRequests,
@@ -24,9 +27,15 @@ export {
 export type { RouteBackend } from './routes/backends.ts';
 export { routeHostRefs, routeHostRefsOf } from './routes/host-references.ts';
 export type { RouteHostRef } from './routes/host-references.ts';
+export { parsePasswordFile } from './routes/password-file.ts';
 export { certificateFinder } from './routes/proxy-credentials.ts';
 export type { CertificateCredential } from './routes/proxy-credentials.ts';
 export { findProxyUnit, haproxyMismatch } from './routes/proxy-unit.ts';
+export {
+  enforcesAccessRules,
+  routePasswordCredentials,
+  strictestAccessRules,
+} from './routes/route-settings.ts';
 export { certificateStates } from './status/certificate-status.ts';
 export { hasBecomeUnhealthy } from './status/condition.ts';
 export { proxyStates } from './status/proxy-status.ts';

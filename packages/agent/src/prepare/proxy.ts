@@ -1,5 +1,6 @@
 import { unitFactsOf } from '@muster/core';
 import type { AgentRegistry, Log } from '@muster/core';
+import type { TrustedProxies } from '@muster/core/routes';
 import { isRunningOrChanging } from '../decide/predicates.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 import type { Provider } from './provider.ts';
@@ -10,6 +11,12 @@ export interface LocalProxyUnitState {
   readonly hasProcesses: boolean;
   /** Whether the proxy is draining, so that load balancers have to stop using it. */
   readonly isLeaving: boolean;
+  readonly trustedProxies?: TrustedProxies | undefined;
+}
+
+/** Describes an imminent start of the proxy. `trustedProxies` comes from the file that starts. */
+export interface ProxyStart extends Pick<LocalProxyUnitState, 'trustedProxies'> {
+  readonly isOffline: boolean;
 }
 
 /** The part of musterd that keeps this machine's proxy current. */
@@ -20,7 +27,7 @@ export interface ProxyConfigUpdater {
   /** Passes the state of the proxy's unit, or null if the machine no longer has one. */
   setUnit(unit: LocalProxyUnitState | null): void;
   /** Resolves when the proxy can start. The message of an error is for the user. */
-  provide(start: { readonly isOffline: boolean }, signal: AbortSignal): Promise<void>;
+  provide(start: ProxyStart, signal: AbortSignal): Promise<void>;
 }
 
 export interface ProxyProviderOptions {
@@ -40,8 +47,9 @@ export function proxyProvider(proxy: ProxyConfigUpdater, options: ProxyProviderO
     },
     mayBeNeeded: mayBeProxy,
     need: ({ unit }, { text }) => {
-      if (!isProxy(unit, text)) return null;
-      return ({ signal }) => proxy.provide({ isOffline: !finder.hasUnits }, signal);
+      const settings = proxySettingsOf(unit, text);
+      if (settings === null) return null;
+      return ({ signal }) => proxy.provide({ isOffline: !finder.hasUnits, ...settings }, signal);
     },
   };
 }
@@ -50,8 +58,13 @@ function mayBeProxy(text: string): boolean {
   return text.includes('\nProxy=');
 }
 
-function isProxy(unit: string, text: string): boolean {
-  return mayBeProxy(text) && unitFactsOf(unit, text).routing.proxy !== undefined;
+type ProxySettings = Pick<LocalProxyUnitState, 'trustedProxies'>;
+
+/** Returns null if the unit is not the proxy. */
+function proxySettingsOf(unit: string, text: string): ProxySettings | null {
+  if (!mayBeProxy(text)) return null;
+  const { proxy, trustedProxies } = unitFactsOf(unit, text).routing;
+  return proxy === undefined ? null : { trustedProxies };
 }
 
 function hashesOf({ assignment, checkpoint }: UnitInput): string[] {
@@ -62,8 +75,8 @@ function hashesOf({ assignment, checkpoint }: UnitInput): string[] {
 class UnitFinder {
   readonly #proxy: ProxyConfigUpdater;
   readonly #options: ProxyProviderOptions;
-  /** Whether a unit file has `Proxy=`, by its hash. */
-  readonly #isProxy = new Map<string, boolean>();
+  /** The proxy's settings in each unit file, by its hash. Null for a file without `Proxy=`. */
+  readonly #settings = new Map<string, ProxySettings | null>();
   #units: readonly UnitInput[] | null = null;
   /** Reads the cached files after a boot without etcd. Null if the units come from etcd. */
   #offlineFiles: UnitFileReader | null = null;
@@ -109,21 +122,24 @@ class UnitFinder {
     const used = new Map(
       units.flatMap((input) => hashesOf(input).map((hash) => [hash, input.unit] as const)),
     );
-    for (const hash of this.#isProxy.keys()) if (!used.has(hash)) this.#isProxy.delete(hash);
-    const unknown = [...used].filter(([hash]) => !this.#isProxy.has(hash));
+    for (const hash of this.#settings.keys()) if (!used.has(hash)) this.#settings.delete(hash);
+    const unknown = [...used].filter(([hash]) => !this.#settings.has(hash));
     if (unknown.length === 0) return;
     const texts = await (this.#offlineFiles ?? registry).unitFiles(unknown.map(([hash]) => hash));
     for (const [hash, unit] of unknown) {
       const text = texts.get(hash) ?? keptFiles?.textOf(hash);
-      if (text !== undefined) this.#isProxy.set(hash, isProxy(unit, text));
+      if (text !== undefined) this.#settings.set(hash, proxySettingsOf(unit, text));
     }
   }
 
   #tell(): void {
     const units = this.#units ?? [];
-    const found = units.filter((input) => hashesOf(input).some((hash) => this.#isProxy.get(hash)));
+    const found = units.filter((input) => hashesOf(input).some((hash) => this.#settings.get(hash)));
     if (found.length > 0) {
+      // An assigned file comes before a running one, and a unit that is on its way out comes last.
+      const hashes = [...found.filter(({ assignment }) => assignment), ...found].flatMap(hashesOf);
       return this.#proxy.setUnit({
+        ...hashes.map((hash) => this.#settings.get(hash)).find((settings) => settings),
         isLaunched: found.some(({ assignment }) => assignment?.desiredState === 'launched'),
         hasProcesses: found.some(({ loaded }) => isRunningOrChanging(loaded)),
         isLeaving: found.some(({ checkpoint }) => checkpoint?.leavesUntil !== undefined),
@@ -131,7 +147,7 @@ class UnitFinder {
     }
     if (!this.hasUnits) return;
     const { unreadable, isOnHold } = this.#options.registry.snapshot();
-    const areAllKnown = units.flatMap(hashesOf).every((hash) => this.#isProxy.has(hash));
+    const areAllKnown = units.flatMap(hashesOf).every((hash) => this.#settings.has(hash));
     if (areAllKnown && unreadable.length === 0 && isOnHold !== true) this.#proxy.setUnit(null);
   }
 }

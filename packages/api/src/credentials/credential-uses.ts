@@ -10,7 +10,7 @@ import {
   unitFactsIn,
 } from '@muster/core';
 import type { Assignment, ClusterSnapshot, UnitFacts } from '@muster/core';
-import { isProxyCredential } from '@muster/core/routes';
+import { isProxyCredential, routePasswordCredentials } from '@muster/core/routes';
 
 /** Returns the assignments whose file names the credential. */
 export function copiesUsingCredential(snapshot: ClusterSnapshot, credential: string): Assignment[] {
@@ -38,6 +38,11 @@ export function canTrialNewCredential(snapshot: ClusterSnapshot, credential: str
   );
 }
 
+/** Whether the credential is one of the proxy's own, or has the passwords of a route. */
+export function isLoadedByProxies({ routes }: ClusterSnapshot, name: string): boolean {
+  return isProxyCredential(name) || routePasswordCredentials(routes.values()).includes(name);
+}
+
 /** Whether a machine may fetch the value. The proxy gets its credentials without naming them. */
 export function mayFetchCredential(
   snapshot: ClusterSnapshot,
@@ -45,9 +50,8 @@ export function mayFetchCredential(
   machine: string,
 ): boolean {
   const needs = ({ routing, credentials }: UnitFacts): boolean =>
-    isProxyCredential(credential)
-      ? routing.proxy !== undefined
-      : credentials.some(({ name }) => name === credential);
+    (routing.proxy !== undefined && isLoadedByProxies(snapshot, credential)) ||
+    credentials.some(({ name }) => name === credential);
   for (const copies of snapshot.assignments.values()) {
     const copy = copies.get(machine);
     if (copy !== undefined && needs(unitFactsIn(snapshot, copy.unit, copy.hash))) return true;
@@ -61,7 +65,8 @@ export function unitsByCredential(
 ): ReadonlyMap<string, ReadonlySet<string>> {
   const users = new Map<string, Set<string>>();
   const add = (file: Pick<Assignment, 'unit' | 'hash'>): void => {
-    for (const { name } of unitFactsIn(snapshot, file.unit, file.hash).credentials) {
+    const { credentials, routePasswords } = unitFactsIn(snapshot, file.unit, file.hash);
+    for (const name of [...credentials.map((each) => each.name), ...routePasswords]) {
       users.set(name, (users.get(name) ?? new Set<string>()).add(file.unit));
     }
   };
@@ -76,7 +81,13 @@ export function unitCredentialWarnings(
   unit: string,
   text: string,
 ): string[] {
-  const named = unitFactsOf(unit, text).credentials;
+  const facts = unitFactsOf(unit, text);
+  const passwords = facts.routePasswords.map((name) => ({
+    name,
+    isOptional: false,
+    isSecret: false,
+  }));
+  const named = [...facts.credentials, ...passwords];
   if (named.length === 0) return [];
   const unset = named.flatMap(({ name, isOptional, isSecret }) => {
     if (credentials.has(name) || (isOptional && !isSecret)) return [];

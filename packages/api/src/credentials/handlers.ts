@@ -15,7 +15,7 @@ import { viewCatchUpTimeoutMs } from '../http/retry.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { snapshotGetHandler } from '../lists/list-handlers.ts';
 import { validateBody, readSecretBody, readValidJson } from '../v1/check-body.ts';
-import { mayFetchCredential } from './credential-uses.ts';
+import { isLoadedByProxies, mayFetchCredential } from './credential-uses.ts';
 import {
   assertCredentialUsedOnlyByProject,
   credentialNotSetError,
@@ -77,10 +77,10 @@ export function credentialHandlers(context: ApiContext): HandlersOf<typeof crede
       GET: snapshotGetHandler(context, (snapshot, exchange) => {
         const credential = snapshot.credentials.get(nameIn(exchange));
         if (credential === undefined) throw credentialNotSetError(nameIn(exchange));
-        if (!isProxyCredential(credential.name))
-          return renderCredentialRestarts(snapshot, explainer, credential);
+        const restarts = renderCredentialRestarts(snapshot, explainer, credential);
+        if (!isLoadedByProxies(snapshot, credential.name)) return restarts;
         const proxy = renderProxyCredentialStatus(snapshot, credential, clock.now());
-        return { revision: snapshot.revision, copies: [], proxy };
+        return { ...restarts, proxy };
       }),
     },
   };

@@ -7,6 +7,7 @@ import { createAuthority, signCertificate } from '../../../trust/src/x509.ts';
 import type { CertificateContent } from '../../../trust/src/x509.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { proxyFile } from '../testing/routed-files.ts';
+import { mayFetchCredential } from './credential-uses.ts';
 import { normalizeProxyCredential } from './proxy-values.ts';
 
 const now = Math.floor(Date.now() / 1000) * 1000;
@@ -97,6 +98,24 @@ describe('with a proxy', () => {
   let fixture: ApiFixture;
   beforeEach(async () => void (fixture = await ApiFixture.open()));
   afterEach(() => fixture.close());
+
+  test('only the machine of the proxy gets a password file, while a route names it', async () => {
+    const { cluster, socketPath } = fixture;
+    const client = createApiClient({ endpoint: `unix:${socketPath}` });
+    cluster.addMachine(here, '10.0.0.1', { recordVersion });
+    await client.writeUnits([{ name: 'proxy.service', file: proxyFile, desiredState: 'launched' }]);
+    await cluster.assign('proxy.service', here);
+    const route = { project: null, paths: [{ path: '/', isPlain: false, auth: ['users'] }] };
+    cluster.store.put('/muster/route/shop.test', JSON.stringify(route));
+    const { revision } = await client.setCredential('other', Buffer.from('x'));
+    const snapshot = await (await cluster.units.cluster()).atLeast(revision, 5000);
+    expect([
+      mayFetchCredential(snapshot, 'users', here),
+      mayFetchCredential(snapshot, 'users', 'elsewhere'),
+      mayFetchCredential(snapshot, 'other', here),
+    ]).toEqual([true, false, false]);
+    await expect(client.setCredential('users', Buffer.from('x'))).rejects.toThrow('not USER:HASH');
+  });
 
   test('a value counts as loaded only after HAProxy has seen it with its host', async () => {
     const { cluster, socketPath } = fixture;

@@ -1,6 +1,6 @@
 import { InvalidInputError } from '@muster/core';
-import type { CredentialWrite } from '@muster/core';
-import { proxyCredentialPrefixes, routeHostProblem } from '@muster/core/routes';
+import type { ClusterSnapshot, CredentialWrite } from '@muster/core';
+import { parsePasswordFile, proxyCredentialPrefixes, routeHostProblem, routePasswordCredentials } from '@muster/core/routes';
 import { parseKeyAndCertChain } from './own-certificate.ts';
 
 type Content = Pick<CredentialWrite, 'value' | 'certificate'>;
@@ -16,6 +16,22 @@ export function normalizeProxyCredential(name: string, value: Buffer, now: numbe
   const content = readContent(name, value, now);
   if (typeof content === 'string') throw new InvalidInputError(`${name} ${content}`);
   return content;
+}
+
+/**
+ * Refuses a value that would lock everybody out of a route. The proxies check a value that was set
+ * before a route named it.
+ * @throws {InvalidInputError}
+ */
+export function assertValidRoutePasswords(
+  { routes }: ClusterSnapshot,
+  name: string,
+  value: Buffer,
+): void {
+  if (!routePasswordCredentials(routes.values()).includes(name)) return;
+  const users = parsePasswordFile(value.toString());
+  if (typeof users === 'string')
+    throw new InvalidInputError(`${name} is the password file of RouteAuth=, but ${users}`);
 }
 
 /** Returns the host of `route-haproxy.HOST`, and null for any other credential. */

@@ -13,7 +13,7 @@ import {
   credentialSizeWarnings,
   unitsByCredential,
 } from './credential-uses.ts';
-import { normalizeProxyCredential } from './proxy-values.ts';
+import { assertValidRoutePasswords, normalizeProxyCredential } from './proxy-values.ts';
 import { projectOwnsUnitName } from '../access/deployer-rights.ts';
 
 const maxNamedUnits = 10;
@@ -35,6 +35,7 @@ export async function setCredential(
   const { name, value, keepsPrevious, restartsUnits } = write;
   const snapshot = (await registry.cluster()).snapshot();
   assertFeatureSupported(snapshot, isProxyCredential(name) ? 'routes' : 'credentials');
+  assertValidRoutePasswords(snapshot, name, value);
   const warnings = credentialSizeWarnings(snapshot, name, value.length);
   const about = { name, ...(warnings.length === 0 ? {} : { warnings }) };
   const mayBeTried = restartsUnits && canTrialNewCredential(snapshot, name);
@@ -82,6 +83,7 @@ export async function undoCredential(
   const value = await registry.credentials.readFormer(previous);
   if (value === null) throw busy(name);
   const snapshot = (await registry.cluster()).snapshot();
+  assertValidRoutePasswords(snapshot, name, value);
   spend(budget, value.length);
   const written = await registry.credentials.set({
     ...normalizeProxyCredential(name, value, origin.at ?? 0),

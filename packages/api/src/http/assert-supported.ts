@@ -39,6 +39,8 @@ function newerOptions(files: readonly NewFile[]): NewerOption[] {
       phrases.set('assets', `${name} has Assets=`);
     const routing = phrases.has('routes') ? undefined : facts.routing.routingOption;
     if (routing !== undefined) phrases.set('routes', `${name} has ${routing}`);
+    const setting = phrases.has('routeSettings') ? undefined : facts.routeSettingsOption;
+    if (setting !== undefined) phrases.set('routeSettings', `${name} has ${setting}=`);
     if (!phrases.has('blueGreen') && facts.isBlueGreen)
       phrases.set('blueGreen', `${name} has Strategy=blue-green`);
     const option = phrases.has('checks') ? undefined : facts.checksOption;

@@ -33,7 +33,7 @@ export function findConfinementViolation(
   const owner = owningProjectOf(name, owners.keys());
   if (owner !== null) return { project: owner, kind: 'prefix', what: projectNamePrefix(owner) };
   const facts = unitFactsOf(name, text);
-  for (const { name: what } of facts.credentials) {
+  for (const what of [...facts.credentials.map((each) => each.name), ...facts.routePasswords]) {
     const project = owningProjectOf(what, owners.keys());
     if (project !== null) return { project, kind: 'credential', what };
   }

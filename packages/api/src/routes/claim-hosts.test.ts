@@ -65,6 +65,18 @@ test('a host is claimed in the transaction of its units or its revision', async 
   ]);
 });
 
+test('a redirected host is claimed too, and needs a new musterd on all machines', async () => {
+  await client.applyProject('shop', { units: [unit('web', shop)] });
+  const redirecting = (host: string) => `${routedFile('blog.test')}RouteRedirectFrom=${host}\n`;
+  await expect(start('blog', redirecting('shop.test'))).rejects.toThrow('belongs to project shop');
+  await start('blog', redirecting('www.test'));
+  expect((await stored()).routes.has('www.test')).toBe(true);
+  fixture.cluster.addMachine('old', '10.0.0.2', { recordVersion: 14 });
+  await expect(start('blog', redirecting('old.test'))).rejects.toThrow(
+    /has RouteRedirectFrom=, but .* is too old/,
+  );
+});
+
 test('each way to store a unit is refused the host of another owner', async () => {
   await client.applyProject('shop', { units: [unit('web', shop)] });
   const refusal = 'shop.test, which belongs to project shop (web.service)';

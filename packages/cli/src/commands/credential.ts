@@ -149,6 +149,8 @@ async function followValue(
   if (proxy !== undefined) {
     print(`${name} ${written.result === 'unchanged' ? 'has this value already' : 'is stored'}.`);
     if (block || proxy.unused !== null) await waitForProxies(name, waiting);
+    // Units may load the password file of a route as well.
+    if (restart && block && copies.length > 0) await awaitCredentialRestarts(waiting);
     return;
   }
   if (written.result === 'unchanged') {

@@ -70,10 +70,20 @@ function routeTableNotes({ routes, proxies, note }: RoutesBody, isFull: boolean)
   const lines = [
     ...(routes.length === 0 ? [noRoutes] : []),
     ...(note === null ? [] : [note]),
+    ...routes.flatMap(settingNotes),
     ...proxies.flatMap(({ notes }) => notes),
     ...new Set(routes.flatMap(({ certificate }) => certificate?.note ?? [])),
   ];
   return lines.map((line) => labelAndEscape(line, machineLabeler([], isFull)));
+}
+
+function settingNotes({ name, redirectTo, auth = [], allow = [] }: Row): string[] {
+  if (redirectTo !== undefined) return [`${name} redirects to ${redirectTo}.`];
+  const rules = [
+    ...allow.map((networks) => `an address in ${shortList(networks.split(' '))}`),
+    ...auth.map((credential) => `a password from ${credential}`),
+  ];
+  return rules.length === 0 ? [] : [`${name} needs ${rules.join(', and ')}.`];
 }
 
 function share(part: number, all: number): TableCell {

@@ -10,7 +10,9 @@ export interface ProjectUrl {
 
 /** @param body - null for an older musterd, which has no routes */
 export function projectUrls(body: RoutesBody | null, project: string): ProjectUrl[] {
-  const routes = body?.routes.filter((route) => route.project === project && route.wanted > 0);
+  const routes = body?.routes.filter(
+    (route) => route.project === project && route.wanted > 0 && route.redirectTo === undefined,
+  );
   return (routes ?? []).map(({ isPlain, host, path, servedBy, certificate }) => {
     const url = `${isPlain ? 'http' : 'https'}://${host}${path}`;
     if (body?.proxies.length === 0) return { url, problem: 'the cluster has no proxy' };

@@ -82,6 +82,15 @@ export function evaluateRouteReadiness(
         !refused.some(({ credential }) => credential === certificate?.credential),
     ),
   );
+  // A proxy's verdict on a password file counts once it has loaded the route and the present value.
+  const [locked] = up.flatMap(({ machine, refused }) =>
+    refused.filter(({ credential }) =>
+      routes.some(({ auth, servedBy }) => auth?.includes(credential) && servedBy.includes(machine)),
+    ),
+  );
+  const lockout =
+    locked &&
+    `${locked.message}. Correct it: musterctl credential set ${locked.credential} FILE`;
   const empty = routes.filter(({ copies }) => !copies.some(({ getsRequests }) => getsRequests));
   const [awaited] = up.length === 0 ? present : behind;
   const missing = routes.filter(({ certificate }) => certificate?.state === 'missing');
@@ -93,7 +102,7 @@ export function evaluateRouteReadiness(
   ];
   return {
     waitsFor: reasons[0] ?? null,
-    failure: cutOff ? `${cutOff.notes.join(' ')} Is a firewall in between?` : null,
+    failure: cutOff ? `${cutOff.notes.join(' ')} Is a firewall in between?` : (lockout ?? null),
     uncertified: isInternal ? [] : [...new Set(missing.map(({ host }) => host))],
   };
 }

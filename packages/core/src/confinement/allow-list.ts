@@ -287,6 +287,21 @@ const route: Rule = (value, { project, hosts, expand, isOpen }) => {
   return ['confined-host', `is not for a host of ${project}: ${remedy}`];
 };
 
+const redirectedHosts: Rule = (value, context) => {
+  const hosts = splitAtSpacesAndTabs(value);
+  if (hosts.some((host) => !/^[\w.%-]+$/.test(host)))
+    return ['confined-host', 'takes only plain hosts, as in RouteRedirectFrom=www.example.com'];
+  return hosts.map((host) => route(host, context)).find((fault) => fault !== null) ?? null;
+};
+
+const routePasswords: Rule = (value, { project, prefix, expand }) => {
+  if (isProjectOwnedName(project, expand(value))) return null;
+  return [
+    'confined-credential',
+    `is not a credential of ${project}: write RouteAuth=${prefix}NAME, with only a-z, 0-9, "-" and "." in the name`,
+  ];
+};
+
 /** Destinations must be in the sandbox's private /srv, or systemd would create them on the host. */
 function destinationFault(
   written: string,
@@ -389,6 +404,9 @@ const table: Readonly<Record<string, readonly (readonly [names: string, rule: Ru
     ['Ports', ports],
     ['Check', check],
     ['Route', route],
+    ['RouteRedirectFrom', redirectedHosts],
+    ['RouteAuth', routePasswords],
+    ['RouteAllow RouteAffinity RouteProtocol RouteTimeoutSec', any],
     ['Files', files],
     ['Assets', any],
   ],
@@ -426,7 +444,7 @@ const remedies: readonly (readonly [names: RegExp, remedy: string])[] = [
   [/^Global$/, 'write a template, and give it a number of instances in muster.yaml'],
   [/Machine(?:Boot)?ID$/, 'choose machines with MachineMetadata=, or write Sticky=yes'],
   [/^X-Con(?:dition|flicts)/, 'write MachineOf=, MachineMetadata= or Conflicts='],
-  [/^(?:Proxy|Certificates)$/, 'write Route=, and leave the proxy to an admin'],
+  [/^(?:Proxy|Certificates|TrustedProxies|ProxyProtocol)$/, 'write Route=, and leave the proxy to an admin'],
   [/^Accept$/, 'remove it, and let one service accept all connections'],
 ];
 

@@ -68,6 +68,7 @@ test('each instance is checked against the ports, the hosts and the revision', (
   for (const [lines, good, bad, code] of [
     ['[X-Fleet]\nPorts=%i', '8099', '8100', 'confined-port'],
     ['[X-Fleet]\nPorts=auto\nRoute=%i.example.com/a', 'shop', 'bank', 'confined-host'],
+    ['[X-Fleet]\nRouteRedirectFrom=%i.example.com', 'shop', 'bank', 'confined-host'],
     ['[Unit]\nWants=shop-web@%i.service', '1', '2', 'confined-dependency'],
   ] as const) {
     const text = service + lines;
@@ -81,6 +82,7 @@ test('each instance is checked against the ports, the hosts and the revision', (
 test.each([
   'Type=oneshot\n[X-Fleet]\nOnce=yes',
   '[X-Fleet]\nPorts=auto\nCheck=/up\nRoute=http://shop.example.com/api',
+  '[X-Fleet]\nPorts=auto\nRoute=shop.example.com\nRouteAuth=shop-users\nRouteAllow=::1\nRouteAffinity=cookie\nRouteProtocol=h2c\nRouteTimeoutSec=9',
   '[X-Fleet]\nPorts=8000-8001, 127.0.0.1:8002\nCheck=tcp:8002\nConflicts=%p@*.service',
   "[X-Fleet]\nCheck=exec sh -c 'a; b'",
   `WorkingDirectory=/srv/a\n[X-Fleet]\nFiles=https://example.com/a.tgz:/srv/a:unpack,sha256=${'0'.repeat(64)}`,

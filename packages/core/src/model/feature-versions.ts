@@ -24,6 +24,7 @@ const firstVersions = {
   chat: 13,
   blueGreen: 14,
   assets: 14,
+  routeSettings: 15,
 } as const;
 
 export type VersionedFeature = keyof typeof firstVersions;

@@ -6,13 +6,33 @@ export const autoPort = 0;
 /** The range for `Ports=auto`, which lies below the ephemeral ports of Linux. */
 export const autoPortRange = { first: 20_000, last: 29_999 } as const;
 
-export interface RoutePath {
+/** A request has to pass each entry. There are several where the units of a route differ. */
+export interface RouteAccessRules {
+  /** `RouteAuth=`: the credentials that contain password files. */
+  readonly auth?: readonly string[] | undefined;
+  /** `RouteAllow=`: each entry is a list of networks, separated by spaces. */
+  readonly allow?: readonly string[] | undefined;
+}
+
+/** `TrustedProxies=` and `ProxyProtocol=`: the senders that may state a client's address. */
+export interface TrustedProxies {
+  readonly networks: readonly string[];
+  readonly hasProxyProtocol: boolean;
+}
+
+export interface RoutePath extends RouteAccessRules {
   /** The path prefix: `/`, or segments without a trailing slash, like `/api/v1`. */
   readonly path: string;
   /** The route has `http://`, so port 80 serves it instead of redirecting to HTTPS. */
   readonly isPlain: boolean;
   /** Only in `RouteHost`: the path was plain HTTP, and stays so while it has no certificate. */
   readonly wasPlain?: true;
+  /** The route comes from `RouteRedirectFrom=`, and redirects all requests to this host. */
+  readonly redirectTo?: string | undefined;
+  /** `RouteAffinity=cookie`. */
+  readonly hasAffinity?: true | undefined;
+  /** `RouteTimeoutSec=`. */
+  readonly timeoutMs?: number | undefined;
 }
 
 /** One line `Route=` of a unit. */
@@ -20,6 +40,8 @@ export interface Route extends RoutePath {
   readonly host: string;
   /** The port on the copy's machine, or `autoPort`. */
   readonly port: number;
+  /** `RouteProtocol=h2c`. It belongs to the copy, so the copies of one route may differ. */
+  readonly isH2c?: true | undefined;
 }
 
 /**

@@ -1,5 +1,5 @@
 import { autoPort } from '../model/route.ts';
-import type { Route } from '../model/route.ts';
+import type { Route, TrustedProxies } from '../model/route.ts';
 import { hasHostNetwork } from '../quadlet/auto-port.ts';
 import { quadletTypeIn, unquote } from '../quadlet/stored-text.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
@@ -7,14 +7,29 @@ import { isSystemdTrue, lastOption, optionValues } from '../unit-file/parser.ts'
 import { fleetSection, lastFleetLine } from './option-values.ts';
 import { readRouteLines } from './route-lines.ts';
 import type { RouteParseContext } from './route-lines.ts';
+import {
+  applyRouteOptions,
+  orphanedOptionWarnings,
+  readTrustedProxies,
+  routeOptionNames,
+  trustedProxyOptionNames,
+} from './route-options.ts';
 
-export const routingOptionNames = ['Route', 'Proxy', 'Certificates'] as const;
+export const routingOptionNames = [
+  'Route',
+  'Proxy',
+  'Certificates',
+  ...routeOptionNames,
+  ...trustedProxyOptionNames,
+] as const;
 
 export interface UnitRouting {
   /** Absent without `Route=`. For a template, routes that depend on the instance are omitted. */
   readonly routes?: readonly Route[];
   /** Set for `Proxy=haproxy`. `certificates` is `internal` or the URL of an ACME directory. */
   readonly proxy?: { readonly certificates: string };
+  /** Set for a proxy with `TrustedProxies=`. */
+  readonly trustedProxies?: TrustedProxies;
   /** The first of `Route=`, `Proxy=` and `Ports=auto` in the file. Older versions know none. */
   readonly routingOption?: string;
 }
@@ -28,14 +43,25 @@ export function readRouting(
 ): UnitFileFindings & { routing: UnitRouting } {
   const isAuto = source.resources?.hasAutoPort === true;
   const proxy = readProxy(source, isGlobal);
-  const { routes, problems } = readRoutes(source);
+  const { routes, problems, warnings } = readRoutes(source);
+  const trusted = typeof proxy === 'object' ? readTrustedProxies(source.file) : undefined;
   const unfit = isAuto ? autoPortProblem(source) : null;
   if (unfit !== null) problems.push(`Ports=auto ${unfit}`);
   if (typeof proxy === 'string') problems.push(proxy);
-  const findings = { problems, warnings: isAuto ? autoPortWarnings(source) : [] };
+  if (typeof trusted === 'string') problems.push(trusted);
+  if (isAuto) warnings.push(...autoPortWarnings(source));
+  // Most units have none of these options, and one search is faster than one for each.
+  if (source.file.options.some(({ name }) => /^(?:Route.|Trusted|Proxy.)/.test(name))) {
+    warnings.push(
+      ...orphanedOptionWarnings(source.file, routeOptionNames, 'Route'),
+      ...orphanedOptionWarnings(source.file, trustedProxyOptionNames, 'Proxy'),
+    );
+  }
+  const findings = { problems, warnings };
+  const trust = typeof trusted === 'object' && { trustedProxies: trusted };
   if (routes !== null) return { routing: { routes, routingOption: 'Route=' }, ...findings };
   if (typeof proxy === 'object')
-    return { routing: { proxy, routingOption: 'Proxy=' }, ...findings };
+    return { routing: { proxy, ...trust, routingOption: 'Proxy=' }, ...findings };
   return { routing: isAuto ? { routingOption: 'Ports=auto' } : {}, ...findings };
 }
 
@@ -46,13 +72,18 @@ export function checkImpliedByRoute({ routes }: UnitRouting): string | undefined
   return port === autoPort ? 'tcp' : `tcp:${port}`;
 }
 
-function readRoutes(source: RouteParseContext): ReturnType<typeof readRouteLines> {
+function readRoutes(
+  source: RouteParseContext,
+): ReturnType<typeof readRouteLines> & { warnings: string[] } {
   const lines = optionValues(source.file, fleetSection, 'Route');
   const [first] = lines;
-  if (first === undefined) return { routes: null, problems: [] };
+  if (first === undefined) return { routes: null, problems: [], warnings: [] };
   const unfit = routedTypeProblem(source);
-  if (unfit === null) return readRouteLines(lines, source);
-  return { routes: null, problems: [`Route=${first} ${unfit}`] };
+  if (unfit !== null) return { routes: null, problems: [`Route=${first} ${unfit}`], warnings: [] };
+  const { routes, problems } = readRouteLines(lines, source);
+  if (routes === null) return { routes, problems, warnings: [] };
+  const set = applyRouteOptions(routes, source);
+  return { ...set, problems: [...problems, ...set.problems], warnings: [...set.warnings] };
 }
 
 function routedTypeProblem(source: RouteParseContext): string | null {

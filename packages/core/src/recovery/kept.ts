@@ -56,7 +56,9 @@ export function keptUnitFileExcerpt(text: string): string | undefined {
   if (excerpt === '' || excerpt.length > maxExcerptLength) return undefined;
   if (routes.length === 0) return excerpt;
   const lines = routes.map((value) => ({ section: 'X-Fleet', name: 'Route', value }));
-  const withRoutes = serializeUnitFile({ options: [...options, ...lines] });
+  // The routes never come without their settings, which may restrict access.
+  const settings = file.options.filter(({ name }) => /^Route./.test(name));
+  const withRoutes = serializeUnitFile({ options: [...options, ...lines, ...settings] });
   // An older version stored any number of routes. If too many, keep at least the reservations.
   return withRoutes.length > maxLengthWithRoutes ? excerpt : withRoutes;
 }

@@ -1,13 +1,17 @@
 import type { Address } from '../model/address.ts';
 import { autoPort } from '../model/route.ts';
-import type { Route } from '../model/route.ts';
+import type { Route, RouteAccessRules } from '../model/route.ts';
 import { isIpAddress } from '../options/ports.ts';
+import { strictestAccessRules } from './route-settings.ts';
 
 export interface RouteBackend extends Pick<
   Address,
   'unit' | 'machine' | 'ip' | 'isUp' | 'isFailing' | 'isStandby'
 > {
   readonly port: number;
+  readonly isH2c?: true;
+  /** The access rules in the copy's own file. Absent if it has none. */
+  readonly rules?: RouteAccessRules;
 }
 
 /** Identifies a route: `shop.example.com/` or `shop.example.com/api`. */
@@ -23,7 +27,12 @@ export function backendsByRoute(
   for (const { unit, machine, ip, isUp, isFailing, isStandby, routes = [] } of addresses) {
     for (const route of routes) {
       const copies = byRoute.get(routeKey(route)) ?? [];
-      copies.push({ unit, machine, ip, isUp, isFailing, isStandby, port: route.port });
+      const { port, isH2c, auth, allow } = route;
+      const own = {
+        ...(isH2c && { isH2c }),
+        ...((auth ?? allow) && { rules: strictestAccessRules([route]) }),
+      };
+      copies.push({ unit, machine, ip, isUp, isFailing, isStandby, port, ...own });
       byRoute.set(routeKey(route), copies);
     }
   }

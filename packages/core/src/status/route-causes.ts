@@ -1,3 +1,4 @@
+import { isProxyCredential } from '../model/credential.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { shortList } from '../text/first-few.ts';
 import type { CertificateStatus } from './certificate-status.ts';
@@ -77,7 +78,9 @@ export const findRefusedProxyCredentials: CauseFinder = (evidence) => {
   return [...groupBy(all, ({ credential }) => credential)].map(([credential, refusals]) => ({
     subject: credential,
     title: `HAProxy refuses the credential ${credential}`,
-    why: `${refusals[0].message}\nIts last good value stays in use, if there was one.`,
+    why: isProxyCredential(credential)
+      ? `${refusals[0].message}\nIts last good value stays in use, if there was one.`
+      : refusals[0].message,
     remedy: `Correct it: musterctl credential set ${credential} FILE`,
     machines: refusals.map(({ machine }) => machine),
     since: evidence.snapshot.credentials.get(credential)?.origin.at ?? null,

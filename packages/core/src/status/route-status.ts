@@ -9,6 +9,7 @@ import { certificateFinder } from '../routes/proxy-credentials.ts';
 import type { CertificateCredential } from '../routes/proxy-credentials.ts';
 import { findProxyUnit } from '../routes/proxy-unit.ts';
 import type { IngressProxyUnit } from '../routes/proxy-unit.ts';
+import { routePasswordCredentials } from '../routes/route-settings.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { shortList } from '../text/first-few.ts';
 import { templateOrName } from '../unit-file/unit-name.ts';
@@ -65,7 +66,7 @@ export function routesStatus(snapshot: ClusterSnapshot, now: number): RoutesStat
   const circumstances = { now, whyNoOrder: whyNoOrder(snapshot, proxies) };
   const records = [...snapshot.routes.values()].sort((a, b) => (a.host < b.host ? -1 : 1));
   const routes = records.flatMap((record) =>
-    record.paths.map(({ path, isPlain }): RouteStatus => {
+    record.paths.map(({ path, isPlain, auth, allow, redirectTo }): RouteStatus => {
       const { host, project } = record;
       const key = routeKey({ host, path });
       const found = isPlain ? null : findCertificate(host);
@@ -74,6 +75,9 @@ export function routesStatus(snapshot: ClusterSnapshot, now: number): RoutesStat
         host,
         path,
         isPlain,
+        ...(auth && { auth }),
+        ...(allow && { allow }),
+        ...(redirectTo !== undefined && { redirectTo }),
         project,
         ...countCopies(snapshot, uses.get(key) ?? [], copies.get(key) ?? []),
         servedBy: proxies
@@ -129,12 +133,15 @@ function countCopies(
 }
 
 function hasLoaded(
-  { proxies }: ClusterSnapshot,
+  { proxies, credentials }: ClusterSnapshot,
   { machine, state, refused }: ProxyStatus,
   record: RouteHost,
   certificate: CertificateCredential | null,
 ): boolean {
-  const needed = Math.max(record.modRevision, certificate?.modRevision ?? 0);
+  const passwords = routePasswordCredentials([record]).map((name) => credentials.get(name));
+  const needed = Math.max(
+    ...[record, certificate, ...passwords].map((each) => each?.modRevision ?? 0),
+  );
   return (
     state === 'up' &&
     (proxies.get(machine)?.revision ?? 0) >= needed &&

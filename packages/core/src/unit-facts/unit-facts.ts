@@ -8,6 +8,7 @@ import { readUnitListOption } from '../options/option-values.ts';
 import { parseRequirements } from '../options/requirements.ts';
 import type { Requirements } from '../options/requirements.ts';
 import type { ResourceNeed } from '../options/resources.ts';
+import { routeOptionNames, trustedProxyOptionNames } from '../options/route-options.ts';
 import type { UnitRouting } from '../options/routing.ts';
 import {
   isOneshot,
@@ -58,6 +59,11 @@ export function unitFactsIn(
 export function clearUnitFactsCache({ files }: Pick<ClusterSnapshot, 'files'>): void {
   caches.delete(files);
 }
+
+const routeSettingsLine = new RegExp(
+  `^(${[...routeOptionNames, ...trustedProxyOptionNames].join('|')})=.`,
+  'm',
+);
 
 interface Source {
   readonly text: string;
@@ -117,6 +123,16 @@ export class UnitFacts {
   get routing(): UnitRouting {
     const mayHave = /^(?:Route=|Proxy=|Ports=.*(?:auto|\\$))/m.test(this.#source.text);
     return mayHave ? this.requirements : {};
+  }
+
+  /** The first option in the file that configures a route, or the proxy's trusted senders. */
+  get routeSettingsOption(): string | undefined {
+    return routeSettingsLine.exec(this.#source.text)?.[1];
+  }
+
+  /** The credential of `RouteAuth=`, if any. The proxy gets it, and the unit does not. */
+  get routePasswords(): readonly string[] {
+    return this.#source.text.includes('\nRouteAuth=') ? (this.routing.routes?.[0]?.auth ?? []) : [];
   }
 
   /** Whether the unit is a service with `Ports=auto`, which gets $PORT from its machine. */

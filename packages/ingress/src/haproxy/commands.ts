@@ -1,4 +1,4 @@
-import { dummyServerName, enabledServerNames } from './tables.ts';
+import { dummyServerName, enabledServerNames, serverArguments } from './tables.ts';
 import type { BackendTables } from './tables.ts';
 
 /** The state that HAProxy's newest worker reports. */
@@ -60,7 +60,7 @@ export function formatHaproxyCommand(command: HaproxyCommand): string {
   const { type, backend, server } = command;
   if (type !== 'add') return `${type} server ${backend}/${server}`;
   // With sticky sessions, HAProxy 2.6 gives a new server its cookie only after the second command.
-  return `add server ${backend}/${server} ${server} ${poolDefaults};enable dynamic-cookie backend ${backend}`;
+  return `add server ${backend}/${server} ${serverArguments(server, poolDefaults)};enable dynamic-cookie backend ${backend}`;
 }
 
 /** Queries HAProxy's state. The hash comes last, so a response that contains it is complete. */
@@ -73,7 +73,7 @@ export function parseHaproxyState(answer: string): HaproxyRuntimeState | null {
   const backends = new Map<string, Map<string, boolean>>();
   const rows = answer.matchAll(/^\d+ ((?:host|path):\S+) \d+ (\S+) \S+ \d+ (\d+) /gm);
   for (const [, backend = '', server = '', adminState] of rows) {
-    if (server !== dummyServerName && !/^[\da-f:.]+:\d+$/.test(server)) continue;
+    if (server !== dummyServerName && !/^(?:h2c-)?[\da-f:.]+:\d+$/.test(server)) continue;
     const servers = backends.get(backend) ?? new Map<string, boolean>();
     // The lowest bit of srv_admin_state stands for maintenance.
     backends.set(backend, servers.set(server, Number(adminState) % 2 === 0));

@@ -6,8 +6,9 @@ import {
   routeKey,
   routePathProblem,
 } from '@muster/core/routes';
-import type { RoutePath } from '@muster/core/routes';
-import { backendNameOf, dummyServerName, enabledServerNames } from './tables.ts';
+import type { RoutePath, TrustedProxies } from '@muster/core/routes';
+import { networkAclLines, trustedProxyLines } from './client-address.ts';
+import { backendNameOf, dummyServerName, enabledServerNames, h2cServerOptions, serverArguments } from './tables.ts';
 import type { BackendTables } from './tables.ts';
 
 /** One revision of a credential that the proxy uses: a certificate, or HAProxy directives. */
@@ -16,6 +17,13 @@ export interface ProxyCredential {
   readonly revision: Revision;
   /** The text of the directives. It is absent for a certificate, which has a file of its own. */
   readonly text?: string;
+}
+
+/** One revision of a credential of `RouteAuth=`, after `parsePasswordFile`. */
+export interface PasswordFile extends Omit<ProxyCredential, 'text'> {
+  readonly users: readonly (readonly [name: string, hash: string])[];
+  /** Why the file has no users, as a phrase. */
+  readonly problem?: string;
 }
 
 export interface ProxyVirtualHost {
@@ -30,6 +38,8 @@ export interface ProxyVirtualHost {
 export interface StaticProxyConfig {
   readonly hosts: readonly ProxyVirtualHost[];
   readonly directives: readonly ProxyCredential[];
+  readonly passwords?: readonly PasswordFile[];
+  readonly trustedProxies?: TrustedProxies | undefined;
   readonly thumbprint: string | null;
   /** True while a new proxy has not yet loaded all its credentials. It then reports "not ready". */
   readonly isPartial: boolean;
@@ -121,6 +131,8 @@ function sections(
   const unused = [...own.keys()].filter(
     (host) => !served.has(host) && routeHostProblem(host) === null,
   );
+  const passwords = (structure.passwords ?? []).filter(({ users }) => users.length > 0);
+  const shared = { tables, passwords, limit: connectionLimit(own) };
   return [
     section('global', [
       `description ${hash}`,
@@ -137,24 +149,41 @@ function sections(
       // Keep-alive here lets the directives of a host enable keep-alive to its backend servers.
       'option http-keep-alive',
       ...binds(structure, site),
+      'acl relayed so_name newest',
+      ...trustedProxyLines(structure.trustedProxies),
       ...ownPaths(structure),
       ...routing(hosts, own),
     ]),
-    section('backend newest', [
-      // This backend only relays to the frontend, which logs the request and applies its timeouts.
-      'http-request set-log-level silent',
-      'timeout server 24d',
-      `server newest '${site.runtime}/newest.sock' send-proxy-v2`,
-    ]),
+    relay('newest', site),
+    relay('newest-grpc', site, h2cServerOptions),
+    ...passwords.map(userList),
     section('backend unknown', [answer(404, 'No route has this host and path.')]),
-    ...hosts.flatMap((each) => backends(each, tables, own.get(each.host))),
+    ...hosts.flatMap((each) => backends(each, shared, own.get(each.host))),
     // These backends get no requests. They make HAProxy check directives before their host exists.
     ...unused.map((host) => section(`backend unused:${host}`, [own.get(host)])),
     `${own.get('sections') ?? ''}\n`,
   ].join('\n');
 }
 
+/** This backend only relays to the frontend, which logs the request and applies its timeouts. */
+function relay(name: string, site: ProxyMachineSettings, options = ''): string {
+  return section(`backend ${name}`, [
+    'http-request set-log-level silent',
+    'timeout server 24d',
+    `server newest '${site.runtime}/newest.sock' send-proxy-v2 ${options}`.trim(),
+  ]);
+}
+
+function userList({ name, users }: PasswordFile): string {
+  const lines = users.map(([user, hash]) => `user ${user} password '${hash}'`);
+  return section(`userlist ${digest(name)}`, lines);
+}
+
 const maxConnections = 9000;
+
+function connectionLimit(directives: ReadonlyMap<string, string>): number {
+  return Number(ownLimit(directives)) || maxConnections;
+}
 
 function ownLimit(directives: ReadonlyMap<string, string>): string | undefined {
   return /^[ \t]*maxconn[ \t]+(\S+)/m.exec(directives.get('global') ?? '')?.[1];
@@ -169,6 +198,15 @@ function section(head: string, lines: readonly Line[]): string {
 function answer(status: number, text: string): string {
   return `http-request return status ${status} content-type text/plain string "${text}\\n"`;
 }
+
+const unavailablePage = [
+  '<!doctype html><html lang="en"><meta charset="utf-8">',
+  '<meta name="viewport" content="width=device-width"><title>Temporarily unavailable</title>',
+  '<style>html{color-scheme:light dark}',
+  'body{font:1.1rem/1.5 system-ui,sans-serif;max-width:32rem;margin:20vh auto;padding:0 1rem}</style>',
+  '<h1>Temporarily unavailable</h1>',
+  '<p>This site cannot answer right now. Please try again in a moment.</p><p><small>Error 503</small></p></html>',
+].join('');
 
 const defaults = [
   'mode http',
@@ -195,6 +233,8 @@ const defaults = [
   'srvtcpka-idle 10s',
   'srvtcpka-intvl 3s',
   'srvtcpka-cnt 3',
+  // A client that is turned away must not keep its connection, which another host may need.
+  `http-error status 503 content-type text/html string '${unavailablePage}' hdr cache-control no-store hdr retry-after 10 hdr connection close`,
 ];
 
 function binds(structure: StaticProxyConfig, site: ProxyMachineSettings): Line[] {
@@ -238,11 +278,11 @@ function relayOfPosts(directives: ReadonlyMap<string, string>): Line[] {
       ([host]) => `http-request set-var(txn.direct) bool(1) if { var(txn.host) -m str ${host} }`,
     );
   // A relayed request needs a second connection, so relay only while half of them are free.
-  const hasRoom = `{ fe_conn lt ${Math.floor((Number(ownLimit(directives)) || maxConnections) / 2)} }`;
+  const hasRoom = `{ fe_conn lt ${Math.floor(connectionLimit(directives) / 2)} }`;
   return [
     '.if version_before(3.0)',
     ...direct,
-    `use_backend newest if !METH_GET !METH_OPTIONS !relayed !leaving ${hasRoom} !{ var(txn.direct) -m found }`,
+    `use_backend newest if !METH_GET !METH_OPTIONS !grpc !relayed !leaving ${hasRoom} !{ var(txn.direct) -m found }`,
     '.endif',
   ];
 }
@@ -252,17 +292,19 @@ function routing(
   directives: ReadonlyMap<string, string>,
 ): Line[] {
   return [
-    'acl relayed so_name newest',
+    "acl grpc req.fhdr(content-type) -m reg '^application/grpc($|[+;])'",
     'http-request del-header x-forwarded- -m beg unless relayed',
     'http-request del-header Forwarded',
     'http-request del-header X-Real-IP',
     'http-request set-header X-Forwarded-For %[src]',
     'http-request set-header X-Forwarded-Proto %[ssl_fc,iif(https,http)] unless relayed',
+    'http-request set-header X-Forwarded-Proto %[var(txn.scheme)] if { var(txn.scheme) -m found }',
     'http-request set-var(txn.host) req.fhdr(host),field(1,:),rtrim(.),lower',
     // Convert `GET http://host/path` to `GET /path`, because many backends reject absolute URLs.
-    'http-request set-uri %[pathq] if !{ url_beg / } { path_beg / }',
+    'http-request set-uri %[pathq] if !grpc !{ url_beg / } { path_beg / }',
     ...relayOfPosts(directives),
     // After a reload, the old HAProxy process relays to the new one, as its servers are frozen.
+    'use_backend newest-grpc if { stopping } !leaving grpc',
     'use_backend newest if { stopping } !leaving',
     ...hosts.flatMap(({ host, paths }) =>
       paths.map(
@@ -276,29 +318,81 @@ function routing(
   ];
 }
 
-function backends(served: ProxyVirtualHost, tables: BackendTables, directives: Line): string[] {
+interface BackendContext {
+  readonly tables: BackendTables;
+  /** The password files that have users. */
+  readonly passwords: readonly PasswordFile[];
+  /** HAProxy's `maxconn`. */
+  readonly limit: number;
+}
+
+function backends(served: ProxyVirtualHost, context: BackendContext, directives = ''): string[] {
   const { host, paths, certificate, isClosed } = served;
   const withoutTls =
     certificate === null
       ? answer(503, 'This host has no certificate yet.')
       : 'http-request redirect scheme https code 308';
-  return paths.map(({ path, wasPlain = false, ...scheme }) => {
-    const isPlain = scheme.isPlain || (wasPlain && certificate === null);
+  return paths.map((route) => {
+    const { path, wasPlain = false, redirectTo = '', timeoutMs } = route;
+    const isPlain = route.isPlain || (wasPlain && certificate === null);
     const name = backendNameOf(routeKey({ host, path }));
-    const enabled = enabledServerNames(tables[name]);
+    const enabled = enabledServerNames(context.tables[name]);
     return section(`backend ${name}`, [
+      routeHostProblem(redirectTo) === null &&
+        `http-request redirect prefix ${isPlain ? '' : 'https:'}//${redirectTo} code 308`,
       !isPlain && `${withoutTls} unless { req.hdr(x-forwarded-proto) -m str https }`,
       isClosed && answer(503, 'The directives of this host are not loaded.'),
-      ...[...enabled].map((server) => server !== dummyServerName && `server ${server} ${server}`),
+      fairShare(context.limit),
+      ...accessLines(route, context.passwords),
+      timeoutMs !== undefined && `timeout server ${timeoutMs}ms`,
+      ...(route.hasAffinity && !ownCookie.test(directives) ? affinity(name, isPlain) : []),
+      ...[...enabled].map(
+        (server) => server !== dummyServerName && `server ${server} ${serverArguments(server)}`,
+      ),
       `server ${dummyServerName} 127.0.0.1:1 backup${enabled.has(dummyServerName) ? '' : ' disabled'}`,
       directives && withDynamicCookie(directives, host),
     ]);
   });
 }
 
+/**
+ * Keeps the last fifth of the connections for routes that use few, so that a hanging application
+ * cannot block the others. `be_conn` also counts requests that share a connection of HTTP/2.
+ */
+function fairShare(limit: number): string {
+  const [few, most] = [Math.ceil(limit / 20), Math.ceil(limit * 0.8)];
+  return `http-request deny deny_status 503 if { be_conn gt ${few} } { fe_conn gt ${most} } || { be_conn gt ${most} }`;
+}
+
+function accessLines({ allow = [], auth = [] }: RoutePath, files: readonly PasswordFile[]): Line[] {
+  return [
+    ...allow.flatMap((networks, index) => [
+      ...networkAclLines(`route-allow-${index}`, networks.split(' ')),
+      `http-request deny unless route-allow-${index}`,
+    ]),
+    ...auth.map((name) =>
+      files.some((file) => file.name === name)
+        ? `http-request auth realm Restricted unless { http_auth(${digest(name)}) }`
+        : answer(503, 'The passwords of this route are not loaded.'),
+    ),
+  ];
+}
+
+/** The cookie's value follows from a server's address, so that all proxies understand it. */
+function affinity(backend: string, isPlain: boolean): string[] {
+  return [
+    `cookie muster-${digest(backend).slice(0, 8)} insert indirect nocache dynamic httponly${isPlain ? '' : ' secure'}`,
+    `dynamic-cookie-key ${backend}`,
+    // Many clients outside of browsers keep no cookies. They stay with an instance by their address.
+    'balance source',
+  ];
+}
+
+const ownCookie = /^[ \t]*cookie[ \t]/m;
+
 /** Makes an operator's `cookie` dynamic, because servers added at run time have no cookie value. */
 function withDynamicCookie(directives: string, host: string): string {
-  if (!/^[ \t]*cookie[ \t]/m.test(directives)) return directives;
+  if (!ownCookie.test(directives)) return directives;
   const text = directives.replace(/^[ \t]*cookie[ \t]+\S+(?=\s|$)(?!.*\sdynamic\b)/m, '$& dynamic');
   return /^[ \t]*dynamic-cookie-key\s/m.test(text) ? text : `${text}\ndynamic-cookie-key ${host}`;
 }

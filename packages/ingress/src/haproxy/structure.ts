@@ -1,7 +1,7 @@
 import type { Credential, Revision, RecordCacheSnapshot } from '@muster/core';
 import type { AcmeAccount, RouteHost } from '@muster/core/routes';
-import { certificateFinder, isProxyCredential, proxyCredentialPrefixes } from '@muster/core/routes';
-import type { ProxyCredential, StaticProxyConfig, ProxyVirtualHost } from './config-file.ts';
+import { certificateFinder, isProxyCredential, proxyCredentialPrefixes, routePasswordCredentials } from '@muster/core/routes';
+import type { PasswordFile, ProxyCredential, StaticProxyConfig, ProxyVirtualHost } from './config-file.ts';
 
 export interface ProxyConfigInputs {
   readonly routes: RecordCacheSnapshot<RouteHost>;
@@ -10,7 +10,9 @@ export interface ProxyConfigInputs {
 }
 
 /** The desired proxy configuration, before its credentials are fetched and validated. */
-export interface DesiredProxyConfig extends Pick<StaticProxyConfig, 'directives' | 'thumbprint'> {
+export interface DesiredProxyConfig extends Pick<StaticProxyConfig, 'directives' | 'thumbprint' | 'trustedProxies'> {
+  /** The credentials of `RouteAuth=`. One that is not set has the revision 0. */
+  readonly passwords?: readonly ProxyCredential[];
   readonly hosts: readonly Omit<ProxyVirtualHost, 'isClosed'>[];
 }
 
@@ -50,12 +52,19 @@ export function desiredProxyConfig(
   const [account] = acme.records.values();
   const thumbprint =
     account?.thumbprint ?? (acme.unreadable.length > 0 ? present.thumbprint : null);
-  return { hosts, directives, thumbprint };
+  const passwords = routePasswordCredentials(hosts).map((name) => ({
+    name,
+    revision: credentials.records.get(name)?.modRevision ?? 0,
+  }));
+  return { hosts, directives, thumbprint, passwords };
 }
 
 /** Returns `ProxyReport.revision` for a proxy that has loaded these records. */
 export function latestProxyRevision({ routes, credentials }: ProxyConfigInputs): Revision {
-  const own = [...credentials.records.values()].filter(({ name }) => isProxyCredential(name));
+  const passwords = new Set(routePasswordCredentials(routes.records.values()));
+  const own = [...credentials.records.values()].filter(
+    ({ name }) => isProxyCredential(name) || passwords.has(name),
+  );
   const records = [...routes.records.values(), ...own];
   return records.reduce((max, each) => Math.max(max, each.modRevision), 0);
 }
@@ -72,6 +81,7 @@ export function buildStaticProxyConfig(
   wanted: DesiredProxyConfig,
   present: StaticProxyConfig,
   values: ReadonlyMap<string, ProxyCredential>,
+  passwords: readonly PasswordFile[],
 ): StaticProxyConfig {
   const before = new Map(present.hosts.map((each) => [each.host, each]));
   const [wants, had] = [credentialsInProxyConfig(wanted), credentialsInProxyConfig(present)];
@@ -91,7 +101,15 @@ export function buildStaticProxyConfig(
   const directives = [...values.values()]
     .filter(({ name }) => isDirectiveCredential(name))
     .sort(byName);
-  return { hosts, directives, thumbprint: wanted.thumbprint, isPartial: present.isPartial };
+  const { thumbprint, trustedProxies } = wanted;
+  return {
+    hosts,
+    directives,
+    thumbprint,
+    isPartial: present.isPartial,
+    ...(passwords.length > 0 && { passwords }),
+    ...(trustedProxies && { trustedProxies }),
+  };
 }
 
 function isUnknown({ records, unreadable }: RecordCacheSnapshot<unknown>, key: string): boolean {

@@ -3,7 +3,7 @@ import type { Address, RecordCacheSnapshot } from '@muster/core';
 import type { RouteBackend } from '@muster/core/routes';
 import { backendsByRoute, activeBackends } from '@muster/core/routes';
 
-export type BackendServer = Pick<RouteBackend, 'unit' | 'machine' | 'ip' | 'port'>;
+export type BackendServer = Pick<RouteBackend, 'unit' | 'machine' | 'ip' | 'port' | 'isH2c' | 'rules'>;
 
 export interface BackendTable {
   readonly servers: readonly BackendServer[];
@@ -31,15 +31,35 @@ export function backendNameOf(key: string): string {
   return `path:${host}:${createHash('sha256').update(key).digest('hex').slice(0, 16)}`;
 }
 
-/** Returns a server's name, which is also its address. The port follows the last colon. */
+/** Returns a server's address as `IP:PORT`. The port follows the last colon. */
 export function backendServerName({ ip, port }: Pick<BackendServer, 'ip' | 'port'>): string {
   return `${ip.includes(':') ? new URL(`http://[${ip}]`).hostname.slice(1, -1) : ip}:${port}`;
+}
+
+const h2cPrefix = 'h2c-';
+
+/** Names a server in HAProxy. The name includes the protocol, because a server cannot change it. */
+export function haproxyServerName(server: BackendServer): string {
+  return (server.isH2c ? h2cPrefix : '') + backendServerName(server);
+}
+
+export function addressOfServerName(name: string): string {
+  return name.replace(h2cPrefix, '');
+}
+
+/** An HTTP/2 connection must close with its last stream, or it would count as an open request. */
+export const h2cServerOptions = 'proto h2 pool-max-conn 0';
+
+/** Returns the address and the options that follow the name of a server in HAProxy. */
+export function serverArguments(name: string, http1Options = ''): string {
+  const options = name.startsWith(h2cPrefix) ? h2cServerOptions : http1Options;
+  return `${addressOfServerName(name)} ${options}`.trim();
 }
 
 /** Returns the names of the servers that have to be enabled, each of them once. */
 export function enabledServerNames(table: BackendTable | undefined): ReadonlySet<string> {
   if (table === undefined) return new Set();
-  const names = new Set(table.servers.map(backendServerName));
+  const names = new Set(table.servers.map(haproxyServerName));
   return table.holds ? names.add(dummyServerName) : names;
 }
 
@@ -58,7 +78,9 @@ export function planBackendTables(
   const switching = new Set<string>();
   for (const [key, copies] of backendsByRoute(records.values())) {
     const active = activeBackends(copies);
-    const servers = active.map(({ unit, machine, ip, port }) => ({ unit, machine, ip, port }));
+    const servers = active.map(
+      ({ isUp: _up, isFailing: _failing, isStandby: _standby, ...server }) => server,
+    );
     found.set(backendNameOf(key), servers);
     if (copies.some(({ isStandby }) => isStandby)) switching.add(backendNameOf(key));
     if (servers.length === 0)

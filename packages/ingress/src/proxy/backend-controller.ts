@@ -1,11 +1,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf, ReconcileLoop } from '@muster/core';
 import {
+  addressOfServerName,
   backendServerName,
   noBackendTimeoutMs,
   dummyServerName,
   planBackendTables,
 } from '../haproxy/tables.ts';
+import { withoutUnguardedServers } from '../haproxy/access-rules.ts';
 import { commandsToSyncServers } from '../haproxy/commands.ts';
 import { keepServingRemovedPaths } from '../haproxy/renamed-backends.ts';
 import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
@@ -130,7 +132,11 @@ export class BackendController {
     const overdueNames = new Set(overdue.map(([backend]) => backend));
     const planned = planBackendTables(records.addresses, this.#tables, overdueNames);
     const { structure, trial } = this.#state.stored;
-    const tables = keepServingRemovedPaths(planned, this.#tables, structure, records);
+    const tables = withoutUnguardedServers(
+      keepServingRemovedPaths(planned, this.#tables, structure, records),
+      this.#tables,
+      [structure.hosts, trial?.hosts ?? [], records.routes.records.values()],
+    );
     if (trial === null) return tables;
     // Do not empty a backend during a reload, or waiting requests would stay in the old process.
     const emptied = Object.entries(this.#tables).filter(
@@ -186,7 +192,7 @@ export class BackendController {
     if (isUnsure || this.#listed.size === used.size) return;
     const busy = new Set(await host.connections());
     for (const servers of running?.backends.values() ?? [])
-      for (const [name, isEnabled] of servers) if (isEnabled) busy.add(name);
+      for (const [name, isEnabled] of servers) if (isEnabled) busy.add(addressOfServerName(name));
     const inFile = serversIn(stored.tables);
     const now = clock.monotonic();
     for (const [key, server] of this.#listed) {

@@ -8,6 +8,7 @@ import {
 } from '../haproxy/structure.ts';
 import type { DesiredProxyConfig } from '../haproxy/structure.ts';
 import type { RefusedCredential, PersistedProxyState } from './haproxy-driver.ts';
+import { fetchPasswordFiles } from './password-files.ts';
 import type { ProxyDependencies } from './proxy-state.ts';
 
 export interface ProxyConfigRequest {
@@ -41,11 +42,7 @@ export async function buildValidProxyConfig(
   const { wanted, directives, runs } = request;
   const onDisk = await parts.host.certificates();
   const wants = credentialsInProxyConfig(wanted);
-  const has = new Map(
-    [...credentialsInProxyConfig(stored.structure)].filter(
-      ([name, value]) => isDirectiveCredential(name) || onDisk.has(certificateFileName(value)),
-    ),
-  );
+  const has = availableValues(stored.structure, onDisk);
   const failed = stored.refused.filter(
     ({ credential, failedRevision }) => failedRevision === (wants.get(credential)?.revision ?? 0),
   );
@@ -58,9 +55,16 @@ export async function buildValidProxyConfig(
   for (const name of has.keys())
     if (isDirectiveCredential(name) && !wants.has(name) && mayChange(name))
       changes.push([name, null]);
+  const passwords = await fetchPasswordFiles(
+    wanted.passwords ?? [],
+    stored.structure.passwords ?? [],
+    (value) => fetchRevision(parts, value, signal),
+  );
+  const build = (values: Values): StaticProxyConfig =>
+    buildStaticProxyConfig(wanted, stored.structure, values, passwords.files);
   const verdicts = new Map<string | null, string | null>([[runs, null]]);
   const admission = new ValueAdmission(has, async (values) => {
-    const candidate = buildStaticProxyConfig(wanted, stored.structure, values);
+    const candidate = build(values);
     const hash = proxyConfigHash(candidate);
     if (!verdicts.has(hash)) verdicts.set(hash, await parts.host.check(candidate, signal));
     return verdicts.get(hash) ?? null;
@@ -69,15 +73,25 @@ export async function buildValidProxyConfig(
   const refused = [
     ...failed,
     ...[...admission.refused].map(([credential, message]) => ({ credential, message })),
+    ...passwords.refused,
   ];
   const deferred = [...wants.values()].filter(
     ({ name, revision }) =>
       admission.values.get(name)?.revision !== revision &&
       !refused.some(({ credential }) => credential === name),
   );
+  deferred.push(...passwords.deferred);
   const isPartial = stored.structure.isPartial && deferred.length > 0;
-  const structure = buildStaticProxyConfig(wanted, stored.structure, admission.values);
-  return { structure: { ...structure, isPartial }, refused, deferred, problem };
+  const structure = { ...build(admission.values), isPartial };
+  return { structure, refused, deferred, problem: problem ?? passwords.problem };
+}
+
+function availableValues(structure: StaticProxyConfig, onDisk: ReadonlySet<string>): Values {
+  return new Map(
+    [...credentialsInProxyConfig(structure)].filter(
+      ([name, value]) => isDirectiveCredential(name) || onDisk.has(certificateFileName(value)),
+    ),
+  );
 }
 
 async function admit(
@@ -107,8 +121,20 @@ async function admit(
   }
 }
 
+/** Returns null if the credential has changed meanwhile. The watch then triggers another pass. */
+async function fetchRevision(
+  { fetch, clock }: ProxyDependencies,
+  { name, revision }: ProxyCredential,
+  signal: AbortSignal,
+): Promise<Uint8Array | null> {
+  const fetching = fetch(name).then((found) => ({ found }));
+  const response = await withTimeout(fetching, fetchTimeoutMs, clock, signal);
+  if (response === null) throw new Error('no server answers');
+  return response.found?.revision === revision ? response.found.value : null;
+}
+
 async function fetchAll(
-  { fetch, host, clock }: ProxyDependencies,
+  parts: ProxyDependencies,
   values: readonly ProxyCredential[],
   onDisk: ReadonlySet<string>,
   signal: AbortSignal,
@@ -119,15 +145,11 @@ async function fetchAll(
     const { name, revision } = value;
     if (onDisk.has(certificateFileName(value))) return [[name, value]];
     try {
-      const fetching = fetch(name).then((found) => ({ found }));
-      const response = await withTimeout(fetching, fetchTimeoutMs, clock, signal);
-      if (response === null) throw new Error('no server answers');
-      const { found } = response;
-      // The credential has changed meanwhile. The watch will trigger another pass.
-      if (found?.revision !== revision) return [];
+      const found = await fetchRevision(parts, value, signal);
+      if (found === null) return [];
       if (isDirectiveCredential(name))
-        return [[name, { name, revision, text: Buffer.from(found.value).toString() }]];
-      await host.addCertificate(certificateFileName(value), found.value);
+        return [[name, { name, revision, text: Buffer.from(found).toString() }]];
+      await parts.host.addCertificate(certificateFileName(value), found);
       return [[name, value]];
     } catch (error) {
       problems.push(`cannot get the credential ${name}: ${messageOf(error)}`);

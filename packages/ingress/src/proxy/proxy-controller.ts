@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { ProxyConfigUpdater, LocalProxyUnitState } from '@muster/agent';
+import type { ProxyConfigUpdater, LocalProxyUnitState, ProxyStart } from '@muster/agent';
 import { messageOf, withTimeout } from '@muster/core';
 import { SharedProxyState } from './proxy-state.ts';
 import type { ProxyDependencies } from './proxy-state.ts';
@@ -47,12 +47,12 @@ export class ProxyController implements ProxyConfigUpdater {
     this.#isWanted = unit !== null;
     this.#wake?.();
     if (this.#loops === null) return;
-    this.#loops.state.unit = unit;
+    this.#loops.state.setUnit(unit);
     this.#loops.tables.loop.kick();
     this.#loops.structure.loop.kick();
   }
 
-  async provide({ isOffline }: { isOffline: boolean }, signal: AbortSignal): Promise<void> {
+  async provide({ isOffline, trustedProxies }: ProxyStart, signal: AbortSignal): Promise<void> {
     const { clock } = this.#parts;
     const deadline = clock.monotonic() + provideMs;
     const until = async (isDone: () => boolean): Promise<void> => {
@@ -65,6 +65,7 @@ export class ProxyController implements ProxyConfigUpdater {
     if (this.#loops === null)
       throw new Error(this.#problem ?? 'the files of the proxy are not read yet');
     const { state, tables, structure } = this.#loops;
+    state.trustedProxies = trustedProxies;
     const isReviewed = structure.review();
     const isUsable = (): boolean => state.stored.trial === null && !tables.isStale();
     await until(() => (isOffline || isReviewed() || state.records() === 'held') && isUsable());
@@ -120,7 +121,7 @@ export class ProxyController implements ProxyConfigUpdater {
     const { agent, addresses, credentials, proxy } = parts.registry;
     const state = new SharedProxyState(parts, await parts.host.load());
     state.running = await parts.host.inspect().catch(() => null);
-    state.unit = this.#unit;
+    state.setUnit(this.#unit);
     const reporter = new ProxyReporter(parts, state);
     const tables: BackendController = new BackendController(parts, state, reporter, () =>
       structure.loop.kick(),

@@ -10,7 +10,7 @@ import type {
   WatchedRecords,
   RecordCacheSnapshot,
 } from '@muster/core';
-import type { ProxyRegistry } from '@muster/core/routes';
+import type { ProxyRegistry, TrustedProxies } from '@muster/core/routes';
 import type { BackendServer } from '../haproxy/tables.ts';
 import type { HaproxyRuntimeState } from '../haproxy/commands.ts';
 import type { ProxyConfigInputs } from '../haproxy/structure.ts';
@@ -47,6 +47,8 @@ export class SharedProxyState {
   unit: LocalProxyUnitState | null = null;
   /** HAProxy's state at the last poll. Null if HAProxy did not respond. */
   running: HaproxyRuntimeState | null = null;
+  /** The setting in the proxy's unit. That of the stored file counts until the agent reports it. */
+  trustedProxies: TrustedProxies | undefined;
   unreachable: readonly BackendServer[] = [];
   readonly #parts: ProxyDependencies;
   readonly #problems = new Map<string, string>();
@@ -56,6 +58,12 @@ export class SharedProxyState {
   constructor(parts: ProxyDependencies, stored: PersistedProxyState | null) {
     this.#parts = parts;
     this.#stored = stored ?? nothing;
+    this.trustedProxies = stored?.structure.trustedProxies;
+  }
+
+  setUnit(unit: LocalProxyUnitState | null): void {
+    this.unit = unit;
+    if (unit !== null) this.trustedProxies = unit.trustedProxies;
   }
 
   /** The state in HAProxy's configuration file. It changes only after a write has succeeded. */

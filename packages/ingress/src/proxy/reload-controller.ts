@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf, ReconcileLoop } from '@muster/core';
 import type { Revision } from '@muster/core';
+import { addsAccessRule } from '../haproxy/access-rules.ts';
 import { noBackendTimeoutMs } from '../haproxy/tables.ts';
 import {
   desiredProxyConfig,
@@ -84,7 +85,10 @@ export class HaproxyReloader {
     const runs = await this.#endTrial();
     const records = state.records();
     if (typeof records === 'string') return retryMs;
-    const wanted = desiredProxyConfig(records, state.stored.structure, clock.now());
+    const wanted = {
+      ...desiredProxyConfig(records, state.stored.structure, clock.now()),
+      trustedProxies: state.trustedProxies,
+    };
     const request = { wanted, runs, directives: this.#allowedDirectives(runs) };
     const choice = await this.#choose(request, signal);
     const { structure, deferred, problem } = choice;
@@ -147,7 +151,12 @@ export class HaproxyReloader {
     // Do not reload a proxy that is stopping, because a new worker would report itself as ready.
     if (unit?.isLeaving) return false;
     if (stored.structure.isPartial) return true;
-    const waitMs = losesPath(stored.structure, next) ? 0 : collectMs;
+    const { structure } = stored;
+    const isUrgent =
+      losesPath(structure, next) ||
+      addsAccessRule(structure.hosts, next.hosts) ||
+      !isDeepStrictEqual(structure.trustedProxies, next.trustedProxies);
+    const waitMs = isUrgent ? 0 : collectMs;
     // Delay the reload while requests wait for a backend: the old process would never get one.
     return now - this.#dueSince >= waitMs + (this.#tables.isHolding() ? noBackendTimeoutMs : 0);
   }

@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '@muster/core';
+import type { TrustedProxies } from '@muster/core/routes';
 import { findProxyUser } from '../proxy/haproxy-check.ts';
 import { LocalHaproxy } from '../proxy/local-haproxy.ts';
 import { ProxyController } from '../proxy/proxy-controller.ts';
@@ -74,6 +75,8 @@ export class EntryMachine {
   keeper: ProxyController;
   /** The logs of the keeper and of HAProxy. */
   log = '';
+  requestLog = '';
+  trustedProxies: TrustedProxies | undefined;
   /** The keeper's clock is ahead by this time. */
   skippedMs = 0;
   readonly #clock: Clock = {
@@ -102,13 +105,14 @@ export class EntryMachine {
 
   /** Starts HAProxy as the agent does. */
   async start(isOffline = false): Promise<void> {
-    await this.keeper.provide({ isOffline }, this.#end.signal);
+    await this.keeper.provide({ isOffline, trustedProxies: this.trustedProxies }, this.#end.signal);
     await this.restartHaproxy();
     this.setLeaving(false);
   }
 
   setLeaving(isLeaving: boolean): void {
-    this.keeper.setUnit({ isLaunched: true, hasProcesses: true, isLeaving });
+    const { trustedProxies } = this;
+    this.keeper.setUnit({ isLaunched: true, hasProcesses: true, isLeaving, trustedProxies });
   }
 
   async restartHaproxy(): Promise<void> {
@@ -130,8 +134,9 @@ export class EntryMachine {
     this.#haproxy = spawn(this.#program, args, {
       ...user,
       cwd: '/',
-      stdio: ['ignore', 'ignore', 'pipe'],
+      stdio: ['ignore', 'pipe', 'pipe'],
     });
+    this.#haproxy.stdout?.on('data', (chunk: Buffer) => (this.requestLog += chunk.toString()));
     this.#haproxy.stderr?.on('data', (chunk: Buffer) => (this.log += chunk.toString()));
     await this.until(async () => (await this.host.inspect()) !== null);
   }
@@ -221,13 +226,13 @@ export class EntryMachine {
     return response.statusCode === 200 ? body : (response.statusCode ?? 0);
   }
 
-  /** Starts a program that answers with its name, echoes on a WebSocket, and drops `/crash`. */
+  /** Starts a program that answers with its name, echoes on a WebSocket, drops `/crash` and ignores `/hang`. */
   async program(name: string, ip = '127.0.0.1'): Promise<Copy> {
     const requests: http.IncomingMessage[] = [];
     const server = http.createServer((request, response) => {
       requests.push(request);
       if (request.url === '/crash') request.socket.destroy();
-      else request.resume().on('end', () => response.end(name));
+      else if (request.url !== '/hang') request.resume().on('end', () => response.end(name));
     });
     server.on('upgrade', (_, socket) => {
       socket.write(

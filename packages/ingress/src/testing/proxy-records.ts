@@ -1,6 +1,6 @@
 import { Listeners, StoreUnavailableError } from '@muster/core';
 import type { Address, Credential, WatchedRecords, RecordCacheSnapshot } from '@muster/core';
-import type { AcmeAccount, ProxyRegistry, RouteHost } from '@muster/core/routes';
+import type { AcmeAccount, ProxyRegistry, Route, RouteHost } from '@muster/core/routes';
 import type { ProxyDependencies } from '../proxy/proxy-state.ts';
 
 class Records<T> implements WatchedRecords<T> {
@@ -82,6 +82,18 @@ export class ProxyRecords {
       .map(({ host, pathname }) => ({ host, path: pathname, isPlain: true, port }));
     const place = { unit, machine: 'm', hostname: 'm', ip: '127.0.0.1', ports: [] };
     this.addresses.put(unit, { ...place, isUp: true, routes, modRevision: 1, ...more });
+  }
+
+  /** Gives the only path of a host these settings. */
+  configure(host: string, settings: Partial<Route>): void {
+    const paths = [{ path: '/', isPlain: true, ...settings }];
+    this.routes.put(host, { host, project: null, paths, modRevision: ++this.revision });
+  }
+
+  /** Like `copy`, for a copy whose file has settings for its route. */
+  configuredCopy(unit: string, port: number, settings: Partial<Route>): void {
+    const routes = [{ host: 'a.test', path: '/', isPlain: true, port, ...settings }];
+    this.copy(unit, port, [], { routes });
   }
 
   /** @param hosts - those of a certificate */

@@ -32,6 +32,15 @@ const route = Type.Object(
     host: Type.String(),
     path: Type.String(),
     isPlain: Type.Boolean({ description: 'Whether the route is plain HTTP (`http://`).' }),
+    auth: Type.Optional(stringList('The credentials of `RouteAuth=`. Each has to know the user.')),
+    allow: Type.Optional(
+      stringList(
+        'The lists of `RouteAllow=`, each with spaces between its networks. A client has to be in each.',
+      ),
+    ),
+    redirectTo: Type.Optional(
+      Type.String({ description: 'The host to which a host of `RouteRedirectFrom=` leads.' }),
+    ),
     project: nullableString(
       'The project that owns the host. null: the units outside of projects own it.',
     ),

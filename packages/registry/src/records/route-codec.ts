@@ -9,6 +9,11 @@ export const routePathFields: field.FieldReaderTable<RoutePath> = {
   path: field.text,
   isPlain: field.flag,
   wasPlain: field.trueOrAbsent,
+  auth: field.optional(field.texts),
+  allow: field.optional(field.texts),
+  redirectTo: field.optional(field.text),
+  hasAffinity: field.trueOrAbsent,
+  timeoutMs: field.optional(field.count),
 };
 
 export const { encode: encodeRouteHost, parse: parseRouteHost } = namedCodec<RouteHost, 'host'>(

@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '@muster/core';
 import { isRolledOut, unitFactsIn, currentProjectRevision, withoutSurgePrefix } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
-import { autoPort, routeHostRefsOf, routeKey } from '@muster/core/routes';
+import { autoPort, routeHostRefsOf, routeKey, strictestAccessRules } from '@muster/core/routes';
 import type { Route } from '@muster/core/routes';
 import type { CopyAddressFields } from '../model/copy-address.ts';
 
@@ -92,7 +92,12 @@ export function withRoutesInHandover(
     .flatMap((each) => each?.routes ?? [])
     .filter((route) => seen.size < seen.add(routeKey(route)).size)
     .filter((route) => awaitsOtherUnit(snapshot, unit, route))
-    .map((route) => ({ ...route, port: portFor(route, address) }));
+    // The copy may run a new version by now, whose access rules have to cover this route too.
+    .map((route) => ({
+      ...route,
+      ...strictestAccessRules([route, ...routes]),
+      port: portFor(route, address),
+    }));
   return kept.length === 0 ? address : { ...address, routes: [...routes, ...kept] };
 }
 

@@ -108,7 +108,8 @@ function asDown({ unit, machine, ip, hostname, ports, routes }: Address): CopyAd
 }
 
 function routesText({ routes = [] }: CopyAddressFields): string {
-  return routes.map(({ host, path, isPlain, port }) => `${host}${path} ${isPlain} ${port}`).join();
+  // The fields are sorted, because their order differs between parsed files and stored records.
+  return routes.map((route) => JSON.stringify(route, Object.keys(route).sort())).join();
 }
 
 function isSame(a: Address | undefined, b: CopyAddressFields): boolean {

@@ -1,7 +1,7 @@
 import { failureBlockingNewFile } from '@muster/core';
 import type { UnitAddressesWrite, ClusterSnapshot } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
-import { certificateFinder, routeHostRefs } from '@muster/core/routes';
+import { certificateFinder, routeHostRefs, strictestAccessRules } from '@muster/core/routes';
 import type {
   CertificateCredential,
   RouteHostRef,
@@ -47,7 +47,9 @@ export function planRouteHostOwners(
     const before = stored?.paths ?? [];
     const planned = pathsOf(before, wanted, copies);
     const mayStayPlain = stored?.project === project && !isLoaded(snapshot, certificateOf(host));
-    const paths = mayStayPlain ? planned.map((path) => withPlainPast(path, before)) : planned;
+    const paths = planned
+      .map((path) => (mayStayPlain ? withPlainPast(path, before) : path))
+      .map((path) => withSettings(path, wanted, copies));
     if (stored?.project !== project || JSON.stringify(paths) !== JSON.stringify(stored.paths))
       writes.push({ host, modRevision: 0, ...stored, project, paths });
     else if (uses.length + copies.length === 0) unused.push(stored);
@@ -110,6 +112,30 @@ function pathsOf(
     .sort((a, b) => (a.path < b.path ? -1 : 1));
 }
 
+/**
+ * Adds the settings of a path. The access rules of all files and copies count, so that no version
+ * is served without its own. Only the files decide on a redirect, or two hosts could form a loop.
+ * The fields have the order of the stored record, with which they are compared as JSON.
+ */
+function withSettings(
+  route: RoutePath,
+  wanted: readonly RoutePath[],
+  copies: readonly RoutePath[],
+): RoutePath {
+  const inFiles = wanted.filter(({ path }) => path === route.path);
+  const all = [...inFiles, ...copies.filter(({ path }) => path === route.path)];
+  const targets = (inFiles.length > 0 ? inFiles : all).map(({ redirectTo }) => redirectTo);
+  const redirectTo = targets.includes(undefined) ? undefined : targets.sort()[0];
+  const timeoutMs = all.reduce((longest, each) => Math.max(longest, each.timeoutMs ?? 0), 0);
+  return {
+    ...route,
+    ...strictestAccessRules(all),
+    ...(redirectTo !== undefined && { redirectTo }),
+    ...(all.some(({ hasAffinity }) => hasAffinity) && { hasAffinity: true as const }),
+    ...(timeoutMs > 0 && { timeoutMs }),
+  };
+}
+
 /** Keeps plain HTTP for a path that switches to HTTPS, until the host has a certificate. */
 function withPlainPast(next: RoutePath, stored: readonly RoutePath[]): RoutePath {
   const before = stored.find(({ path }) => path === next.path);
@@ -138,10 +164,10 @@ function copyPaths(
     for (const machine of remove) after.delete(machine);
     for (const address of put) after.set(address.machine, address);
     for (const { isUp, routes = [] } of after.values()) {
-      for (const { host, path, isPlain } of routes) {
-        const paths = byHost.get(host) ?? [];
-        paths.push({ path, isPlain, isUp });
-        byHost.set(host, paths);
+      for (const route of routes) {
+        const paths = byHost.get(route.host) ?? [];
+        paths.push({ ...route, isUp });
+        byHost.set(route.host, paths);
       }
     }
   }

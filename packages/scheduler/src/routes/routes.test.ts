@@ -204,3 +204,40 @@ test('a large cluster plans its routes once a second, and whenever their address
   cluster.now += 1_000;
   expect(decide().writes).toHaveLength(1);
 });
+
+describe('access rules', () => {
+  const instances = ['web@1.service', 'web@2.service'];
+  const guarded = `${shop}\nRouteAuth=users\nRouteAllow=10.0.0.0/8`;
+  const rules = { auth: ['users'], allow: ['10.0.0.0/8'] };
+  const open = { path: '/', isPlain: false };
+  const pathOf = ({ cluster }: RoutedCluster) => cluster.routes.get('shop.test')?.paths[0];
+
+  test.each([
+    ['added', shop, guarded, { ...open, ...rules }],
+    ['removed', guarded, shop, open],
+  ])('hold while any copy runs the version that has them, when they are %s', (_, a, b, last) => {
+    const c = new RoutedCluster(3).run(instances, checked('v1', a));
+    c.roll(instances, checked('v2', b));
+    const seen: unknown[] = [];
+    c.finish(() => {
+      const states = [...c.cluster.states.values()].flatMap((each) => [...each.values()]);
+      const isNeeded = states.some(
+        ({ hash, activeState }) =>
+          activeState === 'active' && c.cluster.files.get(hash)?.includes('RouteAuth'),
+      );
+      if (isNeeded) seen.push(pathOf(c));
+    });
+    expect(seen).not.toEqual([]);
+    expect(seen).toEqual(seen.map(() => ({ ...open, ...rules })));
+    expect(pathOf(c)).toEqual(last);
+  });
+
+  test('of all units of a route count, and reach the addresses without a restart', () => {
+    const c = running(2).run([api], checked('v1', guarded));
+    c.roll([web], checked('v1', `${shop}\nRouteAllow=::1`));
+    c.finish();
+    expect(pathOf(c)).toEqual({ ...open, auth: ['users'], allow: ['10.0.0.0/8', '::1'] });
+    const [address] = c.cluster.addresses.get(web)?.values() ?? [];
+    expect(address?.routes).toMatchObject([{ allow: ['::1'] }]);
+  });
+});

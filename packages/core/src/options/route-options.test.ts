@@ -1,0 +1,99 @@
+import { keptUnitFileExcerpt } from '../recovery/kept.ts';
+import { parsePasswordFile } from '../routes/password-file.ts';
+import { unitFactsOf } from '../unit-facts/unit-facts.ts';
+import { parseUnitFile } from '../unit-file/parser.ts';
+import { parseRequirements } from './requirements.ts';
+
+const routed = 'Ports=80;Route=a.test';
+const proxy = 'Global=yes;Ports=80 443;Proxy=haproxy';
+const textOf = (fleet: string): string =>
+  `[Service]\nExecStart=/bin/web\n[X-Fleet]\n${fleet.replaceAll(';', '\n')}\n`;
+const read = (fleet: string, name = 'web.service') =>
+  parseRequirements(parseUnitFile(textOf(fleet)), name);
+
+test('the settings apply to each route, also in the excerpt of a kept unit', () => {
+  const fleet = `${routed};RouteRedirectFrom=%i.a.test;RouteAuth=%p-users;RouteAllow=10.0.0.0/8, ::1;RouteAllow=1.2.3.4;RouteAffinity=cookie;RouteProtocol=h2c;RouteTimeoutSec=1min 30s`;
+  const route = {
+    host: 'a.test',
+    path: '/',
+    isPlain: false,
+    port: 80,
+    auth: ['web-users'],
+    allow: ['1.2.3.4 10.0.0.0/8 ::1'],
+    hasAffinity: true,
+    isH2c: true,
+    timeoutMs: 90_000,
+  };
+  const routes = [route, { ...route, host: 'www.a.test', redirectTo: 'a.test' }];
+  const name = 'web@www.service';
+  expect(read(fleet, name)).toMatchObject({ requirements: { routes }, problems: [], warnings: [] });
+  expect(unitFactsOf(name, keptUnitFileExcerpt(textOf(fleet))).routing.routes).toEqual(routes);
+  expect(read(fleet, 'web@.service')).toMatchObject({
+    requirements: { routes: [route] },
+    problems: [],
+  });
+});
+
+test.each([
+  ['RouteAuth=two words', 'needs the name of a credential'],
+  ['RouteAuth=%i', 'needs the name of a credential'],
+  ['RouteAuth=route-tls.shop', 'needs the name of a credential'],
+  ['RouteAllow=10.0.0.0/33', 'is no IP address or network'],
+  ['RouteAllow=10.0.0.0/8 office.test', 'has "office.test"'],
+  ['RouteAllow=""', 'is no IP address or network'],
+  ['RouteAllow=,', 'is no IP address or network'],
+  ['RouteAllow=::1 }', 'has "}"'],
+])('a unit with %s is refused, and has no routes', (line, problem) => {
+  expect(read(`${routed};${line}`)).toMatchObject({
+    requirements: { routes: [] },
+    problems: [expect.stringContaining(problem)],
+  });
+});
+
+test.each([
+  [`${routed};RouteAffinity=yes`, 'write cookie or none'],
+  [`${routed};RouteProtocol=grpc`, 'write h2c or http'],
+  [`${routed};RouteTimeoutSec=0`, 'is too short'],
+  [`${routed};RouteRedirectFrom=a.test`, 'is also in Route='],
+  [`${routed};RouteRedirectFrom=https://b.test`, 'needs a DNS name'],
+  [`${proxy};TrustedProxies=0.0.0.0/0`, 'would let every client choose its address'],
+  [`${proxy};ProxyProtocol=yes`, 'add TrustedProxies='],
+  [`${proxy};TrustedProxies=::1;ProxyProtocol=v2`, 'is neither yes nor no'],
+])('%s is refused', (fleet, problem) => {
+  expect(read(fleet).problems).toEqual([expect.stringContaining(problem)]);
+});
+
+test.each([
+  [`${proxy};RouteAllow=::1`, 'move it to the unit with Route='],
+  [`${routed};TrustedProxies=::1`, 'move it to the unit with Proxy='],
+  ['Ports=80;Route=http://a.test;RouteAuth=users', 'unencrypted'],
+])('%s gets a warning', (fleet, warning) => {
+  expect(read(fleet).warnings).toEqual([expect.stringContaining(warning)]);
+});
+
+describe('a password file', () => {
+  const bcrypt = (cost: string): string => `$2y$${cost}$${'a'.repeat(53)}`;
+  const sha = (rounds: string): string => `$6$${rounds}salt$${'a'.repeat(86)}`;
+
+  test('may have comments, and come from Windows', () => {
+    const text = `\uFEFF# staff\r\nann:${bcrypt('05')}\r\n\r\nb@c.test:${sha('rounds=10000$')}`;
+    expect([...parsePasswordFile(text)]).toEqual([
+      ['ann', bcrypt('05')],
+      ['b@c.test', sha('rounds=10000$')],
+    ]);
+  });
+
+  test.each([
+    ['', 'it has no user'],
+    ['sesame', 'line 1 is not USER:HASH'],
+    ['ann:sesame', 'line 1 has no bcrypt or SHA-2 hash'],
+    ['ann:$apr1$sesame$aaaaaaaaaaaaaaaaaaaaaa', 'has no bcrypt or SHA-2 hash'],
+    [`ann:${sha('')}' groups sesame`, 'has no bcrypt or SHA-2 hash'],
+    [`ann:${bcrypt('10')}`, 'slow enough to stall the proxy'],
+    [`ann:${sha('rounds=656000$')}`, 'slow enough to stall the proxy'],
+    [`ann:${sha('')}\nann:${sha('')}`, 'line 2 repeats the user'],
+  ])('%j is refused without being quoted', (text, problem) => {
+    expect(parsePasswordFile(text)).toContain(problem);
+    expect(parsePasswordFile(text)).not.toContain('sesame');
+  });
+});

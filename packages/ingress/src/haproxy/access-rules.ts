@@ -1,0 +1,58 @@
+import type { RouteAccessRules, RoutePath } from '@muster/core/routes';
+import { enforcesAccessRules, routeKey } from '@muster/core/routes';
+import { backendNameOf, haproxyServerName } from './tables.ts';
+import type { BackendServer, BackendTable, BackendTables } from './tables.ts';
+
+type Hosts = Iterable<{ readonly host: string; readonly paths: readonly RoutePath[] }>;
+
+function rulesByBackend(hosts: Hosts): Map<string, RouteAccessRules> {
+  return new Map(
+    [...hosts].flatMap(({ host, paths }) =>
+      paths.map((each) => [backendNameOf(routeKey({ host, path: each.path })), each] as const),
+    ),
+  );
+}
+
+/**
+ * Keeps a copy out of a table until HAProxy has loaded its access rules, which takes a reload. A
+ * copy that is in the table already stays, so that a change of its rules fails no request.
+ * @param before - the last result
+ * @param versions - the hosts of each configuration that HAProxy has, or is about to get
+ */
+export function withoutUnguardedServers(
+  tables: BackendTables,
+  before: BackendTables,
+  versions: readonly Hosts[],
+): BackendTables {
+  if (!Object.values(tables).some(({ servers }) => servers.some(({ rules }) => rules)))
+    return tables;
+  const known = versions.map(rulesByBackend);
+  const guard = (backend: string, table: BackendTable): BackendTable => {
+    const loaded = known.flatMap((rules) => rules.get(backend) ?? []);
+    const present = new Set(before[backend]?.servers.map(identityOf));
+    const servers = table.servers.filter(
+      ({ rules, ...server }) =>
+        rules === undefined ||
+        present.has(identityOf(server)) ||
+        (loaded.length > 0 && loaded.every((each) => enforcesAccessRules(each, rules))),
+    );
+    if (servers.length === table.servers.length) return table;
+    // Requests must not wait for these copies, because waiting requests delay the reload.
+    return { ...table, servers, holds: servers.length > 0 };
+  };
+  return Object.fromEntries(
+    Object.entries(tables).map(([backend, table]) => [backend, guard(backend, table)]),
+  );
+}
+
+function identityOf(server: BackendServer): string {
+  return `${server.unit} ${haproxyServerName(server)}`;
+}
+
+/** Whether a backend that exists in both configurations gets an access rule that it lacks now. */
+export function addsAccessRule(present: Hosts, next: Hosts): boolean {
+  const loaded = rulesByBackend(present);
+  return [...rulesByBackend(next)].some(
+    ([backend, rules]) => !enforcesAccessRules(loaded.get(backend) ?? rules, rules),
+  );
+}
