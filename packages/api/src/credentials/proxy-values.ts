@@ -1,6 +1,11 @@
 import { InvalidInputError } from '@muster/core';
 import type { ClusterSnapshot, CredentialWrite } from '@muster/core';
-import { parsePasswordFile, proxyCredentialPrefixes, routeHostProblem, routePasswordCredentials } from '@muster/core/routes';
+import {
+  parsePasswordFile,
+  proxyCredentialPrefixes,
+  routeHostProblem,
+  routePasswordCredentials,
+} from '@muster/core/routes';
 import { parseKeyAndCertChain } from './own-certificate.ts';
 
 type Content = Pick<CredentialWrite, 'value' | 'certificate'>;

@@ -444,7 +444,10 @@ const remedies: readonly (readonly [names: RegExp, remedy: string])[] = [
   [/^Global$/, 'write a template, and give it a number of instances in muster.yaml'],
   [/Machine(?:Boot)?ID$/, 'choose machines with MachineMetadata=, or write Sticky=yes'],
   [/^X-Con(?:dition|flicts)/, 'write MachineOf=, MachineMetadata= or Conflicts='],
-  [/^(?:Proxy|Certificates|TrustedProxies|ProxyProtocol)$/, 'write Route=, and leave the proxy to an admin'],
+  [
+    /^(?:Proxy|Certificates|TrustedProxies|ProxyProtocol)$/,
+    'write Route=, and leave the proxy to an admin',
+  ],
   [/^Accept$/, 'remove it, and let one service accept all connections'],
 ];
 

@@ -8,7 +8,8 @@ import { Lab, longLease, untilText } from '@muster/lab/lab';
 jest.setTimeout(240_000);
 
 /** The password is `secret`. */
-const ann = 'ann:$6$abcdefgh$ltjgWl6579NluT/Vi1nwEvcil.G5Nbc4NiXZaNGStk8PSwGfQv72N2CKPPrVACtLtip/cZ/1GM/O6IND4WQhG.';
+const ann =
+  'ann:$6$abcdefgh$ltjgWl6579NluT/Vi1nwEvcil.G5Nbc4NiXZaNGStk8PSwGfQv72N2CKPPrVACtLtip/cZ/1GM/O6IND4WQhG.';
 const shipped = readFileSync(resolve(__dirname, '../../../../units/proxy/proxy.service'), 'utf8');
 const lab = new Lab();
 const [project, files] = [new Outside(lab), new Outside(lab)];
@@ -50,7 +51,8 @@ RouteAllow=192.0.2.0/24
   expect(await musterctl('apply', '--yes', project.directory)).toMatch(
     /^1 [^]*RouteAuth=site-users lets nobody in, because it is not set/,
   );
-  const set = (text: string) => musterctl('credential', 'set', 'site-users', files.write('u', text));
+  const set = (text: string) =>
+    musterctl('credential', 'set', 'site-users', files.write('u', text));
   expect(await set('ann:secret')).toMatch(/^[12] .*line 1 has no bcrypt or SHA-2 hash/);
   expect(await set(ann)).toMatch(/^0 [^]*has loaded it/);
   expect(await musterctl('routes')).toContain(

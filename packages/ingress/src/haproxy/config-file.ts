@@ -8,7 +8,13 @@ import {
 } from '@muster/core/routes';
 import type { RoutePath, TrustedProxies } from '@muster/core/routes';
 import { networkAclLines, trustedProxyLines } from './client-address.ts';
-import { backendNameOf, dummyServerName, enabledServerNames, h2cServerOptions, serverArguments } from './tables.ts';
+import {
+  backendNameOf,
+  dummyServerName,
+  enabledServerNames,
+  h2cServerOptions,
+  serverArguments,
+} from './tables.ts';
 import type { BackendTables } from './tables.ts';
 
 /** One revision of a credential that the proxy uses: a certificate, or HAProxy directives. */

@@ -1,7 +1,17 @@
 import type { Credential, Revision, RecordCacheSnapshot } from '@muster/core';
 import type { AcmeAccount, RouteHost } from '@muster/core/routes';
-import { certificateFinder, isProxyCredential, proxyCredentialPrefixes, routePasswordCredentials } from '@muster/core/routes';
-import type { PasswordFile, ProxyCredential, StaticProxyConfig, ProxyVirtualHost } from './config-file.ts';
+import {
+  certificateFinder,
+  isProxyCredential,
+  proxyCredentialPrefixes,
+  routePasswordCredentials,
+} from '@muster/core/routes';
+import type {
+  PasswordFile,
+  ProxyCredential,
+  StaticProxyConfig,
+  ProxyVirtualHost,
+} from './config-file.ts';
 
 export interface ProxyConfigInputs {
   readonly routes: RecordCacheSnapshot<RouteHost>;
@@ -10,7 +20,10 @@ export interface ProxyConfigInputs {
 }
 
 /** The desired proxy configuration, before its credentials are fetched and validated. */
-export interface DesiredProxyConfig extends Pick<StaticProxyConfig, 'directives' | 'thumbprint' | 'trustedProxies'> {
+export interface DesiredProxyConfig extends Pick<
+  StaticProxyConfig,
+  'directives' | 'thumbprint' | 'trustedProxies'
+> {
   /** The credentials of `RouteAuth=`. One that is not set has the revision 0. */
   readonly passwords?: readonly ProxyCredential[];
   readonly hosts: readonly Omit<ProxyVirtualHost, 'isClosed'>[];

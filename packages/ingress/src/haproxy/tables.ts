@@ -3,7 +3,10 @@ import type { Address, RecordCacheSnapshot } from '@muster/core';
 import type { RouteBackend } from '@muster/core/routes';
 import { backendsByRoute, activeBackends } from '@muster/core/routes';
 
-export type BackendServer = Pick<RouteBackend, 'unit' | 'machine' | 'ip' | 'port' | 'isH2c' | 'rules'>;
+export type BackendServer = Pick<
+  RouteBackend,
+  'unit' | 'machine' | 'ip' | 'port' | 'isH2c' | 'rules'
+>;
 
 export interface BackendTable {
   readonly servers: readonly BackendServer[];

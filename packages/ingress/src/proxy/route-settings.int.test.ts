@@ -13,7 +13,8 @@ jest.setTimeout(120_000);
 
 const a = 'http://a.test/';
 /** The password of both is `secret`. */
-const ann = 'ann:$6$abcdefgh$ltjgWl6579NluT/Vi1nwEvcil.G5Nbc4NiXZaNGStk8PSwGfQv72N2CKPPrVACtLtip/cZ/1GM/O6IND4WQhG.';
+const ann =
+  'ann:$6$abcdefgh$ltjgWl6579NluT/Vi1nwEvcil.G5Nbc4NiXZaNGStk8PSwGfQv72N2CKPPrVACtLtip/cZ/1GM/O6IND4WQhG.';
 const bob = 'bob:$2y$05$abcdefghijklmnopqrstuuOQiyCxlgf/oeuTqixKmWdcYUh4Hjl0a';
 const [balancer, office, stranger] = ['127.0.0.2', '127.0.0.3', '127.0.0.4'];
 
@@ -143,8 +144,14 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
       for (const [localAddress, header, client] of cases) {
         const headers = { 'x-forwarded-for': header };
         const answer = await entry.ask(a, { agent, method, localAddress, headers });
-        const seen = answer === 'first' ? first.requests.at(-1)?.headers['x-forwarded-for'] : answer;
-        expect([method, localAddress, header, seen]).toEqual([method, localAddress, header, client]);
+        const seen =
+          answer === 'first' ? first.requests.at(-1)?.headers['x-forwarded-for'] : answer;
+        expect([method, localAddress, header, seen]).toEqual([
+          method,
+          localAddress,
+          header,
+          client,
+        ]);
       }
     }
     agent.destroy();

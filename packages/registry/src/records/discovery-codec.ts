@@ -20,7 +20,12 @@ export const { encodeWithoutNonce: encodeAddress, parse: parseAddress } =
     ports: field.objects({ port: field.count, protocol: field.text }),
     isUp: field.flag,
     routes: field.optional(
-      field.objects({ host: field.text, ...routePathFields, port: field.count, isH2c: field.trueOrAbsent }),
+      field.objects({
+        host: field.text,
+        ...routePathFields,
+        port: field.count,
+        isH2c: field.trueOrAbsent,
+      }),
     ),
     isFailing: field.trueOrAbsent,
     isStandby: field.trueOrAbsent,
