@@ -31,10 +31,10 @@ export function normalizeProxyCredential(name: string, value: Buffer, now: numbe
 export function assertValidRoutePasswords(
   { routes }: ClusterSnapshot,
   name: string,
-  value: Buffer,
+  value: Uint8Array,
 ): void {
   if (!routePasswordCredentials(routes.values()).includes(name)) return;
-  const users = parsePasswordFile(value.toString());
+  const users = parsePasswordFile(Buffer.from(value).toString());
   if (typeof users === 'string')
     throw new InvalidInputError(`${name} is the password file of RouteAuth=, but ${users}`);
 }

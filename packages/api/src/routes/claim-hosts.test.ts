@@ -71,10 +71,17 @@ test('a redirected host is claimed too, and needs a new musterd on all machines'
   await expect(start('blog', redirecting('shop.test'))).rejects.toThrow('belongs to project shop');
   await start('blog', redirecting('www.test'));
   expect((await stored()).routes.has('www.test')).toBe(true);
+  await expect(start('www', routedFile('www.test'))).rejects.toThrow('disagree on whether');
   fixture.cluster.addMachine('old', '10.0.0.2', { recordVersion: 14 });
   await expect(start('blog', redirecting('old.test'))).rejects.toThrow(
     /has RouteRedirectFrom=, but .* is too old/,
   );
+});
+
+test('a plan warns if a route loses an access rule', async () => {
+  await client.applyProject('shop', { units: [unit('web', `${shop}RouteAllow=::1\n`)] });
+  const plan = await client.planProject('shop', { units: [unit('web', shop)] });
+  expect(JSON.stringify(plan)).toContain('shop.test loses its RouteAllow=');
 });
 
 test('each way to store a unit is refused the host of another owner', async () => {

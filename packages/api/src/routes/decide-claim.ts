@@ -1,8 +1,11 @@
 import {
   dueUnitWrites,
   firstFewSentences,
+  groupBy,
   isRolledOut,
+  isSurgeName,
   parseUnitName,
+  templateOrName,
   unitFactsIn,
   currentProjectRevision,
   withoutSurgePrefix,
@@ -40,6 +43,7 @@ export function decideRouteHostClaim(
     ...refusals,
     secondProxy(snapshot, change, coming),
     tooManyRoutes(uses, change),
+    contradictoryRedirect(uses, change),
     ...change.units.map((unit) => tooManyEntries(snapshot, unit)),
   ];
   return { owners, refusals: reasons.filter((reason) => reason !== null) };
@@ -166,6 +170,27 @@ function tooManyRoutes(uses: readonly RouteHostRef[], change: RouteCheckInput): 
   const after = count([...staying, ...change.units.flatMap(usesOf)]);
   if (after <= Math.max(maxRoutes, count(before))) return null;
   return `the cluster would have ${after} routes, and its limit is ${maxRoutes}: remove some lines Route=, or destroy units that are not needed`;
+}
+
+/** Refuses a host that one unit redirects and another serves, or redirects elsewhere. */
+function contradictoryRedirect(uses: readonly RouteHostRef[], change: RouteCheckInput): string | null {
+  const replaced = replacedUnitNames(change);
+  const added = change.units.flatMap(usesOf);
+  const staying = uses.filter(
+    ({ source, unit }) => source === 'unit' && !replaced.has(unit) && !isSurgeName(unit),
+  );
+  const byRoute = groupBy([...added, ...staying], routeKey);
+  for (const use of added) {
+    const other = byRoute
+      .get(routeKey(use))
+      ?.find(
+        ({ unit, redirectTo }) =>
+          redirectTo !== use.redirectTo && templateOrName(unit) !== templateOrName(use.unit),
+      );
+    if (other !== undefined)
+      return `${use.unit} and ${other.unit} disagree on whether and where ${use.host} is redirected: remove it from Route= or RouteRedirectFrom= in one of them`;
+  }
+  return null;
 }
 
 function tooManyEntries(snapshot: ClusterSnapshot, unit: PendingUnitWrite): string | null {

@@ -1,4 +1,4 @@
-import { isSurgeName, shortList, unitFactsIn } from '@muster/core';
+import { groupBy, isSurgeName, shortList, unitFactsIn } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import {
   certificateFinder,
@@ -72,7 +72,7 @@ export function lostRouteWarnings(
     ...[...snapshot.units.keys()].filter((name) => !changed.has(name)).flatMap(stored),
     ...change.units.filter(({ desiredState }) => desiredState === 'launched'),
   ];
-  const served = new Set(after.flatMap(routesOf).map(routeKey));
+  const served = groupBy(after.flatMap(routesOf), routeKey);
   const hasProxy = after.some(({ facts }) => facts.routing.proxy);
   const newHosts = hostsOf(change.units.flatMap(routesOf)).filter(
     (host) => !snapshot.routes.get(host)?.paths.length && !hasDirectives(snapshot, host),
@@ -89,10 +89,28 @@ export function lostRouteWarnings(
       open.length > 0 &&
         guarded.length > 0 &&
         `${shortList(guarded.map((host) => proxyCredentialPrefixes.directives + host))} does not apply to ${shortList(open)}, so a password or access list in it does not either: set ${proxyCredentialPrefixes.directives}${open[0]} first`,
+      ...lostRuleWarnings(routesOf(unit), served),
       orphans.length > 0 && `no proxy is left to serve ${shortList(orphans)}`,
     ].filter((warning) => warning !== false);
   };
   return new Map(before.map((unit) => [unit.name, warningsOf(unit)]));
+}
+
+/** @param served - the routes after the change, by `routeKey` */
+function lostRuleWarnings(
+  before: readonly Route[],
+  served: ReadonlyMap<string, readonly Route[]>,
+): string[] {
+  const options = [
+    ['auth', 'RouteAuth='],
+    ['allow', 'RouteAllow='],
+  ] as const;
+  return options.flatMap(([rule, option]) => {
+    const opened = before.filter(
+      (route) => route[rule] && served.get(routeKey(route))?.every((next) => !next[rule]),
+    );
+    return opened.length === 0 ? [] : `${shortList(opened.map(nameOf))} loses its ${option}`;
+  });
 }
 
 function routesOf({ facts }: PendingUnitWrite): readonly Route[] {

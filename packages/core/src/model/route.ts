@@ -9,9 +9,9 @@ export const autoPortRange = { first: 20_000, last: 29_999 } as const;
 /** A request has to pass each entry. There are several where the units of a route differ. */
 export interface RouteAccessRules {
   /** `RouteAuth=`: the credentials that contain password files. */
-  readonly auth?: readonly string[] | undefined;
+  readonly auth?: readonly string[];
   /** `RouteAllow=`: each entry is a list of networks, separated by spaces. */
-  readonly allow?: readonly string[] | undefined;
+  readonly allow?: readonly string[];
 }
 
 /** `TrustedProxies=` and `ProxyProtocol=`: the senders that may state a client's address. */
@@ -19,6 +19,9 @@ export interface TrustedProxies {
   readonly networks: readonly string[];
   readonly hasProxyProtocol: boolean;
 }
+
+/** The default of `RouteTimeoutSec=`. */
+export const defaultRouteTimeoutMs = 300_000;
 
 export interface RoutePath extends RouteAccessRules {
   /** The path prefix: `/`, or segments without a trailing slash, like `/api/v1`. */
@@ -28,7 +31,7 @@ export interface RoutePath extends RouteAccessRules {
   /** Only in `RouteHost`: the path was plain HTTP, and stays so while it has no certificate. */
   readonly wasPlain?: true;
   /** The route comes from `RouteRedirectFrom=`, and redirects all requests to this host. */
-  readonly redirectTo?: string | undefined;
+  readonly redirectTo?: string;
   /** `RouteAffinity=cookie`. */
   readonly hasAffinity?: true | undefined;
   /** `RouteTimeoutSec=`. */

@@ -51,6 +51,8 @@ test.each([
 });
 
 test.each([
+  [`${proxy};RouteAllow=::1`, 'would protect nothing'],
+  [`${routed};[Service];RouteAuth=users`, 'would protect nothing'],
   [`${routed};RouteAffinity=yes`, 'write cookie or none'],
   [`${routed};RouteProtocol=grpc`, 'write h2c or http'],
   [`${routed};RouteTimeoutSec=0`, 'is too short'],
@@ -64,8 +66,8 @@ test.each([
 });
 
 test.each([
-  [`${proxy};RouteAllow=::1`, 'move it to the unit with Route='],
-  [`${routed};TrustedProxies=::1`, 'move it to the unit with Proxy='],
+  [`${proxy};RouteAffinity=cookie`, 'of the unit with Route='],
+  [`${routed};TrustedProxies=::1`, 'of the unit with Proxy='],
   ['Ports=80;Route=http://a.test;RouteAuth=users', 'unencrypted'],
 ])('%s gets a warning', (fleet, warning) => {
   expect(read(fleet).warnings).toEqual([expect.stringContaining(warning)]);
@@ -77,10 +79,10 @@ describe('a password file', () => {
 
   test('may have comments, and come from Windows', () => {
     const text = `\uFEFF# staff\r\nann:${bcrypt('05')}\r\n\r\nb@c.test:${sha('rounds=10000$')}`;
-    expect([...parsePasswordFile(text)]).toEqual([
-      ['ann', bcrypt('05')],
-      ['b@c.test', sha('rounds=10000$')],
-    ]);
+    expect(Array.from<unknown>(parsePasswordFile(text))).toEqual([
+['ann', bcrypt('05')],
+['b@c.test', sha('rounds=10000$')],
+]);
   });
 
   test.each([

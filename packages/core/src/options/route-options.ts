@@ -1,6 +1,7 @@
 import { credentialNameProblem, isProxyCredential } from '../model/credential.ts';
 import { routeHostProblem } from '../model/route.ts';
 import type { Route, RouteAccessRules, TrustedProxies } from '../model/route.ts';
+import { embeddedSectionPrefix } from '../quadlet/stored-text.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
 import { optionValues, parseSystemdBoolean } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
@@ -22,6 +23,12 @@ export const routeOptionNames = [
 
 /** The options of the proxy's unit that say how it learns a client's address. */
 export const trustedProxyOptionNames = ['TrustedProxies', 'ProxyProtocol'] as const;
+
+/** Maps each of these options to the one that it needs in the same unit. */
+const ownerOptions = new Map<string, string>([
+  ...routeOptionNames.map((name) => [name, 'Route'] as const),
+  ...trustedProxyOptionNames.map((name) => [name, 'Proxy'] as const),
+]);
 
 const maxRedirects = 20;
 /** The address record of each copy repeats the networks for each route, which limits both. */
@@ -120,14 +127,18 @@ export function readTrustedProxies(file: UnitFile): TrustedProxies | undefined |
   return `ProxyProtocol=${value} needs the addresses of the load balancer: add TrustedProxies=`;
 }
 
-/** Warns of those options that are in the file, although it lacks the one that they belong to. */
-export function orphanedOptionWarnings(
-  file: UnitFile,
-  options: readonly string[],
-  owner: string,
-): string[] {
-  if (lastFleetLine(file, owner) !== null) return [];
-  return options
-    .filter((option) => lastFleetLine(file, option) !== null)
-    .map((option) => `${option}= has no effect: move it to the unit with ${owner}=`);
+/** Finds options that have no effect where they are. For an access rule that is an error. */
+export function strayRouteOptions(file: UnitFile): UnitFileFindings {
+  const [problems, warnings] = [new Set<string>(), new Set<string>()];
+  for (const { section, name, value } of file.options) {
+    const owner = ownerOptions.get(name);
+    if (owner === undefined || value === '' || section.startsWith(embeddedSectionPrefix)) continue;
+    const isInFleet = section === fleetSection;
+    if (isInFleet && (lastFleetLine(file, owner) !== null || !lastFleetLine(file, name))) continue;
+    const remedy = `write it in [${fleetSection}] of the unit with ${owner}=`;
+    if (name === 'RouteAuth' || name === 'RouteAllow')
+      problems.add(`${name}=${value} would protect nothing: ${remedy}`);
+    else warnings.add(`${name}= has no effect: ${remedy}`);
+  }
+  return { problems: [...problems], warnings: [...warnings] };
 }

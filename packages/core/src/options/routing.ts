@@ -9,9 +9,9 @@ import { readRouteLines } from './route-lines.ts';
 import type { RouteParseContext } from './route-lines.ts';
 import {
   applyRouteOptions,
-  orphanedOptionWarnings,
   readTrustedProxies,
   routeOptionNames,
+  strayRouteOptions,
   trustedProxyOptionNames,
 } from './route-options.ts';
 
@@ -50,13 +50,9 @@ export function readRouting(
   if (typeof proxy === 'string') problems.push(proxy);
   if (typeof trusted === 'string') problems.push(trusted);
   if (isAuto) warnings.push(...autoPortWarnings(source));
-  // Most units have none of these options, and one search is faster than one for each.
-  if (source.file.options.some(({ name }) => /^(?:Route.|Trusted|Proxy.)/.test(name))) {
-    warnings.push(
-      ...orphanedOptionWarnings(source.file, routeOptionNames, 'Route'),
-      ...orphanedOptionWarnings(source.file, trustedProxyOptionNames, 'Proxy'),
-    );
-  }
+  const stray = strayRouteOptions(source.file);
+  problems.push(...stray.problems);
+  warnings.push(...stray.warnings);
   const findings = { problems, warnings };
   const trust = typeof trusted === 'object' && { trustedProxies: trusted };
   if (routes !== null) return { routing: { routes, routingOption: 'Route=' }, ...findings };

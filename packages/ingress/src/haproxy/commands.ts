@@ -1,4 +1,4 @@
-import { dummyServerName, enabledServerNames, serverArguments } from './tables.ts';
+import { dummyServerName, enabledServerNames, serverArguments, serverIdOf } from './tables.ts';
 import type { BackendTables } from './tables.ts';
 
 /** The state that HAProxy's newest worker reports. */
@@ -59,8 +59,10 @@ export function formatHaproxyCommand(command: HaproxyCommand): string {
   if (command.type === 'stay') return 'del acl #1 yes';
   const { type, backend, server } = command;
   if (type !== 'add') return `${type} server ${backend}/${server}`;
-  // With sticky sessions, HAProxy 2.6 gives a new server its cookie only after the second command.
-  return `add server ${backend}/${server} ${serverArguments(server, poolDefaults)};enable dynamic-cookie backend ${backend}`;
+  const add = `add server ${backend}/${server} ${serverArguments(server, poolDefaults)}`;
+  // The second command has an effect only if another server has that id. With sticky sessions,
+  // HAProxy 2.6 gives a new server its cookie only after the third.
+  return `${add} id ${serverIdOf(server)};${add};enable dynamic-cookie backend ${backend}`;
 }
 
 /** Queries HAProxy's state. The hash comes last, so a response that contains it is complete. */

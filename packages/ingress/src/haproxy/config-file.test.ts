@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import type { Address } from '../../../core/src/model/address.ts';
 import { commandsToSyncServers, formatHaproxyCommand } from './commands.ts';
 import { renderHaproxyConfig, renderCrtList } from './config-file.ts';
-import { backendNameOf, planBackendTables } from './tables.ts';
+import { backendNameOf, planBackendTables, serverIdOf } from './tables.ts';
 
 const site = { certificates: '/c', runtime: '/r', addresses: ['::'], httpPort: 80, httpsPort: 443 };
 const usual = { host: 'a.test', path: '/api', ip: '10.0.0.1', port: 81, thumbprint: 'print' };
@@ -66,8 +66,9 @@ test('an old server is disabled only once the new one is enabled', () => {
     );
   };
   const server = `server ${backend}/10.0.0.1:81`;
+  const add = `add ${server} 10.0.0.1:81 pool-max-conn -1 pool-purge-delay 5s`;
   expect(commandsFor({})).toEqual([
-    `add ${server} 10.0.0.1:81 pool-max-conn -1 pool-purge-delay 5s;enable dynamic-cookie backend ${backend}`,
+    `${add} id ${serverIdOf('10.0.0.1:81')};${add};enable dynamic-cookie backend ${backend}`,
     `enable ${server}`,
   ]);
   expect(commandsFor({ '10.0.0.1:81': false })).toEqual([`enable ${server}`]);

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { Revision } from '@muster/core';
 import {
+  defaultRouteTimeoutMs,
   proxyCredentialPrefixes,
   routeHostProblem,
   routeKey,
@@ -14,6 +15,7 @@ import {
   enabledServerNames,
   h2cServerOptions,
   serverArguments,
+  serverIdOf,
 } from './tables.ts';
 import type { BackendTables } from './tables.ts';
 
@@ -138,7 +140,7 @@ function sections(
     (host) => !served.has(host) && routeHostProblem(host) === null,
   );
   const passwords = (structure.passwords ?? []).filter(({ users }) => users.length > 0);
-  const shared = { tables, passwords, limit: connectionLimit(own) };
+  const shared = { tables, passwords, targets: redirectTargets(hosts), limit: connectionLimit(own) };
   return [
     section('global', [
       `description ${hash}`,
@@ -233,7 +235,7 @@ const defaults = [
   'timeout http-request 10s',
   'timeout http-keep-alive 75s',
   'timeout client 5m',
-  'timeout server 5m',
+  `timeout server ${defaultRouteTimeoutMs}ms`,
   'timeout tunnel 1h',
   'option srvtcpka',
   'srvtcpka-idle 10s',
@@ -324,7 +326,16 @@ function routing(
   ];
 }
 
+/** Returns the hosts that can take visitors. Until its target can, a redirected host is served. */
+function redirectTargets(hosts: readonly ProxyVirtualHost[]): Set<string> {
+  const usable = hosts.filter(
+    ({ certificate, paths }) => certificate !== null || paths.every(({ isPlain }) => isPlain),
+  );
+  return new Set(usable.map(({ host }) => host));
+}
+
 interface BackendContext {
+  readonly targets: ReadonlySet<string>;
   readonly tables: BackendTables;
   /** The password files that have users. */
   readonly passwords: readonly PasswordFile[];
@@ -344,17 +355,14 @@ function backends(served: ProxyVirtualHost, context: BackendContext, directives 
     const name = backendNameOf(routeKey({ host, path }));
     const enabled = enabledServerNames(context.tables[name]);
     return section(`backend ${name}`, [
-      routeHostProblem(redirectTo) === null &&
-        `http-request redirect prefix ${isPlain ? '' : 'https:'}//${redirectTo} code 308`,
+      ...(context.targets.has(redirectTo) ? redirect(redirectTo, route.isPlain) : []),
       !isPlain && `${withoutTls} unless { req.hdr(x-forwarded-proto) -m str https }`,
       isClosed && answer(503, 'The directives of this host are not loaded.'),
-      fairShare(context.limit),
+      ...fairShare(context.limit),
       ...accessLines(route, context.passwords),
       timeoutMs !== undefined && `timeout server ${timeoutMs}ms`,
       ...(route.hasAffinity && !ownCookie.test(directives) ? affinity(name, isPlain) : []),
-      ...[...enabled].map(
-        (server) => server !== dummyServerName && `server ${server} ${serverArguments(server)}`,
-      ),
+      ...serverLines([...enabled].filter((server) => server !== dummyServerName)),
       `server ${dummyServerName} 127.0.0.1:1 backup${enabled.has(dummyServerName) ? '' : ' disabled'}`,
       directives && withDynamicCookie(directives, host),
     ]);
@@ -365,9 +373,31 @@ function backends(served: ProxyVirtualHost, context: BackendContext, directives 
  * Keeps the last fifth of the connections for routes that use few, so that a hanging application
  * cannot block the others. `be_conn` also counts requests that share a connection of HTTP/2.
  */
-function fairShare(limit: number): string {
-  const [few, most] = [Math.ceil(limit / 20), Math.ceil(limit * 0.8)];
-  return `http-request deny deny_status 503 if { be_conn gt ${few} } { fe_conn gt ${most} } || { be_conn gt ${most} }`;
+function fairShare(limit: number): string[] {
+  const over = (counter: string, percent: number): string =>
+    `{ ${counter} gt ${Math.ceil((limit * percent) / 100)} }`;
+  return [
+    // This step is for applications with many routes, and for HTTP/2, which stays open after a 503.
+    `http-request reject if ${over('be_conn', 0.5)} ${over('fe_conn', 90)}`,
+    `http-request deny deny_status 503 if ${over('be_conn', 5)} ${over('fe_conn', 80)} || ${over('be_conn', 80)}`,
+  ];
+}
+
+function serverLines(names: readonly string[]): string[] {
+  const ids = new Set<number>();
+  return names.map((name) => {
+    // HAProxy refuses a file in which an id repeats.
+    const id = ids.size < ids.add(serverIdOf(name)).size ? ` id ${serverIdOf(name)}` : '';
+    return `server ${name} ${serverArguments(name)}${id}`;
+  });
+}
+
+function redirect(host: string, isPlain: boolean): string[] {
+  return [
+    `http-request redirect prefix ${isPlain ? '' : 'https:'}//${host} code 308`,
+    // Browsers would otherwise remember the redirect for ever, even after an undo.
+    'http-after-response set-header cache-control max-age=3600',
+  ];
 }
 
 function accessLines({ allow = [], auth = [] }: RoutePath, files: readonly PasswordFile[]): Line[] {

@@ -50,6 +50,11 @@ export function addressOfServerName(name: string): string {
   return name.replace(h2cPrefix, '');
 }
 
+/** HAProxy maps clients to servers by these ids, so they must be the same in all its processes. */
+export function serverIdOf(name: string): number {
+  return 1000 + (createHash('sha256').update(name).digest().readUInt32BE() >>> 2);
+}
+
 /** An HTTP/2 connection must close with its last stream, or it would count as an open request. */
 export const h2cServerOptions = 'proto h2 pool-max-conn 0';
 

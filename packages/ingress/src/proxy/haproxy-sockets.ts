@@ -9,7 +9,7 @@ import { firstHaproxyAlert } from './haproxy-check.ts';
 const responseTimeoutMs = 5_000;
 const reloadTimeoutMs = 120_000;
 /** A line has to fit into HAProxy's buffer of 16 kB. */
-const commandsPerLine = 40;
+const maxLineLength = 15_000;
 
 /** @param runtime - the directory of the sockets */
 export async function inspectHaproxy(runtime: string): Promise<HaproxyRuntimeState | null> {
@@ -27,10 +27,12 @@ export async function sendHaproxyCommands(
   runtime: string,
   commands: readonly HaproxyCommand[],
 ): Promise<void> {
-  for (let at = 0; at < commands.length; at += commandsPerLine) {
-    const batch = commands.slice(at, at + commandsPerLine);
-    await ask(join(runtime, 'admin.sock'), batch.map(formatHaproxyCommand).join(';'));
+  const lines: string[] = [];
+  for (const command of commands.map(formatHaproxyCommand)) {
+    const fits = (lines.at(-1)?.length ?? Infinity) + command.length < maxLineLength;
+    lines.push(fits ? `${lines.pop()};${command}` : command);
   }
+  for (const line of lines) await ask(join(runtime, 'admin.sock'), line);
 }
 
 /**

@@ -3,6 +3,8 @@ import { parsePasswordFile } from '@muster/core/routes';
 import type { PasswordFile, ProxyCredential } from '../haproxy/config-file.ts';
 import type { RefusedCredential } from './haproxy-driver.ts';
 
+const maxFailures = 4;
+
 interface FetchedPasswordFiles {
   readonly files: readonly PasswordFile[];
   /** The credentials whose present values could not be fetched. Their earlier values stay. */
@@ -23,11 +25,11 @@ export async function fetchPasswordFiles(
 ): Promise<FetchedPasswordFiles> {
   const files: PasswordFile[] = [];
   const deferred: ProxyCredential[] = [];
-  let problem: string | null = null;
+  const problems: string[] = [];
   const read = async (credential: ProxyCredential): Promise<PasswordFile | null> => {
     if (credential.revision === 0) return { ...credential, users: [], problem: 'it is not set' };
-    // After one failure, further fetches would only delay the other changes.
-    const value = problem === null ? await fetchValue(credential) : null;
+    // After several failures, further fetches would only delay the other changes.
+    const value = problems.length < maxFailures ? await fetchValue(credential) : null;
     if (value === null) return null;
     const users = parsePasswordFile(Buffer.from(value).toString());
     if (typeof users === 'string') return { ...credential, users: [], problem: users };
@@ -39,13 +41,13 @@ export async function fetchPasswordFiles(
     try {
       file ??= await read(credential);
     } catch (error) {
-      problem = `cannot get the credential ${credential.name}: ${messageOf(error)}`;
+      problems.push(`cannot get the credential ${credential.name}: ${messageOf(error)}`);
     }
     if (file === null) deferred.push(credential);
     file ??= old ?? null;
     if (file !== null) files.push(file);
   }
-  return { files, deferred, refused: files.flatMap(refusalOf), problem };
+  return { files, deferred, refused: files.flatMap(refusalOf), problem: problems[0] ?? null };
 }
 
 function refusalOf({ name, problem }: PasswordFile): RefusedCredential | [] {

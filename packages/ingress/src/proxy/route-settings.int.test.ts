@@ -158,10 +158,13 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
     await entry.until(() => /192\.0\.2\.7:\d+ .*"POST/.test(entry.requestLog));
   });
 
-  test('only a trusted proxy states the scheme, and a redirect keeps the path', async () => {
+  test('only a trusted proxy states the scheme, and a redirect waits for its target', async () => {
     entry.trustedProxies = { networks: [balancer], hasProxyProtocol: false };
     records.configure('a.test', { isPlain: false });
-    records.configure('www.test', { isPlain: false, redirectTo: 'a.test', auth: ['unset'] });
+    records.route('b.test');
+    records.configure('www.test', { redirectTo: 'b.test', auth: ['unset'] });
+    records.configure('old.test', { redirectTo: 'a.test' });
+    records.copy('old', first.port, ['old.test/']);
     await entry.start();
     const headers = { 'x-forwarded-proto': 'https' };
     for (const method of ['GET', 'POST']) {
@@ -170,7 +173,8 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
       expect(first.requests.at(-1)?.headers).toMatchObject(headers);
     }
     const moved = await respond('http://www.test/', { path: '/x?y' });
-    expect([moved.statusCode, moved.headers.location]).toEqual([308, 'https://a.test/x?y']);
+    expect([moved.statusCode, moved.headers.location]).toEqual([308, '//b.test/x?y']);
+    expect(await entry.ask('http://old.test/')).toBe('first');
   });
 
   test('the PROXY header counts only from a trusted proxy, and the health check needs none', async () => {
@@ -203,8 +207,12 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
       return (await text(response)) === 'later';
     });
     for (let i = 0; i < 4; i += 1) expect(await entry.ask(a, { localAddress })).toBe('later');
+    const addresses = Array.from({ length: 20 }, (_, i) => `127.0.3.${i + 1}`);
+    const choices = () => Promise.all(addresses.map((each) => entry.ask(a, { localAddress: each })));
+    const before = await choices();
     // A new process has the servers in another order, like the proxy of another machine.
     await entry.restartHaproxy();
+    expect(await choices()).toEqual(before);
     for (let i = 1; i < 10; i += 1) {
       const options = { headers: { cookie }, localAddress: `127.0.2.${i}` };
       expect(await entry.ask(a, options)).toBe('later');
@@ -253,6 +261,16 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
     expect(await Promise.all(refusals.slice(-1).map(text))).toEqual([
       expect.stringContaining('<h1>Temporarily unavailable</h1>'),
     ]);
+    const sessions = [];
+    while (sessions.length < 10) {
+      const session = http2.connect(`http://${entry.address}:${entry.httpPort}`);
+      sessions.push(session.on('error', () => undefined));
+      const stream = session.request({ ':authority': 'a.test' }).on('error', () => undefined);
+      await new Promise((resolve) => stream.resume().on('close', resolve));
+    }
+    const last = sessions.at(-1);
+    await entry.until(() => last?.destroyed === true);
+    for (const session of sessions) session.destroy();
     expect(await entry.ask('http://b.test/')).toBe('other');
     expect(await entry.ask('http://b.test/hang')).toBe(504);
     agent.destroy();

@@ -1,7 +1,7 @@
 import { failureBlockingNewFile } from '@muster/core';
 import type { UnitAddressesWrite, ClusterSnapshot } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
-import { certificateFinder, routeHostRefs, strictestAccessRules } from '@muster/core/routes';
+import { certificateFinder, defaultRouteTimeoutMs, routeHostRefs, strictestAccessRules } from '@muster/core/routes';
 import type {
   CertificateCredential,
   RouteHostRef,
@@ -124,15 +124,15 @@ function withSettings(
 ): RoutePath {
   const inFiles = wanted.filter(({ path }) => path === route.path);
   const all = [...inFiles, ...copies.filter(({ path }) => path === route.path)];
-  const targets = (inFiles.length > 0 ? inFiles : all).map(({ redirectTo }) => redirectTo);
-  const redirectTo = targets.includes(undefined) ? undefined : targets.sort()[0];
-  const timeoutMs = all.reduce((longest, each) => Math.max(longest, each.timeoutMs ?? 0), 0);
+  const targets = (inFiles.length > 0 ? inFiles : all).map(({ redirectTo = '' }) => redirectTo);
+  const [redirectTo = ''] = targets.sort();
+  const timeoutMs = Math.max(...new Set(all.map((each) => each.timeoutMs ?? defaultRouteTimeoutMs)));
   return {
     ...route,
     ...strictestAccessRules(all),
-    ...(redirectTo !== undefined && { redirectTo }),
+    ...(redirectTo !== '' && { redirectTo }),
     ...(all.some(({ hasAffinity }) => hasAffinity) && { hasAffinity: true as const }),
-    ...(timeoutMs > 0 && { timeoutMs }),
+    ...(timeoutMs !== defaultRouteTimeoutMs && { timeoutMs }),
   };
 }
 
