@@ -47,7 +47,6 @@ X-Fleet option Global=yes|Replaces=shop-db.service|MachineID=a|X-ConditionMachin
 X-Fleet option MemoryReservation=1M|CPUReservation=1|DiskReservation=1G|Proxy=haproxy|Certificates=internal
 X-Fleet option TrustedProxies=10.0.0.1|ProxyProtocol=yes
 X-Fleet credential RouteAuth=bank-users|RouteAuth=route-tls.shop|RouteAuth=shop-a bank-a
-X-Fleet host RouteRedirectFrom=bank.example.com|RouteRedirectFrom=shop.example.com bank.example.com
 X-Fleet dependency Conflicts=*|MachineOf=shop-a"bank-a|AvoidUnits=shop*|SpreadUnits=shop-a bank-a
 X-Fleet port Ports=80|Ports=8000,80|Ports=8090-8100|Ports=192.0.2.1:8000|Ports=%i|Check=tcp:8000
 X-Fleet port Check=http://:2379/health|Check="tcp:22"

@@ -11,17 +11,23 @@ export function networkAclLines(name: string, networks: readonly string[]): stri
   return lines.length > 0 ? lines : [`acl ${name} always_false`];
 }
 
-/**
- * Returns the frontend's rules that replace the address of a trusted proxy with its client's, and
- * put the client's scheme into `txn.scheme`. They need the ACL `relayed`.
- */
-export function trustedProxyLines(trusted: TrustedProxies | undefined): string[] {
+/** Declares the frontend's ACL `trusted`, and requires the PROXY header from these senders. */
+export function trustedConnectionLines(trusted: TrustedProxies | undefined): string[] {
   if (trusted === undefined) return [];
   const proxyProtocol = [
     // The unit's health check comes from the address that it connects to, and sends no header.
     'tcp-request connection set-var(sess.own) dst',
     'tcp-request connection expect-proxy layer4 if trusted !{ src,strcmp(sess.own) eq 0 }',
   ];
+  const acl = networkAclLines('trusted', trusted.networks);
+  return trusted.hasProxyProtocol ? [...acl, ...proxyProtocol] : acl;
+}
+
+/**
+ * Returns the frontend's rules that replace the address of a trusted proxy with its client's, and
+ * put the client's scheme into `txn.scheme`. They need the ACLs `trusted` and `relayed`.
+ */
+export function forwardedHeaderLines(): string[] {
   // Each rule changes `src`, so the walk from the right ends at the first untrusted address. An
   // entry that is no address ends it too, because a client may have written those before it.
   const walk = Array.from({ length: maxHops }, (_, hop) => `x-forwarded-for,-${hop + 1}`).flatMap(
@@ -32,8 +38,6 @@ export function trustedProxyLines(trusted: TrustedProxies | undefined): string[]
   );
   const scheme = 'req.hdr(x-forwarded-proto,-1),lower';
   return [
-    ...networkAclLines('trusted', trusted.networks),
-    ...(trusted.hasProxyProtocol ? proxyProtocol : []),
     `http-request set-var(txn.scheme) ${scheme} if trusted !relayed { ${scheme} -m str http https }`,
     ...walk,
   ];

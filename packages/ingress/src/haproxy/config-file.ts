@@ -8,7 +8,7 @@ import {
   routePathProblem,
 } from '@muster/core/routes';
 import type { RoutePath, TrustedProxies } from '@muster/core/routes';
-import { networkAclLines, trustedProxyLines } from './client-address.ts';
+import { forwardedHeaderLines, networkAclLines, trustedConnectionLines } from './client-address.ts';
 import {
   backendNameOf,
   dummyServerName,
@@ -157,9 +157,10 @@ function sections(
       // Keep-alive here lets the directives of a host enable keep-alive to its backend servers.
       'option http-keep-alive',
       ...binds(structure, site),
-      'acl relayed so_name newest',
-      ...trustedProxyLines(structure.trustedProxies),
+      ...trustedConnectionLines(structure.trustedProxies),
       ...ownPaths(structure),
+      'acl relayed so_name newest',
+      ...(structure.trustedProxies ? forwardedHeaderLines() : []),
       ...routing(hosts, own),
     ]),
     relay('newest', site),
@@ -206,6 +207,9 @@ function section(head: string, lines: readonly Line[]): string {
 function answer(status: number, text: string): string {
   return `http-request return status ${status} content-type text/plain string "${text}\\n"`;
 }
+
+/** HAProxy warns of rules that follow a final one without a condition. */
+const always = 'if TRUE';
 
 const unavailablePage = [
   '<!doctype html><html lang="en"><meta charset="utf-8">',
@@ -357,7 +361,7 @@ function backends(served: ProxyVirtualHost, context: BackendContext, directives 
     return section(`backend ${name}`, [
       ...(context.targets.has(redirectTo) ? redirect(redirectTo, route.isPlain) : []),
       !isPlain && `${withoutTls} unless { req.hdr(x-forwarded-proto) -m str https }`,
-      isClosed && answer(503, 'The directives of this host are not loaded.'),
+      isClosed && `${answer(503, 'The directives of this host are not loaded.')} ${always}`,
       ...fairShare(context.limit),
       ...accessLines(route, context.passwords),
       timeoutMs !== undefined && `timeout server ${timeoutMs}ms`,
@@ -378,8 +382,8 @@ function fairShare(limit: number): string[] {
     `{ ${counter} gt ${Math.ceil((limit * percent) / 100)} }`;
   return [
     // This step is for applications with many routes, and for HTTP/2, which stays open after a 503.
-    `http-request reject if ${over('be_conn', 0.5)} ${over('fe_conn', 90)}`,
-    `http-request deny deny_status 503 if ${over('be_conn', 5)} ${over('fe_conn', 80)} || ${over('be_conn', 80)}`,
+    `http-request reject if ${over('be_conn', 0.5)} ${over('fe_conn(entry)', 90)}`,
+    `http-request deny deny_status 503 if ${over('be_conn', 5)} ${over('fe_conn(entry)', 80)} || ${over('be_conn', 80)}`,
   ];
 }
 
@@ -394,7 +398,7 @@ function serverLines(names: readonly string[]): string[] {
 
 function redirect(host: string, isPlain: boolean): string[] {
   return [
-    `http-request redirect prefix ${isPlain ? '' : 'https:'}//${host} code 308`,
+    `http-request redirect prefix ${isPlain ? '' : 'https:'}//${host} code 308 ${always}`,
     // Browsers would otherwise remember the redirect for ever, even after an undo.
     'http-after-response set-header cache-control max-age=3600',
   ];
@@ -409,7 +413,7 @@ function accessLines({ allow = [], auth = [] }: RoutePath, files: readonly Passw
     ...auth.map((name) =>
       files.some((file) => file.name === name)
         ? `http-request auth realm Restricted unless { http_auth(${digest(name)}) }`
-        : answer(503, 'The passwords of this route are not loaded.'),
+        : `${answer(503, 'The passwords of this route are not loaded.')} ${always}`,
     ),
   ];
 }
