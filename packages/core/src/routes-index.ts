@@ -4,7 +4,13 @@ export type { RouteCertificateStore } from './interfaces/certificate-store.ts';
 export type { ProxyRegistry } from './interfaces/proxy-registry.ts';
 export type { LastAutoPortStore, AutoPortFiles } from './interfaces/unit-ports.ts';
 export { isProxyCredential, proxyCredentialPrefixes } from './model/credential.ts';
-export { autoPort, autoPortRange, defaultRouteTimeoutMs, routeHostProblem, routePathProblem } from './model/route.ts';
+export {
+  autoPort,
+  autoPortRange,
+  defaultRouteTimeoutMs,
+  routeHostProblem,
+  routePathProblem,
+} from './model/route.ts';
 export type {
   AcmeAccount,
   AcmeOrderRetryState,

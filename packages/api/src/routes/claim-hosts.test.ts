@@ -79,8 +79,8 @@ test('a redirected host is claimed too, and needs a new musterd on all machines'
 });
 
 test('a plan warns if a route loses an access rule', async () => {
-  await client.applyProject('shop', { units: [unit('web', `${shop}RouteAllow=::1\n`)] });
-  const plan = await client.planProject('shop', { units: [unit('web', shop)] });
+  await start('web', `${shop}RouteAllow=::1\n`);
+  const plan = await client.planProject('shop', { units: [unit('web', shop)], adopt: true });
   expect(JSON.stringify(plan)).toContain('shop.test loses its RouteAllow=');
 });
 

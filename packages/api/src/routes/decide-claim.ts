@@ -173,7 +173,10 @@ function tooManyRoutes(uses: readonly RouteHostRef[], change: RouteCheckInput): 
 }
 
 /** Refuses a host that one unit redirects and another serves, or redirects elsewhere. */
-function contradictoryRedirect(uses: readonly RouteHostRef[], change: RouteCheckInput): string | null {
+function contradictoryRedirect(
+  uses: readonly RouteHostRef[],
+  change: RouteCheckInput,
+): string | null {
   const replaced = replacedUnitNames(change);
   const added = change.units.flatMap(usesOf);
   const staying = uses.filter(

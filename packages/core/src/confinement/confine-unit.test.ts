@@ -68,7 +68,12 @@ test('each instance is checked against the ports, the hosts and the revision', (
   for (const [lines, good, bad, code] of [
     ['[X-Fleet]\nPorts=%i', '8099', '8100', 'confined-port'],
     ['[X-Fleet]\nPorts=auto\nRoute=%i.example.com/a', 'shop', 'bank', 'confined-host'],
-    ['[X-Fleet]\nRouteRedirectFrom=shop.example.com %i.example.com', 'shop', 'bank', 'confined-host'],
+    [
+      '[X-Fleet]\nRouteRedirectFrom=shop.example.com %i.example.com',
+      'shop',
+      'bank',
+      'confined-host',
+    ],
     ['[Unit]\nWants=shop-web@%i.service', '1', '2', 'confined-dependency'],
   ] as const) {
     const text = service + lines;

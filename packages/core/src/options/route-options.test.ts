@@ -80,9 +80,9 @@ describe('a password file', () => {
   test('may have comments, and come from Windows', () => {
     const text = `\uFEFF# staff\r\nann:${bcrypt('05')}\r\n\r\nb@c.test:${sha('rounds=10000$')}`;
     expect(Array.from<unknown>(parsePasswordFile(text))).toEqual([
-['ann', bcrypt('05')],
-['b@c.test', sha('rounds=10000$')],
-]);
+      ['ann', bcrypt('05')],
+      ['b@c.test', sha('rounds=10000$')],
+    ]);
   });
 
   test.each([

@@ -140,7 +140,12 @@ function sections(
     (host) => !served.has(host) && routeHostProblem(host) === null,
   );
   const passwords = (structure.passwords ?? []).filter(({ users }) => users.length > 0);
-  const shared = { tables, passwords, targets: redirectTargets(hosts), limit: connectionLimit(own) };
+  const shared = {
+    tables,
+    passwords,
+    targets: redirectTargets(hosts),
+    limit: connectionLimit(own),
+  };
   return [
     section('global', [
       `description ${hash}`,

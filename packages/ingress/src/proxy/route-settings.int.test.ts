@@ -208,7 +208,8 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
     });
     for (let i = 0; i < 4; i += 1) expect(await entry.ask(a, { localAddress })).toBe('later');
     const addresses = Array.from({ length: 20 }, (_, i) => `127.0.3.${i + 1}`);
-    const choices = () => Promise.all(addresses.map((each) => entry.ask(a, { localAddress: each })));
+    const choices = () =>
+      Promise.all(addresses.map((each) => entry.ask(a, { localAddress: each })));
     const before = await choices();
     // A new process has the servers in another order, like the proxy of another machine.
     await entry.restartHaproxy();

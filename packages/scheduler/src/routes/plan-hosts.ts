@@ -1,7 +1,12 @@
 import { failureBlockingNewFile } from '@muster/core';
 import type { UnitAddressesWrite, ClusterSnapshot } from '@muster/core';
 import { keptCopiesOf } from '@muster/core/recovery';
-import { certificateFinder, defaultRouteTimeoutMs, routeHostRefs, strictestAccessRules } from '@muster/core/routes';
+import {
+  certificateFinder,
+  defaultRouteTimeoutMs,
+  routeHostRefs,
+  strictestAccessRules,
+} from '@muster/core/routes';
 import type {
   CertificateCredential,
   RouteHostRef,
@@ -126,7 +131,9 @@ function withSettings(
   const all = [...inFiles, ...copies.filter(({ path }) => path === route.path)];
   const targets = (inFiles.length > 0 ? inFiles : all).map(({ redirectTo = '' }) => redirectTo);
   const [redirectTo = ''] = targets.sort();
-  const timeoutMs = Math.max(...new Set(all.map((each) => each.timeoutMs ?? defaultRouteTimeoutMs)));
+  const timeoutMs = Math.max(
+    ...new Set(all.map((each) => each.timeoutMs ?? defaultRouteTimeoutMs)),
+  );
   return {
     ...route,
     ...strictestAccessRules(all),
