@@ -287,18 +287,31 @@ function ownPaths({ thumbprint, isPartial }: StaticProxyConfig): Line[] {
  * client repeats its POST; on a new connection it responds with 502 instead. Hosts whose directives
  * read the client's connection are exempt, because those would no longer work.
  */
-function relayOfPosts(directives: ReadonlyMap<string, string>): Line[] {
+function relayOfPosts(
+  hosts: readonly ProxyVirtualHost[],
+  directives: ReadonlyMap<string, string>,
+): Line[] {
   const direct = [...directives]
     .filter(([host]) => routeHostProblem(host) === null)
     .filter(([, text]) => /\b(?:ssl_[cf]|fc_|so_)|%(?:ssl|ft)/.test(text))
     .map(
       ([host]) => `http-request set-var(txn.direct) bool(1) if { var(txn.host) -m str ${host} }`,
     );
+  // The relay may lose a response that comes before the end of the upload, as a 401 does.
+  const challenged = hosts.flatMap(({ host, paths }) =>
+    paths
+      .filter(({ auth }) => auth !== undefined)
+      .map(
+        ({ path }) =>
+          `http-request set-var(txn.direct) bool(1) if { var(txn.host) -m str ${host} } { path_beg ${path} } !{ req.fhdr(authorization) -m found }`,
+      ),
+  );
   // A relayed request needs a second connection, so relay only while half of them are free.
   const hasRoom = `{ fe_conn lt ${Math.floor(connectionLimit(directives) / 2)} }`;
   return [
     '.if version_before(3.0)',
     ...direct,
+    ...challenged,
     `use_backend newest if !METH_GET !METH_OPTIONS !grpc !relayed !leaving ${hasRoom} !{ var(txn.direct) -m found }`,
     '.endif',
   ];
@@ -319,7 +332,7 @@ function routing(
     'http-request set-var(txn.host) req.fhdr(host),field(1,:),rtrim(.),lower',
     // Convert `GET http://host/path` to `GET /path`, because many backends reject absolute URLs.
     'http-request set-uri %[pathq] if !grpc !{ url_beg / } { path_beg / }',
-    ...relayOfPosts(directives),
+    ...relayOfPosts(hosts, directives),
     // After a reload, the old HAProxy process relays to the new one, as its servers are frozen.
     'use_backend newest-grpc if { stopping } !leaving grpc',
     'use_backend newest if { stopping } !leaving',

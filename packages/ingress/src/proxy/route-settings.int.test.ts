@@ -76,6 +76,7 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
     await entry.loaded();
     await entry.answers(a, 401);
     expect(await answers()).toEqual([401, 401, 'first', 'first']);
+    for (let i = 0; i < 10; i += 1) expect(await entry.ask(a, { method: 'POST' })).toBe(401);
     expect(await entry.ask(`${a}.well-known/acme-challenge/token`)).toBe('token.print');
     await entry.answers(`${a}.well-known/muster/alive`, '');
 
@@ -140,7 +141,8 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
       [balancer, '192.0.2.1:1", 203.0.113.9', 403],
       [balancer, '2001:db8::1 ", 203.0.113.9', 403],
     ];
-    for (const method of ['GET', 'POST']) {
+    // HAProxy 2 relays a DELETE like a POST.
+    for (const method of ['GET', 'DELETE']) {
       for (const [localAddress, header, client] of cases) {
         const headers = { 'x-forwarded-for': header };
         const answer = await entry.ask(a, { agent, method, localAddress, headers });
@@ -155,7 +157,7 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
       }
     }
     agent.destroy();
-    await entry.until(() => /192\.0\.2\.7:\d+ .*"POST/.test(entry.requestLog));
+    await entry.until(() => /192\.0\.2\.7:\d+ .*"DELETE/.test(entry.requestLog));
   });
 
   test('only a trusted proxy states the scheme, and a redirect waits for its target', async () => {
@@ -167,7 +169,7 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
     records.copy('old', first.port, ['old.test/']);
     await entry.start();
     const headers = { 'x-forwarded-proto': 'https' };
-    for (const method of ['GET', 'POST']) {
+    for (const method of ['GET', 'DELETE']) {
       expect(await entry.ask(a, { method, headers, localAddress: stranger })).toBe(503);
       expect(await entry.ask(a, { method, headers, localAddress: balancer })).toBe('first');
       expect(first.requests.at(-1)?.headers).toMatchObject(headers);
