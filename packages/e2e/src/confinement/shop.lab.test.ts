@@ -4,6 +4,7 @@ import { execSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { projectUserName } from '@muster/core/confinement';
 import { installation } from '@muster/lab/fixtures/fresh-machines';
+import { putFiles } from '@muster/lab/fixtures/podman-cluster';
 import { Lab, labSystems, untilText } from '@muster/lab/lab';
 
 jest.setTimeout(300_000);
@@ -77,6 +78,28 @@ describe.each(labSystems)('a confined shop on %s', (system) => {
     await untilText(() => lab.sh(1, 'ls /run/systemd/system | grep -c ^muster-run'), '2');
     expect(await refusal('run shop-worker -- true')).toContain('shop has 2 runs');
     await deployer('run --stop shop-db');
+  });
+
+  test("a service has the project's name, an environment file and lines that take rights away", async () => {
+    const unit = `[Service]
+Type=oneshot
+ExecStart=sh -c 'echo $WORD $(pwd) $(nice) >/var/lib/shop/seen'
+EnvironmentFile=app.env
+WorkingDirectory=/srv/shop-app/assets
+StateDirectory=shop
+StandardOutput=journal
+Nice=10
+MemoryDenyWriteExecute=yes
+MemoryMax=64M
+CPUQuota=50%
+[X-Fleet]
+Files=app:/srv/shop-app
+Once=yes
+`;
+    await putFiles(lab, 1, { '/root/shop/shop.service': unit, '/root/shop/app.env': 'WORD=a\n' });
+    await deployer('apply --yes /root/shop');
+    const seen = await deployer('run shop.service -- cat /var/lib/shop/seen');
+    expect(seen).toBe('a /srv/shop-app/assets 10');
   });
 
   test('what the host has with the prefix stays closed', async () => {
