@@ -3,13 +3,20 @@
 # shellcheck shell=bash
 
 SYSTEMS=/var/cache/muster-lab
-SYSTEM_NAMES=(trixie sid podman bare-bookworm bare-trixie)
+SYSTEM_NAMES=(trixie sid podman ha bare-bookworm bare-trixie)
+# The system `ha` is a copy of trixie with these packages, whose dependencies debootstrap cannot resolve.
+SYSTEM_HA_PACKAGES=(patroni python3-etcd postgresql keepalived restic curl iputils-arping)
 # Roots of other recipes may belong to other checkouts. They are removed after this many unused days.
 SYSTEM_UNUSED_DAYS=14
 
 # Prints the arguments of debootstrap. Node.js comes from the release, because this system's may
 # need other libraries. Bare systems have neither Node.js nor etcd: they are for testing packages.
 system_recipe() {
+  if [[ $1 == ha ]]; then
+    system_recipe trixie
+    printf '%s\n' "${SYSTEM_HA_PACKAGES[@]}"
+    return
+  fi
   if [[ $1 == bare-* ]]; then
     printf '%s\n' --variant=minbase --include=systemd,systemd-sysv,dbus,libnss-systemd "${1#bare-}"
     return
@@ -52,7 +59,10 @@ system_make() {
         say "another process is creating the root of $1; waiting for it"
         flock 8
       fi
-      [[ -d $root ]] || system_debootstrap "$1" "$root"
+      if [[ -d $root ]]; then exit; fi
+      find "$SYSTEMS" -mindepth 1 -maxdepth 1 -type d \( -name "$1.draft" -o -name "$1-*" -mtime "+$SYSTEM_UNUSED_DAYS" \) \
+        -exec rm -rf --one-file-system {} +
+      if [[ $1 == ha ]]; then system_make_ha "$root"; else system_debootstrap "$1" "$root"; fi
     )
   fi
   touch "$root"
@@ -67,8 +77,6 @@ system_debootstrap() {
   mirror=$(debian_mirror) || exit
   # Without the keys, debootstrap would only warn, and install packages that nobody has verified.
   [[ -e $DEBIAN_KEYS ]] || die "cannot create the root of $1: install the package debian-archive-keyring"
-  find "$SYSTEMS" -mindepth 1 -maxdepth 1 -type d \( -path "$draft" -o -name "$1-*" -mtime "+$SYSTEM_UNUSED_DAYS" \) \
-    -exec rm -rf --one-file-system {} +
   mapfile -t recipe < <(system_recipe "$1")
   say "creating the root of $1 with debootstrap (once, 1 to 3 minutes)"
   # dpkg does not have to sync its files, because an incomplete root is thrown away.
@@ -84,6 +92,25 @@ system_debootstrap() {
   rm -f "$draft/etc/systemd/system/multi-user.target.wants/haproxy.service"
   mv "$draft" "$2"
   say "the root of $1 is ready after $(seconds_since "$t0")"
+}
+
+# Called with the lock, like system_debootstrap.
+system_make_ha() {
+  local draft=$SYSTEMS/ha.draft log=$SYSTEMS/ha.log
+  system_make trixie
+  say 'creating the root of ha from that of trixie (once, about a minute)'
+  cp -a "$(system_root trixie)" "$draft"
+  printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$draft/usr/sbin/policy-rc.d"
+  # shellcheck disable=SC2016
+  if ! unshare --mount --pid --fork --root="$draft" env -i PATH=/usr/sbin:/usr/bin "http_proxy=$(debian_proxy)" \
+    DEBIAN_FRONTEND=noninteractive sh -ec 'mount -t proc proc /proc
+      apt-get --error-on=any update; apt-get install -y --no-install-recommends "$@"; apt-get clean' \
+    - "${SYSTEM_HA_PACKAGES[@]}" >"$log" 2>&1 </dev/null; then
+    tail -n 15 "$log" >&2
+    die "cannot create the root of ha (full log: $log)"
+  fi
+  rm -rf "$draft"/{usr/sbin/policy-rc.d,var/lib/apt/lists/*}
+  mv "$draft" "$1"
 }
 
 verb_prepare() {

@@ -33,7 +33,7 @@ export interface UpOptions {
    */
   readonly servers?: number;
   /** Default: `host`, with `servers` `bare-trixie`. Bare systems have neither Node.js nor etcd. */
-  readonly system?: LabSystem | 'podman' | 'bare-bookworm' | 'bare-trixie';
+  readonly system?: LabSystem | 'podman' | 'ha' | 'bare-bookworm' | 'bare-trixie';
   /** Directories of this system that are mounted in the machines, read-only. */
   readonly binds?: readonly string[];
   /**

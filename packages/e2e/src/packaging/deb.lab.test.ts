@@ -57,7 +57,8 @@ test('the .deb has the man pages, the manual and the examples', async () => {
     );
     await sh(
       `gzip -t man/man1/musterctl.1.gz man/man8/musterd.8.gz man/man5/muster.unit.5.gz
-      ls doc/muster/README.md doc/muster/docs/README.md muster/examples/proxy muster/examples/shop`,
+      ls doc/muster/README.md doc/muster/docs/README.md muster/examples/proxy muster/examples/shop
+      test -x muster/examples/postgres/set-login`,
       `${root}/usr/share`,
     );
     expect(deadLinksBelow(`${root}/usr/share/doc/muster`)).toEqual([]);
