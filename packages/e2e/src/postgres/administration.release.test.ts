@@ -1,0 +1,100 @@
+// needs: root:ha
+// oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
+import { putFiles } from '@muster/lab/fixtures/podman-cluster';
+import { PostgresLab, postgresExample } from '@muster/lab/fixtures/postgres';
+import { Lab, untilText } from '@muster/lab/lab';
+import { sequenceIn } from '@muster/lab/testing/sequence';
+
+// `npm run test:recipes` runs this file, with the commands of the guides to PostgreSQL and backups.
+
+jest.setTimeout(900_000);
+
+const lab = new Lab();
+const test = sequenceIn(lab);
+let pg: PostgresLab;
+let dump: string;
+
+const asClient = (command: string): string =>
+  `musterctl run --machine ${pg.cluster.at(pg.via).name} writer -- ${command}`;
+
+async function expectNoLoss(machines?: number[]): Promise<void> {
+  await pg.untilHealthy();
+  await pg.untilWritten();
+  expect((await pg.audit(machines)).lost).toEqual([]);
+}
+
+afterAll(() => lab.down());
+
+test('set-login changes the password without refusing a client, and ends the old login', async () => {
+  pg = await PostgresLab.up(lab, 4, { env: { MUSTER_MACHINE_TTL: '20s' } });
+  const old = await pg.sh(`${asClient('env')} | grep -E '^PG(USER|PASSWORD)=' | xargs`);
+  const create = `psql -c "CREATE TABLE notes AS SELECT 'kept' AS note"`;
+  await pg.sh(asClient(`env ${old} ${create}`));
+  await pg.sh(`${postgresExample}/set-login shop`);
+  await expectNoLoss();
+  for (const machine of [1, 2, 3])
+    expect(await lab.sh(machine, 'journalctl -u writer')).not.toContain('authentication');
+  expect(await pg.sh(asClient(`psql -Atc 'TABLE notes'`))).toBe('kept');
+  expect(await pg.sh(`! ${asClient(`env ${old} psql -l`)} 2>&1`)).toContain('authentication');
+  for (const name of ['postgres', 'Shop', `'a"b'`, ''])
+    expect((await lab.try(1, `${postgresExample}/set-login ${name}`)).status).toBe(2);
+});
+
+test('restic refuses an empty directory, and brings a removed dump back', async () => {
+  await putFiles(lab, 1, {
+    '/root/restic.env': 'RESTIC_REPOSITORY=/srv/repository\nRESTIC_PASSWORD=secret\n',
+    '/root/local/pg-restic.service.d/local.conf': '[Service]\nReadWritePaths=/srv/repository\n',
+  });
+  for (const machine of [1, 2, 3]) await lab.sh(machine, 'mkdir -m 777 /srv/repository');
+  await pg.sh(`musterctl credential set pg-restic.env /root/restic.env
+    musterctl apply --yes ${postgresExample} ${postgresExample}/restic /root/local
+    musterctl run pg-restic -- restic init`);
+  expect(await pg.sh('! musterctl run pg-restic 2>&1')).toContain('nothing to back up');
+  const said = await pg.sh('musterctl run pg-dump 2>&1');
+  dump = /(shop-\w+\.dump) can be restored/.exec(said)?.[1] ?? said;
+  const digest = `musterctl run pg-dump -- sha256sum ${dump}`;
+  const before = await pg.sh(digest);
+  await pg.sh(`musterctl run pg-restic
+    musterctl run pg-dump -- rm ${dump}
+    musterctl run pg-restic -- restic restore latest --target .`);
+  expect(await pg.sh(digest)).toBe(before);
+});
+
+test('a dump restores a dropped table, and a damaged dump changes nothing', async () => {
+  await pg.sh('musterctl stop writer');
+  await pg.sql('DROP TABLE notes');
+  const count = 'SELECT count(*) FROM writes';
+  const before = await pg.sql(count);
+  await pg.sh(`musterctl run pg-dump -- sh -c 'head -c -50 ${dump} >damaged'
+    if musterctl run pg-dump -- /srv/pg-dump/restore shop damaged; then exit 1; fi`);
+  expect(await pg.sql(count)).toBe(before);
+  await pg.sh(`musterctl run pg-dump -- /srv/pg-dump/restore shop ${dump}`);
+  for (const machine of [1, 2, 3]) await lab.sh(machine, 'rm /var/lib/writer/confirmed');
+  await pg.sh('musterctl start writer');
+  expect(await pg.sh(asClient(`psql -Atc 'TABLE notes'`))).toBe('kept');
+  await expectNoLoss();
+});
+
+test('a spare machine replaces a forgotten one, and its etcd member then counts', async () => {
+  const lost = await pg.primary();
+  const [first = 0, second = 0] = [1, 2, 3].filter((machine) => machine !== lost);
+  const { name } = pg.cluster.at(lost);
+  pg.via = first;
+  await lab.kill(lost);
+  await untilText(() => pg.sh('musterctl list-machines'), /absent/);
+  await pg.sh(`musterctl uncordon ${pg.cluster.at(4).name}; musterctl machine forget --yes ${name}`);
+  await expectNoLoss([first, second]);
+  const member = await pg.instanceOn(second, 'pg-etcd@');
+  await pg.sh(`musterctl stop ${member}
+    musterctl run pg-db@ -- /srv/pg/env patronictl edit-config --force --pg work_mem=5MB
+    musterctl start ${member}`);
+  await untilText(() => pg.sql('SHOW work_mem'), '5MB');
+});
+
+test('the certificate is replaced while the database runs', async () => {
+  const trusted = asClient(`sh -c 'cat "$PGSSLROOTCERT"'`);
+  const old = await pg.sh(trusted);
+  await pg.sh(`${postgresExample}/create-certificate --replace`);
+  expect(await pg.sh(trusted)).not.toContain(old);
+  await expectNoLoss([pg.via]);
+});
