@@ -62,7 +62,7 @@ test('no other machine reboots while a replica runs but does not replicate', asy
     const { name } = pg.cluster.at(machine);
     const { stdout, stderr } = await lab.try(primary, `musterctl reboot --dry-run ${name}`);
     process.stderr.write(stdout + stderr);
-    expect(stdout + stderr).toMatch(/MaxUnavailable/);
+    expect(stdout + stderr).toContain(`${unit} is down`);
   }
   await lab.sh(blocked, 'nft delete table inet test');
   await expectNoLoss('blocked replica');
