@@ -1,5 +1,5 @@
 scope: pg
-log: { format: '%(levelname)s: %(message)s', deduplicate_heartbeat_logs: true }
+log: { format: '%(levelname)s: %(message)s' }
 restapi: { listen: '*:8008', verify_client: required }
 etcd3:
   protocol: https
