@@ -69,6 +69,14 @@ test('a dump restores a dropped table, and a damaged dump changes nothing', asyn
     if musterctl run pg-dump -- /srv/pg-dump/restore shop damaged; then exit 1; fi`);
   expect(await pg.sql(count)).toBe(before);
   await pg.sh(`musterctl run pg-dump -- /srv/pg-dump/restore shop ${dump}`);
+  expect(await pg.sql('TABLE notes')).toBe('kept');
+});
+
+test('a dump from another computer fills a new database', async () => {
+  await pg.sh(`musterctl run pg-dump -- cat ${dump} >/root/shop.dump
+    musterctl run pg-db@ -- /srv/pg/primary dropdb --force shop
+    ${postgresExample}/set-login shop
+    musterctl run pg-dump -- /srv/pg-dump/restore shop - </root/shop.dump`);
   for (const machine of [1, 2, 3]) await lab.sh(machine, 'rm /var/lib/writer/confirmed');
   await pg.sh('musterctl start writer');
   expect(await pg.sh(asClient(`psql -Atc 'TABLE notes'`))).toBe('kept');
@@ -82,7 +90,11 @@ test('a spare machine replaces a forgotten one, and its etcd member then counts'
   pg.via = first;
   await lab.kill(lost);
   await untilText(() => pg.sh('musterctl list-machines'), /absent/);
-  await pg.sh(`musterctl uncordon ${pg.cluster.at(4).name}; musterctl machine forget --yes ${name}`);
+  await pg.untilWritten();
+  expect(await pg.sh(`! ${postgresExample}/set-login shop 2>&1`)).toContain('logins stay valid');
+  await pg.sh(
+    `musterctl uncordon ${pg.cluster.at(4).name}; musterctl machine forget --yes ${name}`,
+  );
   await expectNoLoss([first, second]);
   const member = await pg.instanceOn(second, 'pg-etcd@');
   await pg.sh(`musterctl stop ${member}
