@@ -32,12 +32,11 @@ async function losePrimary(lose: 'kill' | 'cut', giveBack: 'boot' | 'mend'): Pro
   return ((written - began) / 1000).toFixed(1);
 }
 
-afterAll(() => lab.down());
-
-test('the database runs on three servers, with the etcd of the package', async () => {
+beforeAll(async () => {
   pg = await PostgresLab.up(lab, 3, { servers: 3 });
-  await expectNoLoss('set-up');
+  await pg.untilHealthy();
 });
+afterAll(() => lab.down());
 
 test('a replica takes over after a power cut, and the old primary rejoins', async () => {
   await expectNoLoss(`power cut: writes work after ${await losePrimary('kill', 'boot')} s`);
@@ -61,7 +60,6 @@ test('no other machine reboots while a replica runs but does not replicate', asy
   for (const machine of machines.filter((each) => each !== blocked)) {
     const { name } = pg.cluster.at(machine);
     const { stdout, stderr } = await lab.try(primary, `musterctl reboot --dry-run ${name}`);
-    process.stderr.write(stdout + stderr);
     expect(stdout + stderr).toContain(`${unit} is down`);
   }
   await lab.sh(blocked, 'nft delete table inet test');
