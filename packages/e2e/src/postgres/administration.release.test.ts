@@ -23,10 +23,12 @@ async function expectNoLoss(machines?: number[]): Promise<void> {
   expect((await pg.audit(machines)).lost).toEqual([]);
 }
 
+beforeAll(async () => {
+  pg = await PostgresLab.up(lab, 4, { env: { MUSTER_MACHINE_TTL: '20s' } });
+});
 afterAll(() => lab.down());
 
 test('set-login changes the password without refusing a client, and ends the old login', async () => {
-  pg = await PostgresLab.up(lab, 4, { env: { MUSTER_MACHINE_TTL: '20s' } });
   const old = await pg.sh(`${asClient('env')} | grep -E '^PG(USER|PASSWORD)=' | xargs`);
   const create = `psql -c "CREATE TABLE notes AS SELECT 'kept' AS note"`;
   await pg.sh(asClient(`env ${old} ${create}`));
