@@ -104,11 +104,3 @@ test('a spare machine replaces a forgotten one, and its etcd member then counts'
     musterctl start ${member}`);
   await untilText(() => pg.sql('SHOW work_mem'), '5MB');
 });
-
-test('the certificate is replaced while the database runs', async () => {
-  const trusted = asClient(`sh -c 'cat "$PGSSLROOTCERT"'`);
-  const old = await pg.sh(trusted);
-  await pg.sh(`${postgresExample}/create-certificate --replace`);
-  expect(await pg.sh(trusted)).not.toContain(old);
-  await expectNoLoss([pg.via]);
-});

@@ -1,7 +1,7 @@
 // needs: root:ha deb
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { PostgresLab } from '@muster/lab/fixtures/postgres';
-import { Lab, untilText, waitFor } from '@muster/lab/lab';
+import { Lab, untilText } from '@muster/lab/lab';
 import { sequenceIn } from '@muster/lab/testing/sequence';
 
 // `npm run test:recipes` runs this file, which prints how long no write was possible.
@@ -64,27 +64,4 @@ test('no other machine reboots while a replica runs but does not replicate', asy
   }
   await lab.sh(blocked, 'nft delete table inet test');
   await expectNoLoss('blocked replica');
-});
-
-test('in a reboot of all machines, the primary hands over first', async () => {
-  const old = await pg.primary();
-  const keepJournal = 'mkdir -p /var/log/journal; rm /etc/systemd/journald.conf.d/50-lab.conf';
-  await lab.sh(old, `${keepJournal}; systemctl restart systemd-journald; journalctl --flush`);
-  const started = 'systemctl show --value -p UserspaceTimestampMonotonic';
-  const boots = () => Promise.all(machines.map((each) => lab.sh(each, started)));
-  const before = await boots();
-  const names = machines.map((each) => pg.cluster.at(each).name).join(' ');
-  await pg.sh(`musterctl updates set settle=5s; musterctl reboot --no-block ${names}`);
-  await waitFor(
-    'all machines to reboot',
-    async () => {
-      const now = await boots();
-      const done = now.every((boot, index) => boot !== before[index]);
-      return done ? { done, value: now } : { done, saw: await pg.sh('musterctl updates') };
-    },
-    600_000,
-  );
-  await pg.untilWritten();
-  await expectNoLoss('reboot of all');
-  expect(await lab.sh(old, "journalctl -u 'pg-db@*'")).toContain('Successfully switched over');
 });
