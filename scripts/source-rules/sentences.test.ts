@@ -45,6 +45,7 @@ const otherTexts: Exceptions = {
 
 /** These know no wording, work with the text of any version, and only arrange what is shown. */
 const forDisplay: Exceptions = {
+  'cli/data-move/step-runner.ts': [1, "indents the lines of a step's error output"],
   'cli/units/verify-unit.ts': [3, "finds the line of a message by the file's own option names"],
   'core/status/unit-causes.ts': [1, 'shows problems as one if only their units differ'],
   'core/text/group-reasons.ts': [1, 'shows texts as one if only their numbers differ'],
