@@ -68,6 +68,7 @@ machine_mount() {
 machine_boot() {
   local binds=(--bind-ro="$DIST:/opt/muster" --bind="$M/api:/run/muster-api") environment=() dir
   for dir in ${BINDS[@]+"${BINDS[@]}"}; do binds+=(--bind-ro="$dir"); done
+  if ((${NET_ADMIN:-0})); then binds+=(--capability=CAP_NET_ADMIN); fi
   # The state is on a disk, so that etcd's fsync costs what it costs.
   if is_installed; then
     [[ -d $DATA/m$I ]] || mkdir -m 0700 "$DATA/m$I"

@@ -17,7 +17,7 @@ const order: Readonly<Record<string, string>> = {
   backup: '',
   api: 'http v1 lists access listen render names timers limits routes credentials files changes units projects machines use updates servers backups restores runs local cluster causes notify inspect journals events about fleet',
   host: 'runtime config state-files machine',
-  provision: 'names credentials files probes',
+  provision: 'names credentials files probes isolation',
   ingress: 'haproxy proxy certificates',
   servers: 'dev-etcd members health maintenance backups notices',
   setup: 'setup address join restore',

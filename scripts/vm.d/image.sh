@@ -21,7 +21,7 @@ make_image() {
     cp -a "$root" "$DIR/qemu"
     inside "$DIR/qemu" apt-get -qq install --no-install-recommends qemu-system-x86
     inside "$root" apt-get -qq install --no-install-recommends linux-image-cloud-amd64 initramfs-tools \
-      zstd udev e2fsprogs grub-pc-bin openssh-server iproute2 procps busybox
+      zstd udev e2fsprogs grub-pc-bin openssh-server iproute2 procps busybox nftables
     configure_guest "$root"
     write_disk "$root" "$DIR/base.draft"
   } >"$log" 2>&1 </dev/null

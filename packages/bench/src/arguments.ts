@@ -12,6 +12,7 @@ const ownCases = [
   'containers',
   'deploy',
   'files',
+  'isolation',
   'join',
   'lost-server',
   'move',

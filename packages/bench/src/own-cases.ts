@@ -7,6 +7,7 @@ import { backupRows } from './backup.ts';
 import { blueGreenRows } from './blue-green/blue-green-rows.ts';
 import { containerRows } from './containers.ts';
 import { fileRows } from './files/file-rows.ts';
+import { isolationRows } from './isolation.ts';
 import { lostServerRows } from './lost-server.ts';
 import { moveDataRows } from './move-data.ts';
 import { nameOutageRows, nameRows } from './names.ts';
@@ -43,6 +44,7 @@ const measures: Record<OwnCase, (lab: Lab, add: AddRows, options: Arguments) => 
       add,
       filesParts.filter((each) => parts.includes(each)),
     ),
+  isolation: isolationRows,
   join: setupRows,
   'lost-server': (lab, add, { isQuick }) => lostServerRows(lab, { rounds: isQuick ? 2 : 10, add }),
   move: moveDataRows,
@@ -73,6 +75,7 @@ export function describeOwnCase(name: OwnCase): string {
   if (name === 'backup' || name === 'files' || name === 'lost-server') {
     return `shape installed, musterd on Node ${packagedNode()}`;
   }
-  const shape = name === 'join' ? 'init and join without the .deb' : 'shape own-etcd';
+  const shape =
+    name === 'join' || name === 'isolation' ? 'init and join without the .deb' : 'shape own-etcd';
   return `${shape}, musterd on Node ${process.version}`;
 }

@@ -8,7 +8,7 @@ export {
   confineUnit,
 } from './confinement/confine-unit.ts';
 export { laterConfinedLine } from './confinement/later-lines.ts';
-export { projectMachineMismatch } from './confinement/machines.ts';
+export { isolationMismatch, projectMachineMismatch } from './confinement/machines.ts';
 export { readConfinedMark } from './confinement/mark.ts';
 export {
   confinedProjectOf,
@@ -22,9 +22,13 @@ export {
 } from './confinement/ownership.ts';
 export type { ConfinementRefusal } from './confinement/refusal.ts';
 export {
+  clientPorts,
   defaultDenyAddresses,
   formatPortSpan,
   isValidDenyAddress,
+  mergePortSpans,
+  projectSliceName,
+  spansCoverPorts,
   unitOwnedDirectories,
   readSandboxLimits,
   unprivilegedPorts,

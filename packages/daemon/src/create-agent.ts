@@ -14,6 +14,7 @@ import {
   UnitHealthProber,
   openTreeMountHost,
 } from '@muster/provision';
+import type { IsolationController } from '@muster/provision';
 import type { MachineSelfReport } from '@muster/registry';
 import { FileCheckpointStore, openSystemd, Podman } from '@muster/systemd';
 import { OutageLog } from '@muster/telemetry';
@@ -44,6 +45,7 @@ export interface AgentComponent {
 }
 
 interface AgentOptions extends Pick<ApiComponents, 'files' | 'runner'> {
+  readonly isolation: IsolationController | null;
   readonly offline: OfflineStartComponent;
   /** Called with the reason when this process can no longer register the machine. */
   readonly fail: (error: unknown) => void;
@@ -69,7 +71,10 @@ export function createAgent(context: DaemonContext, options: AgentOptions): Agen
 }
 
 /** Creates the `Agent` with its dependencies, and returns those that have to be run or closed. */
-function assembleAgent(context: DaemonContext, { files, runner, offline }: AgentOptions) {
+function assembleAgent(
+  context: DaemonContext,
+  { files, runner, offline, isolation }: AgentOptions,
+) {
   const { config, running, registry, metrics, env, clock } = context;
   const { machine } = running;
   const log = context.log.child({ component: 'agent' });
@@ -87,7 +92,7 @@ function assembleAgent(context: DaemonContext, { files, runner, offline }: Agent
   const agent = new Agent({
     containers,
     unitHost: openTreeMountHost(context),
-    hostClash: createConfinementCheck(context),
+    hostClash: createConfinementCheck(context, isolation),
     prober,
     portStore: new AutoPortsFile(config.state, log),
     trees: files.trees,

@@ -3,15 +3,19 @@ import { checkConfinedUnit, resolveUnitTreePaths } from '@muster/agent';
 import { NotFoundError } from '@muster/core';
 import { treesNamedIn } from '@muster/core/files';
 import { createConfinementCheck, openTreeMountHost } from '@muster/provision';
-import type { TreeService } from '@muster/provision';
+import type { IsolationController, TreeService } from '@muster/provision';
 import { LocalExecRunner, matchesUnitFileHash, Podman } from '@muster/systemd';
 import type { DaemonContext } from './daemon-context.ts';
 
 /** Creates the component that executes the commands of `musterctl run` on this machine. */
-export function createExecRunner(context: DaemonContext, files: TreeService): LocalExecRunner {
+export function createExecRunner(
+  context: DaemonContext,
+  files: TreeService,
+  isolation: IsolationController | null,
+): LocalExecRunner {
   const { config, running, registry, stopDeadline, env, clock, log } = context;
   const { manager } = config.agent;
-  const hostClash = createConfinementCheck(context);
+  const hostClash = createConfinementCheck(context, isolation);
   const storedText = async (hash: string): Promise<string> => {
     const text = (await registry.agent.unitFiles([hash])).get(hash);
     if (text === undefined) throw new NotFoundError('etcd no longer has its file: restart it');

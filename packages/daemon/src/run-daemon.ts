@@ -4,7 +4,12 @@ import { linkSignals, untilAborted } from '@muster/core';
 import type { ExecResult } from '@muster/core';
 import { readCapacity, detectMachineInfo, readMachineFeatures } from '@muster/host';
 import type { DetectedMachineInfo, MachineRecordUpdater } from '@muster/host';
-import { createHostsFileController, createTreeService } from '@muster/provision';
+import {
+  createHostsFileController,
+  createIsolationController,
+  createTreeService,
+} from '@muster/provision';
+import type { IsolationController } from '@muster/provision';
 import { createMembershipComponent, createServerHealth, startDevEtcd } from '@muster/servers';
 import { UsageMeter } from '@muster/systemd';
 import { createMetrics, createProjectLookup } from '@muster/telemetry';
@@ -30,6 +35,7 @@ import { publishMachineChanges, watchMachineProblems } from './watch-machine.ts'
 
 interface Services extends ApiComponents {
   readonly api: DaemonApi;
+  readonly isolation: IsolationController | null;
 }
 
 /**
@@ -101,7 +107,8 @@ function createServices(
     reloadApi: () => api.listen(running.config.api, running.machine.address),
     requestReload: () => context.reloads.request(),
   });
-  const runner = createExecRunner(context, files);
+  const isolation = context.hasAgent ? createIsolationController(context) : null;
+  const runner = createExecRunner(context, files, isolation);
   const meter = new UsageMeter({ manager: config.agent.manager, env, clock, signal });
   metrics.setSources({ use: { meter, projectsOf: createProjectLookup(registry.units, clock) } });
   const alerts = createAlerts({
@@ -114,7 +121,7 @@ function createServices(
     log: log.child({ component: 'notify' }),
   });
   const api: DaemonApi = createApi(context, { files, health, member, runner, meter, alerts });
-  return { files, health, member, runner, meter, alerts, api };
+  return { files, health, member, runner, meter, alerts, api, isolation };
 }
 
 /** Alerts about a lost majority if this machine is a server of muster's etcd. */
@@ -159,6 +166,7 @@ async function runLoops(
   const names = createHostsFileController(context, updateMachine);
   const loops = Promise.all([
     names.run(stop),
+    services.isolation?.run(updateMachine, stop),
     files.run(updateMachine, stop),
     watchMachineProblems(context, { ...services, updateMachine }, stop),
     agent?.run(stop),

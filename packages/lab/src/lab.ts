@@ -48,6 +48,8 @@ export interface UpOptions {
    * lab.
    */
   readonly as?: string;
+  /** The services of a machine get CAP_NET_ADMIN, which network isolation needs. */
+  readonly netAdmin?: boolean;
   /** false: the machines have no musterd. Default: true. */
   readonly musterd?: boolean;
   /** Environment of every musterd, for example `{ MUSTER_MACHINE_TTL: '4s' }`. */
@@ -136,6 +138,7 @@ export class Lab {
     const args = etcd === 0 ? ['--no-etcd'] : ['--etcd', String(etcd)];
     if (options.servers !== undefined) args.push('--installed', '--servers', `${options.servers}`);
     if (!musterd) args.push('--no-musterd');
+    if (options.netAdmin === true) args.push('--net-admin');
     if (as !== undefined) args.push('--as', as);
     if (system !== undefined) args.push('--system', system);
     if (dist !== undefined) args.push('--dist', dist);

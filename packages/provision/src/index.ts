@@ -10,6 +10,9 @@ export type {
   RemoteTreeReader,
 } from './files/tree-parts.ts';
 export { assignedTrees, treeDigestsInText } from './files/trees-in-use.ts';
+export { createIsolationController } from './isolation/isolation-controller.ts';
+export type { IsolationController } from './isolation/isolation-controller.ts';
+export { openIsolationFirewall } from './isolation/nftables.ts';
 export { MachineEnvUpdater } from './machine-env-file.ts';
 export { createHostsFileController } from './names/hosts-controller.ts';
 export { removeNamesFromHostsFiles } from './names/write-names.ts';

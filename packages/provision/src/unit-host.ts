@@ -10,6 +10,7 @@ import {
   findUnitWithProjectPrefix,
 } from '@muster/systemd';
 import { openCredentialFiles } from './credentials/credential-files.ts';
+import type { IsolationController } from './isolation/isolation-controller.ts';
 import { treeRootHostsPath } from './names/write-names.ts';
 
 /** Returns access to the parts of this machine that units with `Files=` depend on. */
@@ -29,9 +30,13 @@ export function openTreeMountHost(
 
 /**
  * Creates the check that precedes each start or run of a confined unit. It reports if this machine
- * cannot confine the unit, or has a credential, unit or directory that clashes with it.
+ * cannot confine the unit, or has a credential, unit or directory that clashes with it. It also
+ * waits for the rules that isolate the project, and throws if they cannot be loaded.
  */
-export function createConfinementCheck({ config, env }: ComponentContext): ConfinedHostClashCheck {
+export function createConfinementCheck(
+  { config, env }: ComponentContext,
+  isolation: IsolationController | null,
+): ConfinedHostClashCheck {
   return async (project, unit, text) => {
     if ((await readMissingSandboxFeatures(config.agent.manager)).cannotConfine)
       return "the systemd of this machine is a user's, or too old for confined units";
@@ -39,6 +44,7 @@ export function createConfinementCheck({ config, env }: ComponentContext): Confi
       if (await openCredentialFiles(config, env)?.isOfHost(name))
         return `this machine has a credential ${name} of its own: choose another name`;
     }
+    await isolation?.prepare(project);
     return (
       findUnitWithProjectPrefix(project, [unit]) ??
       findHostDirectoryConflict(project, unitOwnedDirectories(unit, parseUnitFile(text)))

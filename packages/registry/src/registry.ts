@@ -10,6 +10,7 @@ import type {
   Leader,
   Log,
   LeaseAgeReader,
+  Machine,
   Maintenance,
   Revision,
   StickyHome,
@@ -20,6 +21,7 @@ import type {
   Unsubscribe,
   WatchedRecords,
 } from '@muster/core';
+import type { StoredLimits } from '@muster/core/confinement';
 import type { TreeReplicaRegistry } from '@muster/core/files';
 import type { ProxyRegistry } from '@muster/core/routes';
 import { EtcdAccessRegistry } from './access-registry.ts';
@@ -59,6 +61,8 @@ export interface Registry {
   /** The records of credentials without their values, which `units.credentials` reads. */
   readonly credentials: WatchedRecords<Credential>;
   readonly homes: WatchedRecords<StickyHome>;
+  readonly limits: WatchedRecords<StoredLimits>;
+  readonly machines: WatchedRecords<Machine>;
   readonly copies: TreeReplicaRegistry;
   readonly proxy: ProxyRegistry;
   readonly contact: StoreConnectivity;
@@ -164,6 +168,8 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     addresses: discovery.addresses,
     credentials: discovery.credentials,
     homes: discovery.homes,
+    limits: discovery.limits,
+    machines: discovery.machines,
     copies: new EtcdTreeCopyRegistry(own),
     proxy: new EtcdProxyRegistry(own),
     units: new EtcdUnitRegistry({ ...common, view, history }),

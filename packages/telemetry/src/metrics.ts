@@ -51,6 +51,7 @@ export interface Metrics {
   /** @param waiting - the number of changed keys that need a restart */
   readonly reloaded: (result: 'applied' | 'refused', waiting: number) => void;
   readonly setHostsProblem: (hasProblem: boolean) => void;
+  readonly connectionsRefused: (project: string, count: number) => void;
   readonly setSources: (sources: Partial<MetricSources>) => void;
 }
 
@@ -91,8 +92,18 @@ export function createMetrics(clock: Clock, registers = new Registry()): Metrics
     api: apiMetrics(factory),
     trees: treeMetrics(factory),
     reloaded: reloadMetrics(factory),
+    connectionsRefused: isolationMetrics(factory),
     setSources: (more) => void Object.assign(sources, more),
   };
+}
+
+function isolationMetrics(factory: MetricFactory): Metrics['connectionsRefused'] {
+  const refusals = factory.counter(
+    'muster_project_refused_connections_total',
+    'TCP connections and UDP packets from this machine that `--connect` has refused, by project.',
+    ['project'],
+  );
+  return (project, count) => refusals.inc({ project }, count);
 }
 
 function addCauseMetrics(factory: MetricFactory, read: MetricSources['causes']): void {

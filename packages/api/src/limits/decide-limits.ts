@@ -1,13 +1,17 @@
 import { NotFoundError, tryParseUnitFile, shortList } from '@muster/core';
 import type { ClusterSnapshot, Machine } from '@muster/core';
 import {
+  clientPorts,
   confineUnit,
+  formatPortSpan,
   hasProjectPrefix,
+  isolationMismatch,
   allProjectLimits,
   projectMachineMismatch,
   projectNamePrefix,
   readConfinedMark,
   readSandboxLimits,
+  spansCoverPorts,
 } from '@muster/core/confinement';
 import type { ProjectLimits, StoredLimits } from '@muster/core/confinement';
 import type { LimitsRequest } from '@muster/protocol';
@@ -31,7 +35,7 @@ export function decideProjectLimits(
 ): { limits: ProjectLimits; warnings: string[] } {
   const stored = projectLimitsOf(snapshot, project);
   const limits = applyLimitsRequest(project, stored, request);
-  assertFeatureSupported(snapshot, 'limits');
+  assertFeatureSupported(snapshot, request.connect == null ? 'limits' : 'isolation');
   if (stored === null && snapshot.projects.has(project)) {
     refuse(
       `project ${project} exists, and its units are not confined: run "musterctl destroy --project ${project}", set the limits, and apply it again`,
@@ -47,6 +51,10 @@ export function decideProjectLimits(
   }
   if (request.machines !== undefined && request.force !== true)
     assertNoneStranded(snapshot, limits);
+  if (limits.connect !== undefined && request.force !== true) {
+    if (stored?.connect === undefined) assertEnforceable(snapshot, limits);
+    if ((request.connect ?? request.ports) !== undefined) assertOwnPortsOpen(snapshot, limits);
+  }
   return { limits, warnings: warningsOf(snapshot, limits, stored) };
 }
 
@@ -113,6 +121,41 @@ function assertNoneStranded(snapshot: ClusterSnapshot, limits: ProjectLimits): v
   );
 }
 
+/** Refuses to isolate a project that has units on a machine from which they would have to leave. */
+function assertEnforceable(
+  { assignments, machines }: ClusterSnapshot,
+  limits: ProjectLimits,
+): void {
+  for (const [name, copies] of assignments) {
+    for (const id of hasProjectPrefix(limits.project, name) ? copies.keys() : []) {
+      const machine = machines.get(id);
+      if (machine === undefined)
+        refuse(
+          `${name} is on the absent machine ${id}, which may be unable to enforce --connect: wait for it, or say --force`,
+        );
+      const mismatch = isolationMismatch(limits, machine);
+      if (mismatch !== null)
+        refuse(
+          `--connect would stop ${name} on ${machine.hostname}: ${mismatch}. Correct that, drain the machine, or say --force`,
+        );
+    }
+  }
+}
+
+/** The rules change at once, but units may listen on the project's former ports until an apply. */
+function assertOwnPortsOpen(snapshot: ClusterSnapshot, limits: ProjectLimits): void {
+  const { project, ports, connect = [] } = limits;
+  for (const { name, text } of unitFilesInUse(snapshot, project)) {
+    const closed = readSandboxLimits(project, tryParseUnitFile(text) ?? { options: [] }).ports.find(
+      ({ first, last }) => !spansCoverPorts([...ports, ...connect], first, last),
+    );
+    if (closed === undefined) continue;
+    refuse(
+      `${name} may listen on ${formatPortSpan(closed)} until the next apply, and ${project} could not reach it there: add these ports to --connect until then, or say --force`,
+    );
+  }
+}
+
 /** Refuses limits that claim what an outside unit uses, unless the stored limits already do. */
 function assertNotInUse(
   limits: ProjectLimits,
@@ -154,6 +197,12 @@ function warningsOf(
   if (stored !== null && used.units > 0 && sandboxOf(stored) !== sandboxOf(limits))
     warnings.push(
       `the units of ${project} get the new sandbox with the next apply, which restarts them`,
+    );
+  const isAnyIsolated = [limits, ...snapshot.limits.values()].some(({ connect }) => connect);
+  const ofClients = overlappingPorts(limits.ports, [clientPorts]);
+  if (isAnyIsolated && ofClients !== null)
+    warnings.push(
+      `Linux gives the ports ${ofClients} to clients, and other projects with --connect cannot answer those over UDP: choose ports below ${clientPorts.first}`,
     );
   const credentials = [...snapshot.credentials.keys()].filter((name) =>
     hasProjectPrefix(project, name),

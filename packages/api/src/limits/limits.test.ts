@@ -284,6 +284,21 @@ test('a condition that leaves a running unit without a machine needs force', asy
   await expect(set('shop', { machines, force: true })).resolves.toBeDefined();
 });
 
+test('isolation is refused if it would stop a unit, or close a port that the unit may have', async () => {
+  const facts = { recordVersion, isolationProblem: 'nft is missing' };
+  fixture.cluster.addMachine(here, '10.0.0.1', facts);
+  await rollOut({ ...unit('shop-a'), desiredState: 'launched' });
+  await fixture.cluster.assign('shop-a.service', here);
+  await expect(set('shop', { connect: [] })).rejects.toThrow(/stop shop-a.service on .* nft is/);
+  expect(await set('shop', { connect: [], force: true })).toMatchObject({ warnings: [] });
+  expect((await set('shop', { units: 9 })).limits).toMatchObject({ connect: [] });
+  await expect(set('shop', ports(9000))).rejects.toThrow('may listen on 8000-8099');
+  await set('shop', { ...ports(9000), connect: ports(8000, 8099).ports });
+  expect((await set('shop', { connect: null })).limits).not.toHaveProperty('connect');
+  fixture.cluster.addMachine(here, '10.0.0.1', { recordVersion: 14 });
+  await expect(set('shop', { connect: [] })).rejects.toMatchObject({ code: 'older-version' });
+});
+
 test('limits need a cluster made by init, without an older musterd', async () => {
   expect(await ask('PATCH', '/v1/limits/bank', quota)).toMatchObject({
     error: { code: 'no-authority' },

@@ -5,6 +5,7 @@ import {
   isConfinableProjectName,
   isValidDenyAddress,
   isProjectUnitName,
+  mergePortSpans,
   projectNamePrefix,
   readMetadataConditions,
   unprivilegedPorts,
@@ -40,8 +41,9 @@ export function applyLimitsRequest(
   }
   // The lists are sorted because they go into unit files, where a new order would cause a restart.
   const denyAddresses = distinct(given.denyAddresses ?? defaultDenyAddresses);
-  const lists = { ports: merged(ports), hosts: distinct(hosts), machines, denyAddresses };
-  return { project, memoryBytes, milliCpus, units, ...lists };
+  const lists = { ports: mergePortSpans(ports), hosts: distinct(hosts), machines, denyAddresses };
+  const connect = given.connect == null ? {} : { connect: mergePortSpans(given.connect) };
+  return { project, memoryBytes, milliCpus, units, ...lists, ...connect };
 }
 
 /** Returns the first range of ports that is in both lists, formatted, or null if there is none. */
@@ -67,7 +69,7 @@ function nameProblem(project: string): string | null {
 
 function requestProblem(request: LimitsRequest): string | null {
   const { ports = [], hosts = [], machines = [], denyAddresses = [] } = request;
-  const reversed = ports.find(({ first, last }) => first > last);
+  const reversed = [...ports, ...(request.connect ?? [])].find(({ first, last }) => first > last);
   if (reversed !== undefined)
     return `the ports ${formatPortSpan(reversed)} are no range: write the lower one first`;
   for (const [span, owner] of reservedPorts) {
@@ -87,14 +89,4 @@ function requestProblem(request: LimitsRequest): string | null {
 
 function distinct(words: readonly string[]): string[] {
   return [...new Set(words)].sort();
-}
-
-function merged(spans: readonly PortSpan[]): PortSpan[] {
-  const all: { first: number; last: number }[] = [];
-  for (const { first, last } of spans.toSorted((a, b) => a.first - b.first)) {
-    const before = all.at(-1);
-    if (before === undefined || before.last + 1 < first) all.push({ first, last });
-    else before.last = Math.max(before.last, last);
-  }
-  return all;
 }

@@ -1,6 +1,6 @@
 import { knowsFeature } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
-import { projectMachineMismatch } from '@muster/core/confinement';
+import { isolationMismatch, projectMachineMismatch } from '@muster/core/confinement';
 import type { StoredLimits } from '@muster/core/confinement';
 import type { ProjectLimitsBody } from '@muster/protocol';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
@@ -18,15 +18,22 @@ export function renderLimits(
   snapshot: ClusterSnapshot,
   limits: Omit<StoredLimits, 'modRevision'>,
 ): ProjectLimitsBody['limits'][number] {
-  const eligible = [...snapshot.machines.values()].filter(
+  const matching = [...snapshot.machines.values()].filter(
     (machine) =>
       knowsFeature(machine, 'limits') &&
       machine.cannotConfine !== true &&
       projectMachineMismatch(limits, mergedMetadata(machine, snapshot.settings.get(machine.id))) ===
         null,
   );
+  const eligible = matching.filter((machine) => isolationMismatch(limits, machine) === null);
+  const withoutIsolation = matching.flatMap((machine) => {
+    const reason = isolationMismatch(limits, machine);
+    return reason === null ? [] : { id: machine.id, hostname: machine.hostname, reason };
+  });
+  const { connect, ...others } = limits;
   return {
-    ...limits,
+    ...others,
+    ...(connect && { connect, withoutIsolation }),
     used: quotaUsageOfFiles(unitFilesInUse(snapshot, limits.project)),
     eligibleMachines: eligible.length,
     withoutPortFilter: eligible

@@ -148,15 +148,16 @@ export const projectHelp = {
   limits: { examples: [['limits', 'lists the quotas of projects, and their use']] },
   'limits list': {
     details:
-      'It warns of machines that ignore SocketBindDeny=, and of projects that no machine can take.',
+      'It warns of machines that ignore SocketBindDeny= or cannot enforce --connect, and of projects that no machine can take. A project whose CONNECT is any is not isolated.',
     examples: [['limits list -o wide', 'also shows hosts and machines']],
   },
   'limits set': {
     details:
-      'The units of the project then run in a sandbox, and their names begin with that of the project and a dash. New limits need --memory, --cpus and --units, and begin with no ports, no hosts and all machines. Later, what you leave out stays as it is, a list replaces the old one, and an empty text clears it.',
+      'The units of the project then run in a sandbox, and their names begin with that of the project and a dash. New limits need --memory, --cpus and --units, and begin with no ports, no hosts and all machines. Later, what you leave out stays as it is, a list replaces the old one, and an empty text clears it. With --connect, the project is isolated at once: on the machines of the cluster, its units reach only its own ports, those that you name, and 53, 80 and 443. That needs nftables. Instead of an empty text, --connect takes none or any.',
     examples: [
       ['limits set shop --memory 8G --cpus 4 --units 20', 'sets the quota of a project'],
       ['limits set shop --ports 8000-8099', 'gives it ports'],
+      ['limits set shop --connect 5432', 'closes all ports of others to it, except this one'],
     ],
   },
   'limits remove': {

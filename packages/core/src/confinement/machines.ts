@@ -1,5 +1,6 @@
+import { knowsFeature } from '../model/feature-versions.ts';
 import type { ProjectLimits } from '../model/limits.ts';
-import type { Metadata } from '../model/machine.ts';
+import type { Machine, Metadata } from '../model/machine.ts';
 import { metadataMismatch } from '../options/metadata-expression.ts';
 import { readMetadataConditions } from '../options/metadata.ts';
 
@@ -17,4 +18,16 @@ export function projectMachineMismatch(
   const read = readings.get(machines) ?? readMetadataConditions('--machines', machines);
   readings.set(machines, read);
   return read.problems[0] ?? metadataMismatch(read, metadata, `--machines of ${project}`);
+}
+
+/** Returns why a machine cannot enforce `--connect` of a project, or null if it can or need not. */
+export function isolationMismatch(
+  { project, connect }: ProjectLimits,
+  machine: Pick<Machine, 'recordVersion' | 'isolationProblem'>,
+): string | null {
+  if (connect === undefined) return null;
+  const why = knowsFeature(machine, 'isolation')
+    ? machine.isolationProblem
+    : 'its musterd is too old: upgrade it';
+  return why === undefined ? null : `it cannot enforce --connect of ${project}, because ${why}`;
 }

@@ -28,6 +28,9 @@ export const defaultDenyAddresses: readonly string[] = [
 
 export const unprivilegedPorts: PortSpan = { first: 1024, last: 65_535 };
 
+/** Linux gives these ports to clients, unless `ip_local_port_range` says otherwise. */
+export const clientPorts: PortSpan = { first: 32_768, last: 60_999 };
+
 /** Returns a project's user name. It is a hash, as `DynamicUser=` would reuse a host's user. */
 export function projectUserName(project: string): string {
   return `muster-p-${createHash('sha256').update(project).digest('hex').slice(0, 16)}`;
@@ -37,12 +40,23 @@ export function projectUserName(project: string): string {
  * Returns a project's slice. Dashes are escaped, as they would nest it and shrink its share. It is
  * not in muster.slice, where a project would take etcd's CPU and outweigh all units of the host.
  */
-function sliceOf(project: string): string {
+export function projectSliceName(project: string): string {
   return `confined-${project.replaceAll('-', '\\x2d')}.slice`;
 }
 
 export function formatPortSpan({ first, last }: PortSpan): string {
   return first === last ? `${first}` : `${first}-${last}`;
+}
+
+/** Sorts the spans, and joins those that overlap or touch. */
+export function mergePortSpans(spans: readonly PortSpan[]): PortSpan[] {
+  const all: { first: number; last: number }[] = [];
+  for (const { first, last } of spans.toSorted((a, b) => a.first - b.first)) {
+    const before = all.at(-1);
+    if (before === undefined || before.last + 1 < first) all.push({ first, last });
+    else before.last = Math.max(before.last, last);
+  }
+  return all;
 }
 
 /** Whether the word is a valid value for systemd's `IPAddressDeny=`. */
@@ -93,7 +107,7 @@ export const impliedByDynamicUser = inSection('Service', [
 export function sandboxOptions(type: string, file: UnitFile, limits: SandboxLimits): UnitOption[] {
   if (type === 'timer') return [];
   const ofControlGroup = [
-    `Slice=${sliceOf(limits.project)}`,
+    `Slice=${projectSliceName(limits.project)}`,
     // `any` would also forbid port 0, with which a client lets the kernel choose.
     'SocketBindDeny=1-65535',
     ...limits.ports.map((span) => `SocketBindAllow=${formatPortSpan(span)}`),

@@ -20,6 +20,7 @@ const firstVersions = {
   notify: 11,
   limits: 12,
   laterConfinedLines: 15,
+  isolation: 15,
   trials: 13,
   chat: 13,
   blueGreen: 14,

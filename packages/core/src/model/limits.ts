@@ -16,6 +16,11 @@ export interface ProjectLimits {
   readonly units: number;
   /** The ports on which the units may listen. If empty, they cannot choose any port. */
   readonly ports: readonly PortSpan[];
+  /**
+   * The ports that the units may connect to besides their own. If it is set, the project is isolated.
+   * If it is absent, the project is open, and its units may connect to any port.
+   */
+  readonly connect?: readonly PortSpan[] | undefined;
   /** The hosts that `Route=` may name. */
   readonly hosts: readonly string[];
   /** The allowed machines, in the syntax of `MachineMetadata=`. An empty list allows all. */

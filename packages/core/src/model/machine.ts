@@ -80,6 +80,8 @@ export interface Machine {
   readonly cannotConfine?: true | undefined;
   /** The machine's systemd ignores `SocketBindDeny=`, so confined units can bind any free port. */
   readonly lacksPortFilter?: true | undefined;
+  /** Why the machine cannot enforce the `connect` of projects. Absent if it can. */
+  readonly isolationProblem?: string | undefined;
   /** The reason why musterd cannot update the hosts file. Absent if it can. */
   readonly hostsProblem?: string | undefined;
   /** Why musterd cannot write to its state or runtime directory. Absent if it can. */

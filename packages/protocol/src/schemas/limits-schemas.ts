@@ -27,10 +27,17 @@ export const limitsRequest = strictObject(
     milliCpus: Type.Optional(quota.milliCpus),
     units: Type.Optional(uint({ maximum: maxProjectUnits })),
     ports: Type.Optional(Type.Array(strictObject({ first: port, last: port }), { maxItems: 32 })),
+    connect: Type.Optional(
+      nullable(Type.Array(strictObject({ first: port, last: port }), { maxItems: 256 }), {
+        description: 'The ports that units may connect to besides their own. null: any port.',
+      }),
+    ),
     hosts: Type.Optional(lists.hosts),
     machines: Type.Optional(lists.machines),
     denyAddresses: Type.Optional(lists.denyAddresses),
-    force: optionalBoolean('Accepts `machines` that leave running units without a machine.'),
+    force: optionalBoolean(
+      'Accepts limits that stop running units, or cut them off from their ports.',
+    ),
   },
   { description: 'Omitted fields stay unchanged. New limits need the first three.' },
 );
@@ -40,6 +47,11 @@ const limits = Type.Object(
     project: Type.String(),
     ...quota,
     ports: Type.Array(Type.Object({ first: port, last: port })),
+    connect: Type.Optional(
+      Type.Array(Type.Object({ first: port, last: port }), {
+        description: 'The ports that units may connect to besides their own. Absent: any port.',
+      }),
+    ),
     ...lists,
     origin,
     used: Type.Object(quota),
@@ -49,6 +61,12 @@ const limits = Type.Object(
     withoutPortFilter: Type.Array(Type.Object({ id: Type.String(), hostname: Type.String() }), {
       description: 'Those of them whose systemd ignores `SocketBindDeny=`.',
     }),
+    withoutIsolation: Type.Optional(
+      Type.Array(
+        Type.Object({ id: Type.String(), hostname: Type.String(), reason: Type.String() }),
+        { description: 'The machines that are left out because they cannot enforce `connect`.' },
+      ),
+    ),
   },
   { title: 'ProjectLimits' },
 );

@@ -2,14 +2,18 @@ import { Listeners, StoreUnavailableError } from '@muster/core';
 import type {
   Address,
   Credential,
+  Machine,
   ParseResult,
   StickyHome,
   WatchedRecords,
   RecordCacheSnapshot,
 } from '@muster/core';
+import type { StoredLimits } from '@muster/core/confinement';
 import type { Keepers, Tree } from '@muster/core/files';
 import type { AcmeAccount, RouteHost } from '@muster/core/routes';
+import { parseMachine } from '../records/codec.ts';
 import { parseAddress, parseCredential, parseHome } from '../records/discovery-codec.ts';
+import { parseLimits } from '../records/project-codec.ts';
 import { parseAcmeAccount, parseRouteHost } from '../records/route-codec.ts';
 import { parseKeepers, parseTree } from '../records/tree-codec.ts';
 import { singleKeyRange } from '../store/store.ts';
@@ -27,7 +31,8 @@ const checkDelayMsPerAddress = 10;
 /**
  * Watches all addresses, credentials, homes, keepers and trees for one machine. It is separate from
  * the agent's watch, so that changes on other machines do not wake the agent. The hosts of routes
- * have a watch of their own, which only entry machines open.
+ * have a watch of their own, which only entry machines open. So have the limits of projects and the
+ * machines, for network isolation.
  */
 export class SharedRecordsView {
   readonly #addresses = new RecordSet<Address>();
@@ -37,6 +42,10 @@ export class SharedRecordsView {
   readonly #trees = new RecordSet<Tree>();
   readonly #routes = new RecordSet<RouteHost>();
   readonly #acme = new RecordSet<AcmeAccount>();
+  readonly #limits = new RecordSet<StoredLimits>();
+  readonly #machines = new RecordSet<Machine>();
+  readonly limits: WatchedRecords<StoredLimits>;
+  readonly machines: WatchedRecords<Machine>;
   readonly addresses: WatchedRecords<Address>;
   readonly credentials: WatchedRecords<Credential>;
   readonly homes: WatchedRecords<StickyHome>;
@@ -59,7 +68,10 @@ export class SharedRecordsView {
       });
     const [common, entry] = [watch('names, credentials and trees'), watch('routes')];
     this.#options = options;
-    this.#watches = [common, entry];
+    const [limits, machines] = [watch('the limits of projects'), watch('the machines')];
+    this.#watches = [common, entry, limits, machines];
+    this.limits = limits.add(this.#limits, keys.range('limits'));
+    this.machines = machines.add(this.#machines, keys.range('machine'));
     this.addresses = common.add(this.#addresses, keys.range('address'));
     this.credentials = common.add(this.#credentials, keys.range('credential'));
     this.homes = common.add(this.#homes, keys.range('home'));
@@ -92,6 +104,10 @@ export class SharedRecordsView {
       problem = this.#routes.put(path.host, stored && parseRouteHost(path.host, stored));
     } else if (path.type === 'acme') {
       problem = this.#acme.put('acme', stored && parseAcmeAccount(stored));
+    } else if (path.type === 'limits') {
+      problem = this.#limits.put(path.project, stored && parseLimits(path.project, stored));
+    } else if (path.type === 'machine') {
+      problem = this.#machines.put(path.machine, stored && parseMachine(path.machine, stored));
     }
     if (problem === null) return;
     log.warn({ key, problem }, 'a record in etcd does not parse; it is left alone');

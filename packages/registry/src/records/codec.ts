@@ -233,6 +233,7 @@ const machineFields: field.FieldReaderTable<Omit<Machine, 'id' | 'modRevision'>>
   haproxy: field.optional(field.text),
   cannotConfine: field.trueOrAbsent,
   lacksPortFilter: field.trueOrAbsent,
+  isolationProblem: field.optional(field.text),
   hostsProblem: field.optional(field.text),
   diskProblem: field.optional(field.text),
   isBelowDiskReserve: field.trueOrAbsent,

@@ -109,6 +109,7 @@ export const { encode: encodeLimits, parse: parseLimits } = namedCodec<StoredLim
     milliCpus: field.count,
     units: field.count,
     ports: field.objects({ first: field.count, last: field.count }),
+    connect: field.optional(field.objects({ first: field.count, last: field.count })),
     hosts: field.texts,
     machines: field.texts,
     denyAddresses: field.texts,

@@ -1,3 +1,4 @@
+import { recordVersion } from '@muster/core';
 import type { Machine } from '@muster/core';
 import { createExplainer } from '../explain/explainer.ts';
 import { MovingCluster } from '../testing/moving-cluster.ts';
@@ -87,3 +88,20 @@ test.each([{ recordVersion: 11 }, { cannotConfine: true }] as const)(
     expect(places()).toEqual(['m2']);
   },
 );
+
+test.each([
+  [{ recordVersion: 14 }, 'its musterd is too old: upgrade it'],
+  [{ isolationProblem: 'nft is missing' }, 'nft is missing'],
+])('a machine with %j runs the units of a project only while it is open', (facts, why) => {
+  change('m1', { recordVersion, ...facts });
+  cluster.file(unit, marked);
+  expect(places()).toEqual(['m1']);
+  const open = cluster.limits.get('shop');
+  if (open !== undefined) cluster.limits.set('shop', { ...open, connect: [] });
+  expect(places()).toEqual([]);
+  expect(onFirst()).toMatchObject({
+    reason: `it cannot enforce --connect of shop, because ${why}`,
+  });
+  change('m2', { recordVersion });
+  expect(places()).toEqual(['m2']);
+});

@@ -2,6 +2,7 @@ import { knowsFeature } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import {
   allProjectLimits,
+  isolationMismatch,
   projectMachineMismatch,
   confinedProjectOf,
 } from '@muster/core/confinement';
@@ -27,7 +28,10 @@ function limitViolation(unit: UnitSpec, host: Host, snapshot: ClusterSnapshot): 
   if (unit.confinedIn !== project)
     return `its name belongs to the confined project ${project}, but it has no sandbox: destroy it, and apply it with ${project}`;
   const own = all.get(project);
-  return own == null ? null : projectMachineMismatch(own, host.metadata);
+  if (own == null) return null;
+  const machine = snapshot.machines.get(host.id);
+  const mismatch = projectMachineMismatch(own, host.metadata);
+  return mismatch ?? (machine === undefined ? null : isolationMismatch(own, machine));
 }
 
 /** These reasons only prevent placement. A running unit is safe: its file contains the sandbox. */

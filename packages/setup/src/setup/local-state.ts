@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { processActivityOf, isDown } from '@muster/core';
 import { EtcdIdentityFile } from '@muster/host';
 import { LocalHaproxy } from '@muster/ingress';
-import { openCredentialFiles } from '@muster/provision';
+import { openCredentialFiles, openIsolationFirewall } from '@muster/provision';
 import { FileCheckpointStore, openSystemd, removeAllExecs } from '@muster/systemd';
 import { waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
@@ -15,6 +15,7 @@ const clusterFiles = [
   'assignments.json',
   'kept.json',
   'ports.json',
+  'isolation.json',
   'lease.json',
   'known-store.json',
   'notice.json',
@@ -72,6 +73,7 @@ export async function removeUnits(setup: Setup): Promise<void> {
   }
   await systemd.reload();
   await systemd.close();
+  await openIsolationFirewall().remove();
   for (const name of ['units', 'refused.json']) {
     await rm(join(config.runtime, name), { recursive: true, force: true });
   }

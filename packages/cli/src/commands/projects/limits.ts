@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
-import { formatBytes, parseByteAmount, parseMilliCpus, shortList } from '@muster/core';
+import { formatBytes, groupBy, parseByteAmount, parseMilliCpus, shortList } from '@muster/core';
 import { formatPortSpan, projectNamePrefix } from '@muster/core/confinement';
 import type { PortSpan } from '@muster/core/confinement';
 import type { ProjectLimitsBody, LimitsRequest } from '@muster/protocol';
@@ -16,12 +16,14 @@ import type { OutputOptions } from '../../output/print-data.ts';
 
 type Row = ProjectLimitsBody['limits'][number];
 
-interface SetOptions extends OutputOptions, Omit<LimitsRequest, 'memoryBytes' | 'milliCpus'> {
+interface SetOptions
+  extends OutputOptions, Omit<LimitsRequest, 'memoryBytes' | 'milliCpus' | 'connect'> {
+  readonly connect?: PortSpan[] | 'any';
   readonly memory?: number;
   readonly cpus?: number;
 }
 
-const normal = ['project', 'memory', 'cpus', 'units', 'ports'];
+const leading = ['project', 'memory', 'cpus', 'units', 'ports'];
 const columns: Columns<Row> = {
   cells: {
     project: ({ project }) => project,
@@ -30,12 +32,14 @@ const columns: Columns<Row> = {
     cpus: ({ used, milliCpus }) => `${used.milliCpus / 1000}/${milliCpus / 1000}`,
     units: ({ used, units }) => `${used.units}/${units}`,
     ports: ({ ports }) => ports.map(formatPortSpan).join() || '-',
+    connect: ({ connect }) =>
+      connect === undefined ? 'any' : connect.map(formatPortSpan).join() || 'none',
     hosts: ({ hosts }) => hosts.join() || '-',
     machines: ({ machines }) => escapeControls(machines.join()) || '-',
     denied: ({ denyAddresses }) => denyAddresses.join() || '-',
   },
-  normal,
-  wide: [...normal, 'hosts', 'machines', 'denied'],
+  normal: [...leading, 'connect'],
+  wide: [...leading, 'hosts', 'machines', 'denied', 'connect'],
   nameOf: ({ project }) => project,
 };
 
@@ -60,10 +64,15 @@ export function addLimitsCommand(program: Command, context: CommandContext): voi
     .option('--cpus <number>', 'quota for the sum of CPUQuota=; 1 is 100%', parseCpus)
     .option('--units <count>', 'quota for the number of units, without templates', parseCount)
     .option('--ports <list>', 'its ports, such as 8000-8099,5432', addPorts)
+    .option(
+      '--connect <list>',
+      'other ports that it may reach, none or any (initially)',
+      addConnect,
+    )
     .option('--hosts <list>', 'the hosts that Route= may name', addWords)
     .option('--machines <condition>', 'as in MachineMetadata=; can be repeated', addCondition)
     .option('--deny-addresses <list>', 'as in IPAddressDeny= (initially: cloud metadata)', addWords)
-    .option('--force', 'accept --machines that stops running units')
+    .option('--force', 'accept limits that stop running units or close their ports')
     .addOption(textFormatOption())
     .action((project: string, options: SetOptions) => set(context, project, options));
   limits
@@ -81,8 +90,9 @@ export function addLimitsCommand(program: Command, context: CommandContext): voi
 async function set(context: CommandContext, project: string, options: SetOptions): Promise<void> {
   const { terminal, connect } = context;
   const { output, memory, cpus, units, ports, hosts, machines, denyAddresses, force } = options;
+  const reached = options.connect === 'any' ? null : options.connect;
   const lists = { ports, hosts, machines, denyAddresses };
-  const all = { memoryBytes: memory, milliCpus: cpus, units, ...lists };
+  const all = { memoryBytes: memory, milliCpus: cpus, units, ...lists, connect: reached };
   const given = Object.entries(all).filter(([, value]) => value !== undefined);
   if (given.length === 0)
     throw new UsageError('say what to set, as in --memory 8G --cpus 4 --units 20');
@@ -101,11 +111,17 @@ function warn({ terminal }: CommandContext, warnings: readonly string[]): void {
 
 function machineWarnings(rows: readonly Row[]): string[] {
   const warnings = rows
-    .filter(({ eligibleMachines }) => eligibleMachines === 0)
+    .filter((row) => row.eligibleMachines === 0 && !row.withoutIsolation?.length)
     .map(
       ({ project }) =>
         `no present machine can run the units of ${project}: it has to match --machines, and have systemd 249 or later`,
     );
+  for (const { project, withoutIsolation: machines = [] } of rows) {
+    for (const [reason, same] of groupBy(machines, (machine) => machine.reason)) {
+      const hostnames = shortList(same.map(({ hostname }) => hostname).sort(), 10);
+      warnings.push(`${project} gets no units on ${hostnames}: ${reason}`);
+    }
+  }
   const names = new Set(
     rows.flatMap((row) => row.withoutPortFilter.map(({ hostname }) => hostname)),
   );
@@ -146,4 +162,13 @@ function addPorts(text: string, before: readonly PortSpan[] = []): PortSpan[] {
     throw new InvalidArgumentError('Give ports up to 65535, or ranges such as 8000-8099.');
   });
   return [...before, ...spans];
+}
+
+function addConnect(text: string, before?: PortSpan[] | 'any'): PortSpan[] | 'any' {
+  const isWord = text === 'any' || text === 'none';
+  if (before !== undefined && (isWord || before === 'any' || before.length === 0))
+    throw new InvalidArgumentError('Give either ports, or none, or any.');
+  if (isWord) return text === 'any' ? text : [];
+  if (/^[\d\s,-]*\d[\s,]*$/.test(text)) return addPorts(text, before);
+  throw new InvalidArgumentError('Give ports such as 5432,8000-8099, or none, or any.');
 }

@@ -1,0 +1,218 @@
+import { messageOf, MusterError, Mutex, ReconcileLoop } from '@muster/core';
+import type { Log } from '@muster/core';
+import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
+import type { Registry } from '@muster/registry';
+import type { Metrics } from '@muster/telemetry';
+import { InotifyWatches } from '../names/watches.ts';
+import { IsolationError, openIsolationFirewall } from './nftables.ts';
+import type { IsolationFirewall } from './nftables.ts';
+import { IsolationPolicySource } from './policy-source.ts';
+import type { PolicySourceOptions } from './policy-source.ts';
+import { isIsolated } from './rules.ts';
+import type { IsolationPolicy } from './rules.ts';
+
+interface IsolationOptions extends PolicySourceOptions {
+  readonly firewall: IsolationFirewall;
+  readonly onRefusals: Metrics['connectionsRefused'];
+  readonly log: Log;
+}
+
+const resyncMs = 15_000;
+/** Units that start together share one look at the tables. */
+const listingValidMs = 1_000;
+const retryMs = 3_000;
+/** The machine reports a problem when the rules could not be loaded for this long. */
+const patienceMs = 60_000;
+
+/**
+ * Keeps the firewall of this machine in line with the limits of all projects. The rules stay when
+ * musterd stops. A cluster without isolated projects has none.
+ */
+export class IsolationController {
+  readonly #options: IsolationOptions;
+  readonly #source: IsolationPolicySource;
+  readonly #loop: ReconcileLoop;
+  readonly #passes = new Mutex();
+  #updateMachine: MachineRecordUpdater = () => undefined;
+  #watches: InotifyWatches | null = null;
+  /** The policy and the slices for which the tables were loaded, or null if that is unknown. */
+  #loaded: string | null = null;
+  #listedAt = -Infinity;
+  #counted: ReadonlyMap<string, number> = new Map();
+  #hasPassedProbe = false;
+  /** The projects of the last attempt that has succeeded. */
+  #enforcedProjects: string | null = null;
+  /** Why the last attempt has failed, when that was, and since when attempts fail. */
+  #failure: { text: string; at: number; since: number } | null = null;
+  #problem: string | null = null;
+
+  constructor(options: IsolationOptions) {
+    this.#options = options;
+    this.#source = new IsolationPolicySource(options, () => this.changed());
+    this.#loop = new ReconcileLoop({
+      clock: options.clock,
+      pass: () => this.#pass(),
+      resyncMs,
+      restMs: () => 100,
+      maxBackoffMs: resyncMs,
+      onFailure: (err) => options.log.warn({ err }, 'cannot read which projects are isolated'),
+    });
+  }
+
+  changed(): void {
+    this.#loop.kick();
+  }
+
+  /** Never rejects. */
+  async run(updateMachine: MachineRecordUpdater, signal: AbortSignal): Promise<void> {
+    this.#updateMachine = updateMachine;
+    if (this.#problem !== null) updateMachine({ isolationProblem: this.#problem });
+    await this.#loop.run(signal);
+    this.#watches?.close();
+  }
+
+  /**
+   * Brings the rules up to date before a unit of the project is written or started, or a run begins.
+   * @throws {MusterError} if the project is or may be isolated, and its rules are not in force
+   */
+  async prepare(project: string): Promise<void> {
+    await this.#source.catchUp();
+    await this.#passes.run(async () => {
+      const policy = await this.#source.read();
+      if (!policy.projects.some(isIsolated)) return;
+      // An attempt may take long to fail, so the units do not each repeat it.
+      const isRecent =
+        this.#options.clock.monotonic() - (this.#failure?.at ?? -Infinity) < resyncMs;
+      if (!isRecent) await this.#enforce(policy);
+      const own = policy.projects.find((each) => each.project === project);
+      if (this.#failure === null || own === undefined || !isIsolated(own)) return;
+      const { text } = this.#failure;
+      throw new IsolationError(`this machine cannot enforce --connect of ${project}: ${text}`);
+    });
+  }
+
+  async #pass(): Promise<void> {
+    await this.#passes.run(async () => this.#enforce(await this.#source.read()));
+    // A slice that is restarted gets a new cgroup, which counts as unknown until the next load.
+    const before = this.#watches;
+    this.#watches = new InotifyWatches(() => this.changed());
+    if (this.#loaded !== null) this.#watches.add(this.#options.firewall.sliceDirectory);
+    before?.close();
+  }
+
+  /** Sets `#failure` instead of rejecting. */
+  async #enforce(policy: IsolationPolicy): Promise<void> {
+    const { firewall, clock, log } = this.#options;
+    // The policy is saved first, so that a boot without etcd knows it even if the load fails.
+    await this.#source.save(policy).catch((err: unknown) => {
+      log.warn({ err }, 'cannot save the isolation of projects for a boot without etcd');
+    });
+    const projects = JSON.stringify(policy.projects);
+    const outcome = await this.#apply(policy).catch((err: unknown) => {
+      log.warn({ err }, 'cannot update the rules that isolate projects');
+      return { text: messageOf(err), isLasting: false };
+    });
+    if (outcome === null) {
+      [this.#failure, this.#enforcedProjects] = [null, projects];
+      this.#loop.setResync(resyncMs);
+      return this.#report(null);
+    }
+    const at = clock.monotonic();
+    this.#hasPassedProbe = false;
+    this.#failure = { text: outcome.text, at, since: this.#failure?.since ?? at };
+    this.#loop.setResync(outcome.isLasting ? resyncMs : retryMs);
+    // A problem moves the isolated units away, which is needless while their rules are in force.
+    const isInForce = firewall.isInstalled() && projects === this.#enforcedProjects;
+    if (outcome.isLasting || (!isInForce && at - this.#failure.since >= patienceMs))
+      this.#report(outcome.text);
+  }
+
+  /** Returns what the probe has found. That is lasting unless this boot has had the rules. */
+  async #apply(policy: IsolationPolicy): Promise<{ text: string; isLasting: boolean } | null> {
+    const { firewall } = this.#options;
+    const isWanted = policy.projects.some(isIsolated);
+    if (!isWanted) {
+      this.#loaded = null;
+      await firewall.remove();
+    }
+    const hasLimits = policy.projects.length > 0;
+    const text = this.#hasPassedProbe ? null : await firewall.probe(hasLimits);
+    if (text !== null) return { text, isLasting: !firewall.isInstalled() };
+    this.#hasPassedProbe = hasLimits;
+    if (isWanted) await this.#load(policy);
+    return null;
+  }
+
+  async #load(policy: IsolationPolicy): Promise<void> {
+    const { firewall, clock, log } = this.#options;
+    const slices = await firewall.startSlices(policy.projects.map(({ project }) => project));
+    const wanted = JSON.stringify([policy, slices]);
+    if (wanted === this.#loaded) {
+      if (clock.monotonic() - this.#listedAt < listingValidMs) return;
+      if (!(await this.#listTables()).includes(false)) return;
+      log.warn({}, 'a table that isolates projects was removed, and is loaded again');
+    }
+    this.#loaded = null;
+    await firewall.load(policy);
+    this.#loaded = wanted;
+    this.#listedAt = clock.monotonic();
+  }
+
+  /** Returns for each table whether it is loaded, and passes on the refusals since the last call. */
+  async #listTables(): Promise<boolean[]> {
+    const { firewall, onRefusals, clock } = this.#options;
+    const tables = [await firewall.refusals('ordinary'), await firewall.refusals('owned')];
+    this.#listedAt = clock.monotonic();
+    // The owned table sees a refused packet only while the ordinary one is missing.
+    const counted = tables[0] ?? tables[1] ?? new Map<string, number>();
+    for (const [project, count] of counted) {
+      const before = tables[0] === null ? 0 : (this.#counted.get(project) ?? 0);
+      onRefusals(project, count < before ? count : count - before);
+    }
+    this.#counted = tables[0] ?? new Map();
+    return tables.map((table) => table !== null);
+  }
+
+  #report(problem: string | null): void {
+    if (problem === this.#problem) return;
+    this.#problem = problem;
+    if (problem === null) this.#options.log.info({}, 'this machine can isolate projects now');
+    else this.#options.log.info({ problem }, 'this machine takes no projects with --connect');
+    this.#updateMachine({ isolationProblem: problem ?? undefined });
+  }
+}
+
+/** Returns null for a machine that can have no confined units. */
+export function createIsolationController(
+  context: ComponentContext & { readonly registry: Registry; readonly metrics: Metrics },
+): IsolationController | null {
+  const { config, registry, metrics, clock, log } = context;
+  if (config.membership === undefined || config.agent.manager !== 'system') return null;
+  const isStoreCurrent = (): boolean => {
+    try {
+      return registry.agent.snapshot().isOnHold !== true;
+    } catch (error) {
+      if (error instanceof MusterError) return false;
+      throw error;
+    }
+  };
+  const { limits, machines, contact } = registry;
+  const controller = new IsolationController({
+    limits,
+    machines,
+    contact,
+    revision: () => registry.revision(),
+    isStoreCurrent,
+    clock,
+    stateDirectory: config.state,
+    firewall: openIsolationFirewall(),
+    onRefusals: metrics.connectionsRefused,
+    log: log.child({ component: 'isolation' }),
+  });
+  let wasCurrent = false;
+  registry.agent.onChange(() => {
+    if (wasCurrent !== isStoreCurrent()) controller.changed();
+    wasCurrent = isStoreCurrent();
+  });
+  return controller;
+}

@@ -1,0 +1,146 @@
+import { join } from 'node:path';
+import { MusterError, parseRecord, StoreUnavailableError, withTimeout } from '@muster/core';
+import type { Clock, JsonFields, Machine, WatchedRecords } from '@muster/core';
+import { isConfinableProjectName } from '@muster/core/confinement';
+import type { PortSpan } from '@muster/core/confinement';
+import { StateFile } from '@muster/host';
+import type { Registry } from '@muster/registry';
+import type { IsolationFirewall } from './nftables.ts';
+import { isIsolated } from './rules.ts';
+import type { IsolationPolicy, ProjectNetwork } from './rules.ts';
+
+export interface PolicySourceOptions extends Pick<Registry, 'contact' | 'revision'> {
+  readonly limits: WatchedRecords<ProjectNetwork>;
+  readonly machines: WatchedRecords<Pick<Machine, 'address'>>;
+  /** Returns false while etcd may have the records of a backup, as during the hold after a restore. */
+  readonly isStoreCurrent: () => boolean;
+  readonly firewall: Pick<IsolationFirewall, 'hasProcesses'>;
+  readonly stateDirectory: string;
+  readonly clock: Clock;
+}
+
+const noPolicy: IsolationPolicy = { projects: [], addresses: [] };
+/** A machine that has lost its lease may still run units, so its address is kept for this long. */
+const addressKeptMs = 24 * 3_600_000;
+const catchUpMs = 20_000;
+const catchUpPollMs = 50;
+
+/** Derives the policy from etcd, and keeps it in `isolation.json` for a boot without etcd. */
+export class IsolationPolicySource {
+  readonly #options: PolicySourceOptions;
+  readonly #file: StateFile<IsolationPolicy>;
+  /** Maps each address to the monotonic time at which a machine last had it. */
+  readonly #seenAt = new Map<string, number>();
+  readonly #onChange: () => void;
+  #policy: IsolationPolicy | null = null;
+  #savedText = JSON.stringify(noPolicy);
+  #watchesMachines = false;
+
+  constructor(options: PolicySourceOptions, onChange: () => void) {
+    this.#options = options;
+    this.#onChange = onChange;
+    this.#file = new StateFile(join(options.stateDirectory, 'isolation.json'), parsePolicy);
+    options.limits.onChange(onChange);
+  }
+
+  /** Returns the policy of etcd, or else the last known one. @throws if there is neither */
+  async read(): Promise<IsolationPolicy> {
+    const limits = this.#options.isStoreCurrent() ? snapshotOrNull(this.#options.limits) : null;
+    const before = (this.#policy ??= await this.#load(limits !== null));
+    if (limits === null) return before;
+    // A project without a readable record keeps its rules. After a restore, its units may run on.
+    const kept: ProjectNetwork[] = [];
+    for (const each of before.projects.filter(({ project }) => !limits.records.has(project))) {
+      const isDamaged = limits.unreadable.includes(each.project);
+      if (isDamaged || (await this.#options.firewall.hasProcesses(each.project))) kept.push(each);
+    }
+    const projects = [...limits.records.values(), ...kept]
+      .filter(({ project }) => isConfinableProjectName(project))
+      .map(({ project, ports, connect }) => ({ project, ports, ...(connect && { connect }) }))
+      .sort((a, b) => (a.project < b.project ? -1 : 1));
+    this.#policy = { projects, addresses: projects.some(isIsolated) ? this.#addresses() : [] };
+    return this.#policy;
+  }
+
+  async save(policy: IsolationPolicy): Promise<void> {
+    const kept = policy.projects.some(isIsolated) ? policy : noPolicy;
+    const text = JSON.stringify(kept);
+    if (text === this.#savedText) return;
+    await this.#file.save(kept);
+    this.#savedText = text;
+  }
+
+  /**
+   * Waits until the watches have all changes that this musterd has heard of. Otherwise the
+   * assignment of a unit could overtake the limits of its project. An outage ends the wait.
+   */
+  async catchUp(): Promise<void> {
+    const { limits, machines } = this.#options;
+    const revision = this.#options.revision();
+    if (revision === null) return;
+    await this.#untilComplete(limits, revision);
+    if ([...(snapshotOrNull(limits)?.records.values() ?? [])].some(isIsolated))
+      await this.#untilComplete(machines, revision);
+  }
+
+  async #untilComplete(records: WatchedRecords<unknown>, revision: number): Promise<void> {
+    const { contact, clock } = this.#options;
+    const deadline = clock.monotonic() + catchUpMs;
+    while (contact.unbrokenSince() !== null) {
+      if (clock.monotonic() > deadline)
+        throw new StoreUnavailableError('etcd: the limits of projects have not been read yet');
+      const asked = records.isCompleteTo(revision).catch(() => false);
+      if ((await withTimeout(asked, 1_000, clock)) === true) return;
+      await clock.sleep(catchUpPollMs, new AbortController().signal);
+    }
+  }
+
+  async #load(isReplaceable: boolean): Promise<IsolationPolicy> {
+    const saved = await this.#file.loadOr((error) => {
+      if (!isReplaceable) throw error;
+      this.#savedText = '';
+      return null;
+    });
+    if (saved === null) return noPolicy;
+    this.#savedText = JSON.stringify(saved);
+    for (const address of saved.addresses)
+      this.#seenAt.set(address, this.#options.clock.monotonic());
+    return saved;
+  }
+
+  /** Opens the watch of all machines on first use, because only isolation needs it. */
+  #addresses(): string[] {
+    const { machines, clock } = this.#options;
+    if (!this.#watchesMachines) machines.onChange(this.#onChange);
+    this.#watchesMachines = true;
+    const now = clock.monotonic();
+    for (const { address } of snapshotOrNull(machines)?.records.values() ?? [])
+      if (address !== null) this.#seenAt.set(address, now);
+    for (const [address, at] of this.#seenAt)
+      if (now - at > addressKeptMs) this.#seenAt.delete(address);
+    return [...this.#seenAt.keys()].sort();
+  }
+}
+
+function snapshotOrNull<T>(records: WatchedRecords<T>) {
+  try {
+    return records.snapshot();
+  } catch (error) {
+    if (error instanceof MusterError) return null;
+    throw error;
+  }
+}
+
+function parsePolicy(value: unknown): IsolationPolicy | null {
+  const spans = (f: JsonFields, name: string): PortSpan[] =>
+    f.objects(name).map((each) => ({ first: each.count('first'), last: each.count('last') }));
+  const parsed = parseRecord(JSON.stringify(value), (f) => ({
+    projects: f.objects('projects').map((each) => ({
+      project: each.text('project'),
+      ports: spans(each, 'ports'),
+      ...(each.has('connect') && { connect: spans(each, 'connect') }),
+    })),
+    addresses: f.listOfTexts('addresses'),
+  }));
+  return parsed.type === 'parsed' ? parsed.record : null;
+}

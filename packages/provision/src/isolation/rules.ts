@@ -1,0 +1,149 @@
+import { isIP } from 'node:net';
+import {
+  clientPorts,
+  formatPortSpan,
+  mergePortSpans,
+  projectSliceName,
+} from '@muster/core/confinement';
+import type { PortSpan, ProjectLimits } from '@muster/core/confinement';
+
+export type ProjectNetwork = Pick<ProjectLimits, 'project' | 'ports' | 'connect'>;
+
+/** The input of the rules. It is the same on all machines. */
+export interface IsolationPolicy {
+  /** All projects with limits, including the open ones. */
+  readonly projects: readonly ProjectNetwork[];
+  /** The IP addresses of the cluster's machines. */
+  readonly addresses: readonly string[];
+}
+
+/** The ordinary table outlasts its process, and the owned one outlasts `nft flush ruleset`. */
+export const isolationTables = { ordinary: 'muster', owned: 'muster-owned' } as const;
+export const refusalCounterPrefix = 'refused-';
+export const confinedSliceName = 'confined.slice';
+
+/** Stands for each slice that the rules do not know. No project can have this name. */
+const unknownProject = '_unknown';
+/** These are the ports of DNS and of the proxy. */
+const sharedPorts = '53, 80, 443';
+
+export function isIsolated({ connect }: ProjectNetwork): boolean {
+  return connect !== undefined;
+}
+
+/**
+ * Returns an nftables script for each of the two tables, which have the same rules. A script is one
+ * transaction. nft turns the path of a slice into the id of its cgroup, so all slices must exist.
+ * @param cgroupPrefix - the path of the cgroup2 hierarchy below /sys/fs/cgroup, such as `unified/`
+ */
+export function isolationScripts(
+  policy: IsolationPolicy,
+  cgroupPrefix: string,
+): Record<keyof typeof isolationTables, string> {
+  const { ordinary, owned } = isolationTables;
+  const table = (name: string, priority: number, ...flags: string[]): string =>
+    block(`table inet ${name}`, [...flags, ...tableBody(policy, cgroupPrefix, priority)]).join(
+      '\n',
+    );
+  // Both priorities come before NAT, so the rules see the port that the program has asked for.
+  // Flushing the table, unlike deleting it, keeps its counters.
+  return {
+    ordinary: `add table inet ${ordinary}\nflush table inet ${ordinary}\n${table(ordinary, -150)}\n`,
+    owned: `${table(owned, -149, 'flags owner')}\n`,
+  };
+}
+
+/** Returns a script with each kind of rule that needs a module of the kernel, for `nft --check`. */
+export function isolationProbeScript(cgroupPrefix: string): string {
+  const rules = [
+    `socket cgroupv2 level 1 "${cgroupPrefix}init.scope" fib daddr type local accept`,
+    ...refusalRules(unknownProject),
+  ];
+  const body = ['flags owner', counterOf(unknownProject), ...block('chain probe', rules)];
+  return `${block('table inet muster-probe', body).join('\n')}\n`;
+}
+
+function tableBody(policy: IsolationPolicy, cgroupPrefix: string, priority: number): string[] {
+  const top = `${cgroupPrefix}${confinedSliceName}`;
+  const verdicts = policy.projects.map((each) => {
+    const verdict = isIsolated(each) ? `goto project-${each.project}` : 'accept';
+    return `"${top}/${projectSliceName(each.project)}" : ${verdict}`;
+  });
+  const closed = [...policy.projects.filter(isIsolated), { project: unknownProject, ports: [] }];
+  return [
+    ...closed.map(({ project }) => counterOf(project)),
+    ...block('chain shared', sharedRules(policy)),
+    ...closed.flatMap(projectChain),
+    ...block('chain confined', [
+      'meta l4proto != { tcp, udp, udplite, sctp, dccp } accept',
+      ...withSet('socket cgroupv2 level 2 vmap', verdicts, ''),
+      `goto project-${unknownProject}`,
+    ]),
+    // Without BPF, as in a container, PID 1 creates the socket of a socket unit in its own cgroup.
+    ...block(
+      'chain sockets',
+      closed.flatMap(({ project, ports }) =>
+        withSet('th sport', portList(ports), `goto project-${project}`),
+      ),
+    ),
+    ...block('chain output', [
+      `type filter hook output priority ${priority}`,
+      // Judging only the first packet leaves open connections alone, and needs no tracking.
+      'tcp flags & (syn | ack) != syn accept',
+      `socket cgroupv2 level 1 "${top}" goto confined`,
+      `socket cgroupv2 level 1 "${cgroupPrefix}init.scope" goto sockets`,
+    ]),
+  ];
+}
+
+/** These rules accept the destinations that are open to every project, and return for the others. */
+function sharedRules({ projects, addresses }: IsolationPolicy): string[] {
+  // A worker writes its own address to etcd, so the text may be anything.
+  const ofFamily = (family: number): string[] =>
+    addresses.filter((address) => isIP(address) === family && !address.includes('%'));
+  return [
+    `th dport { ${sharedPorts} } accept`,
+    // A machine may have addresses that muster does not know, so this rule names none.
+    ...withSet('th dport', portList(projects.flatMap(({ ports }) => ports)), 'return'),
+    // Without connection tracking, answers over UDP need these ports.
+    `udp dport ${formatPortSpan(clientPorts)} accept`,
+    'fib daddr type { local, broadcast, anycast, multicast } return',
+    ...withSet('ip daddr', ofFamily(4), 'return'),
+    ...withSet('ip6 daddr', ofFamily(6), 'return'),
+    'accept',
+  ];
+}
+
+function projectChain({ project, ports, connect = [] }: ProjectNetwork): string[] {
+  return block(`chain project-${project}`, [
+    ...withSet('th dport', portList([...ports, ...connect]), 'accept'),
+    'jump shared',
+    ...refusalRules(project),
+  ]);
+}
+
+function refusalRules(project: string): string[] {
+  return [
+    `limit rate 6/minute burst 10 packets log prefix "muster refused ${project}: " level info`,
+    `counter name "${refusalCounterPrefix}${project}"`,
+    'meta l4proto tcp reject with tcp reset',
+    'reject',
+  ];
+}
+
+function counterOf(project: string): string {
+  return `counter ${refusalCounterPrefix}${project} { }`;
+}
+
+function portList(spans: readonly PortSpan[]): string[] {
+  return mergePortSpans(spans).map(formatPortSpan);
+}
+
+/** Returns no rule for an empty set, which nft would refuse. */
+function withSet(match: string, elements: readonly string[], verdict: string): string[] {
+  return elements.length === 0 ? [] : [`${match} { ${elements.join(', ')} } ${verdict}`.trim()];
+}
+
+function block(head: string, lines: readonly string[]): string[] {
+  return [`${head} {`, ...lines.map((line) => `  ${line}`), '}'];
+}

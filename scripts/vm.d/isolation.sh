@@ -1,0 +1,62 @@
+# The trial of network isolation, which needs Debian's own kernel and its log. It needs only m1.
+# shellcheck shell=bash
+
+PROBE=/usr/local/bin/probe
+WATCHED=/var/lib/private/shut-state
+
+# is_same WHAT SEEN WANTED
+is_same() {
+  say "isolation: $1: $2"
+  [[ $2 == "$3" ]] || die "that should be: $3"
+}
+
+has_tables() { [[ $(on 1 -n "nft list tables | grep -c 'inet muster'") == "$1" ]]; }
+
+# The project shut is isolated and watches a port of the open project free, while its rules are disturbed.
+try_isolation() {
+  local quota=(--memory 512M --cpus 8 --units 8 --machines muster-role=server) project pid
+  local -a foreign=({tcp,udp}/{127.0.0.1,::1,"$(address_of 1)"}/8000) own=({tcp,udp}/{127.0.0.1,::1}/8100)
+  on 1 "cat >$PROBE; chmod +x $PROBE; rm -rf $WATCHED; systemd-run -q --collect -u echo $PROBE serve 8000 8001 8100" \
+    <"$REPO/packages/e2e/src/confinement/isolation-probe.sh"
+  say "isolation: $(on 1 -n 'uname -r; nft --version' | xargs)"
+  rm -rf "$DIR"/package/{shut,free}
+  ctl limits set free "${quota[@]}" --ports 8000-8009 >/dev/null
+  ctl limits set shut "${quota[@]}" --ports 8100-8109 --connect 8001 >/dev/null
+  confined_service free-idle 'exec sleep infinity'
+  confined_service shut-web "exec $PROBE watch tcp/::1/8000 tcp/::1/8100" StateDirectory=shut-state \
+    '[X-Fleet]' "Check=exec $PROBE check tcp/127.0.0.1/8000" CheckIntervalSec=30s CheckTimeoutSec=2min CheckStartSec=10min
+  confined_service shut-udp "exec $PROBE socket 8000 8100" StateDirectory=shut-state
+  printf '[Socket]\nListenDatagram=127.0.0.1:8101\n' | put "$DIR/package/shut/shut-udp.socket"
+  for project in free shut; do apply_project "$project"; done
+  is_same 'a run to foreign ports' "$(verdicts shut-web "${foreign[@]}" tcp/127.0.0.1/22)" refused
+  is_same 'a run to own and granted ports' "$(verdicts shut-web "${own[@]}" tcp/::1/8001)" open
+  is_same 'a run of the open project' "$(verdicts free-idle "${own[@]}" tcp/127.0.0.1/22)" open
+  on 1 -n "$PROBE try udp/127.0.0.1/8101 >/dev/null"
+  wait_for 300 'the service of the socket' on 1 -n "test -s $WATCHED/socket"
+  is_same 'a socket to a foreign and an own port' "$(on 1 -n "xargs <$WATCHED/socket")" 'refused open'
+  pid=$(property shut-web MainPID)
+  disturb_rules
+  is_same 'the process of the service' "$(property shut-web MainPID)" "$pid"
+  is_same 'all attempts of the service and its check' "$(on 1 -n "sort -u $WATCHED/watch $WATCHED/check")" refused
+  on 1 -n "journalctl -k -n 1 -o cat --grep 'muster refused shut: .* DPT=8000 '" || die 'the kernel has logged no refusal'
+  on 1 -n "nft list counter inet muster refused-shut | grep 'packets [1-9]'" || die 'no refusal was counted'
+  for project in free shut; do
+    ctl destroy --project "$project" --yes >/dev/null
+    wait_for 300 "the removal of $project" ctl limits remove "$project"
+  done
+  wait_for 300 'the tables to be removed' has_tables 0
+  on 1 -n systemctl stop echo
+}
+
+# verdicts UNIT TARGET…: prints the distinct results of a run in the unit.
+verdicts() { ctl run "$1" -- "$PROBE" try "${@:2}" </dev/null | xargs -n 1 | sort -u | xargs; }
+
+disturb_rules() {
+  on 1 -n nft flush ruleset
+  wait_for 300 'musterd to undo the flush' has_tables 2
+  wait_for 300 'the owner of the table' on 1 -n systemctl is-active muster-isolation
+  on 1 -n systemctl kill -s KILL muster-isolation
+  wait_for 300 'the owner to load its table again' has_tables 2
+  ctl limits set shut --connect none >/dev/null
+  is_same 'a run to the port that is no longer granted' "$(verdicts shut-web tcp/::1/8001)" refused
+}
