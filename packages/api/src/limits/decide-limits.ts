@@ -2,6 +2,7 @@ import { NotFoundError, tryParseUnitFile, shortList } from '@muster/core';
 import type { ClusterSnapshot, Machine } from '@muster/core';
 import {
   clientPorts,
+  confinedProjectOf,
   confineUnit,
   formatPortSpan,
   hasProjectPrefix,
@@ -123,11 +124,12 @@ function assertNoneStranded(snapshot: ClusterSnapshot, limits: ProjectLimits): v
 
 /** Refuses to isolate a project that has units on a machine from which they would have to leave. */
 function assertEnforceable(
-  { assignments, machines }: ClusterSnapshot,
+  { assignments, machines, units }: ClusterSnapshot,
   limits: ProjectLimits,
 ): void {
   for (const [name, copies] of assignments) {
-    for (const id of hasProjectPrefix(limits.project, name) ? copies.keys() : []) {
+    if (confinedProjectOf(name, units, [limits.project]) === null) continue;
+    for (const id of copies.keys()) {
       const machine = machines.get(id);
       if (machine === undefined)
         refuse(
