@@ -78,6 +78,8 @@ machine_boot() {
   if [[ -n $SYSTEM ]]; then
     environment+=(SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1)
   elif [[ $NODE != "$NODE_INSIDE" ]]; then binds+=(--bind-ro="$NODE:$NODE_INSIDE"); fi
+  # keepalived adds addresses, and nft adds rules.
+  if [[ $SYSTEM == ha ]]; then binds+=(--capability=CAP_NET_ADMIN); fi
   # podman needs these system calls, a file system that is not an overlay, and the settings of the
   # machine's own network namespace.
   if system_has_podman; then

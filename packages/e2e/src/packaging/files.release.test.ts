@@ -56,7 +56,7 @@ test('the programs for arm64 run in qemu, and are the same in all formats', asyn
       cmp deb/usr/share/muster/proxy.service '${repository}/units/proxy/proxy.service' >&2
       cmp deb/usr/share/muster/alerts.yml '${repository}/packaging/alerts.yml' >&2
       for part in muster man doc/muster/docs; do diff -r deb/usr/share/$part raw/usr/share/$part >&2; done
-      for example in proxy shop; do
+      for example in floating-ip proxy shop; do
         diff -r deb/usr/share/muster/examples/$example '${repository}'/units/$example >&2
       done
       mkdir rpm
