@@ -13,7 +13,7 @@ export const page = ({ title, products }, server) => `<!doctype html>
 <title>${escape(title)}</title>
 <link rel="icon" href="data:,">
 <link rel="stylesheet" href="assets/style.ec67e1e5.css">
-<script type="module" src="assets/browser.b2c57e33.mjs"></script>
+<script type="module" src="assets/browser.3d46a3ba.mjs"></script>
 <h1>${escape(title)}</h1>
 <p>This page is from ${escape(server)}.</p>
 <main>${products.map(card).join('')}</main>

@@ -1,6 +1,8 @@
+import { randomUUID } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { hostname } from 'node:os';
+import { finished } from 'node:stream/promises';
 import { query } from './database.mjs';
 import { page } from './page.mjs';
 
@@ -10,12 +12,18 @@ const self = `${unit} on ${hostname()}`;
 const html = page(config, self);
 
 const latestOrders = `SELECT coalesce(jsonb_agg(latest), '[]')
-  FROM (SELECT * FROM orders ORDER BY id DESC LIMIT 5) latest`;
+  FROM (SELECT id, product, shipped_by FROM orders ORDER BY id DESC LIMIT 5) latest`;
 
-async function order(product) {
+// An order with a known key gets its first id. Unlike DO NOTHING, the update waits for a replica.
+const insert = `INSERT INTO orders (product, idempotency_key) VALUES (:'product', :'key')
+  ON CONFLICT (idempotency_key) DO UPDATE SET product = excluded.product
+  WHERE orders.product = excluded.product RETURNING id`;
+
+async function order(product, key = randomUUID()) {
   if (!config.products.some(({ name }) => name === product)) return [404, 'no such product\n'];
-  const insert = "INSERT INTO orders (product) VALUES (:'product') RETURNING id";
-  return [201, `order ${await query(insert, { product })}\n`];
+  if (key === '' || key.length > 100) return [400, 'Idempotency-Key needs 1 to 100 characters\n'];
+  const id = await query(insert, { product, key });
+  return id ? [201, `order ${id}\n`] : [422, 'another order has this Idempotency-Key\n'];
 }
 
 // Only /orders needs the database. If the check did, a database that reboots would fail all copies.
@@ -23,7 +31,7 @@ const routes = {
   'GET /up': () => [200, `${config.title}: ${self}\n`],
   'GET /': () => [200, html, 'text/html'],
   'GET /orders': async () => [200, `${await query(latestOrders)}\n`, 'application/json'],
-  'POST /orders': (parameters) => order(parameters.get('product')),
+  'POST /orders': (search, headers) => order(search.get('product'), headers['idempotency-key']),
 };
 
 // With Assets=, this folder also has the files that the pages of earlier versions name.
@@ -33,11 +41,13 @@ for (const name of readdirSync(assets)) {
   routes[`GET /assets/${name}`] = () => [200, readFileSync(new URL(name, assets)), type];
 }
 
-async function answer({ method, url }) {
+async function answer(request) {
+  const { method, url, headers } = request;
   const [path, search] = url.split('?');
   const route = routes[`${method === 'HEAD' ? 'GET' : method} ${path}`];
   try {
-    return route ? await route(new URLSearchParams(search)) : [404, 'no such page\n'];
+    await finished(request.resume());
+    return route ? await route(new URLSearchParams(search), headers) : [404, 'no such page\n'];
   } catch (error) {
     console.error(error.message);
     return [503, 'the database does not answer\n'];

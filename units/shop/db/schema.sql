@@ -5,3 +5,4 @@ CREATE TABLE IF NOT EXISTS orders (
   product text NOT NULL
 );
 ALTER TABLE orders ADD COLUMN IF NOT EXISTS shipped_by text;
+ALTER TABLE orders ADD COLUMN IF NOT EXISTS idempotency_key text UNIQUE;

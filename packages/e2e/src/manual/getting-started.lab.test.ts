@@ -5,6 +5,7 @@ import { execFile } from 'node:child_process';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { quote } from '@muster/lab/cluster';
 import { Lab, testLabName, waitFor } from '@muster/lab/lab';
 import { patternOf } from '../install/page-commands.ts';
 
@@ -48,6 +49,7 @@ test('the page quotes the file of the web servers', () => {
 
 test('the commands do what the page says', async () => {
   for (const { command, lines } of steps) {
+    if (command === 'npm run down') await expectIdempotentOrders();
     const probe = async () => {
       const { failed, output } = await run(command);
       learn(command, output);
@@ -68,6 +70,18 @@ async function expectHarmlessRepeat(): Promise<void> {
   expect(output).toContain('shop-db-password is set already');
   expect(output).toContain('scripts/musterctl web');
   expect(output).toContain(inThisLab('http://shop.localhost:8080/'));
+}
+
+async function expectIdempotentOrders(): Promise<void> {
+  // psql would interpret these signs if the shop did not escape them.
+  const header = quote("Idempotency-Key: it's \\q `false` :product");
+  const order = async (product: string): Promise<string> =>
+    (await run(`curl -X POST -H ${header} http://shop.localhost:8080/orders?product=${product}`))
+      .output;
+  const first = await order('Honey');
+  expect(first).toMatch(/^order \d+\n$/);
+  expect(await order('Honey')).toBe(first);
+  expect(await order('Coffee')).toBe('another order has this Idempotency-Key\n');
 }
 
 function learn(command: string, output: string): void {

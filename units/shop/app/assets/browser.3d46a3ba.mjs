@@ -1,7 +1,7 @@
 const item = (textContent) => Object.assign(document.createElement('li'), { textContent });
 
-async function ask(path, method = 'GET') {
-  const response = await fetch(path, { method, signal: AbortSignal.timeout(10_000) });
+async function ask(path, options = {}) {
+  const response = await fetch(path, { signal: AbortSignal.timeout(10_000), ...options });
   if (!response.ok) throw new Error(`status ${response.status}`);
   return response.text();
 }
@@ -30,10 +30,18 @@ follow('orders', async () => {
 });
 
 for (const button of document.querySelectorAll('button')) {
+  // The key stays until the order is confirmed, so a click after a failure does not double it.
+  let key;
   button.onclick = async () => {
     const path = `orders?product=${encodeURIComponent(button.value)}`;
-    document.getElementById('receipt').textContent = await ask(path, 'POST').then(
-      (order) => `Thank you for ${order.trim()}.`,
+    key ??= crypto.getRandomValues(new Uint32Array(4)).join('-');
+    const headers = { 'Idempotency-Key': key };
+    const options = { method: 'POST', headers, signal: AbortSignal.timeout(60_000) };
+    document.getElementById('receipt').textContent = await ask(path, options).then(
+      (order) => {
+        key = undefined;
+        return `Thank you for ${order.trim()}.`;
+      },
       () => 'The shop could not confirm your order.',
     );
   };
