@@ -8,50 +8,81 @@ import type { Request } from './tally.ts';
 export const host = 'shop.example.com';
 
 /**
- * The program prints a `Request` for each request to the balancer. It does not wait for answers,
- * because it would then send the fewest requests when most fail.
+ * The program prints a `Request` for each request to the floating address. It does not wait for
+ * answers, because it would then send the fewest requests when most fail. The body of an order takes
+ * 1.5 s, so some requests are always open.
  */
 const program = `
-  const https = require('node:https');
+  const [https, http2] = [require('node:https'), require('node:http2')];
   const { once } = require('node:events');
   const { text } = require('node:stream/consumers');
   const now = () => Number(process.hrtime.bigint()) / 1e6;
-  const site = { host: '127.0.0.1', headers: { host: '${host}' }, ca: process.argv[1] };
-  const agents = Array.from({ length: 7 }, (_, i) => new https.Agent({ keepAlive: i > 0 }));
+  const [, address, ca] = process.argv;
+  const tls = { host: address, servername: '${host}', secureContext: require('node:tls').createSecureContext({ ca }) };
+  const agents = { new: new https.Agent(tls), kept: new https.Agent({ ...tls, keepAlive: true }) };
   const kinds = {
-    page: ['GET', '/', 200, /<h1>(.+)<.h1>[^]*(shop-web@\\d+ on [\\w-]+)/],
-    order: ['POST', '/orders?product=Coffee', 201, /^order (\\d+)/],
+    page: ['GET', '/', 200, /<h1>(.+)<.h1>[^]*(shop-web@\\d+ on [\\w-]+)/, 15],
+    order: ['POST', '/orders?product=Coffee', 201, /^order (\\d+)/, 60],
   };
-  async function send(options) {
-    const request = https.request({ ...site, ...options });
-    const [response] = await once(request.on('error', () => {}).end(), 'response');
+  function upload(request) {
+    request.write('slow');
+    setTimeout(() => request.destroyed || request.end('ly'), 1500);
+  }
+  async function send1({ connection, headers, ...options }) {
+    const request = https.request({ ...options, host: address, agent: agents[connection], headers: { host: '${host}', ...headers } });
+    if (options.method === 'POST') upload(request);
+    else request.end();
+    const [response] = await once(request.on('error', () => {}), 'response');
     return [response.statusCode, await text(response)];
   }
-  async function ask(number) {
-    const kind = number % 10 === 9 ? 'order' : 'page';
-    const [method, path, status, pattern] = kinds[kind];
-    const seen = { number, kind, from: now(), status: null, answer: null, error: null };
-    const [agent, signal] = [agents[number % agents.length], AbortSignal.timeout(15000)];
+  let session;
+  async function send2(options) {
+    const { method, path, headers, signal } = options;
+    if (session === undefined || session.closed || session.destroyed)
+      session = http2.connect('https://${host}', { createConnection: () => require('node:tls').connect({ ...tls, port: 443, ALPNProtocols: ['h2'] }) }).on('error', () => {});
+    const stream = session.request({ ':method': method, ':path': path, ...headers }, { signal });
+    let status = null;
+    stream.on('response', (response) => (status = response[':status']));
+    if (method === 'POST') upload(stream);
     try {
-      const [code, body] = await send({ method, path, agent, signal });
+      const body = await text(stream);
+      return [status, body];
+    } catch (error) {
+      if (stream.rstCode !== http2.constants.NGHTTP2_REFUSED_STREAM || signal.aborted) throw error;
+      return send2(options);
+    }
+  }
+  async function ask(number) {
+    const kind = number % 5 === 4 ? 'order' : 'page';
+    const connection = ['new', 'kept', 'HTTP/2'][number % 3];
+    const [method, path, status, pattern, limit] = kinds[kind];
+    const key = require('node:crypto').randomUUID();
+    const seen = { number, kind, connection, key, from: now(), answer: null, error: null };
+    const signal = AbortSignal.timeout(limit * 1000);
+    const send = (options) => (connection in agents ? send1 : send2)({ ...options, connection, signal });
+    try {
+      const [code, body] = await send({ method, path, headers: { 'idempotency-key': key } });
       const match = pattern.exec(body);
-      seen.status = code;
-      if (seen.status !== status) throw new Error('status ' + seen.status);
+      if (code !== status) throw new Error('status ' + code);
       if (match === null) throw new Error('a wrong answer');
       const assets = body.match(/(?<=")assets[^"]+/g) ?? [];
       if (kind === 'page' && assets.length === 0) throw new Error('a page without assets');
       for (const asset of assets) {
-        const [found] = await send({ path: '/' + asset, agent, signal });
+        const [found] = await send({ method, path: '/' + asset });
         if (found !== 200) throw new Error('status ' + found + ' for ' + asset);
       }
       seen.answer = match.slice(1).join(': ');
+      if (kind === 'order' && connection === 'kept') {
+        const [found] = await send({ method: 'GET', path: '/orders' });
+        if (found !== 200) throw new Error('status ' + found + ' for the list');
+      }
     } catch (error) {
-      seen.error = signal.aborted ? 'no answer within 15 s' : error.message;
+      seen.error = signal.aborted ? 'no answer within ' + limit + ' s' : error.code ?? error.message;
     }
     console.log(JSON.stringify({ ...seen, to: now() }));
   }
   let count = 0;
-  setInterval(() => ask(count++), 50);
+  setInterval(() => ask(count++), 100);
 `;
 
 /** The customers fetch the shop's page with its assets and order from it, until `outside` is closed. */
@@ -60,8 +91,8 @@ export class Customers {
   readonly #ended: Request[] = [];
   #taken = 0;
 
-  constructor(outside: Outside, ca: string) {
-    this.#program = outside.start([process.execPath, '-e', program, '--', ca]);
+  constructor(outside: Outside, address: string, ca: string) {
+    this.#program = outside.start([process.execPath, '-e', program, '--', address, ca]);
   }
 
   /** Returns the requests that have begun since the last call, once all of them have ended. */
@@ -71,7 +102,7 @@ export class Customers {
       const value = begunBefore(this.#read(), now);
       return value === null ? { done: false, saw: 'one is open' } : { done: true, value };
     };
-    const requests = (await waitFor('the requests to end', probe, 60_000)).slice(this.#taken);
+    const requests = (await waitFor('the requests to end', probe, 90_000)).slice(this.#taken);
     this.#taken += requests.length;
     return requests;
   }
@@ -92,9 +123,18 @@ export class Customers {
     return waitFor(`three copies to serve "${title}"`, probe, 120_000);
   }
 
-  /** Returns the ids of all orders that the shop has confirmed. */
-  orders(): string[] {
-    return this.#read().flatMap(({ kind, answer }) => (kind === 'order' ? (answer ?? []) : []));
+  /** Waits until an order that begins from now on is confirmed. */
+  async untilOrdered(): Promise<void> {
+    const since = monotonicMs();
+    const probe = async (): Promise<Probed<void>> =>
+      this.confirmedOrders().some(({ from, connection }) => from > since && connection === 'new')
+        ? { done: true, value: undefined }
+        : { done: false, saw: 'none' };
+    await waitFor('a confirmed order', probe, 180_000);
+  }
+
+  confirmedOrders(): Request[] {
+    return this.#read().filter(({ kind, answer }) => kind === 'order' && answer !== null);
   }
 
   #read(): readonly Request[] {

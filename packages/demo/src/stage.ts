@@ -1,61 +1,68 @@
 import { once } from 'node:events';
-import { cp, readFile, symlink } from 'node:fs/promises';
-import { setTimeout as pause } from 'node:timers/promises';
+import { cp, symlink } from 'node:fs/promises';
 import { quote } from '@muster/lab/cluster';
 import type { Cluster } from '@muster/lab/cluster';
-import { monotonicMs } from '@muster/lab/fixtures/name-clients';
 import type { Outside } from '@muster/lab/fixtures/outside';
-import { balancerConfig } from '@muster/lab/fixtures/site-programs';
-import { untilText } from '@muster/lab/lab';
-import type { MachineIdentity } from '@muster/lab/lab';
+import { untilText, waitFor } from '@muster/lab/lab';
+import type { MachineIdentity, Probed } from '@muster/lab/lab';
 import { repository } from '@muster/lab/packages';
 import { Customers, host } from './customers.ts';
-import type { Span } from './tally.ts';
 
 export const say = (text: string): void => void process.stdout.write(`${text}\n`);
 
-const commandLimitMs = 15 * 60_000;
+export const applyShop = 'musterctl apply --yes units/shop units/shop/replicated';
+const commandLimitMs = 20 * 60_000;
 
-/** The stage has the cluster, the load balancer, and a shell in a copy of the examples. */
+export interface Database {
+  /** Patroni's name for it. */
+  readonly name: string;
+  readonly unit: string;
+  /** Patroni says `Leader`, `Replica`, or a name for a synchronous replica. */
+  readonly role: string;
+  readonly on: MachineIdentity;
+}
+
+/** The stage has the cluster, and a shell in a copy of the examples. */
 export class Stage {
+  readonly cluster: Cluster;
   readonly machines: readonly MachineIdentity[];
-  readonly #cluster: Cluster;
+  /** The floating address. */
+  readonly address: string;
   readonly #outside: Outside;
-  /** musterctl talks to the machine of the database, whose power is never cut. */
-  #database: MachineIdentity;
+  /** musterctl talks to this machine. */
+  #via: MachineIdentity;
 
   constructor(cluster: Cluster, outside: Outside) {
+    this.cluster = cluster;
     this.machines = [...cluster.numbers.values()].map((machine) => cluster.at(machine));
-    this.#cluster = cluster;
     this.#outside = outside;
-    this.#database = cluster.at(1);
+    this.#via = cluster.at(1);
+    this.address = this.#via.address.replace(/\d+$/, '250');
   }
 
-  /** Deploys the shop, and lets customers in when each machine serves it. */
+  /** Deploys the shop, and lets customers in when the floating address serves it. */
   async open(): Promise<Customers> {
-    const [cluster, outside] = [this.#cluster, this.#outside];
+    const [{ lab }, outside] = [this.cluster, this.#outside];
     await cp(`${repository}/units`, `${outside.directory}/units`, { recursive: true });
     await symlink(`${repository}/scripts`, `${outside.directory}/scripts`);
-    await this.type('openssl rand -hex 24 >password');
-    await this.type('musterctl credential set shop-db-password password');
-    await this.type('musterctl apply --yes units/proxy units/shop');
-    const all = this.machines.map(({ machine }) => machine);
-    this.#database = cluster.at(await cluster.waitForActive('shop-db.service', all, 60_000, 1));
+    await this.type(`sed -i 's/ADDRESS=$/&${this.address}/' units/floating-ip/floating-ip.service`);
+    await this.type('musterctl apply --yes units/proxy units/floating-ip');
+    await this.type('units/postgres/create-certificate');
+    await this.type('musterctl apply --yes units/postgres');
+    // On a kept cluster, a new login would restart the shop.
+    const { projects } = await (await this.cluster.api()).projects();
+    if (!projects.some(({ project }) => project === 'shop'))
+      await this.type('units/postgres/set-login shop');
+    await this.type(applyShop);
 
-    const { lab } = cluster;
     const ca = await untilText(() => lab.sh(1, 'musterctl routes --ca'), /END CERTIFICATE/);
     const curl = ['curl', '-fsSm5', '--noproxy', '*', '--cacert', outside.write('ca.pem', ca)];
-    const untilOpen = (address: string): Promise<string> =>
-      untilText(
-        () => lab.net(...curl, '--connect-to', `::${address}:`, `https://${host}/`),
-        /<h1>/,
-      );
-    const addresses = this.machines.map(({ address }) => address);
-    await Promise.all(addresses.map(untilOpen));
-    outside.start(['haproxy', '-f', outside.write('balancer.cfg', balancerConfig(addresses, 0))]);
-    await untilOpen('127.0.0.1');
+    for (const { address } of [...this.machines, this]) {
+      const get = [...curl, '--connect-to', `::${address}:`, `https://${host}/`];
+      await untilText(() => lab.net(...get), /<h1>/);
+    }
     await this.type('musterctl list-units');
-    return new Customers(outside, ca);
+    return new Customers(outside, this.address, ca);
   }
 
   /** Shows a shell command and runs it. @throws if it ends with another status */
@@ -64,11 +71,11 @@ export class Stage {
     const script = `exec 2>&1 </dev/null
       cd ${quote(this.#outside.directory)} || exit 125
       unset MUSTER_TUNNEL
-      musterctl() { exec scripts/musterctl "$@"; }
-      ${command}`;
+      PATH=$PWD/scripts:$PATH
+      ${command.replace(/^musterctl /, 'exec $&')}`;
     const { child } = this.#outside.start(['sh', '-c', script], {
-      LAB_NAME: this.#cluster.lab.name,
-      MUSTER_ENDPOINT: `unix:${this.#database.socket}`,
+      LAB_NAME: this.cluster.lab.name,
+      MUSTER_ENDPOINT: `unix:${this.#via.socket}`,
       // The user's own settings must not lead these commands to a real cluster.
       XDG_CONFIG_HOME: this.#outside.directory,
     });
@@ -79,41 +86,50 @@ export class Stage {
       throw new Error(`\`${command}\` has ended with ${status ?? signal} instead of ${wanted}`);
   }
 
-  /** Returns the machine with the most web servers, apart from that of the database. */
-  async busiest(): Promise<MachineIdentity> {
-    const states = await this.#cluster.states(this.#database.machine);
-    const count = ({ id }: MachineIdentity): number =>
-      states.filter(({ unit, machine }) => machine === id && unit.startsWith('shop-web@')).length;
-    const [most] = this.machines
-      .filter((machine) => machine !== this.#database && count(machine) > 0)
-      .sort((a, b) => count(b) - count(a));
-    if (most === undefined) throw new Error('all web servers are on the machine of the database');
-    return most;
+  /** Lets musterctl talk to another machine than this one. */
+  avoid({ machine }: MachineIdentity): void {
+    this.#via = this.cluster.at(machine === 1 ? 2 : 1);
   }
 
-  /** Types a command. @returns when the database's machine was rebooted and checked by it */
-  async typeReboot(command: string): Promise<Span> {
-    const { id, machine } = this.#database;
-    const witness = await this.#cluster.api(machine === 1 ? 2 : 1);
-    const ended = this.type(command).then(() => true);
-    const times: number[] = [];
-    const look = async (): Promise<boolean> => {
-      const asked = await pause(250).then(monotonicMs);
-      // The witness reboots too. A missing answer can only shorten the time that is excused.
-      const updates = await witness.updates().catch(() => null);
-      const state = updates?.machines.find((each) => each.machine === id)?.state;
-      if (state === 'rebooting' || state === 'checking') times.push(asked, monotonicMs());
-      return false;
+  /** Returns the machine that has the floating address. @throws unless exactly one has it */
+  async holder(): Promise<MachineIdentity> {
+    const holders: MachineIdentity[] = [];
+    for (const each of this.machines)
+      if (await this.cluster.lab.sh(each.machine, `ip address show to ${this.address}`))
+        holders.push(each);
+    const [holder, second] = holders;
+    if (holder === undefined || second !== undefined)
+      throw new Error(`${holders.length} machines have the floating address`);
+    return holder;
+  }
+
+  /** Waits until there is a primary and two replicas that stream, one of them synchronously. */
+  databases(): Promise<Database[]> {
+    const probe = async (): Promise<Probed<Database[]>> => {
+      const states = await this.cluster.states(this.#via.machine);
+      const up = states.filter((s) => s.unit.startsWith('pg-db@') && s.condition === 'up');
+      if (up.length < 3) return { done: false, saw: `${up.length} are up` };
+      const saw = await this.#inDatabase('/srv/pg/env patronictl list -f json');
+      const members: { Member: string; Role: string; State: string }[] = JSON.parse(saw);
+      const value = members.flatMap(({ Member: name, Role: role, State: state }) => {
+        const unit = `pg-db@${name.replace(/^db/, '')}.service`;
+        const on = this.machines.find(({ id }) => id === up.find((s) => s.unit === unit)?.machine);
+        const isWell = state === (role === 'Leader' ? 'running' : 'streaming');
+        return on !== undefined && isWell ? { name, unit, role, on } : [];
+      });
+      const done = value.length === 3 && value.some(({ role }) => role.endsWith('Standby'));
+      return done ? { done, value } : { done, saw };
     };
-    while (!(await Promise.race([ended, look()])));
-    return { from: Math.min(...times), to: Math.max(...times) };
+    return waitFor('three healthy instances of PostgreSQL', probe, 300_000);
   }
 
-  /** Returns the ids of the orders that PostgreSQL has. */
-  async storedOrders(): Promise<Set<string>> {
-    const password = await readFile(`${this.#outside.directory}/password`, 'utf8');
-    const url = `postgresql://shop:${password.trim()}@${this.#database.address}:8032/shop`;
-    const ids = await this.#cluster.lab.net('psql', '-XAt', '-c', 'SELECT id FROM orders', url);
-    return new Set(ids.split('\n'));
+  async storedOrders(): Promise<{ id: number; key: string }[]> {
+    const query =
+      "SELECT json_agg(json_build_object('id', id, 'key', idempotency_key)) FROM orders";
+    return JSON.parse(await this.#inDatabase(`/srv/pg/primary psql -XAt shop -c ${quote(query)}`));
+  }
+
+  #inDatabase(command: string): Promise<string> {
+    return this.cluster.lab.sh(this.#via.machine, `musterctl run pg-db@1 -- ${command}`);
   }
 }

@@ -1,14 +1,23 @@
-import { begunBefore, isGood, markdownOf, splitAtReboot, summaryOf } from './tally.ts';
+import { begunBefore, isGood, markdownOf, recoveryMs, storedOnce, summaryOf } from './tally.ts';
 import type { Request, Row } from './tally.ts';
 
 /** Request N begins at second N. */
 function request(number: number, more: Partial<Request> = {}): Request {
   const span = { from: number * 1000, to: number * 1000 + 200 };
-  return { number, kind: 'page', status: 200, answer: 'a', error: null, ...span, ...more };
+  return {
+    number,
+    kind: 'page',
+    connection: 'new',
+    key: `k${number}`,
+    answer: 'a',
+    error: null,
+    ...span,
+    ...more,
+  };
 }
 
-const refused = { kind: 'order', status: 503, answer: null, error: 'status 503' } as const;
-const planned = (...requests: Request[]): Row => ({ event: 'drain', requests, mayFail: false });
+const refused = { kind: 'order', answer: null, error: 'status 503' } as const;
+const planned = (...requests: Request[]): Row => ({ event: 'drain', requests });
 
 test.each([
   ['all have ended, in any order', [1, 2, 0, 4], [0, 1]],
@@ -21,17 +30,34 @@ test.each([
 });
 
 test.each([
-  ['an order that is refused in it', request(4, refused), true],
-  ['an order that is open at its start', request(2, { ...refused, to: 3100 }), true],
-  ['an order before it', request(2, refused), false],
-  ['an order after it', request(7, refused), false],
-  ['a page', request(4, { ...refused, kind: 'page' }), false],
-  ['a broken connection', request(4, { ...refused, status: null }), false],
-])('a reboot of the database excuses only its own failures: %s', (_, failure, isExcused) => {
-  const row = planned(request(0), failure, request(5, { kind: 'order' }));
-  const rows = splitAtReboot(row, { from: 3000, to: 6000 });
-  expect(rows.map(({ requests }) => requests.length)).toEqual(isExcused ? [1, 2] : [2, 1]);
-  expect(rows.every(isGood)).toBe(isExcused);
+  ['the first answer after it', [request(3), request(4)], 1200],
+  ['no request from during the command', [request(2), request(4)], 2200],
+  ['the earliest answer', [request(3, { to: 9000 }), request(4)], 2200],
+  ['no answer before a failure', [request(3), request(4, { error: 'reset' }), request(5)], 3200],
+  ['no kept connection', [request(3, { connection: 'kept' }), request(4)], 2200],
+  ['no order', [request(3, { kind: 'order' })], null],
+])('the recovery of pages from a cut counts %s', (_, requests, wanted) => {
+  expect(recoveryMs(requests, 'page', { from: 2000, to: 2500 })).toBe(wanted);
+});
+
+test('an order is not stored once if it is missing, doubled or has another id', () => {
+  const confirmed = [1, 2, 3, 4].map((number) => request(number, { answer: `${number}` }));
+  const stored = [
+    { id: 1, key: 'k1' },
+    { id: 3, key: 'k3' },
+    { id: 5, key: 'k3' },
+    { id: 6, key: 'k4' },
+  ];
+  expect(storedOnce(confirmed, stored)).toEqual(confirmed.slice(0, 1));
+});
+
+test.each([
+  [4, 39, true],
+  [5, 39, false],
+  [4, 40, false],
+])('requests may fail in a cut, with pages from %d s and orders from %d s: %s', (p, o, wanted) => {
+  const row = planned(request(1, refused), request(p), request(o, { kind: 'order' }));
+  expect([row, { ...row, cut: { from: 0, to: 1 } }].map(isGood)).toEqual([false, wanted]);
 });
 
 test('an event without requests proves nothing', () => {
@@ -42,11 +68,11 @@ test('the summary and the table show each failure', () => {
   const row = planned(request(1), request(2, refused), request(3, { ...refused, to: 9000 }));
   expect(summaryOf(row).split('\n')).toEqual([
     '=> drain: 3 requests, 2 failed',
-    '   2 × order: status 503 (sent from 1.0 s to 2.0 s)',
+    '   2 × order, new: status 503 (sent from 1.0 s to 2.0 s)',
   ]);
   expect(markdownOf([row]).split('\n')).toEqual([
-    '| event | requests | failed | slowest answer |',
-    '| ----- | -------- | ------ | -------------- |',
-    '| drain | 3        | 2      | 0.2 s          |',
+    '| event | failed pages | slowest | failed orders | slowest |',
+    '| ----- | ------------ | ------- | ------------- | ------- |',
+    '| drain | 0 of 1       | 0.2 s   | 2 of 2        |         |',
   ]);
 });
