@@ -1,12 +1,11 @@
 // needs: haproxy root:trixie
-import { execFileSync } from 'node:child_process';
-import { mkdirSync } from 'node:fs';
+import { cpSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Cluster } from '@muster/lab/cluster';
 import { Outside } from '@muster/lab/fixtures/outside';
 import { Lab, labSystems, longLease, untilText } from '@muster/lab/lab';
 
-// `npm run test:recipes` runs this file, which installs socket.io and gRPC from npm.
+// `npm run test:recipes` installs socket.io and gRPC from npm, and runs this file.
 
 jest.setTimeout(600_000);
 
@@ -103,9 +102,10 @@ describe.each(labSystems)('real clients on %s', (system) => {
   }
 
   beforeAll(async () => {
-    mkdirSync(app);
-    const libraries = ['socket.io@4', 'socket.io-client@4', '@grpc/grpc-js@1'];
-    execFileSync('npm', ['install', '--prefix', app, '--ignore-scripts', ...libraries]);
+    cpSync(process.env['TEST_RECIPE_CLIENTS'] ?? '', app, {
+      recursive: true,
+      verbatimSymlinks: true,
+    });
     const programs = { chat: chatServer, rpc: grpcServer, visit: chatClient, call: grpcClient };
     for (const [name, code] of Object.entries(programs)) outside.write(`app/${name}.cjs`, code);
     outside.write('muster.yaml', 'project: real\nunits:\n  chat@: 3\n  rpc@: 3\n');
