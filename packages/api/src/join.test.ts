@@ -20,6 +20,7 @@ import { splitJoinToken, readAuthorities } from '../../trust/src/tokens.ts';
 import { certificateStartOf, certificateExpiryOf, isRenewalDue } from '../../trust/src/validity.ts';
 import { createSigningRequest } from '../../trust/src/x509.ts';
 import type { TlsMaterial } from './http/peers.ts';
+import { routedFile } from './testing/routed-files.ts';
 import { firstId, statusAt, TrustedCluster } from './testing/trusted-cluster.ts';
 
 const dayMs = 24 * 3600_000;
@@ -88,6 +89,43 @@ test('during the hold after a restore, only a server with an older musterd canno
   await join(token, { machine, details: { recordVersion: 9 } });
   await join(await tokenFor('worker'), { machine: { ...machine, id: 'c'.repeat(32) } });
   await join(await tokenFor('admin', 'kim'));
+});
+
+describe('an older musterd', () => {
+  const old = { machine, details: { recordVersion: 12 } };
+  const refusal = (feature: string) => ({
+    code: 'older-version',
+    message: expect.stringContaining(feature),
+  });
+
+  async function waitForView(): Promise<void> {
+    await (await cluster.placed.units.cluster()).atLeast(cluster.placed.store.revision, 5000);
+  }
+
+  test.each(['server', 'worker'] as const)('is no %s while a route has rules', async (role) => {
+    const file = `${routedFile('shop.test')}RouteAllow=10.0.0.0/8\n`;
+    await cluster.root.writeUnits([{ name: 'web.service', file, desiredState: 'launched' }]);
+    await waitForView();
+    const token = await tokenFor(role);
+    await expect(join(token, old)).rejects.toMatchObject(refusal('RouteAllow='));
+    await expect(join(token, { machine })).rejects.toMatchObject(refusal('RouteAllow='));
+    await join(await tokenFor('admin', 'kim'));
+    await join(token, { machine, details: { recordVersion: 15 } });
+    cluster.placed.addMachine(id, null, { recordVersion: 12 });
+    await waitForView();
+    expect(await cluster.root.cluster()).toMatchObject({ ignoredByOlder: 'access rules' });
+  });
+
+  test('can only be a worker while a project is isolated', async () => {
+    const quota = { memoryBytes: 1024 ** 3, milliCpus: 1000, units: 10 };
+    await cluster.root.setLimits('shop', { ...quota, connect: [] });
+    await waitForView();
+    await expect(join(await tokenFor('server'), old)).rejects.toMatchObject(refusal('--connect'));
+    await join(await tokenFor('worker'), old);
+    cluster.placed.addMachine(id, null, { recordVersion: 12 });
+    await waitForView();
+    expect(await cluster.root.cluster()).toMatchObject({ ignoredByOlder: '--connect' });
+  });
 });
 
 test('no secret is stored or logged, and no key is where workers read', async () => {

@@ -1,4 +1,4 @@
-import { ConflictError, isMachineRole } from '@muster/core';
+import { ConflictError, isMachineRole, knowsFeature } from '@muster/core';
 import type { Clock, Identity, JoinToken, UnitRegistry } from '@muster/core';
 import { RestoreHeldError } from '@muster/core/recovery';
 import type { IssuedCertificates, JoinRequest } from '@muster/protocol';
@@ -14,6 +14,7 @@ import {
   shortTokenId,
 } from '@muster/trust';
 import type { RequesterAndTime } from '@muster/trust';
+import { hasAccessRules, hasIsolatedProject } from '../http/assert-supported.ts';
 import { addAuditFields } from '../http/audit.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
@@ -51,6 +52,7 @@ export async function handleJoin(
     addAuditFields(exchange.req, { token: shortTokenId(token.hash) });
     const name = validateJoinRequest(token, request, clock.now());
     if (token.role === 'server') await assertSupportsHold(request, units);
+    if (isMachineRole(token.role)) await assertKeepsProtection(request, token, units);
     const publicKey = await readSigningRequest(request.request);
     const { machine } = request;
     const origin = { by: `${machine?.hostname ?? name}@${from}`, at: clock.now() };
@@ -115,6 +117,26 @@ async function assertSupportsHold({ details }: JoinRequest, units: UnitRegistry)
       'this musterd is too old to be a server during the hold after a restore: upgrade it, or join after "musterctl accept"';
     throw new HttpError(409, 'older-version', message);
   });
+}
+
+/** Refuses an older musterd that would open routes as a proxy, or a project as the leader. */
+async function assertKeepsProtection(
+  { details }: JoinRequest,
+  { role }: JoinToken,
+  units: UnitRegistry,
+): Promise<void> {
+  const sent = details?.['recordVersion'];
+  const musterd = { recordVersion: typeof sent === 'number' ? sent : 0 };
+  const ignoresRules = !knowsFeature(musterd, 'routeSettings');
+  const ignoresIsolation = role === 'server' && !knowsFeature(musterd, 'isolation');
+  if (!ignoresRules && !ignoresIsolation) return;
+  const snapshot = (await units.cluster()).snapshot();
+  const refuse = (feature: string): never => {
+    const message = `this machine's muster is too old, and would ignore the cluster's ${feature}: install the version of the servers, and join again`;
+    throw new HttpError(409, 'older-version', message);
+  };
+  if (ignoresRules && hasAccessRules(snapshot)) refuse('RouteAuth= and RouteAllow=');
+  if (ignoresIsolation && hasIsolatedProject(snapshot)) refuse('limits with --connect');
 }
 
 async function readRequest(exchange: HttpExchange): Promise<JoinRequest> {

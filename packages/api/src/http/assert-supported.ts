@@ -1,6 +1,7 @@
 import { unitFactsOf, machinesTooOldFor } from '@muster/core';
 import type { ClusterSnapshot, VersionedFeature, UnitRegistry, UnitWrite } from '@muster/core';
 import { laterConfinedLine } from '@muster/core/confinement';
+import { routeHostRefs } from '@muster/core/routes';
 import { HttpError } from './http-error.ts';
 
 /** @throws {HttpError} 409 when a musterd that may become the leader would ignore the request */
@@ -85,4 +86,14 @@ export function olderVersionProblem(
   const machine = snapshot.machines.get(id);
   const name = machine === undefined ? id : `${id} (${machine.hostname})`;
   return `the musterd of machine ${name} is too old and would ignore this: upgrade it first`;
+}
+
+/** Whether a file of a unit or of a wanted revision has `RouteAuth=` or `RouteAllow=`. */
+export function hasAccessRules(snapshot: ClusterSnapshot): boolean {
+  const routes = [...routeHostRefs(snapshot).values()].flat();
+  return routes.some(({ auth, allow }) => auth !== undefined || allow !== undefined);
+}
+
+export function hasIsolatedProject({ limits }: ClusterSnapshot): boolean {
+  return [...limits.values()].some(({ connect }) => connect !== undefined);
 }

@@ -34,6 +34,7 @@ import type {
   UnitStateBody,
 } from '@muster/protocol';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
+import { hasAccessRules, hasIsolatedProject } from '../http/assert-supported.ts';
 import { renderAbsentWithHostnames, renderBrake } from './absent-machines.ts';
 import {
   deriveCurrentState,
@@ -320,6 +321,8 @@ function renderOlder(
   const feature = newestFeature(snapshot);
   const older = feature === null ? [] : machinesTooOldFor(snapshot, feature);
   if (older.length === 0) return {};
+  if (feature === 'routeSettings') return { olderMachines: older, ignoredByOlder: 'access rules' };
+  if (feature === 'isolation') return { olderMachines: older, ignoredByOlder: '--connect' };
   if (feature === 'checks') return { olderMachines: older, ignoredByOlder: 'checks and rollbacks' };
   if (feature === 'once') return { olderMachines: older, ignoredByOlder: 'units with Once=yes' };
   if (feature !== 'sticky') return { olderMachines: older };
@@ -331,7 +334,10 @@ function newestFeature(snapshot: ClusterSnapshot): VersionedFeature | null {
   const { updateGroups, maintenance, projects, moves, homes, credentials, runs, units } = snapshot;
   const hasChecks = ({ name, hash }: Unit): boolean =>
     unitFactsIn(snapshot, name, hash).checksOption !== undefined;
-  // Scan all units only if there is a musterd too old for health checks.
+  // Scan all units only if there is a musterd too old for the feature.
+  if (machinesTooOldFor(snapshot, 'routeSettings').length > 0 && hasAccessRules(snapshot))
+    return 'routeSettings';
+  if (hasIsolatedProject(snapshot)) return 'isolation';
   if (machinesTooOldFor(snapshot, 'checks').length > 0 && [...units.values()].some(hasChecks))
     return 'checks';
   if ([...runs.keys()].some((name) => units.has(name))) return 'once';

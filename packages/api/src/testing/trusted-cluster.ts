@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { isMachineRole } from '@muster/core';
+import { isMachineRole, recordVersion } from '@muster/core';
 import type { AccessRole, MachineRole } from '@muster/core';
 import { createKey } from '@muster/trust';
 import type { ClientTls } from '../../../client/src/endpoint.ts';
@@ -95,7 +95,8 @@ export class TrustedCluster {
     );
     const machine = { id: name, hostname: `host-${name.slice(0, 2)}`, address: '127.0.0.1' };
     const options = { addresses: [this.first.url], token, key };
-    const { ca, cert } = await joinCluster(isMachine ? { ...options, machine } : options);
+    const own = isMachine ? { machine, details: { recordVersion } } : {};
+    const { ca, cert } = await joinCluster({ ...options, ...own });
     return { ca, cert, key };
   }
 
