@@ -1,7 +1,15 @@
-import type { UnitState } from '@muster/core';
+import {
+  deriveSurgeFile,
+  parseUnitFile,
+  serializeUnitFile,
+  surgeNameOf,
+  unitFactsOf,
+} from '@muster/core';
+import type { UnitAddressesWrite, UnitState } from '@muster/core';
 import { keptUnitFileExcerpt } from '@muster/core/recovery';
 import { checked, instancesOf } from '../testing/checked-cluster.ts';
 import { RoutedCluster } from '../testing/routed-cluster.ts';
+import { planRouteHostOwners } from './plan-hosts.ts';
 import { RouteHostController } from './route-host-controller.ts';
 
 const [web, api] = ['web.service', 'api.service'];
@@ -239,5 +247,25 @@ describe('access rules', () => {
     expect(pathOf(c)).toEqual({ ...open, auth: ['users'], allow: ['10.0.0.0/8', '::1'] });
     const [address] = c.cluster.addresses.get(web)?.values() ?? [];
     expect(address?.routes).toMatchObject([{ allow: ['::1'] }]);
+  });
+
+  test('of an undone blue-green update hold until its surge copy and address are gone', () => {
+    const { cluster } = running();
+    const surge = surgeNameOf(web);
+    const file = parseUnitFile(checked('v2', `${guarded}\nStrategy=blue-green`));
+    const source = { name: web, hash: 'abc', file, hasFollowers: false };
+    const text = serializeUnitFile(deriveSurgeFile(source));
+    const written = (...changes: UnitAddressesWrite[]) => {
+      const { writes } = planRouteHostOwners(cluster.snapshot(), new Set([web, surge]), changes);
+      return writes.flatMap(({ paths }) => paths);
+    };
+    cluster.file(surge, text);
+    expect(written()).toEqual([{ ...open, ...rules }]);
+    cluster.units.delete(surge);
+    const { routes } = unitFactsOf(surge, text).routing;
+    const place = { machine: 'm1', hostname: 'm1', ip: '10.0.0.1', ports: [] };
+    const standby = { unit: surge, ...place, isUp: true, isStandby: true as const, routes };
+    expect(written({ unit: surge, put: [standby], remove: [] })).toEqual([{ ...open, ...rules }]);
+    expect(written()).toEqual([]);
   });
 });
