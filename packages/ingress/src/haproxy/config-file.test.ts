@@ -99,3 +99,20 @@ test('in a blue-green update, one batch of commands enables and disables the ser
   expect(typesFor({})).toEqual(['add']);
   expect(typesFor({ '10.0.0.1:81': false })).toEqual(['enable', 'disable']);
 });
+
+test.each<[string[], boolean]>([
+  [[], false],
+  [['a.test'], true],
+  [['a.test', 'www.a.test'], false],
+])('with directives for %j, a redirect precedes the certificate: %s', (guarded, isRedirected) => {
+  const root = { path: '/', isPlain: false };
+  const hosts = [
+    { host: 'a.test', paths: [root] },
+    { host: 'www.a.test', paths: [{ ...root, redirectTo: 'a.test' }] },
+  ].map((each) => ({ ...each, certificate: null, isClosed: false }));
+  const text = 'http-request deny';
+  const directives = guarded.map((host) => ({ name: `route-haproxy.${host}`, revision: 1, text }));
+  const structure = { hosts, directives, thumbprint: null, isPartial: false };
+  const config = renderHaproxyConfig(structure, {}, site);
+  expect(config.includes('redirect prefix https://a.test ')).toBe(isRedirected);
+});

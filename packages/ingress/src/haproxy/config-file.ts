@@ -140,10 +140,12 @@ function sections(
     (host) => !served.has(host) && routeHostProblem(host) === null,
   );
   const passwords = (structure.passwords ?? []).filter(({ users }) => users.length > 0);
+  const guarded = hosts.filter(({ host, isClosed }) => isClosed || own.has(host));
   const shared = {
     tables,
     passwords,
     targets: redirectTargets(hosts),
+    guarded: new Set(guarded.map(({ host }) => host)),
     limit: connectionLimit(own),
   };
   return [
@@ -358,6 +360,8 @@ function redirectTargets(hosts: readonly ProxyVirtualHost[]): Set<string> {
 
 interface BackendContext {
   readonly targets: ReadonlySet<string>;
+  /** The hosts with directives, which may restrict access. */
+  readonly guarded: ReadonlySet<string>;
   readonly tables: BackendTables;
   /** The password files that have users. */
   readonly passwords: readonly PasswordFile[];
@@ -376,8 +380,11 @@ function backends(served: ProxyVirtualHost, context: BackendContext, directives 
     const isPlain = route.isPlain || (wasPlain && certificate === null);
     const name = backendNameOf(routeKey({ host, path }));
     const enabled = enabledServerNames(context.tables[name]);
+    // A host without directives must not serve the pages of a target that has some.
+    const mustRedirect = directives === '' && context.guarded.has(redirectTo);
+    const isRedirected = mustRedirect || context.targets.has(redirectTo);
     return section(`backend ${name}`, [
-      ...(context.targets.has(redirectTo) ? redirect(redirectTo, route.isPlain) : []),
+      ...(isRedirected ? redirect(redirectTo, route.isPlain) : []),
       !isPlain && `${withoutTls} unless { req.hdr(x-forwarded-proto) -m str https }`,
       isClosed && `${answer(503, 'The directives of this host are not loaded.')} ${always}`,
       ...fairShare(context.limit),
