@@ -22,25 +22,27 @@ try_isolation() {
   rm -rf "$DIR"/package/{shut,free}
   ctl limits set free "${quota[@]}" --ports 8000-8009 >/dev/null
   ctl limits set shut "${quota[@]}" --ports 8100-8109 --connect 8001 >/dev/null
-  confined_service free-idle 'exec sleep infinity'
+  # A run has the quota of its unit, and under emulation a small one makes its start very slow.
+  for project in free shut; do confined_service "$project-idle" 'exec sleep infinity' CPUQuota=100%; done
   confined_service shut-web "exec $PROBE watch tcp/::1/8000 tcp/::1/8100" StateDirectory=shut-state \
     '[X-Fleet]' "Check=exec $PROBE check tcp/127.0.0.1/8000" CheckIntervalSec=30s CheckTimeoutSec=2min CheckStartSec=10min
   confined_service shut-udp "exec $PROBE socket 8000 8100" StateDirectory=shut-state
   printf '[Socket]\nListenDatagram=127.0.0.1:8101\n' | put "$DIR/package/shut/shut-udp.socket"
   for project in free shut; do apply_project "$project"; done
-  is_same 'a run to foreign ports' "$(verdicts shut-web "${foreign[@]}" tcp/127.0.0.1/22)" refused
-  is_same 'a run to own and granted ports' "$(verdicts shut-web "${own[@]}" tcp/::1/8001)" open
+  is_same 'a run to foreign ports' "$(verdicts shut-idle "${foreign[@]}" tcp/127.0.0.1/22)" refused
+  is_same 'a run to own and granted ports' "$(verdicts shut-idle "${own[@]}" tcp/::1/8001)" open
   is_same 'a run of the open project' "$(verdicts free-idle "${own[@]}" tcp/127.0.0.1/22)" open
   on 1 -n "$PROBE try udp/127.0.0.1/8101 >/dev/null"
   wait_for 300 'the service of the socket' on 1 -n "test -s $WATCHED/socket"
   is_same 'a socket to a foreign and an own port' "$(on 1 -n "xargs <$WATCHED/socket")" 'refused open'
   pid=$(property shut-web MainPID)
+  ((pid > 0)) || die 'the service that watches the foreign port has ended'
   disturb_rules
   is_same 'the process of the service' "$(property shut-web MainPID)" "$pid"
   is_same 'all attempts of the service and its check' "$(on 1 -n "sort -u $WATCHED/watch $WATCHED/check")" refused
   on 1 -n "journalctl -k -n 1 -o cat --grep 'muster refused shut: .* DPT=8000 '" || die 'the kernel has logged no refusal'
   on 1 -n "nft list counter inet muster refused-shut | grep 'packets [1-9]'" || die 'no refusal was counted'
-  for project in free shut; do
+  for project in shut free; do
     ctl destroy --project "$project" --yes >/dev/null
     wait_for 300 "the removal of $project" ctl limits remove "$project"
   done
@@ -51,12 +53,24 @@ try_isolation() {
 # verdicts UNIT TARGET…: prints the distinct results of a run in the unit.
 verdicts() { ctl run "$1" -- "$PROBE" try "${@:2}" </dev/null | xargs -n 1 | sort -u | xargs; }
 
+has_other_owner() {
+  local seen
+  seen=$(on 1 -n systemctl show -p ActiveState -p InvocationID muster-isolation)
+  [[ $seen == *ActiveState=active* && $seen != *"$1"* ]]
+}
+
+# disturb COMMAND…: runs the command, and waits until a new process owns the table.
+disturb() {
+  local owner
+  owner=$(property muster-isolation InvocationID)
+  "$@" >/dev/null
+  wait_for 300 "a new owner of the table after: $*" has_other_owner "$owner"
+}
+
 disturb_rules() {
-  on 1 -n nft flush ruleset
-  wait_for 300 'musterd to undo the flush' has_tables 2
-  wait_for 300 'the owner of the table' on 1 -n systemctl is-active muster-isolation
-  on 1 -n systemctl kill -s KILL muster-isolation
-  wait_for 300 'the owner to load its table again' has_tables 2
-  ctl limits set shut --connect none >/dev/null
-  is_same 'a run to the port that is no longer granted' "$(verdicts shut-web tcp/::1/8001)" refused
+  disturb on 1 -n nft flush ruleset
+  disturb on 1 -n systemctl kill --kill-whom=main -s KILL muster-isolation
+  disturb ctl limits set shut --connect none
+  wait_for 300 'both tables' has_tables 2
+  is_same 'a run to the port that is no longer granted' "$(verdicts shut-idle tcp/::1/8001)" refused
 }
