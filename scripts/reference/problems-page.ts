@@ -68,6 +68,8 @@ const meanings: Readonly<Record<CauseCode, string>> = {
   'job-failed':
     "The last run of a started timer's job failed or has an unknown result, and no problem above shows it.",
   'unit-pending': `No machine can take a unit, or the unit waits for another one to end. ${fix('a-unit-is-pending')}`,
+  'move-unfinished':
+    'A [move with data](../../guides/storage.md#move-a-unit-with-its-data) has stopped units, and has not started them again yet.',
   'credential-rolled-back':
     'A unit failed with the new value of a secret, so the [previous value](../../guides/secrets.md#rotate-a-secret) is back in use.',
   'rebalance-failed': 'The last rebalance failed.',

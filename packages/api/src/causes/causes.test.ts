@@ -117,6 +117,16 @@ describe('machines', () => {
 });
 
 describe('units', () => {
+  test('a unit is named while a move with data keeps it stopped', async () => {
+    const moves = async () => (await causes()).filter(({ code }) => code === 'move-unfinished');
+    const helper = `${file}[X-Fleet]\nGlobal=true\n[X-Move]\nLaunched=db.service\n`;
+    const name = 'move-with-data-db.service';
+    await client.writeUnits([{ name, file: helper, desiredState: 'loaded' }]);
+    expect(await moves()).toEqual([]);
+    await client.writeUnits([{ name: 'db.service', desiredState: 'loaded', stop: true }]);
+    expect(await moves()).toMatchObject([{ units: ['db.service'] }]);
+  });
+
   test('a new unit is a cause only if no machine can take it', async () => {
     const gpu = `${file}[X-Fleet]\nMachineMetadata=gpu=yes\n`;
     await client.writeUnits([

@@ -42,6 +42,7 @@ import {
   conditionCauseFinder,
   findFailedTimerJobs,
   findNewlySkippedUnits,
+  findUnfinishedDataMoves,
   findUnplacedUnits,
 } from './unit-causes.ts';
 
@@ -130,6 +131,7 @@ const finders = {
   'unit-skipped': findNewlySkippedUnits,
   'job-failed': findFailedTimerJobs,
   'unit-pending': findUnplacedUnits,
+  'move-unfinished': findUnfinishedDataMoves,
   'credential-rolled-back': ({ snapshot: { credentials } }) =>
     [...credentials.values()].flatMap(({ name, rollback, origin }) => {
       if (rollback === undefined) return [];

@@ -1,11 +1,13 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { PendingUnit } from '../interfaces/explainer.ts';
 import { formatUnitFailure } from '../model/exit-status.ts';
+import { dataMoveHelperPrefix } from '../model/home.ts';
 import { hasTimerRunFailed } from '../model/timer.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import type { NonEmptyArray } from '../runtime/group-by.ts';
 import { shortList } from '../text/first-few.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
+import { optionValues, tryParseUnitFile } from '../unit-file/parser.ts';
 import { templateOrName, templateOf } from '../unit-file/unit-name.ts';
 import { explainFailure, describeFailedOutcome, needsAttention } from './failure-phrases.ts';
 import type { CauseFinder, CopyStateWithCondition } from './finding.ts';
@@ -142,3 +144,20 @@ export const findFailedTimerJobs: CauseFinder = ({ snapshot, copies, now }) => {
     };
   });
 };
+
+/** Finds units that a move with data has stopped. Only its musterctl starts them again. */
+export const findUnfinishedDataMoves: CauseFinder = ({ snapshot: { units, files } }) =>
+  [...units.values()].flatMap(({ name, hash, project }) => {
+    if (!name.startsWith(dataMoveHelperPrefix) || project !== undefined) return [];
+    const file = tryParseUnitFile(files.get(hash));
+    const launched = file === null ? [] : optionValues(file, 'X-Move', 'Launched');
+    const stopped = launched.filter((unit) => units.get(unit)?.desiredState === 'loaded');
+    if (stopped.length === 0) return [];
+    return {
+      subject: name,
+      title: `A move with data has stopped ${shortList(stopped)}`,
+      why: 'The move is under way, or its musterctl was killed or has lost its connection.',
+      remedy: 'If it no longer runs, repeat the same musterctl move --with-data.',
+      units: stopped,
+    };
+  });
