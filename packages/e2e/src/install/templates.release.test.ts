@@ -174,3 +174,17 @@ test.each([
     expect(await deploy(stack, applications[stack])).toEqual({ versions, commands, editedLines });
   },
 );
+
+test('an environment of the Django template does not use a database server unless told to', async () => {
+  await work(
+    'guard',
+    `musterctl new django --host guard.test; mkdir mysite; echo key >secret-key
+    echo 'MIDDLEWARE = []; DATABASES = {"default": {"ENGINE": "postgresql"}}' >mysite/settings.py`,
+  );
+  const settings = `DJANGO_PACKAGE=mysite PYTHONPATH=.:units/settings STATE_DIRECTORY=. CACHE_DIRECTORY=. CREDENTIALS_DIRECTORY=.`;
+  const load = (variables: string) =>
+    work('guard', `${settings} ${variables} python3 -m muster_settings 2>&1 && echo ok || true`);
+  expect(await load('')).toMatch(/^ok/);
+  expect(await load('MUSTER_ENV=staging')).toMatch(/^the database default may be production's/);
+  expect(await load('MUSTER_ENV=staging OWN_DATABASE=staging')).toMatch(/^ok/);
+});

@@ -19,6 +19,12 @@ SESSION_COOKIE_SECURE = CSRF_COOKIE_SECURE = True
 for _alias, _database in _own.DATABASES.items():
     if _database.get("ENGINE", "").endswith("sqlite3"):
         _database["NAME"] = _state / f"{_alias}.sqlite3"
+    elif _database and os.environ.get("MUSTER_ENV") not in (None, os.environ.get("OWN_DATABASE")):
+        # The migrations of an environment would otherwise change production's tables.
+        raise SystemExit(
+            f"the database {_alias} may be production's: give this environment its own, "
+            f"and add Environment=OWN_DATABASE={os.environ['MUSTER_ENV']} in its layer"
+        )
 MEDIA_ROOT = _state / "media"
 
 STATIC_ROOT = Path(os.environ["CACHE_DIRECTORY"], "static")
