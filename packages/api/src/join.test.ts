@@ -1,8 +1,10 @@
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:tls';
+import { createApiClient } from '@muster/client';
 import { ConflictError } from '@muster/core';
 import type { AccessRole } from '@muster/core';
+import type { ServerHealth } from '@muster/core/recovery';
 import { createKey } from '@muster/trust';
 import {
   findServerAcceptingCertificate,
@@ -125,6 +127,26 @@ describe('an older musterd', () => {
     cluster.placed.addMachine(id, null, { recordVersion: 12 });
     await waitForView();
     expect(await cluster.root.cluster()).toMatchObject({ ignoredByOlder: '--connect' });
+  });
+
+  test('may be on a server that is absent, which keeps isolation from being turned on', async () => {
+    let health: ServerHealth | null = null;
+    const own = { machine: firstId, name: 'm1', address: '127.0.0.1', member: null, health: null };
+    const look = async () => ({ servers: [own, { ...own, machine: id, name: 'm2', health }] });
+    const servers = { isManaged: true, look, recent: look };
+    const { socket } = await cluster.serve(firstId, 'server', cluster.first.tls, { servers });
+    const { setLimits } = createApiClient({ endpoint: `unix:${socket}`, user: 'root' });
+    const quota = { memoryBytes: 1024 ** 3, milliCpus: 1000, units: 10 };
+    await setLimits('shop', quota);
+    await expect(setLimits('shop', { connect: [] })).rejects.toMatchObject(refusal('server m2'));
+    await setLimits('shop', { connect: [], force: true });
+    await setLimits('shop', { connect: [{ first: 5432, last: 5432 }] });
+    // A server without an agent has no machine record, and only reports its version.
+    const isolated = { ...quota, connect: [] };
+    health = { version: '0.9' } as ServerHealth;
+    await expect(setLimits('blog', isolated)).rejects.toMatchObject(refusal('server m2'));
+    health = { version: '1' } as ServerHealth;
+    expect((await setLimits('blog', isolated)).limits).toMatchObject({ connect: [] });
   });
 });
 

@@ -1,3 +1,4 @@
+import type { LimitsRequest } from '@muster/protocol';
 import { limitsRequest } from '@muster/protocol/schemas/limits-schemas';
 import type { ClusterAuthServices } from '../access/cluster-access.ts';
 import { writeContextOf } from '../http/context.ts';
@@ -27,6 +28,7 @@ export function limitsHandlers(
             'limits need a cluster that "musterctl init" has made: in this one, a unit could get around them through etcd or the API';
           throw new HttpError(409, 'no-authority', message);
         }
+        await assertServerVersionsKnown(context, project, request);
         const body = await setLimits(writeContextOf(exchange, context), project, request);
         sendJson(exchange.res, 200, body);
       },
@@ -37,4 +39,24 @@ export function limitsHandlers(
       },
     },
   };
+}
+
+/**
+ * Refuses to isolate a project while a server is absent. The check of versions sees only present
+ * machines, and an older server would drop `connect` with its next change of these limits.
+ */
+async function assertServerVersionsKnown(
+  { servers, units, self }: ApiContext,
+  project: string,
+  { connect, force }: LimitsRequest,
+): Promise<void> {
+  if (connect == null || force === true || servers?.isManaged !== true) return;
+  const { machines, limits } = (await units.cluster()).snapshot();
+  if (limits.get(project)?.connect !== undefined) return;
+  const unknown = (await servers.look()).servers.find(
+    ({ machine, health }) => !machines.has(machine ?? '') && health?.version !== self.version,
+  );
+  if (unknown === undefined) return;
+  const message = `the server ${unknown.name} is absent or has another version, and an older musterd would open ${project} again: bring it back with version ${self.version}, or say --force`;
+  throw new HttpError(409, 'older-version', message);
 }

@@ -21,6 +21,7 @@ import {
 } from '../../../trust/src/certificates.ts';
 import { sharedMachineTlsName } from '../../../trust/src/names.ts';
 import type { EtcdAccessHooks } from '../access/cluster-access.ts';
+import type { ServerHealthSource } from '../http/context.ts';
 import { createPeers } from '../http/peers.ts';
 import type { TlsMaterial } from '../http/peers.ts';
 import { createApiServer } from '../server.ts';
@@ -101,7 +102,12 @@ export class TrustedCluster {
   }
 
   /** Starts the API of a machine, and makes it present. @param role - null: set up by hand */
-  async serve(machineId: string, role: MachineRole | null, tls: TlsMaterial): Promise<Served> {
+  async serve(
+    machineId: string,
+    role: MachineRole | null,
+    tls: TlsMaterial,
+    more: { readonly servers?: ServerHealthSource } = {},
+  ): Promise<Served> {
     const { hooks, registry } = this;
     const access = {
       role: role ?? 'server',
@@ -136,6 +142,7 @@ export class TrustedCluster {
       peers: createPeers(tls, access),
       trees: this.keepers.storeOf(machineId),
       metrics: { contentType: 'text/plain', render: async () => '' },
+      ...more,
     });
     const socket = path.join(this.#dir, `${this.#servers.push(server)}.sock`);
     const readSocket = `${socket}-read`;
