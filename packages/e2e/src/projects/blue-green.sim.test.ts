@@ -76,3 +76,22 @@ test('a surge copy does not keep its project from adding an instance to the rout
   expect((await cluster.apply({ units: template('web', 2, 'v3', blueGreen) })).state).toBe('done');
   expect(await cluster.programs()).toEqual({ 'web@1': 'v3', 'web@2': 'v3' });
 });
+
+test.each([
+  ['has loaded it', { revision: 1_000_000 }],
+  ['reports a problem', { problem: 'the disk is full' }],
+])('a version with a new access rule gets no requests until the proxy %s', async (_, later) => {
+  const { proxy } = cluster.machine(1).registry;
+  const report = { hash: 'h', revision: 1, refused: [] };
+  const guarded = `${blueGreen}\nRouteAllow=10.0.0.0/8`;
+  await proxy.publish(report, new Map());
+  await cluster.apply({ units: template('web', 1, 'v1', blueGreen) });
+  await cluster.begin({ units: template('web', 1, 'v2', guarded) });
+  await cluster.clock.advance(20_000);
+  const surge = (await cluster.snapshot()).addresses.get('muster-surge.web@1.service');
+  expect([...(surge?.values() ?? [])]).toMatchObject([{ isUp: true, isStandby: true }]);
+  await proxy.publish({ ...report, ...later }, new Map());
+  expect((await cluster.rollout()).state).toBe('done');
+  await proxy.publish(report, new Map());
+  expect((await cluster.apply({ units: template('web', 1, 'v3', guarded) })).state).toBe('done');
+});

@@ -1,5 +1,6 @@
 import { findBlockingFailure, surgeNameOf, surgeSourceHash, unitFactsIn } from '@muster/core';
 import type {
+  Address,
   Assignment,
   BlueGreenStage,
   ClusterSnapshot,
@@ -7,6 +8,7 @@ import type {
   RollingRequestGroup,
   Unit,
 } from '@muster/core';
+import { enforcesAccessRules, strictestAccessRules } from '@muster/core/routes';
 import { rejectionReason } from '../constraints/filter.ts';
 import { hasClients, hasFailedOn, holderOf, isRunning } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -91,13 +93,38 @@ function nextStage(
   });
   if (stage === 'restarting')
     return ready.length === 0 && waiting.some(serves) ? 'starting' : stage;
-  if (stage === 'starting') return ready.length === all.length ? 'switched' : stage;
+  if (stage === 'starting')
+    return ready.length === all.length && areNewRulesLoaded(model, waiting, ready)
+      ? 'switched'
+      : stage;
   const proven = ready.filter(({ unit: { name, hash }, address }) => {
     const { availability, replacement } = unitFactsIn(snapshot, name, hash).requirements;
     const ms = good.get(name) === hash ? availability.minReadyMs : replacement.canaryMs;
     return address.isStandby !== true && upTimer.hasLasted(snapshot, address, ms);
   });
   return proven.length === all.length ? 'restarting' : stage;
+}
+
+/**
+ * Whether the proxies have loaded the access rules that the new version adds. Until then they would
+ * answer 503 after a switch. A proxy that cannot make progress does not hold the update back.
+ */
+function areNewRulesLoaded(
+  model: Model,
+  waiting: readonly ChangeMember[],
+  ready: readonly { readonly address: Address }[],
+): boolean {
+  const { addresses, proxies, routes } = model.snapshot;
+  const old = strictestAccessRules(
+    waiting.flatMap(({ copy }) => addresses.get(copy.unit)?.get(copy.machine)?.routes ?? []),
+  );
+  const needed = ready
+    .flatMap(({ address }) => address.routes ?? [])
+    .filter((route) => !enforcesAccessRules(old, route))
+    .map(({ host }) => routes.get(host)?.modRevision ?? 0);
+  return [...proxies.values()]
+    .filter((each) => each.hash !== null && !each.problem && hasRunningAgent(model, each.machine))
+    .every(({ revision }) => needed.every((each) => revision >= each));
 }
 
 /** Returns the assignment of the unit's surge copy, if that has the unit's latest file. */
