@@ -97,6 +97,26 @@ test('the same files keep their bundle, and an undo keeps the assets of the undo
   expect(JSON.parse((await run('plan units -o json')).out)).toMatchObject({ wasUndone: true });
 });
 
+test('the assets of a protected version are not kept once its access rule is gone', async () => {
+  const route = (rule: string) =>
+    current().unitFile(
+      'units/shop-web@.service',
+      `${withAssets}Ports=auto\nRoute=shop.test\n${rule}`,
+    );
+  route('');
+  await deploy('a');
+  route('RouteAllow=10.0.0.0/8');
+  await deploy('b');
+  route('RouteAllow=10.0.0.0/8 192.0.2.0/24');
+  await deploy('c');
+  expect(await files()).toEqual(['c', ...scripts('abc')]);
+  route('');
+  await deploy('c');
+  expect(await files()).toEqual(['c', ...scripts('ac')]);
+  await deploy('d');
+  expect(await files()).toEqual(['d', ...scripts('acd')]);
+});
+
 test('a lost bundle is built again, and a lost earlier version is left out with a warning', async () => {
   await deploy('a');
   const first = await stored();

@@ -1,4 +1,10 @@
-import { hashUnitFile, serializeUnitFile, templateOrName, tryParseUnitFile } from '@muster/core';
+import {
+  hashUnitFile,
+  optionValues,
+  serializeUnitFile,
+  templateOrName,
+  tryParseUnitFile,
+} from '@muster/core';
 import type { ClusterSnapshot, Project, UnitFile } from '@muster/core';
 import {
   assetPathsOf,
@@ -71,7 +77,7 @@ function contentFor(basis: Basis, given: { hash: string; text: string }): typeof
       (path) => locateAssetPath(own, path)?.place === fileSourceName(source),
     );
     if (paths.length === 0) return source.digest;
-    const chosen = treeInUse(basis, source) ?? mergedTree(basis, own, source, paths);
+    const chosen = treeInUse(basis, own, source) ?? mergedTree(basis, own, source, paths);
     return chosen ?? sourcesWithDigests(file)?.[i]?.digest ?? source.digest;
   });
   const result = withMergedTrees(own, digests);
@@ -82,7 +88,7 @@ function contentFor(basis: Basis, given: { hash: string; text: string }): typeof
  * Returns the tree of a version that has the same own files, and is current or still runs. Keeping
  * it means that neither a repeated apply nor the undo of a failed one restarts a process.
  */
-function treeInUse(basis: Basis, source: SourceWithDigest): Digest | null {
+function treeInUse(basis: Basis, next: UnitFile, source: SourceWithDigest): Digest | null {
   const { snapshot, project, family } = basis;
   const running = [...snapshot.units.keys()]
     .filter((name) => templateOrName(name) === family)
@@ -93,7 +99,8 @@ function treeInUse(basis: Basis, source: SourceWithDigest): Digest | null {
   const hashes = [...hashesInRevision(basis, project.revision), ...running.map(({ hash }) => hash)];
   const place = fileSourceName(source);
   const same = filesOf(snapshot, hashes).find(
-    (file) => treeAt(withOwnTrees(file), place, source) === source.digest,
+    (file) =>
+      treeAt(withOwnTrees(file), place, source) === source.digest && !dropsAccessRule(file, next),
   );
   const digest = same === undefined ? null : treeAt(same, place, source);
   if (digest === null || digest === source.digest) return digest;
@@ -111,7 +118,7 @@ function mergedTree(
 ): Digest | null {
   const earlier = paths.flatMap((path) => {
     const to = locateAssetPath(file, path)?.inside ?? '';
-    return earlierVersions(basis, source, path).flatMap(({ digest, from }) => {
+    return earlierVersions(basis, file, source, path).flatMap(({ digest, from }) => {
       if (isTreeOnKeeper(basis.snapshot, digest)) return { digest, from, to };
       const warning = `no machine has the files of an earlier version, so ${path} lacks its assets`;
       basis.assetWarnings.set(basis.family, warning);
@@ -130,6 +137,7 @@ function mergedTree(
  */
 function earlierVersions(
   basis: Basis,
+  next: UnitFile,
   source: SourceWithDigest,
   path: string,
 ): { digest: Digest; from: string }[] {
@@ -143,11 +151,17 @@ function earlierVersions(
       const found = locateAssetPath(file, path);
       const digest = found && treeAt(withOwnTrees(file), found.place, source);
       if (found === null || digest === null || digest === source.digest) continue;
-      folders.set(digest, found.inside);
+      if (!dropsAccessRule(file, next)) folders.set(digest, found.inside);
       if (project.done.includes(number)) completed.add(digest);
     }
   }
   return [...folders].map(([digest, from]) => ({ digest, from }));
+}
+
+/** Whether the next file lacks a kind of rule that has protected the assets of the earlier one. */
+function dropsAccessRule(earlier: UnitFile, next: UnitFile): boolean {
+  const has = (file: UnitFile, name: string) => optionValues(file, 'X-Fleet', name).length > 0;
+  return ['RouteAuth', 'RouteAllow'].some((name) => has(earlier, name) && !has(next, name));
 }
 
 function hashesInRevision({ snapshot, project, family }: Basis, number: number): string[] {
