@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { simple, useCliCluster } from './testing/cli-cluster.ts';
 import type { Ended } from './testing/cli-cluster.ts';
+import { Following } from './testing/following.ts';
 
 // This cluster has no leader, so no rollout ends. git-page.lab.test.ts has those that do.
 
@@ -56,6 +57,29 @@ test('--atomic needs the wait, and says so if that ends early', async () => {
   expect(await run('apply --yes --atomic --no-block units')).toMatchObject(ending(2, '--no-block'));
   expect(await run('apply --yes --atomic --timeout 1 units')).toMatchObject(
     ending(1, 'it is not undone if it fails'),
+  );
+});
+
+test('an interrupted --atomic names the command that undoes it', async () => {
+  await run('apply --yes --no-block units');
+  const { units } = current().cluster;
+  const project = (await units.cluster()).snapshot().projects.get('shop');
+  if (project === undefined) throw new Error('there is no project');
+  await units.projects.switchTo({
+    project: { ...project, done: [1] },
+    revision: null,
+    expired: [],
+  });
+  current().unitFile('units/job.service', simple);
+  const apply = new Following(
+    current(),
+    ['apply', '--yes', '--atomic', `${current().dir}/units`],
+    true,
+  );
+  await apply.until('units are done');
+  expect(await apply.interrupt()).toBe(130);
+  expect(apply.out).toContain(
+    'not undone if it fails. To undo it: musterctl rollout undo --prune shop',
   );
 });
 

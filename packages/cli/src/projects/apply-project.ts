@@ -171,7 +171,7 @@ export async function followRollout(
   if (options.atomic === true && end.result === 'stuck' && rollout && hasFailedUnit(rollout))
     return undoStuckRevision(apply, rollout);
   await printResult(apply, end.result, rollout);
-  const note = options.atomic === true ? '; it is not undone if it fails' : '';
+  const note = options.atomic === true ? notUndoneNote(apply, number, rollout) : '';
   if (end.result === 'interrupted')
     throw new InterruptedError(`interrupted; the rollout goes on${note}`);
   if (end.result !== 'done') {
@@ -186,6 +186,14 @@ export async function followRollout(
   if (isDestroying) return;
   for (const url of urls) terminal.print(projectUrlLine(url));
   terminal.print(`  Took: ${formatTimeSpan(Math.max(1000, performance.now() - beganAt))}`);
+}
+
+/** Ends the message of an `apply --atomic` that no longer follows its rollout. */
+function notUndoneNote(apply: Following, number: number, rollout: RolloutBody | null): string {
+  const note = '; it is not undone if it fails';
+  if (number === 1 || rollout?.completed.length === 0) return note;
+  const prune = apply.plan.changes.some(({ action }) => action === 'create') ? ' --prune' : '';
+  return `${note}. To undo it: ${apply.programName} rollout undo${prune} ${apply.project}`;
 }
 
 /** Undoes the revision of an `apply --atomic`. @throws {CommandFailedError} with the outcome */
