@@ -9,7 +9,6 @@ import { confirm } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
 import { printData } from '../output/print-data.ts';
 import type { OutputOptions } from '../output/print-data.ts';
-import { pollOperationOrThrow } from '../progress/poll-operation.ts';
 import { isRestoreOnHold, waitForEndOfRestoreHold } from '../progress/wait-for-hold.ts';
 import { selectUnits } from '../units/select-units.ts';
 import {
@@ -27,6 +26,7 @@ import {
   staysKeptAfterHold,
 } from './accept-lines.ts';
 import type { RestorePreviewRow } from './accept-lines.ts';
+import { finishRelease, releaseNextCopies } from './release-kept.ts';
 import { saveKeptFiles } from './save-kept.ts';
 import type { SavedUnitFile } from './save-kept.ts';
 
@@ -78,16 +78,13 @@ async function carryOut(run: Run, first: RestoreStatusBody): Promise<RestoreStat
   let body = first;
   const accepted = body.restore?.hold === 'held' ? await askAndAccept(run, body) : null;
   const released = accepted?.released ?? (await askAndRelease(run, body));
-  const places = released.flatMap(({ unit, machine }) =>
-    machine === null ? [] : { unit, machine },
-  );
-  if (places.length > 0) await client.releaseKept(places);
+  const firstRound = await releaseNextCopies(client, released);
   if (isRestoreOnHold(body)) {
     const { revision } = accepted ?? body;
     body = await waitForEndOfRestoreHold(client, { revision, terminal, timeout: options.timeout });
     say('The hold is over.');
   }
-  if (released.length > 0) body = await waitForRelease(run, body, released);
+  if (released.length > 0) body = await finishRelease(run, body, released, firstRound);
   // Right after the hold ends, stale reports can still show copies as kept, so filter them out.
   const kept = isRestoreOnHold(first) ? body.copies.filter(staysKeptAfterHold) : body.copies;
   if (kept.length > 0) say(...keptCopiesTable(body, kept), ...keptAdvice);
@@ -203,24 +200,6 @@ function replacedCredentials(
         replace && isInBackup && (units.length === 0 || units.includes(name)),
     )
     .map(({ name }) => name);
-}
-
-function waitForRelease(
-  { client, terminal, options: { timeout } }: Run,
-  { revision }: RestoreStatusBody,
-  released: readonly RestorePreviewRow[],
-): Promise<RestoreStatusBody> {
-  const keyOf = ({ unit, machine }: RestorePreviewRow): string => `${unit} ${machine}`;
-  const keys = new Set(released.map(keyOf));
-  return pollOperationOrThrow({
-    revision,
-    terminal,
-    timeout,
-    ask: (known, signal) => client.restoreAfter(known, signal),
-    isOver: ({ copies }) => copies.every((copy) => !keys.has(keyOf(copy))),
-    timedOut: () => `not all machines have given up their kept units after ${timeout} s`,
-    goesOn: 'the units are released',
-  });
 }
 
 async function saveFiles(

@@ -199,6 +199,52 @@ test('--replace asks, releases the named units, and waits for their machines', a
   expect(kept.isReleased('db.service', m1)).toBe(false);
 });
 
+describe('--replace with several instances', () => {
+  const [first, second, added] = ['web@1.service', 'web@2.service', 'web@3.service'];
+  const released = () => [first, second, added].filter((name) => cli().kept.isReleased(name, m1));
+  const replace = () => cli().musterctl('accept', '--yes', '--replace', 'web@*');
+
+  /** Waits for the release, and reports the backup's version as the agent does. */
+  async function revert(name: string, state = {}): Promise<void> {
+    await until(`the release of ${name}`, () => released().includes(name));
+    cli().cluster.report(await cli().cluster.assign(name, m1), state);
+  }
+
+  beforeEach(async () => {
+    await cli().cluster.restore({ hold: 'over' });
+    await cli().musterctl(
+      'start',
+      '--no-block',
+      ...[first, second].map((name) => cli().unitFile(name, simple)),
+    );
+    for (const name of [first, second, added]) await cli().kept.keep(name, m1, newer);
+  });
+
+  test('reverts one at a time, and stops the others last', async () => {
+    const replacing = replace();
+    await until('the first release', () => released().length > 0);
+    expect(released()).toEqual([first]);
+    await revert(first);
+    await until('the second release', () => released().length > 1);
+    expect(released()).toEqual([first, second]);
+    await revert(second);
+    await until('the last release', () => released().length > 2);
+    await cli().kept.end(added, m1);
+    expect(await replacing).toMatchObject({ status: 0, err: '' });
+  });
+
+  test('leaves the others running if the first one fails', async () => {
+    const replacing = replace();
+    await revert(first, { activeState: 'failed', subState: 'failed', result: 'exit-code' });
+    expect(released()).toEqual([first]);
+    expect(await replacing).toMatchObject({
+      status: 1,
+      err: expect.stringContaining('web@{2,3}.service'),
+    });
+    expect(released()).toEqual([first]);
+  });
+});
+
 test('a kept unit without a record is shown, and stop names what ends it', async () => {
   await cli().cluster.restore({ hold: 'over' });
   for (const args of [

@@ -1,0 +1,87 @@
+import type { ApiClient } from '@muster/client';
+import { templateOrName } from '@muster/core';
+import type { RestoreStatusBody } from '@muster/protocol';
+import type { CommandContext } from '../connection/context.ts';
+import { groupInOrder, shortNameList } from '../output/fold-names.ts';
+import { pollOperationOrThrow } from '../progress/poll-operation.ts';
+import { textReporter } from '../progress/unit-reporter.ts';
+import { waitForUnits } from '../units/wait-for-units.ts';
+import type { RestorePreviewRow } from './accept-lines.ts';
+
+interface ReleaseContext extends CommandContext {
+  readonly client: ApiClient;
+  readonly options: { readonly timeout?: number };
+  readonly say: (line: string) => void;
+}
+
+type Copies = readonly RestorePreviewRow[];
+
+const keyOf = ({ unit, machine }: RestorePreviewRow): string => `${unit} ${machine}`;
+const familyOf = ({ unit }: RestorePreviewRow): string => templateOrName(unit);
+const isReverted = ({ outcome }: RestorePreviewRow): boolean => outcome === 'kept-other-text';
+
+/**
+ * Releases one copy of each template or unit, so that the others go on serving. Copies that only
+ * stop come last, and together. @returns the released copies
+ */
+export async function releaseNextCopies(client: ApiClient, left: Copies): Promise<Copies> {
+  const next = groupInOrder(left, familyOf).flatMap((copies) => {
+    const reverted = copies.filter(isReverted);
+    return reverted.find(({ isDown, isReleased }) => isDown ?? isReleased) ?? reverted[0] ?? copies;
+  });
+  const places = next.flatMap(({ unit, machine }) => (machine === null ? [] : { unit, machine }));
+  if (places.length > 0) await client.releaseKept(places);
+  return next;
+}
+
+/** Waits for the released copies, and releases the other chosen ones in the same way. */
+export async function finishRelease(
+  run: ReleaseContext,
+  { revision }: RestoreStatusBody,
+  chosen: Copies,
+  released: Copies,
+): Promise<RestoreStatusBody> {
+  const { client, terminal, options } = run;
+  const [chosenKeys, releasedKeys] = [new Set(chosen.map(keyOf)), new Set(released.map(keyOf))];
+  const isLeft = (copy: RestorePreviewRow): boolean =>
+    chosenKeys.has(keyOf(copy)) && !releasedKeys.has(keyOf(copy));
+  let body: RestoreStatusBody;
+  try {
+    body = await pollOperationOrThrow({
+      revision,
+      terminal,
+      timeout: options.timeout,
+      ask: (known, signal) => client.restoreAfter(known, signal),
+      isOver: ({ copies }) => copies.every((copy) => !releasedKeys.has(keyOf(copy))),
+      timedOut: () => `not all machines have given up their kept units after ${options.timeout} s`,
+      goesOn: 'the released units follow the backup',
+    });
+    const families = new Set(body.copies.filter(isLeft).map(familyOf));
+    for (const copy of released) if (families.has(familyOf(copy))) await untilUp(run, body, copy);
+  } catch (error) {
+    const names = shortNameList([...new Set(chosen.filter(isLeft).map(({ unit }) => unit))]);
+    if (names !== '') terminal.printError(`Still kept: ${names}. To go on, repeat the command.`);
+    throw error;
+  }
+  const left = body.copies.filter(isLeft);
+  if (left.length === 0) return body;
+  return finishRelease(run, body, left, await releaseNextCopies(client, left));
+}
+
+async function untilUp(
+  run: ReleaseContext,
+  { revision, copies }: RestoreStatusBody,
+  { unit, machine }: RestorePreviewRow,
+): Promise<void> {
+  const { client, terminal, options, say } = run;
+  if ((await client.unit(unit))?.desiredState !== 'launched') return;
+  // A global unit cannot be up on all machines while some still keep it.
+  const machines = machine !== null && copies.some((each) => each.unit === unit) ? [machine] : null;
+  await waitForUnits(run, textReporter({ ...terminal, print: say }, false), {
+    units: [unit],
+    until: 'launched',
+    machines,
+    afterRevision: revision,
+    limitMs: options.timeout === undefined ? null : options.timeout * 1000,
+  });
+}
