@@ -62,6 +62,15 @@ test('restic refuses an empty directory, and brings a removed dump back', async 
   expect(await pg.sh(digest)).toBe(before);
 });
 
+test("the trial restore has extensions, and runs no application's function as the superuser", async () => {
+  const isPlain = `NOT (SELECT rolsuper FROM pg_roles WHERE rolname = session_user)`;
+  await pg.sql(`CREATE SCHEMA tools; CREATE EXTENSION earthdistance SCHEMA tools CASCADE;
+    CREATE FUNCTION is_plain() RETURNS boolean RETURN inet_server_addr() IS NOT NULL OR ${isPlain};
+    CREATE TABLE places (place tools.cube CHECK (is_plain())); INSERT INTO places VALUES ('1')`);
+  expect(await pg.sh('musterctl run pg-dump 2>&1')).toMatch(/shop-\w+\.dump can be restored/);
+  await pg.sql('DROP TABLE places');
+});
+
 test('a dump restores a dropped table, and a damaged dump changes nothing', async () => {
   await pg.sh('musterctl stop writer');
   await pg.sql('DROP TABLE notes');
@@ -103,4 +112,12 @@ test('a spare machine replaces a forgotten one, and its etcd member then counts'
     musterctl run pg-db@ -- /srv/pg/env patronictl edit-config --force --pg work_mem=5MB
     musterctl start ${member}`);
   await untilText(() => pg.sql('SHOW work_mem'), '5MB');
+});
+
+test('the certificate is replaced while the database runs', async () => {
+  const trusted = asClient(`sh -c 'cat "$PGSSLROOTCERT"'`);
+  const old = await pg.sh(trusted);
+  await pg.sh(`${postgresExample}/create-certificate --replace`);
+  expect(await pg.sh(trusted)).not.toContain(old);
+  await expectNoLoss([pg.via]);
 });
