@@ -3,6 +3,7 @@ import { Outside } from '@muster/lab/fixtures/outside';
 import { Lab } from '@muster/lab/lab';
 import { scenes } from './scenes.ts';
 import type { Scene } from './scenes.ts';
+import { soak } from './soak.ts';
 import { say, Stage } from './stage.ts';
 import { isGood, markdownOf, storedOnce, summaryOf } from './tally.ts';
 import type { Row } from './tally.ts';
@@ -41,10 +42,11 @@ function main(): void {
     names.length === 0
       ? [...scenes.values()]
       : names.map((name) => {
-          const scene = scenes.get(name);
+          const soaked = /^soak(?:=([1-9]\d*))?$/.exec(name);
+          const scene = soaked === null ? scenes.get(name) : soak(Number(soaked[1] ?? 60));
           if (scene !== undefined) return scene;
           process.stderr.write(
-            `demo: there is no scene '${name}', only ${[...scenes.keys()].join(', ')}\n`,
+            `demo: there is no scene '${name}', only ${[...scenes.keys()].join(', ')}, soak\n`,
           );
           return process.exit(2);
         });

@@ -10,9 +10,10 @@ import type { Row } from './tally.ts';
 /** A scene leaves the cluster healthy and the shop as it was, so scenes can run in any order. */
 export type Scene = (stage: Stage, customers: Customers) => AsyncGenerator<Row>;
 
-const [firstTitle, secondTitle] = ['Corner Shop', 'Summer Sale'];
+export const [firstTitle, secondTitle] = ['Corner Shop', 'Summer Sale'];
 
-async function end(customers: Customers, event: string, title = firstTitle): Promise<Row> {
+/** Waits until the shop works, and returns the requests of the event. */
+export async function end(customers: Customers, event: string, title = firstTitle): Promise<Row> {
   await customers.untilOrdered();
   say(['The customers see:', ...(await customers.untilServed(title))].join('\n  '));
   return { event, requests: await customers.take() };

@@ -66,7 +66,7 @@ export class Stage {
   }
 
   /** Shows a shell command and runs it. @throws if it ends with another status */
-  async type(command: string, wanted = 0): Promise<void> {
+  async type(command: string, wanted: number | 'any' = 0): Promise<void> {
     say(`$ ${command}`);
     const script = `exec 2>&1 </dev/null
       cd ${quote(this.#outside.directory)} || exit 125
@@ -82,7 +82,7 @@ export class Stage {
     child.stdout.pipe(process.stdout);
     const limit = setTimeout(() => child.kill('SIGKILL'), commandLimitMs);
     const [status, signal] = await once(child, 'close').finally(() => clearTimeout(limit));
-    if (status !== wanted)
+    if (status !== wanted && !(wanted === 'any' && [0, 1, 3].includes(status)))
       throw new Error(`\`${command}\` has ended with ${status ?? signal} instead of ${wanted}`);
   }
 

@@ -20,8 +20,12 @@ export interface Request extends Span {
 export interface Row {
   readonly event: string;
   readonly requests: readonly Request[];
-  /** When the command ran that cut a machine's power or cable. Requests may fail only in such a row. */
+  /** When the command ran that cut a machine's power or cable. Requests may fail for a while. */
   readonly cut?: Span;
+  /** Any number of requests may fail. */
+  readonly mayFail?: true;
+  /** The scene has found a fault that the requests do not show. */
+  readonly hasFailed?: boolean;
 }
 
 /** Returns the requests that began before a time, in order, or null while one of them may be open. */
@@ -62,7 +66,8 @@ export function storedOnce(
 
 export function isGood(row: Row): boolean {
   const { requests, cut } = row;
-  if (cut === undefined) return requests.length > 0 && failuresOf(row).length === 0;
+  if (requests.length === 0 || row.hasFailed === true) return false;
+  if (cut === undefined) return row.mayFail ?? failuresOf(row).length === 0;
   const after = (kind: Request['kind']): number => recoveryMs(requests, kind, cut) ?? Infinity;
   return after('page') <= 5000 && after('order') <= 40_000;
 }
