@@ -16,14 +16,16 @@ has_tables() { [[ $(on 1 -n "nft list tables | grep -c 'inet muster'") == "$1" ]
 try_isolation() {
   local quota=(--memory 512M --cpus 8 --units 8 --machines muster-role=server) project pid
   local -a foreign=({tcp,udp}/{127.0.0.1,::1,"$(address_of 1)"}/8000) own=({tcp,udp}/{127.0.0.1,::1}/8100)
-  on 1 "cat >$PROBE; chmod +x $PROBE; rm -rf $WATCHED; systemd-run -q --collect -u echo $PROBE serve 8000 8001 8100" \
+  on 1 -n "systemctl stop echo 2>/dev/null; rm -rf $WATCHED"
+  on 1 "cat >$PROBE; chmod +x $PROBE; systemd-run -q --collect -u echo $PROBE serve 8000 8001 8100" \
     <"$REPO/packages/e2e/src/confinement/isolation-probe.sh"
   say "isolation: $(on 1 -n 'uname -r; nft --version' | xargs)"
   rm -rf "$DIR"/package/{shut,free}
   ctl limits set free "${quota[@]}" --ports 8000-8009 >/dev/null
   ctl limits set shut "${quota[@]}" --ports 8100-8109 --connect 8001 >/dev/null
   # A run has the quota of its unit, and under emulation a small one makes its start very slow.
-  for project in free shut; do confined_service "$project-idle" 'exec sleep infinity' CPUQuota=100%; done
+  # The four services together reserve the one CPU.
+  for project in free shut; do confined_service "$project-idle" 'exec sleep infinity' CPUQuota=35%; done
   confined_service shut-web "exec $PROBE watch tcp/::1/8000 tcp/::1/8100" StateDirectory=shut-state \
     '[X-Fleet]' "Check=exec $PROBE check tcp/127.0.0.1/8000" CheckIntervalSec=30s CheckTimeoutSec=2min CheckStartSec=10min
   confined_service shut-udp "exec $PROBE socket 8000 8100" StateDirectory=shut-state
