@@ -9,6 +9,7 @@ import { VirtualClock } from '@muster/core/testing';
 import { requestAt } from '../../api/src/testing/fixture.ts';
 import { openFakeRegistry } from '../../registry/src/fake-registry.ts';
 import { remove } from '../../registry/src/store/store.ts';
+import { createExplainer } from '../../scheduler/src/explain/explainer.ts';
 import { idOf, MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
 import { createAlerts } from './create-alerts.ts';
 import { createMetrics } from '../../telemetry/src/metrics.ts';
@@ -50,13 +51,16 @@ async function openCluster() {
     reason: 'it is lost',
   }));
   const servers = { isManaged: false, last: null, recent: async () => null };
-  const notify = createAlerts({ units, access: null, servers, metrics, runUnit, clock, log });
+  // The leader's view belongs to another registry than that of the API.
+  const registry = openFakeRegistry(store, { machineId: 'leader', clock });
+  const explainer = createExplainer(registry.trackChanges());
+  const parts = { units, explainer, servers, metrics, runUnit, clock, log };
+  const notify = createAlerts({ ...parts, access: null });
   const socket = `${made.api.socketPath}.2`;
   await made.api.serve(socket, { testNotify: notify.test, metrics: metrics.page, log, audit: say });
   const removeKey = (key: string) =>
     store.connect('test').txn({ success: [remove(`/muster/${key}`)] });
   await removeKey('leader');
-  const registry = openFakeRegistry(store, { machineId: 'leader', clock });
   const leadership = await registry.campaign({ machine: idOf(0), apiUrl: null }).lead(stop.signal);
   if (leadership === null) throw new Error('there is another leader');
   const view = await registry.units.cluster();
@@ -136,6 +140,46 @@ test('the metric looks for units without a machine only if the scheduler has lef
   expect(await page()).toContain('muster_causes{code="unit-pending"} 1');
   c.placesAll.mockReturnValue(true);
   expect(await page()).toContain('muster_causes{code="unit-pending"} 0');
+});
+
+test('reads of metrics, status and the web UI evaluate no settled unit again', async () => {
+  const settled = Array.from({ length: 30 }, (_, i) => `web@${i}.service`);
+  for (const [i, name] of settled.entries()) c.made.addUnit(name, i % 3);
+  const file = '[Service]\nExecStart=/bin/app\n[X-Fleet]\nMachineMetadata=no=where\n';
+  const refused = (name: string) => [{ name, file, desiredState: 'launched' as const }];
+  await c.client.writeUnits(refused('shop.service'));
+  const body = { units: refused('shop.service'), adopt: true };
+  await c.made.api.request('POST', '/v1/projects/shop/revisions', { body });
+  const amend = (key: string, fields: object) =>
+    c.store.put(key, JSON.stringify({ ...JSON.parse(c.store.value(key) ?? ''), ...fields }));
+  amend('/muster/unit/shop.service', { project: { name: 'shop', revision: 1 } });
+  amend('/muster/project/shop', { written: 1 });
+  const views = [c.view, await c.made.api.cluster.units.cluster()];
+  // The scheduler asks for the home of each unit that it evaluates or plans.
+  const evaluated: string[] = [];
+  for (const view of views) {
+    const has = (name: string): boolean => evaluated.push(name) < 0;
+    Object.assign(view.snapshot().homes, { has });
+  }
+  const paths = ['causes', 'states', 'projects', 'cluster', 'units/shop.service/explanation'];
+  const readAfterNew = async (unit: string): Promise<string> => {
+    await c.client.writeUnits(refused(unit));
+    for (const view of views) await view.atLeast(c.store.revision, 30_000);
+    let text = '';
+    for (const path of ['/metrics', ...paths.map((each) => `/v1/${each}`)]) {
+      const answer = await requestAt(c.socket, 'GET', path);
+      expect([path, answer.status]).toEqual([path, 200]);
+      text += answer.text;
+    }
+    return text;
+  };
+  await readAfterNew('a.service');
+  expect(evaluated.splice(0)).toEqual(expect.arrayContaining(settled));
+  const text = await readAfterNew('b.service');
+  expect(text).toContain('"unit":"b.service","machine":null,"code":"refused"');
+  expect(text).toContain('muster_causes{code="rollout-stuck"} 1');
+  expect(evaluated).toContain('b.service');
+  expect(evaluated.filter((name) => settled.includes(name))).toEqual([]);
 });
 
 test('the hold after a restore is reported, and has no heartbeat', async () => {

@@ -11,7 +11,6 @@ import type {
   UnitRegistry,
 } from '@muster/core';
 import { isRestorePending, rebootsAsPlanned } from '@muster/core/recovery';
-import { createExplainer } from '@muster/scheduler';
 import type { ServerStatusCache } from '@muster/servers';
 import type { Metrics } from '@muster/telemetry';
 import { MajorityAlerts } from './majority-alerts.ts';
@@ -25,6 +24,7 @@ import { absentMachineCauses } from './absent-machines.ts';
 
 interface AlertsOptions extends Pick<AlertSenderOptions, 'runUnit'> {
   readonly units: UnitRegistry;
+  readonly explainer: PlacementExplainer;
   /** Null if the cluster was configured by hand, without `musterctl init`. */
   readonly access: AccessRegistry | null;
   readonly servers: Pick<ServerStatusCache, 'isManaged' | 'last' | 'recent'>;
@@ -74,12 +74,11 @@ export function createAlerts(options: AlertsOptions): AlertsComponent {
       return calls;
     },
     whileLeading: async ({ view, leadership, placesAll }, signal) => {
-      const full = createExplainer();
-      // `pending` computes a full plan, which during a large launch can block the leader until it
-      // loses its lease. So skip it if the scheduler has found a machine for every unit.
+      // `pending` needs a second model of the cluster, which is not worth building while the
+      // scheduler finds a machine for every unit.
       const explainer: PlacementExplainer = {
-        ...full,
-        pending: (snapshot) => (placesAll() ? [] : full.pending(snapshot)),
+        ...options.explainer,
+        pending: (snapshot) => (placesAll() ? [] : options.explainer.pending(snapshot)),
       };
       metrics.setSources({
         causes: () => {

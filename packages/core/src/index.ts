@@ -198,6 +198,7 @@ export { holderAssignmentsOf, snapshotOrNull, untilSnapshot } from './interfaces
 export type {
   ByUnitAndMachine,
   ChangedRecords,
+  ChangeTracker,
   ClusterSnapshot,
   ClusterView,
 } from './interfaces/cluster-view.ts';

@@ -1,8 +1,8 @@
 import { hostname } from 'node:os';
 import type { AlertsComponent } from '@muster/alerts';
+import type { PlacementExplainer } from '@muster/core';
 import { KeptUnitsFile } from '@muster/host';
 import type { TreeService } from '@muster/provision';
-import { createExplainer } from '@muster/scheduler';
 import type { MembershipComponent, ServerHealthComponent } from '@muster/servers';
 import { openInspector, QueuedLinter } from '@muster/systemd';
 import type { LocalExecRunner, UsageMeter } from '@muster/systemd';
@@ -26,6 +26,7 @@ export interface ApiComponents {
 export function createApi(
   context: DaemonContext,
   { files, health, member, runner, meter, alerts }: ApiComponents,
+  explainer: PlacementExplainer,
 ): DaemonApi {
   const { config, registry, metrics, admission, status, inherited, env, clock, log } = context;
   const { id, version } = context.running.machine;
@@ -41,7 +42,7 @@ export function createApi(
     membersOn: async (machine) => etcdMemberIdsOn(await registry.members.locate(), machine, id),
     inspector: openInspector({ manager: config.agent.manager, env }),
     runner,
-    explainer: createExplainer(),
+    explainer,
     meter,
     linter: new QueuedLinter({ ...linterOptions, log }),
     self: {

@@ -10,6 +10,7 @@ import {
   createTreeService,
 } from '@muster/provision';
 import type { IsolationController } from '@muster/provision';
+import { createExplainer } from '@muster/scheduler';
 import { createMembershipComponent, createServerHealth, startDevEtcd } from '@muster/servers';
 import { UsageMeter } from '@muster/systemd';
 import { createMetrics, createProjectLookup } from '@muster/telemetry';
@@ -111,8 +112,10 @@ function createServices(
   const runner = createExecRunner(context, files, isolation);
   const meter = new UsageMeter({ manager: config.agent.manager, env, clock, signal });
   metrics.setSources({ use: { meter, projectsOf: createProjectLookup(registry.units, clock) } });
+  const explainer = createExplainer(registry.trackChanges());
   const alerts = createAlerts({
     units: registry.units,
+    explainer,
     access: member === null ? null : registry.access,
     servers: health.watch,
     runUnit: (command): Promise<ExecResult> => api.runOwnCommand(command),
@@ -120,8 +123,9 @@ function createServices(
     clock,
     log: log.child({ component: 'notify' }),
   });
-  const api: DaemonApi = createApi(context, { files, health, member, runner, meter, alerts });
-  return { files, health, member, runner, meter, alerts, api, isolation };
+  const components = { files, health, member, runner, meter, alerts };
+  const api: DaemonApi = createApi(context, components, explainer);
+  return { ...components, api, isolation };
 }
 
 /** Alerts about a lost majority if this machine is a server of muster's etcd. */

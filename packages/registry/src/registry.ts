@@ -3,6 +3,7 @@ import type {
   AccessRegistry,
   Address,
   AgentRegistry,
+  ChangeTracker,
   LeaderCampaign,
   Clock,
   Credential,
@@ -78,6 +79,8 @@ export interface Registry {
    * its changes, and it throws when `agent.snapshot` does.
    */
   maintenance(): Maintenance | null;
+  /** Tracks the changes of `units.cluster()` until `close`. It loads no records by itself. */
+  trackChanges(): ChangeTracker;
   campaign(candidate: LeaderCandidate): LeaderCampaign;
   /** Reads the leader directly from etcd. Null if there is none, or its record does not parse. */
   leader(): Promise<Leader | null>;
@@ -182,6 +185,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
       locate: async () => (await bare.members?.locate()) ?? [],
     },
     maintenance: () => agent.maintenance(),
+    trackChanges: () => view.trackChanges(),
     campaign: (candidate) => new LeaderElector({ ...common, candidate, closing: closing.signal }),
     leader: () => readLeader(seen, keys),
     revision: () => identity.revision(),

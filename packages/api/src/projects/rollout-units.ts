@@ -170,8 +170,7 @@ function refusedEverywhere(
   revision: ProjectRevision | undefined,
 ): ReadonlyMap<string, string> {
   if (units.length === 0) return new Map();
-  const preview = explainer.preview(snapshot, { units, files: new Map(), destroyed: [] });
-  const refused = preview.units.filter(({ status }) => status !== 'placed');
+  const refused = explainer.refused(snapshot, units);
   return new Map(
     refused.map((each) => [
       each.unit,

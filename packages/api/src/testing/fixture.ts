@@ -82,7 +82,7 @@ export class ApiFixture {
   #server(options: Partial<ApiServerOptions>): ApiServer {
     const server = createApiServer({
       units: this.cluster.units,
-      explainer: createExplainer(),
+      explainer: createExplainer(this.cluster.trackChanges()),
       inspector: silentInspector,
       self: { machineId: here, hostname: 'box', version: '0.1.0' },
       clock: realClock(),

@@ -41,7 +41,7 @@ const none: ReadonlyMap<string, never> = new Map<string, never>();
 
 /**
  * How long a wait must go without results, per unit in the cluster, before a `waiting` line is
- * explained. That plans the whole cluster, which with 20,000 units can cost a leader its lease.
+ * explained. The first explanation builds a model of the whole cluster, which a launch can do without.
  */
 const explainDelayMsPerUnit = 0.5;
 

@@ -135,6 +135,12 @@ export interface ClusterView {
   close(): Promise<void>;
 }
 
+/**
+ * Returns the records that may have changed since its previous call, as `ClusterView.changed` does.
+ * Returns null for a snapshot that no view has returned, such as a modified copy.
+ */
+export type ChangeTracker = (snapshot: ClusterSnapshot) => ChangedRecords | null;
+
 /** Records that may have been created, changed or removed. */
 export interface ChangedRecords {
   /** If true, any record may have changed, and the other fields are meaningless. */

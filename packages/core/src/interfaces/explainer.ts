@@ -182,6 +182,8 @@ export interface PlacementExplainer {
   explain(snapshot: ClusterSnapshot, unit: string): UnitExplanation | null;
   /** Returns all pending units, sorted by name. The call is cheap if there are none. */
   pending(snapshot: ClusterSnapshot): readonly PendingUnit[];
+  /** Explains those of these stored units that no machine will take, even after pending stops. */
+  refused(snapshot: ClusterSnapshot, units: readonly Unit[]): readonly UnitExplanation[];
   /**
    * Predicts what would happen if `units` were stored and `destroyed` were removed. It is a dry
    * run.

@@ -3,10 +3,10 @@ import type { ParsedKey } from '../records/keys.ts';
 import type { KeyParts, RecordKind } from '../records/kind.ts';
 import { recordKinds } from '../records/kinds.ts';
 
-/**
- * Collects the names of changed records until `take` returns them. It holds names only, so its size
- * is limited even if nobody calls `take`.
- */
+/** Beyond this many changed units, all records count as changed, so that no more names are held. */
+const maxUnits = 50_000;
+
+/** Collects the names of changed records until `take` returns them. */
 export class ChangedKeys {
   #changed = noChanges(true);
 
@@ -23,6 +23,7 @@ export class ChangedKeys {
   }
 
   add(path: ParsedKey): void {
+    if (this.#changed.units.size > maxUnits) this.addAll();
     if (this.#changed.isAll || path.type === 'unknown') return;
     const { changed, outer, inner }: RecordKind = recordKinds[path.type];
     if (changed === undefined || outer === undefined) return;

@@ -1,5 +1,5 @@
 import { Listeners, StoreUnavailableError } from '@muster/core';
-import type { ClusterSnapshot, ClusterView, Revision, Unsubscribe } from '@muster/core';
+import type { ChangeTracker, ClusterSnapshot, ClusterView, Revision, Unsubscribe } from '@muster/core';
 import { ChangedKeys } from './changed-keys.ts';
 import { ClusterRecordCache } from './cluster-model.ts';
 import type { ConnectivityTracker } from '../store/connectivity.ts';
@@ -37,6 +37,7 @@ export class SharedClusterView {
   readonly #changed = new Listeners();
   /** Has one collector of changed keys for each open view whose owner calls `changed`. */
   readonly #collectors = new Set<ChangedKeys>();
+  readonly #issued = new WeakSet<ClusterSnapshot>();
   readonly #closing = new AbortController();
   #cached: CachedCluster | null = null;
   #lastUse = 0;
@@ -77,6 +78,12 @@ export class SharedClusterView {
     };
   }
 
+  trackChanges(): ChangeTracker {
+    const collector = new ChangedKeys();
+    this.#collectors.add(collector);
+    return (snapshot) => (this.#issued.has(snapshot) ? collector.take() : null);
+  }
+
   /** Whether the cache shows that a unit does not exist. False unless it is loaded and synced. */
   lacksUnit(name: string): boolean {
     return this.isLoaded() && this.#cached?.model.hasUnit(name) === false;
@@ -106,6 +113,7 @@ export class SharedClusterView {
     if (lastSnapshot?.revision === informer.revision && lastSnapshot.clusterId === clusterId)
       return lastSnapshot;
     cached.lastSnapshot = model.snapshot(informer.revision, clusterId);
+    this.#issued.add(cached.lastSnapshot);
     return cached.lastSnapshot;
   }
 

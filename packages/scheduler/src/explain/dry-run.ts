@@ -1,9 +1,7 @@
-import type { ClusterSnapshot, PlacementChange } from '@muster/core';
+import type { PlacementChange } from '@muster/core';
 import { forgottenMachines } from '../liveness/brake.ts';
 import type { Plan, PlanOptions, UnplacedUnit } from '../placement/plan.ts';
-import { buildModel } from '../planner/incremental-model.ts';
 import type { Model } from '../model/model.ts';
-import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { planPlacements } from '../planner/plan-placements.ts';
 
 /**
@@ -11,7 +9,7 @@ import { planPlacements } from '../planner/plan-placements.ts';
  * as failed, unless the brake has stopped their failover.
  */
 export interface DryRun {
-  /** The model with the plan applied. */
+  /** Its hosts have the plan applied, until an enclosing `tentatively` undoes that. */
   readonly model: Model;
   readonly plan: Plan;
   /** Absent machines whose failover the brake has stopped. */
@@ -20,18 +18,18 @@ export interface DryRun {
   readonly unplaced: ReadonlyMap<string, UnplacedUnit>;
   /** `plan.changes`, indexed by unit name. */
   readonly changes: ReadonlyMap<string, PlacementChange>;
+  /** Whether the plan leaves units stopping on a machine that takes new units. */
+  readonly isEnding: boolean;
 }
 
 /** How many machines at most are checked to explain why a unit cannot be placed. */
 export const maxMachinesToExplain = 32;
 
-/** Plans a snapshot without writing anything. Pure. */
+/** Plans without writing anything. Mutates the model. */
 export function dryRun(
-  snapshot: ClusterSnapshot,
-  cache: UnitSpecCache,
-  options: Pick<PlanOptions, 'relocations' | 'checkAllFor'> = {},
+  model: Model,
+  options: Pick<PlanOptions, 'relocations' | 'checkAllFor' | 'maxChanges'> = {},
 ): DryRun {
-  const model = buildModel(snapshot, cache);
   const held = heldBack(model);
   const gone = [...model.absent].filter((machine) => !held.has(machine));
   const plan = planPlacements(model, {
@@ -48,6 +46,7 @@ export function dryRun(
     held,
     unplaced: new Map(plan.unplaced.map((entry) => [entry.unit, entry])),
     changes: new Map(plan.changes.map((change) => [change.unit, change])),
+    isEnding: model.schedulable.some(({ terminating }) => terminating.size > 0),
   };
 }
 

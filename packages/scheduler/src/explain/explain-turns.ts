@@ -102,14 +102,13 @@ function staysDown({ model, outcome, moving, turns }: Situation, name: string): 
       model.failing.has(name) && !plan.exhausted.some(({ unit }) => unit === name);
     return changes.has(name) || isRescheduled ? null : `${name} has failed`;
   }
-  const { held, unplaced, changes } = outcome();
+  const { held, unplaced, changes, isEnding } = outcome();
   if (holder !== undefined && held.has(holder.machine)) {
     return `${name} is on the absent machine ${holder.machine}, and failover is stopped`;
   }
   const reason = unplaced.get(name)?.reason;
   if (reason === undefined || changes.has(name)) return null;
   // The unit is not stuck while others stop, move or change, because that may make room.
-  const isEnding = outcome().model.schedulable.some(({ terminating }) => terminating.size > 0);
   return isEnding || moving.size > 0 || turns.size > 0 ? null : `${name} is down: ${reason}`;
 }
 

@@ -1,75 +1,80 @@
 import { isHolder, summarizeRefusals } from '@muster/core';
-import type { ClusterSnapshot, PlacementExplainer, PendingUnit, Unit } from '@muster/core';
+import type { ChangeTracker, ClusterSnapshot, PlacementExplainer, PendingUnit, Unit, UnitExplanation } from '@muster/core';
 import { isWanted } from '../hosts/unit-status.ts';
 import { assignmentVerdicts, explainUnit, pendingReason } from './explain-unit.ts';
 import { dryRun, maxMachinesToExplain } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';
-import { buildModel } from '../planner/incremental-model.ts';
+import { ExplainerModels } from './explainer-models.ts';
+import { maxPlanChanges } from '../placement/plan.ts';
 import type { Model } from '../model/model.ts';
-import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { previewPlacements } from './preview.ts';
 import { explainDrain, explainMove, explainTurns } from './explain-moves.ts';
 import { explainTurnWaits } from './explain-turns.ts';
 import { planRebalance } from '../moves/rebalance.ts';
 import { decideReboots } from '../reboots/decide-reboots.ts';
 
-/** The results for one snapshot. They are dropped together with it. */
-interface CachedResults {
-  readonly specs: UnitSpecCache;
-  /** The dry run, held weakly so that it can be garbage-collected. Null until first needed. */
-  outcome: WeakRef<DryRun> | null;
-  pending: readonly PendingUnit[] | null;
+/**
+ * Creates the explainer of placements. It makes dry runs lazily, and caches one per snapshot.
+ * @param changesOf - with it, only `preview` builds a model of the whole cluster for each call
+ */
+export function createExplainer(changesOf: ChangeTracker = () => null): PlacementExplainer {
+  const models = new ExplainerModels(changesOf);
+  const outcomes = new WeakMap<ClusterSnapshot, DryRun>();
+  const pendingOf = new WeakMap<ClusterSnapshot, readonly PendingUnit[]>();
+  const outcomeOf = (snapshot: ClusterSnapshot, model: Model): DryRun => {
+    const outcome = outcomes.get(snapshot) ?? model.index.tentatively(() => dryRunFor(model, []));
+    outcomes.set(snapshot, outcome);
+    return outcome;
+  };
+  const preview: PlacementExplainer['preview'] = (snapshot, request) =>
+    previewPlacements(snapshot, request, new Map(models.specsOf(snapshot)));
+  return {
+    explain: (snapshot, unit) =>
+      models.use(snapshot, (model) => explainUnit(dryRunFor(model, [unit]), unit)),
+    pending: (snapshot) => {
+      const find = (units: readonly Unit[]): PendingUnit[] =>
+        units.length === 0
+          ? []
+          : models.use(snapshot, (model) => pendingUnits(outcomeOf(snapshot, model), units));
+      const pending = pendingOf.get(snapshot) ?? find(unitsWithoutMachine(snapshot));
+      pendingOf.set(snapshot, pending);
+      return pending;
+    },
+    refused: (snapshot, units) =>
+      models.use(snapshot, (model) => explainRefused(model, units)) ??
+      preview(snapshot, { units, files: new Map(), destroyed: [] }).units.filter(
+        ({ status }) => status !== 'placed',
+      ),
+    reboots: (snapshot, now) => models.use(snapshot, (model) => explainReboots(model, now)),
+    rebalance: (snapshot) => models.use(snapshot, planRebalance),
+    turns: (snapshot, units) => models.use(snapshot, (model) => explainTurns(model, units)),
+    waiting: (snapshot, units) =>
+      models.use(snapshot, (model) =>
+        explainTurnWaits(model, units, () => outcomeOf(snapshot, model)),
+      ),
+    drain: (snapshot, machine, isForced) =>
+      models.use(snapshot, (model) => explainDrain(model, machine, isForced)),
+    move: (snapshot, unit, machine) =>
+      models.use(snapshot, (model) => explainMove(model, unit, machine)),
+    preview,
+  };
 }
 
-/** Creates the explainer of placements. It makes dry runs lazily, and caches one per snapshot. */
-export function createExplainer(): PlacementExplainer {
-  // Successive snapshots share their `units` map, so unit files are parsed only once.
-  const specs = new WeakMap<ClusterSnapshot['units'], UnitSpecCache>();
-  const results = new WeakMap<ClusterSnapshot, CachedResults>();
-  const of = (snapshot: ClusterSnapshot): CachedResults => {
-    const known = results.get(snapshot);
-    if (known !== undefined) return known;
-    const cache: UnitSpecCache = specs.get(snapshot.units) ?? new Map();
-    specs.set(snapshot.units, cache);
-    const fresh = { specs: cache, outcome: null, pending: null };
-    results.set(snapshot, fresh);
-    return fresh;
-  };
-  const modelOf = (snapshot: ClusterSnapshot): Model => buildModel(snapshot, of(snapshot).specs);
-  const outcomeOf = (snapshot: ClusterSnapshot): DryRun => {
-    const cached = of(snapshot);
-    const known = cached.outcome?.deref();
-    if (known !== undefined) return known;
-    const fresh = dryRun(snapshot, cached.specs);
-    cached.outcome = new WeakRef(fresh);
-    return fresh;
-  };
-  return {
-    explain: (snapshot, unit) => {
-      const known = outcomeOf(snapshot);
-      const asked = known.unplaced.get(unit)?.machines.length ?? 0;
-      if (asked < maxMachinesToExplain || asked === known.model.schedulable.length)
-        return explainUnit(known, unit);
-      const { specs } = of(snapshot);
-      return explainUnit(dryRun(snapshot, specs, { checkAllFor: new Set([unit]) }), unit);
-    },
-    pending: (snapshot) => {
-      const find = (): PendingUnit[] => {
-        const units = unitsWithoutMachine(snapshot);
-        return units.length === 0 ? [] : pendingUnits(outcomeOf(snapshot), units);
-      };
-      return (of(snapshot).pending ??= find());
-    },
-    reboots: (snapshot, now) => explainReboots(modelOf(snapshot), now),
-    rebalance: (snapshot) => planRebalance(modelOf(snapshot)),
-    turns: (snapshot, units) => explainTurns(modelOf(snapshot), units),
-    waiting: (snapshot, units) =>
-      explainTurnWaits(modelOf(snapshot), units, () => outcomeOf(snapshot)),
-    drain: (snapshot, machine, isForced) => explainDrain(modelOf(snapshot), machine, isForced),
-    move: (snapshot, unit, machine) => explainMove(modelOf(snapshot), unit, machine),
-    preview: (snapshot, request) =>
-      previewPlacements(snapshot, request, new Map(of(snapshot).specs)),
-  };
+/** Plans as much as the leader's next plan would, and these units against all machines. */
+function dryRunFor(model: Model, units: readonly string[]): DryRun {
+  return dryRun(model, { checkAllFor: new Set(units), maxChanges: maxPlanChanges });
+}
+
+/** Returns null if one plan cannot tell, because units that stop may make room. */
+function explainRefused(model: Model, units: readonly Unit[]): UnitExplanation[] | null {
+  const names = units.map(({ name }) => name);
+  const outcome = dryRunFor(model, names);
+  const isTaken = (name: string): boolean =>
+    assignmentVerdicts(outcome, name).some(({ verdict }) => ['holds', 'takes'].includes(verdict));
+  const left = names.filter((name) => !isTaken(name));
+  const makesRoom = outcome.isEnding || outcome.plan.changes.some((c) => c.withdraw.length > 0);
+  if (left.length > 0 && makesRoom) return null;
+  return left.flatMap((name) => explainUnit(outcome, name) ?? []);
 }
 
 /** Explains what each reboot waits for, by deciding as a newly elected leader would. */

@@ -1,6 +1,7 @@
 import type { PlacementExplainer } from '@muster/core';
 import { createExplainer } from './explainer.ts';
 import { dryRun } from './dry-run.ts';
+import { buildModel } from '../planner/incremental-model.ts';
 import { PlannedCluster as Cluster } from '../testing/planned-cluster.ts';
 
 const pending = (cluster: Cluster): ReturnType<PlacementExplainer['pending']> =>
@@ -100,6 +101,6 @@ test('a dry run reports the reasons of only a few machines for each unit', () =>
   const cluster = new Cluster();
   for (let i = 10; i < 60; i += 1) cluster.machine(`m${i}`);
   for (let i = 0; i < 20; i += 1) cluster.unit(`u${i}.service`, `MachineID=none${i}`);
-  const { unplaced } = dryRun(cluster.snapshot(), new Map());
+  const { unplaced } = dryRun(buildModel(cluster.snapshot(), new Map()));
   expect([...unplaced.values()].map(({ machines }) => machines.length)).toEqual(Array(20).fill(32));
 });

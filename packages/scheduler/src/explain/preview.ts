@@ -21,6 +21,7 @@ import type { Model } from '../model/model.ts';
 import { fileChangeNeedsRestart } from '../model/rolling-units.ts';
 import { affinityGroupOf, findMoveTarget } from '../moves/decide-move.ts';
 import { moveOrderFor } from '../moves/move-group.ts';
+import { buildModel } from '../planner/incremental-model.ts';
 import { chooseRestartStrategy } from '../turns/only-instance.ts';
 
 /** The units as they would be stored, and those that would be destroyed. */
@@ -109,13 +110,11 @@ function runUntilSettled(
   cache: UnitSpecCache,
   checkAllFor: ReadonlySet<string>,
 ): DryRun {
-  let outcome = dryRun(snapshot, cache, { checkAllFor });
+  let outcome = dryRun(buildModel(snapshot, cache), { checkAllFor });
   for (let plans = 1; plans < maxPlans && outcome.plan.changes.length > 0; plans += 1) {
     const { changes, relocations } = outcome.plan;
-    outcome = dryRun(carryOut(outcome.model.snapshot, changes), cache, {
-      relocations,
-      checkAllFor,
-    });
+    const next = carryOut(outcome.model.snapshot, changes);
+    outcome = dryRun(buildModel(next, cache), { relocations, checkAllFor });
   }
   return outcome;
 }

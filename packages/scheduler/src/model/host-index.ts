@@ -243,8 +243,9 @@ export class HostIndex implements HostChangeListener {
     this.#order.loadChanged(host);
   }
 
-  /** Runs `act`, and then undoes its changes to hosts. Calls must not be nested. */
+  /** Runs `act`, and then undoes its changes to hosts. Calls may be nested. */
   tentatively<T>(act: () => T): T {
+    const outer = this.#undo;
     const undo: (() => void)[] = [];
     this.#undo = undo;
     try {
@@ -252,6 +253,7 @@ export class HostIndex implements HostChangeListener {
     } finally {
       this.#undo = null;
       for (let i = undo.length - 1; i >= 0; i -= 1) undo[i]?.();
+      this.#undo = outer;
     }
   }
 

@@ -8,6 +8,9 @@ import type {
 } from '@muster/core';
 import type { UpSinceTimes } from './up-timer.ts';
 
+/** The usual `PlanOptions.maxChanges`. musterd renews no lease while it plans that many units. */
+export const maxPlanChanges = 5_000;
+
 /**
  * The machines that count as failed, so that their units may fail over. The value is when this
  * leader first saw the machine absent, in boot-clock ms. An absent machine may not be listed yet.
@@ -38,7 +41,7 @@ export interface PlanOptions {
   readonly relocations?: ReadonlyMap<string, PendingRelocation>;
   /** The most machines to check when explaining why a unit is unplaced. Absent means all. */
   readonly maxReasons?: number;
-  /** Units to which `maxReasons` does not apply. */
+  /** Units to which `maxReasons` and `maxChanges` do not apply. */
   readonly checkAllFor?: ReadonlySet<string>;
   /** Once the plan has this many changes, further new units are left to the next plan. */
   readonly maxChanges?: number;

@@ -1,5 +1,6 @@
 import { dryRun } from '../explain/dry-run.ts';
 import { createExplainer } from '../explain/explainer.ts';
+import { buildModel } from '../planner/incremental-model.ts';
 import { checked, CheckedCluster, instancesOf } from '../testing/checked-cluster.ts';
 import { textOf } from '../testing/planned-cluster.ts';
 
@@ -99,7 +100,7 @@ test.each([
     projects: new Map([['shop', { ...project, modRevision: 1 }]]),
     projectRevisions: new Map([['shop', new Map([[4, revision]])]]),
   };
-  expect(dryRun(snapshot, new Map()).changes.size).toBe(atOnce);
+  expect(dryRun(buildModel(snapshot, new Map())).changes.size).toBe(atOnce);
 });
 
 describe('a drain', () => {
