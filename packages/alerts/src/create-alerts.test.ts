@@ -177,7 +177,7 @@ test('reads of metrics, status and the web UI evaluate no settled unit again', a
   expect(evaluated.splice(0)).toEqual(expect.arrayContaining(settled));
   const text = await readAfterNew('b.service');
   expect(text).toContain('"unit":"b.service","machine":null,"code":"refused"');
-  expect(text).toContain('muster_causes{code="rollout-stuck"} 1');
+  expect(text).toContain('"state":"stuck"');
   expect(evaluated).toContain('b.service');
   expect(evaluated.filter((name) => settled.includes(name))).toEqual([]);
 });

@@ -20,6 +20,7 @@ export function createScheduler(
 ): Scheduler {
   const { config, running, registry, metrics, status, clock, log } = context;
   const certificates = createCertificateController(context, stopSignal);
+  const ttlSeconds = leaderTtlSeconds(config.machine.ttlSeconds);
   let placesAll = false;
   return new Scheduler({
     campaign: registry.campaign({
@@ -28,7 +29,9 @@ export function createScheduler(
       get apiUrl() {
         return running.machine.apiUrl;
       },
-      ttlSeconds: leaderTtlSeconds(config.machine.ttlSeconds),
+      ttlSeconds,
+      // A machine's lease ends at the earliest 2 s before its TTL after a power cut.
+      extendedTtlSeconds: Math.min(2 * ttlSeconds, config.machine.ttlSeconds - 2),
     }),
     openView: () => registry.units.cluster(),
     contact: registry.contact,

@@ -15,6 +15,8 @@ const caseNames = [
   'unschedulable',
   'failing',
   'failover',
+  'busy',
+  'paused',
   'names',
   'services',
   'credential',

@@ -30,6 +30,7 @@ import { clock } from './simulator.ts';
 export interface Ground {
   readonly endpoint: string;
   readonly etcdMetrics: () => Promise<Samples>;
+  readonly signalEtcd: (name: 'SIGSTOP' | 'SIGCONT') => void;
   /** The index is the number of the machine. null: etcd is open to all. */
   readonly members: readonly Member[] | null;
 }
@@ -87,8 +88,10 @@ export async function install(
   const { store, roster, users } = openEtcdAdmin({ endpoints: [endpoint], tls, prefix });
   const knownStore = new MemoryIdentityStore();
   const registry = openRegistryOn(store, { prefix, machineId: id, clock, log: noLog, knownStore });
+  let signalEtcd: Ground['signalEtcd'] = () => undefined;
   const startEtcd = async (overrides = {}): Promise<() => Promise<void>> => {
-    const stop = runEtcd(program, state, overrides);
+    const { stop, signal } = runEtcd(program, state, overrides);
+    signalEtcd = signal;
     await endings.add(stop);
     await waitFor('etcd', async () => ({ done: true, value: await roster.read() }), 120_000);
     return stop;
@@ -111,7 +114,7 @@ export async function install(
   } finally {
     await registry.close();
   }
-  return { endpoint, members, etcdMetrics: () => fetchMetrics(httpUrl, tls) };
+  return { endpoint, members, signalEtcd, etcdMetrics: () => fetchMetrics(httpUrl, tls) };
 }
 
 /** Fills the folder that comes first in the server's `PATH`. Returns the path of etcd. */
@@ -124,16 +127,17 @@ async function providePrograms(directory: string): Promise<string> {
   return join(directory, 'bin/etcd');
 }
 
-/** Starts etcd as muster-etcd.service does. Returns a function that ends it. */
-function runEtcd(program: string, state: string, overrides: object): () => Promise<void> {
+/** Starts etcd as muster-etcd.service does. */
+function runEtcd(program: string, state: string, overrides: object) {
   const settings = readFileSync(join(state, 'etcd/etcd.env'), 'utf8');
   writeFileSync(join(state, 'etcd/etcd.env.started'), settings);
   const env = { ...serviceEnvironment('muster-etcd.service'), ...parseEnv(settings), ...overrides };
   const child = spawn(program, { env, stdio: 'ignore' });
   const ended = once(child, 'exit');
-  return async () => {
+  const stop = async (): Promise<void> => {
     // An orderly end would wait for the open watches, and the log has all writes anyway.
     child.kill('SIGKILL');
     await ended;
   };
+  return { stop, signal: (name: NodeJS.Signals): void => void child.kill(name) };
 }

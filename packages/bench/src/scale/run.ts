@@ -12,6 +12,7 @@ import type { GrowthPoint } from './growth.ts';
 import { latencies, latencyRow } from './cases/latency.ts';
 import { launchAll, launchRows } from './cases/launch.ts';
 import type { Launched } from './cases/launch.ts';
+import { busyRows, pausedRows } from './cases/overload.ts';
 import { atRest, restRows } from './cases/rest.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 import { affinity, basic, conflicts, everywhere, failing, unschedulable } from './specs.ts';
@@ -36,6 +37,7 @@ const mostMembers = 100;
 const globalUnits = 5;
 const churnPerSecond = 20;
 const failingPart = 0.2;
+const etcdPauseMs = 30_000;
 
 /** Measures a new cluster of one size. */
 export async function measureSize(
@@ -74,6 +76,9 @@ export async function measureSize(
     await measure((run) => run.rowsOf(servicesRows, units), { machines });
   if (size.isLargest && only.has('credential'))
     await measure((run) => run.rowsOf(credentialRows, units), { machines });
+  if (size.isLargest && only.has('busy')) await measure((run) => run.rowsOf(busyRows, size.units));
+  if (size.isLargest && only.has('paused'))
+    await measure((run) => run.rowsOf((...args) => pausedRows(...args, etcdPauseMs), size.units));
   const isPopulated = populatedCases.some((name) => only.has(name));
   const growth = isPopulated ? await measure((run) => run.populated()) : null;
   return { rows, growth };

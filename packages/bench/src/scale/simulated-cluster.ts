@@ -74,7 +74,7 @@ export class SimulatedCluster {
     running.set(endings, beginning);
     try {
       const cluster = new SimulatedCluster(await beginning);
-      await cluster.#untilAllAreKnown();
+      await cluster.untilAllAreKnown(120_000);
       return cluster;
     } catch (error) {
       await endings.endAll();
@@ -91,6 +91,10 @@ export class SimulatedCluster {
 
   etcdMetrics(): Promise<Samples> {
     return this.#parts.ground.etcdMetrics();
+  }
+
+  signalEtcd(name: 'SIGSTOP' | 'SIGCONT'): void {
+    this.#parts.ground.signalEtcd(name);
   }
 
   machinesCpuMs(): number {
@@ -136,13 +140,19 @@ export class SimulatedCluster {
     return this.#sendAll({ type: 'removals', unit });
   }
 
-  /** Submits units. @returns the revision to pass to `wait` */
-  async put(units: readonly UnitWriteRequest[]): Promise<number> {
+  /**
+   * Submits units.
+   * @param retryMs - how long a request that fails is repeated
+   * @returns the revision to pass to `wait`
+   */
+  async put(units: readonly UnitWriteRequest[], retryMs = 0): Promise<number> {
     let revision = 0;
     for (let i = 0; i < units.length; i += unitsPerRequest) {
       const some = units.slice(i, i + unitsPerRequest);
       const launched = some.map((unit) => ({ desiredState: 'launched' as const, ...unit }));
-      const answer = await this.leader.api.writeUnits(launched);
+      const write = () => this.leader.api.writeUnits(launched);
+      const attempt = async () => ({ done: true as const, value: await write() });
+      const answer = await (retryMs === 0 ? write() : waitFor('a request', attempt, retryMs));
       revision = Math.max(revision, answer.revision);
     }
     return revision;
@@ -187,7 +197,7 @@ export class SimulatedCluster {
     return answers.flat();
   }
 
-  #untilAllAreKnown(): Promise<void> {
+  untilAllAreKnown(timeoutMs: number): Promise<void> {
     return waitFor(
       `${this.machines} machines`,
       async () => {
@@ -196,7 +206,7 @@ export class SimulatedCluster {
           ? { done: true, value: undefined }
           : { done: false, saw: `${length} machines` };
       },
-      120_000,
+      timeoutMs,
     );
   }
 }
@@ -245,6 +255,7 @@ async function ownEtcd(endings: Endings): Promise<Ground> {
   return {
     endpoint,
     members: null,
+    signalEtcd: (name) => etcd.signal(name),
     etcdMetrics: () => fetchMetrics(endpoint.replace(/^unix:/, '')),
   };
 }

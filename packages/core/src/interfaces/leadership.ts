@@ -189,6 +189,11 @@ export interface Leadership {
   compact(revision: Revision): Promise<'compacted' | 'refused'>;
   /** Sets `Leader.isCompactionRefused`. */
   noteCompaction(isRefused: boolean): Promise<void>;
+  /**
+   * Moves the leadership to a longer lease for the rest of the term, unless that is done already.
+   * Never rejects: after a failure, the next call tries again. Calls must not overlap.
+   */
+  extendLease(): Promise<void>;
   /** Gives leadership up, so that another machine can lead before the lease has ended. */
   resign(): Promise<void>;
 }

@@ -44,3 +44,62 @@ test('a leader stays if each renewal is answered only just before its deadline',
   expect(leadership?.signal.aborted).toBe(false);
   await Promise.all([registry.close(), clock.advance(10_000)]);
 });
+
+describe('an extended lease', () => {
+  /** @param change - replaces calls of the store of the first leader */
+  async function setUp(change: (direct: Store, clock: VirtualClock) => Partial<Store>) {
+    const clock = new VirtualClock();
+    const memory = new MemoryStore({ clock });
+    const { signal } = new AbortController();
+    const direct = memory.connect('a');
+    const options = { prefix: '/muster', clock, log: silentLog() };
+    const open = (machineId: string, store: Store) =>
+      openRegistryOn(store, { ...options, machineId, knownStore: new MemoryIdentityStore() });
+    const a = open('a', { ...direct, ...change(direct, clock) });
+    const leadership = await a
+      .campaign({ machine: 'a', apiUrl: null, extendedTtlSeconds: 6 })
+      .lead(signal);
+    const b = open('b', memory.connect('b'));
+    const next = b.campaign({ machine: 'b', apiUrl: null }).lead(signal);
+    let replacedAt: number | null = null;
+    void next.then((won) => (replacedAt = won && clock.monotonic()));
+    const close = () => Promise.all([a.close(), b.close(), clock.advance(10_000)]);
+    return { clock, leadership, replacedAt: () => replacedAt, close };
+  }
+
+  test('outlasts renewals of 2 s, and ends in 6 s without any', async () => {
+    let delayMs = 2_000;
+    const { signal } = new AbortController();
+    const { clock, leadership, replacedAt, close } = await setUp((direct, time) => ({
+      renewLease: (lease, deadlineMs) =>
+        time.sleep(Math.min(delayMs, deadlineMs), signal).then(() => {
+          if (delayMs > deadlineMs) throw new MemberUnavailableError('no answer');
+          return direct.renewLease(lease, deadlineMs);
+        }),
+    }));
+    await leadership?.extendLease();
+    await clock.advance(30_000);
+    expect([leadership?.signal.aborted, replacedAt()]).toEqual([false, null]);
+    delayMs = Infinity;
+    await clock.advance(6_500);
+    expect([leadership?.signal.aborted, replacedAt()]).toEqual([true, expect.any(Number)]);
+    await close();
+  });
+
+  test.each([true, false])('survives a move without an answer; applied: %s', async (isApplied) => {
+    let isLost = false;
+    const { clock, leadership, replacedAt, close } = await setUp((direct) => ({
+      txn: async (txn) => {
+        if (!isLost) return direct.txn(txn);
+        if (isApplied) await direct.txn(txn);
+        throw new MemberUnavailableError('no answer');
+      },
+    }));
+    for (isLost of [true, false]) {
+      await leadership?.extendLease();
+      await clock.advance(20_000);
+      expect([leadership?.signal.aborted, replacedAt()]).toEqual([false, null]);
+    }
+    await close();
+  });
+});

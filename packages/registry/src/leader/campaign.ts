@@ -15,6 +15,8 @@ export interface LeaderCandidate {
   readonly apiUrl: string | null;
   /** The TTL of the leader's lease. The default is 3, and etcd's minimum is about 2. */
   readonly ttlSeconds?: number;
+  /** The TTL after `Leadership.extendLease`. Without it, the lease stays as it is. */
+  readonly extendedTtlSeconds?: number;
 }
 
 interface CampaignOptions extends StoreContext {
@@ -37,6 +39,8 @@ export class LeaderElector implements LeaderCampaign {
   readonly #options: CampaignOptions;
   /** The lease of this candidate's previous attempt or leadership, which has ended. */
   #formerLease: string | null = null;
+  /** Identifies the previous leadership after it has moved to another lease. */
+  #formerFence = 0;
 
   constructor(options: CampaignOptions) {
     this.#options = options;
@@ -79,8 +83,9 @@ export class LeaderElector implements LeaderCampaign {
     const present = gets[0]?.keys[0];
     if (present !== undefined) {
       // The key may be on a lease that this candidate has given up but an etcd election extended.
-      const isOwn = present.lease !== null && present.lease === this.#formerLease;
-      if (isOwn) await store.revokeLease(present.lease);
+      const { lease, createRevision } = present;
+      const isOwn = lease === this.#formerLease || createRevision === this.#formerFence;
+      if (isOwn && lease !== null) await store.revokeLease(lease);
       else await this.#waitWhileLed(present, revision, signal);
       return null;
     }
@@ -110,14 +115,14 @@ export class LeaderElector implements LeaderCampaign {
       return null;
     }
     const fence = stored?.createRevision ?? taken.revision;
+    this.#formerFence = fence;
     log.info({ fence }, 'won leadership');
     const leadership = new EtcdLeadership({
       ...this.#options,
       fence,
-      lease,
+      lease: { id: lease, ttlMs: granted.ttlSeconds * 1000, renewedAt: grantedAt },
       record,
-      ttlMs: granted.ttlSeconds * 1000,
-      renewedAt: grantedAt,
+      extendedTtlSeconds: candidate.extendedTtlSeconds ?? 0,
     });
     leadership.start();
     return leadership;

@@ -56,14 +56,20 @@ import {
 import { routeCertificateStore } from './certificate-store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 
+interface LeaderLease {
+  readonly id: string;
+  readonly ttlMs: number;
+  /** The monotonic time in ms at which the grant or the last answered renewal was sent. */
+  renewedAt: number;
+}
+
 interface LeadershipOptions extends StoreContext {
   readonly fence: Revision;
-  readonly lease: string;
+  readonly lease: LeaderLease;
   /** The record that was stored under the `leader` key at the election. */
-  readonly record: Pick<Leader, 'machine' | 'apiUrl' | 'at'>;
-  readonly ttlMs: number;
-  /** The monotonic time in ms at which the lease was requested. */
-  readonly renewedAt: number;
+  readonly record: Pick<Leader, 'machine' | 'apiUrl' | 'at' | 'isCompactionRefused'>;
+  /** The TTL after `extendLease`. */
+  readonly extendedTtlSeconds: number;
   /** Aborts when the registry is closed. This ends the leadership. */
   readonly closing: AbortSignal;
 }
@@ -82,13 +88,17 @@ export class EtcdLeadership implements Leadership {
   readonly credentials: Leadership['credentials'];
   readonly #options: LeadershipOptions;
   readonly #lost = new AbortController();
-  /** The monotonic time in ms at which the last answered renewal was sent. */
-  #renewedAt: number;
+  /** The leases that the `leader` key may be on. There are two while it moves to `#lease`. */
+  readonly #held: Set<LeaderLease>;
+  #lease: LeaderLease;
+  #record: LeadershipOptions['record'];
   readonly #writing = new Mutex();
 
   constructor(options: LeadershipOptions) {
     this.#options = options;
-    this.#renewedAt = options.renewedAt;
+    this.#lease = options.lease;
+    this.#held = new Set([options.lease]);
+    this.#record = options.record;
     this.fence = options.fence;
     this.certificates = routeCertificateStore(options, (change) => this.#one(change));
     this.credentials = leaderCredentialRegistry(options, (changes) => this.#enqueueWrites(changes));
@@ -104,7 +114,7 @@ export class EtcdLeadership implements Leadership {
     if (closing.aborted) return close();
     closing.addEventListener('abort', close, { once: true });
     this.signal.addEventListener('abort', () => closing.removeEventListener('abort', close));
-    void this.#renew();
+    void this.#renew(this.#lease);
     void this.#endWhenExpired();
   }
 
@@ -261,19 +271,45 @@ export class EtcdLeadership implements Leadership {
   }
 
   async noteCompaction(isRefused: boolean): Promise<void> {
-    const { store, keys, lease, record } = this.#options;
+    const { record } = this.#options;
+    this.#record = isRefused ? { ...record, isCompactionRefused: true } : record;
+    await this.#writeRecord();
+  }
+
+  async extendLease(): Promise<void> {
+    const { store, clock, log, lease: short, extendedTtlSeconds } = this.#options;
+    if (!this.#held.has(short) || extendedTtlSeconds * 1000 <= short.ttlMs) return;
     if (!this.#isLeading()) return;
-    const leader = isRefused ? { ...record, isCompactionRefused: true as const } : record;
-    const value = encodeLeader(leader, newNonce());
-    await store.txn({ compare: [this.#compare()], success: [put(keys.leader, value, lease)] });
+    try {
+      if (this.#lease === short) {
+        const renewedAt = clock.monotonic();
+        const { lease: id, ttlSeconds } = await store.grantLease(extendedTtlSeconds);
+        this.#lease = { id, ttlMs: ttlSeconds * 1000, renewedAt };
+        this.#held.add(this.#lease);
+        void this.#renew(this.#lease);
+      }
+      if (!(await this.#writeRecord())) return this.#lose('its fence no longer holds');
+      this.#held.delete(short);
+      await store.revokeLease(short.id);
+    } catch (error) {
+      log.debug({ err: error }, 'could not move the leadership to a longer lease');
+    }
   }
 
   async resign(): Promise<void> {
-    const { store, keys, lease } = this.#options;
+    const { store, keys } = this.#options;
     if (this.#lost.signal.aborted) return;
     this.#lose('it was given up');
     await store.txn({ compare: [this.#compare()], success: [remove(keys.leader)] });
-    await store.revokeLease(lease);
+    await store.revokeLease(this.#lease.id);
+  }
+
+  /** Returns false if this machine no longer leads. */
+  async #writeRecord(): Promise<boolean> {
+    const { store, keys } = this.#options;
+    if (!this.#isLeading()) return false;
+    const success = [put(keys.leader, encodeLeader(this.#record, newNonce()), this.#lease.id)];
+    return (await store.txn({ compare: [this.#compare()], success })).succeeded;
   }
 
   async #enqueueWrites(changes: readonly ConditionalWrite[]): Promise<readonly WriteOutcome[]> {
@@ -331,7 +367,8 @@ export class EtcdLeadership implements Leadership {
   }
 
   #endsAt(): number {
-    return this.#renewedAt + this.#options.ttlMs * (1 - marginShare);
+    const ends = [...this.#held].map(({ renewedAt, ttlMs }) => renewedAt + ttlMs * (1 - marginShare));
+    return Math.min(...ends);
   }
 
   #isLeading(): boolean {
@@ -345,21 +382,23 @@ export class EtcdLeadership implements Leadership {
     this.#lose('it could not be renewed in time');
   }
 
-  async #renew(): Promise<void> {
-    const { store, clock, lease, ttlMs, log } = this.#options;
+  async #renew(lease: LeaderLease): Promise<void> {
+    const { store, clock, lease: short, log } = this.#options;
     const { signal } = this.#lost;
-    const everyMs = leaseRenewIntervalMs(ttlMs);
+    const everyMs = leaseRenewIntervalMs(short.ttlMs);
+    // The extended lease is renewed as often as the short one, and waits longer for a busy etcd.
+    const deadlineMs = lease === short ? everyMs : lease.ttlMs / 2;
     // The TTL counts from the request, so a slow response must not delay the next renewal.
-    const untilDueMs = (): number => Math.max(0, this.#renewedAt + everyMs - clock.monotonic());
+    const untilDueMs = (): number => Math.max(0, lease.renewedAt + everyMs - clock.monotonic());
     let pauseMs = untilDueMs();
     while (!signal.aborted) {
       await clock.sleep(pauseMs, signal);
-      if (signal.aborted) return;
+      if (signal.aborted || !this.#held.has(lease)) return;
       const sentAt = clock.monotonic();
       try {
-        const { ttlSeconds, sentAfterMs } = await store.renewLease(lease, everyMs);
-        if (ttlSeconds === 0) return this.#lose('its lease is gone');
-        this.#renewedAt = sentAt + sentAfterMs;
+        const { ttlSeconds, sentAfterMs } = await store.renewLease(lease.id, deadlineMs);
+        if (ttlSeconds === 0 && this.#held.has(lease)) return this.#lose('its lease is gone');
+        lease.renewedAt = sentAt + sentAfterMs;
         pauseMs = untilDueMs();
       } catch (error) {
         log.debug({ err: error }, 'could not renew leadership');

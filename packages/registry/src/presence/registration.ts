@@ -50,7 +50,8 @@ export async function registerOnNewLease(
   { leaseStore, ttlSeconds }: RegisterOptions,
 ): Promise<PresenceSession | null> {
   const { store, identity, keys, machineId, clock, log } = parts;
-  await identity.verify();
+  // `resumeLease` has just checked the store, which takes four requests.
+  await identity.ensure();
   const facts = parts.facts();
   const present = await parts.record.read();
   const { bootId } = facts;

@@ -1,3 +1,4 @@
+import { VirtualClock } from '@muster/core/testing';
 import { ConnectivityTracker } from '../store/connectivity.ts';
 import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';
@@ -139,5 +140,31 @@ test('the check of a silent range is postponed by an event in another, and by a 
     return reads;
   });
   expect(later).toEqual([1, 1, 2]);
+  await informer.close();
+});
+
+test('a watch that is behind but delivers causes no full read', async () => {
+  const memory = new MemoryStore();
+  const direct = memory.connect('test');
+  const virtual = new VirtualClock();
+  let dueAt = 0;
+  const watch: Store['watch'] = (ranges, listener) =>
+    direct.watch(ranges, {
+      ...listener,
+      events: (...batch) => void virtual.after((dueAt += 300), () => listener.events(...batch)),
+    });
+  let reads = 0;
+  const informer = informerOf(
+    { ...direct, watch },
+    { ranges: [keys.all], apply: () => undefined, onRead: () => (reads += 1), clock: virtual },
+  );
+  informer.start();
+  await until('it to be current', () => informer.syncedSince !== null);
+  for (let i = 0; i < 5; i += 1) {
+    memory.put(keys.unit('a.service'), String(i));
+    await until('the event', () => dueAt > 300 * i);
+  }
+  await Promise.all([informer.atLeast(memory.revision, 2_000), virtual.advance(2_000)]);
+  expect(reads).toBe(1);
   await informer.close();
 });

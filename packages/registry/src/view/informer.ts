@@ -155,7 +155,10 @@ export class Informer {
     const isThere = (): boolean => this.#revision > 0 && this.#revision >= revision;
     if (await this.#waitUntil(isThere, timeoutMs / 2)) return;
     // The watch does not report a revision that changed only other keys, but a full read does.
-    if (this.#syncedSince !== null) this.resync();
+    // It would only add to the load while the watch is catching up, or another read is running.
+    const isDelivering = this.#options.clock.monotonic() - this.#deliveredAt < timeoutMs / 4;
+    const isBusy = isDelivering || this.#readsBegun > this.#lastRead;
+    if (this.#syncedSince !== null && !isBusy) this.resync();
     if (await this.#waitUntil(isThere, timeoutMs / 2)) return;
     throw new StoreUnavailableError(
       `etcd: revision ${revision} was not seen within ${timeoutMs} ms (now at ${this.#revision}); most members of etcd have to run and reach each other, and "musterctl servers" shows which do`,

@@ -127,6 +127,7 @@ test('compaction keeps revisions for the configured time, even if that changes',
         compacted.push([minute(), revision]);
         return 'compacted';
       },
+      extendLease: () => Promise.reject(new Error('not asked for')),
       noteCompaction: () => Promise.reject(new Error('not asked for')),
       resign: () => Promise.resolve(),
     },

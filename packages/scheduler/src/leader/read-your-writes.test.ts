@@ -115,3 +115,15 @@ test('stops waiting when the signal aborts', async () => {
   await clock.advance(0);
   expect({ result, refreshes }).toEqual({ result: 100, refreshes: 0 });
 });
+
+test('a read of the store that takes 10 s is not begun anew', async () => {
+  const refresh = async (timeoutMs: number): Promise<void> => {
+    await clock.sleep(Math.min(timeoutMs, 10_000), stop.signal);
+    if (timeoutMs < 10_000) throw new StoreUnavailableError('too slow');
+  };
+  readYourWrites = new ReadYourWrites({ snapshot: () => shown, refresh }, clock);
+  readYourWrites.begin();
+  catchUp();
+  await clock.advance(20_000);
+  expect(result).toBe(10_000);
+});

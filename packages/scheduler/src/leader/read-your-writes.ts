@@ -1,16 +1,20 @@
+import { abortable } from '@muster/core';
 import type { Clock, ClusterView, PlacementChange } from '@muster/core';
 
 /** The timeout for the leader's snapshot to show one of its own writes. */
 export const catchUpTimeoutMs = 2_000;
 const seenEveryMs = 5;
+/** Each attempt begins the read anew, so one must have the time for a large and busy cluster. */
+const refreshTimeoutMs = 60_000;
 
-/** Resolves when `isSeen` returns true, after `catchUpTimeoutMs`, or when the signal aborts. */
+/** Resolves when `isSeen` returns true, after the timeout, or when the signal aborts. */
 export async function waitUntilVisible(
   clock: Pick<Clock, 'monotonic' | 'sleep'>,
   signal: AbortSignal,
   isSeen: () => boolean,
+  timeoutMs = catchUpTimeoutMs,
 ): Promise<void> {
-  const end = clock.monotonic() + catchUpTimeoutMs;
+  const end = clock.monotonic() + timeoutMs;
   while (!signal.aborted && !isSeen() && clock.monotonic() < end) {
     await clock.sleep(seenEveryMs, signal);
   }
@@ -51,11 +55,16 @@ export class ReadYourWrites {
    * Resolves when the snapshot contains all writes, or when the signal aborts. If necessary, the
    * store is read again.
    * @throws {StoreUnavailableError} if it could not be read; the next call waits again
+   * @throws the signal's reason if it aborts during that read
    */
   async catchUp(signal: AbortSignal): Promise<void> {
-    await waitUntilVisible(this.#clock, signal, () => !this.#isMissing());
+    // The larger the cluster, the longer it pays to wait for the watch instead of reading it all.
+    const thousands = this.#isMissing() ? Math.floor(this.#view.snapshot().units.size / 1000) : 0;
+    const timeoutMs = catchUpTimeoutMs + 1000 * thousands;
+    await waitUntilVisible(this.#clock, signal, () => !this.#isMissing(), timeoutMs);
     if (signal.aborted) return;
-    if (this.#unseen === 'unknown' || this.#isMissing()) await this.#view.refresh(catchUpTimeoutMs);
+    if (this.#unseen === 'unknown' || this.#isMissing())
+      await abortable(this.#view.refresh(refreshTimeoutMs), signal);
     this.#unseen = null;
   }
 

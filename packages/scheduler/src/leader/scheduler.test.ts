@@ -16,7 +16,7 @@ async function lead(
     log = silent,
     ...leader
   }: Pick<Leadership, 'fence' | 'commit'> &
-    Partial<Pick<Leadership, 'writeChanges'>> & {
+    Partial<Pick<Leadership, 'writeChanges' | 'extendLease'>> & {
       view: Pick<ClusterView, 'snapshot' | 'atLeast' | 'refresh'>;
       log?: Log;
     },
@@ -48,6 +48,7 @@ async function lead(
     writeRoute: () => Promise.resolve('committed' as const),
     compact: () => Promise.resolve('compacted' as const),
     noteCompaction: () => Promise.resolve(),
+    extendLease: () => Promise.resolve(),
     resign: () => Promise.resolve(),
     ...leader,
   };
@@ -241,30 +242,50 @@ test('a refused change in a large plan is not logged as written', async () => {
   expect(JSON.stringify(logged)).not.toContain('u11.service');
 });
 
-test('a new leader places many new units in parts, but not groups, global units or later launches', async () => {
-  const cluster = new PlannedCluster().machine('m1').unit('stopped.service');
-  cluster.applyPlan();
-  cluster.unit('stopped.service', '', 'inactive');
-  cluster.unit('x.service', 'Global=true');
-  cluster.unit('y.service').unit('z.service', 'MachineOf=y.service');
-  const launch = (template: string): void => {
-    for (let i = 0; i < 1010; i += 1) cluster.unit(`${template}@${i}.service`);
-  };
-  launch('a');
+/** Leads a cluster whose commits all succeed, and returns the units of each commit. */
+async function commitsOf(
+  cluster: PlannedCluster,
+  { after = say, extendLease }: { after?: (commits: number) => void; extendLease?: () => Promise<void> } = {},
+): Promise<string[][]> {
   const commits: string[][] = [];
-  await lead(100_000, {
+  await lead(70_000, {
     fence: 1,
     view: {
       snapshot: () => cluster.snapshot(),
       atLeast: () => Promise.resolve(cluster.snapshot()),
       refresh: () => Promise.resolve(),
     },
+    ...(extendLease && { extendLease }),
     commit: (changes) => {
       cluster.write(changes);
-      if (commits.push(changes.map(({ unit }) => unit)) === 2) launch('b');
+      after(commits.push(changes.map(({ unit }) => unit)));
       return Promise.resolve(changes.map(() => 'committed' as const));
     },
   });
-  expect(commits.map(({ length }) => length)).toEqual([1004, 10, 1010]);
-  expect(commits[0]?.slice(-4)).toEqual(['stopped.service', 'x.service', 'y.service', 'z.service']);
+  return commits;
+}
+
+test('a failover interrupts a launch, and goes before the rest of it', async () => {
+  const cluster = new PlannedCluster().machine('m1').unit('z.service');
+  cluster.settle();
+  cluster.machine('m2');
+  for (let i = 0; i < 600; i += 1) cluster.unit(`a@${i}.service`);
+  // The scheduler trusts an absence only after etcd has answered for 10 s.
+  const commits = await commitsOf(cluster, { after: (n) => void (n === 1 && cluster.lose('m1')) });
+  const next = commits.slice(1).flat();
+  const moved = commits[0]?.filter((unit) => next.includes(unit)) ?? [];
+  expect(commits[0]).toHaveLength(120);
+  expect(next.slice(0, moved.length + 1).sort()).toEqual([...moved, 'z.service'].sort());
+  expect(new Set(commits.flat()).size).toBe(601);
 }, 60_000);
+
+test.each([
+  [999, false],
+  [1000, true],
+])('with %i units, the leader extends its lease: %s', async (units, isExtended) => {
+  const cluster = new PlannedCluster().machine('m1');
+  for (let i = 0; i < units; i += 1) cluster.unit(`a@${i}.service`, '', 'inactive');
+  const extendLease = jest.fn(() => Promise.resolve());
+  await commitsOf(cluster, { extendLease });
+  expect(extendLease.mock.calls.length > 0).toBe(isExtended);
+});

@@ -12,11 +12,13 @@ import { forgottenMachines, nextBrakeRecord, obsoleteLossRecords } from '../live
 import { GarbageCollector } from './garbage-collection.ts';
 import { absenceMarginMs, FailureDetector } from '../liveness/failure-detector.ts';
 import type { LivenessReport } from '../liveness/failure-detector.ts';
+import { maxPlanChanges } from '../placement/plan.ts';
 import type { Plan, PlanOptions } from '../placement/plan.ts';
 import type { Model } from '../model/model.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { catchUpTimeoutMs, ReadYourWrites } from './read-your-writes.ts';
 import { PlanSelfCheck } from '../planner/self-check.ts';
+import { LaunchPacer } from './launch-pacer.ts';
 import { PassPacer } from './pass-pacer.ts';
 import type { PlanProblemLog } from './plan-problem-log.ts';
 import { Planner } from '../planner/planner.ts';
@@ -50,11 +52,8 @@ const savedRestMs = 100;
 const fewChanges = 2;
 /** The most machines that are checked to explain why a unit cannot be placed. */
 const maxReasons = 10;
-/**
- * The last leader may have lost its lease during one long plan, so a new one catches up in plans of
- * this size. Its later plans are unlimited, because agents need fewer passes for those.
- */
-const maxFirstChanges = 1_000;
+/** With this many units, plans and etcd can take too long for the usual lease of a leader. */
+const unitsForExtendedLease = 1_000;
 
 /** The state that the scheduler keeps from one term to the next. */
 interface SchedulerState {
@@ -103,11 +102,11 @@ export class LeaderTerm {
   readonly #keepers: KeeperController;
   readonly #rebalancer = new Rebalancer();
   readonly #pace = new PassPacer();
+  readonly #launches: LaunchPacer;
   /** The state that the previous plan hands on to the next one. */
   #previous: Pick<PlanOptions, 'relocations' | 'observedConditions' | 'arrivals'> = {};
   /** For each unit, the number of consecutive passes in which etcd has refused its change. */
   #conflicts: ReadonlyMap<string, number> = new Map();
-  #maxChanges = maxFirstChanges;
   #lastError = '';
 
   constructor(context: TermContext, shared: SchedulerState) {
@@ -125,6 +124,7 @@ export class LeaderTerm {
     this.#timers = new TimerController(context);
     this.#surges = new SurgeController(context);
     this.#keepers = new KeeperController(context);
+    this.#launches = new LaunchPacer(context);
     this.#wakeTimer = new WakeTimer(clock, () => this.#loop.kick(), signal);
     this.#loop = new ReconcileLoop({
       clock,
@@ -160,10 +160,12 @@ export class LeaderTerm {
 
   async #pass(): Promise<void> {
     const context = this.#context;
-    const { view, clock, signal } = context;
+    const { view, leadership, clock, signal } = context;
     const read = (): Model => this.#planner.read();
     this.#pace.begin();
     await this.#readYourWrites.catchUp(signal);
+    await this.#launches.gather();
+    if (view.snapshot().units.size >= unitsForExtendedLease) await leadership.extendLease();
     if (signal.aborted) return;
     if (isRestorePending(view.snapshot().restore))
       return this.#wakeTimer.set(await this.#restores.hold(read()));
@@ -204,18 +206,18 @@ export class LeaderTerm {
   }
 
   async #commitPlacements({ plan, addresses, revisions }: Decisions): Promise<void> {
-    const { view, leadership, clock, log, observer, signal } = this.#context;
+    const { view, clock, log, observer, signal } = this.#context;
     const writtenAt = clock.monotonic();
     this.#readYourWrites.begin();
     const ordered = this.#timers.stamped(orderChangesForCommit(plan.changes));
     const changes = guardByRollingChanges(view.snapshot(), ordered);
-    const results = await leadership.commit(changes);
+    const results = await this.#launches.commit(changes);
     observer?.committed(results);
     const committed = changes.filter((_, i) => results[i] === 'committed');
     this.#readYourWrites.end(committed);
     logPlacementChanges(log, committed);
     const refused = changes.filter((_, i) => results[i] === 'conflict');
-    if (refused.length > 0) this.#loop.kick();
+    if (committed.length < changes.length) this.#loop.kick();
     await writeAddresses(this.#context, addresses);
     await this.#readYourWrites.catchUp(signal);
     if (plan.changes.length + addresses.length <= fewChanges)
@@ -251,6 +253,7 @@ export class LeaderTerm {
     const surges = this.#surges.decide(model, this.#planner.surges, absentSince);
     const timed = [plan, report, rebalance, keepers, routes, timers, surges];
     const deadlines = timed.map((each) => each.wakeAt);
+    this.#launches.planned(model, { ...plan, wakeAt: earliestDeadline([plan.wakeAt, report.wakeAt]) });
     return {
       plan: { ...plan, wakeAt: earliestDeadline(deadlines) },
       addresses,
@@ -272,7 +275,7 @@ export class LeaderTerm {
     };
   }
 
-  #plan({ model, now, absentSince, brake }: LivenessReport): Plan {
+  #plan({ model, now, absentSince, brake, wakeAt }: LivenessReport): Plan {
     const { snapshot } = model;
     const options: PlanOptions = {
       now,
@@ -281,16 +284,15 @@ export class LeaderTerm {
       forgotten: forgottenMachines(model),
       ...this.#previous,
       maxReasons,
-      maxChanges: this.#maxChanges,
+      maxChanges: maxPlanChanges,
+      isFailoverUndecided: wakeAt !== null,
     };
     const plan = this.#selfCheck.checked(this.#planner, model, options);
     const { relocations, observedConditions, arrivals } = plan;
     this.#previous = { relocations, observedConditions, arrivals };
-    if (plan.changes.length < maxFirstChanges) this.#maxChanges = Infinity;
-    const size = { units: snapshot.units.size, machines: snapshot.machines.size };
-    this.#pace.planned(size);
     this.#context.observer?.planned({
-      ...size,
+      units: snapshot.units.size,
+      machines: snapshot.machines.size,
       unplaced: plan.unplaced.length,
       absent: model.absent.size,
       isBraked: brake !== null && brake.decision !== 'off',

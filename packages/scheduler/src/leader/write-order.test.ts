@@ -58,3 +58,10 @@ test('neighbours that go to the same machine stay together', () => {
   });
   fc.assert(property);
 });
+
+test('new units do not join the groups of a failover', () => {
+  const changes = Array.from({ length: 40 }, (_, i) =>
+    change(i < 4 ? 'failover' : 'new', i % 2 === 0 ? 'a' : 'b', i),
+  );
+  expect(new Set(orderChangesForCommit(changes).slice(0, 4))).toEqual(new Set(changes.slice(0, 4)));
+});

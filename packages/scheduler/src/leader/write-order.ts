@@ -18,6 +18,8 @@ export function orderChangesForCommit(
   /** Maps each machine to its latest group. */
   const open = new Map<string, PlacementChange[]>();
   for (const [i, change] of changes.entries()) {
+    // New units stay behind a failover instead of joining its groups.
+    if (change.whileAbsent === undefined && changes[i - 1]?.whileAbsent !== undefined) open.clear();
     const machine = onlyReceiver(change);
     const group = machine === null ? undefined : open.get(machine);
     // Adjacent changes for one machine stay together, because `MachineOf=` may tie their units.

@@ -20,6 +20,8 @@ export interface FailureDetectorOptions extends LeaseCheckOptions {
 export const absenceMarginMs = 2_000;
 /** How often overdue leases are checked until they are renewed or have ended. */
 const recheckMs = 500;
+/** If this many machines return after an outage, they slow each other down. */
+const manyAbsent = 10;
 
 /** Which machines have failed, as far as this leader can tell now. */
 export interface LivenessReport {
@@ -50,6 +52,9 @@ export class FailureDetector {
   #cleared: ReadonlySet<string> = new Set();
   /** Set only while the brake is on and its release is being delayed. */
   #releaseDelay: BrakeReleaseDelay | null = null;
+  /** The machines that were absent at some time since the last outage, until their absence counts. */
+  readonly #awaited = new Map<string, 'absent' | 'back'>();
+  #lastReturnAt = -Infinity;
 
   constructor(options: FailureDetectorOptions) {
     this.#options = options;
@@ -75,7 +80,9 @@ export class FailureDetector {
     const { clock, contact, machineTtlMs } = this.#options;
     const { absent } = model;
     const now = clock.monotonic();
-    const contactSince = contact.unbrokenSince();
+    this.#noteReturns(absent, now);
+    const unbrokenSince = contact.unbrokenSince();
+    const contactSince = unbrokenSince === null ? null : Math.max(unbrokenSince, this.#lastReturnAt);
     const matureMs = machineTtlMs + absenceMarginMs;
     const { losses } = model.snapshot;
     const shutDown = new Set([...absent].filter((id) => losses.get(id)?.hasShutDown === true));
@@ -83,10 +90,21 @@ export class FailureDetector {
     const absentSince = updateFailedMachineTimes(this.#absentSince, absences);
     this.#absentSince = absentSince;
     const isMature = absentSince.size === absent.size;
+    if (isMature) this.#awaited.clear();
+    else for (const id of absent) this.#awaited.set(id, this.#awaited.get(id) ?? 'absent');
     // No record changes when an absence becomes long enough, so a timer has to start the check.
     const wakeAt = isMature ? null : (contactSince ?? now) + matureMs;
     const input = readBrakeInput(model, absentSince);
     return { model, now, absentSince, isMature, wakeAt, input };
+  }
+
+  /** Restarts the wait after an outage when one of many machines returns, but once for each. */
+  #noteReturns(absent: ReadonlySet<string>, now: number): void {
+    for (const [id, state] of this.#awaited) {
+      if (state === 'back' || absent.has(id)) continue;
+      this.#awaited.set(id, 'back');
+      if (this.#awaited.size >= manyAbsent) this.#lastReturnAt = now;
+    }
   }
 
   #decide(

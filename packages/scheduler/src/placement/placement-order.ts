@@ -3,8 +3,8 @@ import type { Model } from '../model/model.ts';
 
 /**
  * Sorts units into the order in which they are placed: those with `Replaces=`, those that have left
- * a machine (`isMoving`), the others by name, and finally those with `MachineOf=`. Each unit comes
- * after its peers and its replacers. Within a cycle, the order is merely deterministic.
+ * or lost a machine (`isMoving`), the others by name, and finally those with `MachineOf=`. Each unit
+ * comes after its peers and its replacers. Within a cycle, the order is merely deterministic.
  */
 export function placementOrder(
   { affinity, replacements }: Model,

@@ -27,6 +27,9 @@ import { copiesPausedForReboots } from '../reboots/pause-jobs.ts';
 import { copyKey, parseCopyKey } from '../hosts/copy-key.ts';
 import { CopyUptimeTimer } from '../placement/up-timer.ts';
 
+/** Up to this many new units are placed even while a failover is undecided. */
+const smallLaunch = 100;
+
 /**
  * Decides where every unit of the cluster belongs. The same model gives the same plan, and its
  * hosts are mutated to match the plan. A unit stays where it is unless the plan can name a reason.
@@ -76,7 +79,7 @@ export function planPlacements(
   evictFailedUnits(plan, toDecide);
   for (const unit of toDecide) preemptInPlace(plan, unit);
   applyTurns(plan);
-  const { maxChanges = Infinity } = options;
+  const maxChanges = holdsLaunch(plan, toDecide) ? 0 : (options.maxChanges ?? Infinity);
   for (const unit of toDecide)
     if (plan.changes.length < maxChanges || !mayWait(plan, unit.name)) decideUnit(plan, unit);
   plan.unplaced.sort((a, b) => (a.unit < b.unit ? -1 : 1));
@@ -99,10 +102,17 @@ export function planPlacements(
   };
 }
 
-/** Whether the unit needs a machine while it still stops on its old one, or was renamed. */
-function isMoving({ snapshot }: Model, { name, desiredState }: Unit): boolean {
+function holdsLaunch(plan: PlanState, units: readonly Unit[]): boolean {
+  if (plan.options.isFailoverUndecided !== true) return false;
+  return units.filter((unit) => isWanted(unit) && mayWait(plan, unit.name)).length > smallLaunch;
+}
+
+/** Whether the unit needs a machine because it has left or lost its old one, or was renamed. */
+function isMoving({ snapshot, absent }: Model, { name, desiredState }: Unit): boolean {
   if (previousDataOwners(snapshot, name).length > 0) return true;
-  return desiredState !== 'inactive' && snapshot.states.has(name) && !holderOf(snapshot, name);
+  if (desiredState === 'inactive') return false;
+  const holder = holderOf(snapshot, name);
+  return holder === undefined ? snapshot.states.has(name) : absent.has(holder.machine);
 }
 
 /** Whether a present machine has an assignment of the unit, other than for a released copy. */

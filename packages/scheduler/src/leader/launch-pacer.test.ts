@@ -1,0 +1,78 @@
+import type { ClusterView, Leadership, PlacementChange } from '@muster/core';
+import { VirtualClock } from '@muster/core/testing';
+import { buildModel } from '../planner/incremental-model.ts';
+import { PlannedCluster } from '../testing/planned-cluster.ts';
+import { LaunchPacer } from './launch-pacer.ts';
+
+const { signal } = new AbortController();
+
+/** Returns a pacer that has seen a plan of these machines without units. */
+function setUp(machines: number, commitMs = 0) {
+  const [cluster, clock] = [new PlannedCluster(), new VirtualClock()];
+  for (let i = 0; i < machines; i += 1) cluster.machine(`m${i}`);
+  const sentAt: number[] = [];
+  const commit: Leadership['commit'] = async (changes) => {
+    sentAt.push(clock.monotonic());
+    await clock.sleep(commitMs, signal);
+    return changes.map(() => 'committed');
+  };
+  const view: Pick<ClusterView, 'snapshot'> = { snapshot: () => cluster.snapshot() };
+  const pacer = new LaunchPacer({ view, leadership: { commit }, clock, signal });
+  pacer.planned(buildModel(cluster.snapshot(), new Map()), { changes: [], wakeAt: null });
+  const launch = (count: number): void => {
+    for (let i = 0; i < count; i += 1) cluster.unit(`u${cluster.units.size}.service`);
+  };
+  const gatheredUntil = async (): Promise<number> => {
+    const end = pacer.gather().then(() => clock.monotonic());
+    await clock.advance(20_000);
+    return end;
+  };
+  const changesOf = (count: number): readonly PlacementChange[] => {
+    launch(count);
+    return cluster.plan().changes;
+  };
+  return { cluster, clock, pacer, sentAt, launch, gatheredUntil, changesOf };
+}
+
+test.each([
+  ['a few units', 100, 49, 0, 0],
+  ['many units on a few machines', 49, 500, 0, 0],
+  ['one request', 100, 100, 0, 200],
+  ['three requests', 100, 100, 2, 600],
+  ['endless requests', 100, 50, 50, 5_000],
+])('gathering %s', async (_, machines, units, moreRequests, ms) => {
+  const { clock, launch, gatheredUntil } = setUp(machines);
+  launch(units);
+  for (let i = 0; i < moreRequests; i += 1) clock.after(100 + 200 * i, () => launch(units));
+  expect(await gatheredUntil()).toBe(ms);
+});
+
+test('a lost machine ends the gathering', async () => {
+  const { cluster, clock, launch, gatheredUntil } = setUp(100);
+  launch(100);
+  clock.after(100, () => launch(100));
+  clock.after(150, () => void cluster.lose('m1'));
+  expect(await gatheredUntil()).toBe(200);
+});
+
+test.each([
+  [300, [0, 300, 600]],
+  [500, [0, 700, 1_400]],
+  [2_000, [0, 3_000, 6_000]],
+])('if a commit takes %i ms, the parts are sent at %j', async (commitMs, times) => {
+  const { clock, pacer, sentAt, changesOf } = setUp(2, commitMs);
+  const results = pacer.commit(changesOf(250));
+  await clock.advance(10_000);
+  expect([(await results).length, sentAt]).toEqual([250, times]);
+});
+
+test.each([
+  ['a launch', {}, 120],
+  ['a failover', { whileAbsent: ['m9'] }, 250],
+])('a lost machine interrupts only a launch: %s', async (_, fields, committed) => {
+  const { cluster, clock, pacer, changesOf } = setUp(2, 10);
+  const results = pacer.commit(changesOf(250).map((change) => ({ ...change, ...fields })));
+  cluster.lose('m1');
+  await clock.advance(1_000);
+  expect(await results).toHaveLength(committed);
+});
