@@ -367,7 +367,9 @@ export class EtcdLeadership implements Leadership {
   }
 
   #endsAt(): number {
-    const ends = [...this.#held].map(({ renewedAt, ttlMs }) => renewedAt + ttlMs * (1 - marginShare));
+    const ends = [...this.#held].map(
+      ({ renewedAt, ttlMs }) => renewedAt + ttlMs * (1 - marginShare),
+    );
     return Math.min(...ends);
   }
 

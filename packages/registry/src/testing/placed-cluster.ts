@@ -55,7 +55,7 @@ export class PlacedCluster {
   /** How often `cluster` was called. */
   views = 0;
   readonly #registry = openFakeRegistry(this.store, { machineId: 'the-api' });
-  readonly trackChanges = this.#registry.trackChanges;
+  readonly trackChanges = () => this.#registry.trackChanges();
   readonly #direct = this.store.connect('the test');
   readonly #machines = new Map<string, Omit<Machine, 'modRevision'>>();
 

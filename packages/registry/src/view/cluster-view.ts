@@ -1,5 +1,11 @@
 import { Listeners, StoreUnavailableError } from '@muster/core';
-import type { ChangeTracker, ClusterSnapshot, ClusterView, Revision, Unsubscribe } from '@muster/core';
+import type {
+  ChangeTracker,
+  ClusterSnapshot,
+  ClusterView,
+  Revision,
+  Unsubscribe,
+} from '@muster/core';
 import { ChangedKeys } from './changed-keys.ts';
 import { ClusterRecordCache } from './cluster-model.ts';
 import type { ConnectivityTracker } from '../store/connectivity.ts';

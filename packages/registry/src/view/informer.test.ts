@@ -151,7 +151,7 @@ test('a watch that is behind but delivers causes no full read', async () => {
   const watch: Store['watch'] = (ranges, listener) =>
     direct.watch(ranges, {
       ...listener,
-      events: (...batch) => void virtual.after((dueAt += 300), () => listener.events(...batch)),
+      events: (...batch) => virtual.after((dueAt += 300), () => listener.events(...batch)),
     });
   let reads = 0;
   const informer = informerOf(

@@ -1,5 +1,12 @@
 import { isHolder, summarizeRefusals } from '@muster/core';
-import type { ChangeTracker, ClusterSnapshot, PlacementExplainer, PendingUnit, Unit, UnitExplanation } from '@muster/core';
+import type {
+  ChangeTracker,
+  ClusterSnapshot,
+  PlacementExplainer,
+  PendingUnit,
+  Unit,
+  UnitExplanation,
+} from '@muster/core';
 import { isWanted } from '../hosts/unit-status.ts';
 import { assignmentVerdicts, explainUnit, pendingReason } from './explain-unit.ts';
 import { dryRun, maxMachinesToExplain } from './dry-run.ts';

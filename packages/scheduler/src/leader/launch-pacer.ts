@@ -33,7 +33,10 @@ export class LaunchPacer {
     this.#context = context;
   }
 
-  planned({ snapshot, absent }: Model, { changes, wakeAt }: Pick<Plan, 'changes' | 'wakeAt'>): void {
+  planned(
+    { snapshot, absent }: Model,
+    { changes, wakeAt }: Pick<Plan, 'changes' | 'wakeAt'>,
+  ): void {
     // A full plan has left units over, so there is no need to gather more.
     const units = changes.length < maxPlanChanges ? snapshot.units.size : Infinity;
     this.#planned = { units, machines: snapshot.machines.size };
@@ -47,7 +50,7 @@ export class LaunchPacer {
   async gather(): Promise<void> {
     const { view, clock, signal } = this.#context;
     const end = clock.monotonic() + maxGatherMs;
-    for (let seen = this.#planned.units; !signal.aborted && clock.monotonic() < end; ) {
+    for (let seen = this.#planned.units; !signal.aborted && clock.monotonic() < end;) {
       const { units, machines } = view.snapshot();
       const isArriving = Math.min(units.size - seen, machines.size) >= manyMachines;
       const isEnough = units.size - this.#planned.units >= maxPlanChanges;
@@ -72,7 +75,8 @@ export class LaunchPacer {
       if (next === undefined) return results;
       const lateMs = clock.monotonic() - sentAt - promptMs;
       if (lateMs > 0) await clock.sleep(Math.min(maxPauseMs, lateMs), signal);
-      if (signal.aborted || (next.whileAbsent === undefined && this.#isFailoverDue())) return results;
+      if (signal.aborted || (next.whileAbsent === undefined && this.#isFailoverDue()))
+        return results;
     }
   }
 

@@ -245,7 +245,10 @@ test('a refused change in a large plan is not logged as written', async () => {
 /** Leads a cluster whose commits all succeed, and returns the units of each commit. */
 async function commitsOf(
   cluster: PlannedCluster,
-  { after = say, extendLease }: { after?: (commits: number) => void; extendLease?: () => Promise<void> } = {},
+  {
+    after = say,
+    extendLease,
+  }: { after?: (commits: number) => void; extendLease?: () => Promise<void> } = {},
 ): Promise<string[][]> {
   const commits: string[][] = [];
   await lead(70_000, {

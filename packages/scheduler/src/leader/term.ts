@@ -253,7 +253,10 @@ export class LeaderTerm {
     const surges = this.#surges.decide(model, this.#planner.surges, absentSince);
     const timed = [plan, report, rebalance, keepers, routes, timers, surges];
     const deadlines = timed.map((each) => each.wakeAt);
-    this.#launches.planned(model, { ...plan, wakeAt: earliestDeadline([plan.wakeAt, report.wakeAt]) });
+    this.#launches.planned(model, {
+      ...plan,
+      wakeAt: earliestDeadline([plan.wakeAt, report.wakeAt]),
+    });
     return {
       plan: { ...plan, wakeAt: earliestDeadline(deadlines) },
       addresses,

@@ -172,20 +172,23 @@ test('if one of the held machines is accepted as lost, the others stay held back
 test.each([
   [9, 10_000],
   [10, 18_000],
-])('if one of %i machines returns 8 s after an outage, the wait ends at %i ms', async (count, end) => {
-  const { cluster, clock, contact, check } = setUp();
-  const ids = Array.from({ length: count }, (_, i) => `n${i}`);
-  for (const id of ids) cluster.machine(id).unit(`${id}.service`, `MachineID=${id}`);
-  cluster.settle();
-  for (const id of ids) cluster.lose(id);
-  contact.since = 0;
-  await check();
-  // The second return of the same machine must not prolong the wait.
-  for (const ms of [8_000, 1_000]) {
-    await clock.advance(ms);
-    cluster.machine('n0');
-    expect(await check()).toEqual({ decision: null, movable: [], wakeAt: end });
-    cluster.lose('n0');
+])(
+  'if one of %i machines returns 8 s after an outage, the wait ends at %i ms',
+  async (count, end) => {
+    const { cluster, clock, contact, check } = setUp();
+    const ids = Array.from({ length: count }, (_, i) => `n${i}`);
+    for (const id of ids) cluster.machine(id).unit(`${id}.service`, `MachineID=${id}`);
+    cluster.settle();
+    for (const id of ids) cluster.lose(id);
+    contact.since = 0;
     await check();
-  }
-});
+    // The second return of the same machine must not prolong the wait.
+    for (const ms of [8_000, 1_000]) {
+      await clock.advance(ms);
+      cluster.machine('n0');
+      expect(await check()).toEqual({ decision: null, movable: [], wakeAt: end });
+      cluster.lose('n0');
+      await check();
+    }
+  },
+);

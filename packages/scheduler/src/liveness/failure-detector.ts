@@ -82,7 +82,8 @@ export class FailureDetector {
     const now = clock.monotonic();
     this.#noteReturns(absent, now);
     const unbrokenSince = contact.unbrokenSince();
-    const contactSince = unbrokenSince === null ? null : Math.max(unbrokenSince, this.#lastReturnAt);
+    const contactSince =
+      unbrokenSince === null ? null : Math.max(unbrokenSince, this.#lastReturnAt);
     const matureMs = machineTtlMs + absenceMarginMs;
     const { losses } = model.snapshot;
     const shutDown = new Set([...absent].filter((id) => losses.get(id)?.hasShutDown === true));
