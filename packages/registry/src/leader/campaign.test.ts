@@ -64,13 +64,20 @@ describe('an extended lease', () => {
     let replacedAt: number | null = null;
     void next.then((won) => (replacedAt = won && clock.monotonic()));
     const close = () => Promise.all([a.close(), b.close(), clock.advance(10_000)]);
-    return { clock, leadership, replacedAt: () => replacedAt, close };
+    const advance = async (ms: number): Promise<void> => {
+      for (let passed = 0; passed < ms; passed += 500) {
+        await clock.advance(500);
+        memory.expireOverdue();
+      }
+      await clock.advance(0);
+    };
+    return { advance, leadership, replacedAt: () => replacedAt, close };
   }
 
   test('outlasts renewals of 2 s, and ends in 6 s without any', async () => {
     let delayMs = 2_000;
     const { signal } = new AbortController();
-    const { clock, leadership, replacedAt, close } = await setUp((direct, time) => ({
+    const { advance, leadership, replacedAt, close } = await setUp((direct, time) => ({
       renewLease: (lease, deadlineMs) =>
         time.sleep(Math.min(delayMs, deadlineMs), signal).then(() => {
           if (delayMs > deadlineMs) throw new MemberUnavailableError('no answer');
@@ -78,17 +85,17 @@ describe('an extended lease', () => {
         }),
     }));
     await leadership?.extendLease();
-    await clock.advance(30_000);
+    await advance(30_000);
     expect([leadership?.signal.aborted, replacedAt()]).toEqual([false, null]);
     delayMs = Infinity;
-    await clock.advance(6_500);
+    await advance(6_000);
     expect([leadership?.signal.aborted, replacedAt()]).toEqual([true, expect.any(Number)]);
     await close();
   });
 
   test.each([true, false])('survives a move without an answer; applied: %s', async (isApplied) => {
     let isLost = false;
-    const { clock, leadership, replacedAt, close } = await setUp((direct) => ({
+    const { advance, leadership, replacedAt, close } = await setUp((direct) => ({
       txn: async (txn) => {
         if (!isLost) return direct.txn(txn);
         if (isApplied) await direct.txn(txn);
@@ -97,7 +104,7 @@ describe('an extended lease', () => {
     }));
     for (isLost of [true, false]) {
       await leadership?.extendLease();
-      await clock.advance(20_000);
+      await advance(20_000);
       expect([leadership?.signal.aborted, replacedAt()]).toEqual([false, null]);
     }
     await close();

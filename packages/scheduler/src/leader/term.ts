@@ -19,7 +19,6 @@ import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { catchUpTimeoutMs, ReadYourWrites } from './read-your-writes.ts';
 import { PlanSelfCheck } from '../planner/self-check.ts';
 import { LaunchPacer } from './launch-pacer.ts';
-import { PassPacer } from './pass-pacer.ts';
 import type { PlanProblemLog } from './plan-problem-log.ts';
 import { Planner } from '../planner/planner.ts';
 import { RebootCoordinator } from './reboot-coordinator.ts';
@@ -48,6 +47,8 @@ import {
 
 const resyncMs = 30_000;
 const savedRestMs = 100;
+const minRestMs = 5;
+const maxRestMs = 200;
 /** Writing this few changes costs so little CPU time that no pause has to follow. */
 const fewChanges = 2;
 /** The most machines that are checked to explain why a unit cannot be placed. */
@@ -101,12 +102,13 @@ export class LeaderTerm {
   readonly #surges: SurgeController;
   readonly #keepers: KeeperController;
   readonly #rebalancer = new Rebalancer();
-  readonly #pace = new PassPacer();
   readonly #launches: LaunchPacer;
   /** The state that the previous plan hands on to the next one. */
   #previous: Pick<PlanOptions, 'relocations' | 'observedConditions' | 'arrivals'> = {};
   /** For each unit, the number of consecutive passes in which etcd has refused its change. */
   #conflicts: ReadonlyMap<string, number> = new Map();
+  /** The time that this pass spent waiting for etcd, which does not lengthen the pause after it. */
+  #waitedMs = 0;
   #lastError = '';
 
   constructor(context: TermContext, shared: SchedulerState) {
@@ -130,7 +132,7 @@ export class LeaderTerm {
       clock,
       pass: () => this.#pass(),
       resyncMs,
-      restMs: (passMs) => this.#pace.restMs(passMs),
+      restMs: (passMs) => Math.max(minRestMs, Math.min(maxRestMs, 4 * (passMs - this.#waitedMs))),
       savedRestMs,
       maxBackoffMs: 2_000,
       onFailure: (err, failures) => this.#logFailure(err, failures),
@@ -162,7 +164,7 @@ export class LeaderTerm {
     const context = this.#context;
     const { view, leadership, clock, signal } = context;
     const read = (): Model => this.#planner.read();
-    this.#pace.begin();
+    this.#waitedMs = 0;
     await this.#readYourWrites.catchUp(signal);
     await this.#launches.gather();
     if (view.snapshot().units.size >= unitsForExtendedLease) await leadership.extendLease();
@@ -192,7 +194,7 @@ export class LeaderTerm {
     if (!(await writeMoves(context, moves, revisions.moves))) return this.#loop.kick();
     // After writing a long record, pause in full, so that its next write carries many changes.
     if ((moves.moves?.length ?? 0) < maxParallelMoves)
-      this.#pace.waited(clock.monotonic() - movesAt);
+      this.#waitedMs += clock.monotonic() - movesAt;
     if (signal.aborted) return;
     // A path is removed before its last address, or proxies would answer it with 503 in between.
     await this.#routes.write(decided.routes);
@@ -221,7 +223,7 @@ export class LeaderTerm {
     await writeAddresses(this.#context, addresses);
     await this.#readYourWrites.catchUp(signal);
     if (plan.changes.length + addresses.length <= fewChanges)
-      this.#pace.waited(clock.monotonic() - writtenAt);
+      this.#waitedMs += clock.monotonic() - writtenAt;
     await this.#catchUpAfterConflicts(refused, revisions.snapshot);
   }
 
