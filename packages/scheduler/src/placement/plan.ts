@@ -9,7 +9,7 @@ import type {
 import type { UpSinceTimes } from './up-timer.ts';
 
 /** The usual `PlanOptions.maxChanges`. musterd renews no lease while it plans that many units. */
-export const maxPlanChanges = 5_000;
+export const maxPlanChanges = 4_000;
 
 /**
  * The machines that count as failed, so that their units may fail over. The value is when this
