@@ -305,11 +305,13 @@ export class EtcdLeadership implements Leadership {
   }
 
   /** Returns false if this machine no longer leads. */
-  async #writeRecord(): Promise<boolean> {
+  #writeRecord(): Promise<boolean> {
     const { store, keys } = this.#options;
-    if (!this.#isLeading()) return false;
-    const success = [put(keys.leader, encodeLeader(this.#record, newNonce()), this.#lease.id)];
-    return (await store.txn({ compare: [this.#compare()], success })).succeeded;
+    return this.#writing.run(async () => {
+      if (!this.#isLeading()) return false;
+      const success = [put(keys.leader, encodeLeader(this.#record, newNonce()), this.#lease.id)];
+      return (await store.txn({ compare: [this.#compare()], success })).succeeded;
+    });
   }
 
   async #enqueueWrites(changes: readonly ConditionalWrite[]): Promise<readonly WriteOutcome[]> {

@@ -3,17 +3,19 @@ import type { ParsedKey } from '../records/keys.ts';
 import type { KeyParts, RecordKind } from '../records/kind.ts';
 import { recordKinds } from '../records/kinds.ts';
 
-/** Beyond this many changed units, all records count as changed, so that no more names are held. */
-const maxUnits = 50_000;
+/** After this many changes without `take`, all records count as changed, which frees the names. */
+const maxChanges = 200_000;
 
 /** Collects the names of changed records until `take` returns them. */
 export class ChangedKeys {
   #changed = noChanges(true);
+  #count = 0;
 
   /** @returns the changes since the last call; the first call returns `isAll` */
   take(): ChangedRecords {
     const taken = this.#changed;
     this.#changed = noChanges(false);
+    this.#count = 0;
     return taken;
   }
 
@@ -23,7 +25,7 @@ export class ChangedKeys {
   }
 
   add(path: ParsedKey): void {
-    if (this.#changed.units.size > maxUnits) this.addAll();
+    if (++this.#count === maxChanges) this.addAll();
     if (this.#changed.isAll || path.type === 'unknown') return;
     const { changed, outer, inner }: RecordKind = recordKinds[path.type];
     if (changed === undefined || outer === undefined) return;

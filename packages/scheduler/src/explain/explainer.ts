@@ -20,6 +20,9 @@ import { explainTurnWaits } from './explain-turns.ts';
 import { planRebalance } from '../moves/rebalance.ts';
 import { decideReboots } from '../reboots/decide-reboots.ts';
 
+/** Of a rollout's units without a machine, this many are checked against all machines. */
+const maxUnitsToCheck = 100;
+
 /**
  * Creates the explainer of placements. It makes dry runs lazily, and caches one per snapshot.
  * @param changesOf - with it, only `preview` builds a model of the whole cluster for each call
@@ -75,12 +78,15 @@ function dryRunFor(model: Model, units: readonly string[]): DryRun {
 /** Returns null if one plan cannot tell, because units that stop may make room. */
 function explainRefused(model: Model, units: readonly Unit[]): UnitExplanation[] | null {
   const names = units.map(({ name }) => name);
-  const outcome = dryRunFor(model, names);
+  const outcome = dryRunFor(model, names.slice(0, maxUnitsToCheck));
+  const { plan, unplaced, isEnding } = outcome;
   const isTaken = (name: string): boolean =>
+    (plan.changes.length >= maxPlanChanges && !unplaced.has(name)) ||
     assignmentVerdicts(outcome, name).some(({ verdict }) => ['holds', 'takes'].includes(verdict));
   const left = names.filter((name) => !isTaken(name));
-  const makesRoom = outcome.isEnding || outcome.plan.changes.some((c) => c.withdraw.length > 0);
-  if (left.length > 0 && makesRoom) return null;
+  const specs = left.flatMap((name) => model.specs.get(name) ?? []);
+  const needsRoom = specs.some((spec) => model.index.machineMismatches(spec, 1) === null);
+  if (needsRoom && (isEnding || plan.changes.some((each) => each.withdraw.length > 0))) return null;
   return left.flatMap((name) => explainUnit(outcome, name) ?? []);
 }
 

@@ -1,8 +1,9 @@
-import type { ClusterView, Leadership, PlacementChange } from '@muster/core';
+import type { Leadership, PlacementChange } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
+import type { LivenessReport } from '../liveness/failure-detector.ts';
 import { buildModel } from '../planner/incremental-model.ts';
 import { PlannedCluster } from '../testing/planned-cluster.ts';
-import { LaunchPacer } from './launch-pacer.ts';
+import { LaunchPacer, maxChangesFor } from './launch-pacer.ts';
 
 const { signal } = new AbortController();
 
@@ -16,9 +17,14 @@ function setUp(machines: number, commitMs = 0) {
     await clock.sleep(commitMs, signal);
     return changes.map(() => 'committed');
   };
-  const view: Pick<ClusterView, 'snapshot'> = { snapshot: () => cluster.snapshot() };
-  const pacer = new LaunchPacer({ view, leadership: { commit }, clock, signal });
-  pacer.planned(buildModel(cluster.snapshot(), new Map()), { changes: [], wakeAt: null });
+  const view = { snapshot: () => cluster.snapshot(), onChange: () => () => undefined };
+  const leadership = { commit, extendLease: () => Promise.resolve() };
+  const pacer = new LaunchPacer({ view, leadership, clock, signal });
+  const report = (more: Partial<LivenessReport> = {}): LivenessReport => {
+    const model = buildModel(cluster.snapshot(), new Map());
+    return { model, now: 0, absentSince: new Map(), brake: null, wakeAt: null, ...more };
+  };
+  pacer.planned(report(), { changes: [], wakeAt: null });
   const launch = (count: number): void => {
     for (let i = 0; i < count; i += 1) cluster.unit(`u${cluster.units.size}.service`);
   };
@@ -31,7 +37,7 @@ function setUp(machines: number, commitMs = 0) {
     launch(count);
     return cluster.plan().changes;
   };
-  return { cluster, clock, pacer, sentAt, launch, gatheredUntil, changesOf };
+  return { cluster, clock, pacer, report, sentAt, launch, gatheredUntil, changesOf };
 }
 
 test.each([
@@ -72,7 +78,28 @@ test.each([
 ])('a lost machine interrupts only a launch: %s', async (_, fields, committed) => {
   const { cluster, clock, pacer, changesOf } = setUp(2, 10);
   const results = pacer.commit(changesOf(250).map((change) => ({ ...change, ...fields })));
-  cluster.lose('m1');
+  cluster.lose('m1').machine('m2');
   await clock.advance(1_000);
   expect(await results).toHaveLength(committed);
+});
+
+test('a failover has no pauses, and ends when one of its machines is back', async () => {
+  const { cluster, clock, pacer, report, sentAt, launch } = setUp(2, 500);
+  launch(800);
+  cluster.applyPlan();
+  const { changes } = cluster.lose('m1').plan();
+  pacer.planned(report(), { changes, wakeAt: null });
+  const results = pacer.commit(changes);
+  clock.after(700, () => void cluster.machine('m1'));
+  await clock.advance(10_000);
+  expect([changes.length, (await results).length, sentAt]).toEqual([400, 240, [0, 500]]);
+});
+
+test('around a failover, a launch goes on with 100 units a second', async () => {
+  const { pacer, report, changesOf, gatheredUntil } = setUp(2);
+  const failed = (now: number) => report({ now, absentSince: new Map([['m9', 0]]) });
+  const reports = [report(), report({ wakeAt: 500 }), failed(19_999), failed(20_000)];
+  expect(reports.map(maxChangesFor)).toEqual([4_000, 100, 100, 4_000]);
+  pacer.planned(failed(0), { changes: changesOf(100), wakeAt: null });
+  expect(await gatheredUntil()).toBe(1_000);
 });

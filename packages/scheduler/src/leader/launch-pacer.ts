@@ -1,11 +1,12 @@
+import { snapshotOrNull } from '@muster/core';
 import type { Clock, ClusterView, CommitResult, Leadership, PlacementChange } from '@muster/core';
-import type { Model } from '../model/model.ts';
+import type { LivenessReport } from '../liveness/failure-detector.ts';
 import { maxPlanChanges } from '../placement/plan.ts';
 import type { Plan } from '../placement/plan.ts';
 
 interface LaunchContext {
-  readonly view: Pick<ClusterView, 'snapshot'>;
-  readonly leadership: Pick<Leadership, 'commit'>;
+  readonly view: Pick<ClusterView, 'snapshot' | 'onChange'>;
+  readonly leadership: Pick<Leadership, 'commit' | 'extendLease'>;
   readonly clock: Clock;
   readonly signal: AbortSignal;
 }
@@ -20,12 +21,28 @@ const changesPerCommit = 120;
 const promptMs = 300;
 /** A failover may have to wait for the end of one pause. */
 const maxPauseMs = 1_000;
+/** Until a failover is over, a launch gets only this many changes for each pause. */
+const trickle = { changes: 100, forMs: 20_000 };
+
+/** From 1,000 units on, plans and etcd can take too long for the usual lease of a leader. */
+export async function extendLeaseIfLarge({ view, leadership }: Pick<LaunchContext, 'view' | 'leadership'>): Promise<void> {
+  if ((snapshotOrNull(view)?.units.size ?? 0) >= 1_000) await leadership.extendLease();
+}
+
+/** Returns `PlanOptions.maxChanges`. It is low while machines may be returning or failing over. */
+export function maxChangesFor({ now, wakeAt, absentSince }: LivenessReport): number {
+  const isRecent = [...absentSince.values()].some((since) => now - since < trickle.forMs);
+  return wakeAt !== null || isRecent ? trickle.changes : maxPlanChanges;
+}
 
 /** Paces a large launch for one term, so that it neither overloads etcd nor delays a failover. */
 export class LaunchPacer {
   readonly #context: LaunchContext;
-  /** The counts of the last plan. Infinity makes no unit count as new. */
-  #planned = { units: Infinity, machines: 0 };
+  /** The number of units in the last plan. Infinity makes no unit count as new. */
+  #units = Infinity;
+  #present: readonly string[] = [];
+  #absent: readonly string[] = [];
+  #isTrickling = false;
   /** When the units of an absent machine may have to move, in boot-clock ms. */
   #failoverAt = Infinity;
 
@@ -33,14 +50,17 @@ export class LaunchPacer {
     this.#context = context;
   }
 
-  planned(
-    { snapshot, absent }: Model,
-    { changes, wakeAt }: Pick<Plan, 'changes' | 'wakeAt'>,
-  ): void {
+  planned(report: LivenessReport, { changes, wakeAt }: Pick<Plan, 'changes' | 'wakeAt'>): void {
+    const { snapshot, absent } = report.model;
+    const max = maxChangesFor(report);
     // A full plan has left units over, so there is no need to gather more.
-    const units = changes.length < maxPlanChanges ? snapshot.units.size : Infinity;
-    this.#planned = { units, machines: snapshot.machines.size };
-    this.#failoverAt = absent.size === 0 ? Infinity : (wakeAt ?? Infinity);
+    const isFull = changes.filter(({ whileAbsent }) => whileAbsent === undefined).length >= max;
+    this.#units = isFull ? Infinity : snapshot.units.size;
+    this.#isTrickling = isFull && max === trickle.changes;
+    this.#present = [...snapshot.machines.keys()];
+    this.#absent = [...absent];
+    const at = Math.min(wakeAt ?? Infinity, report.wakeAt ?? Infinity);
+    this.#failoverAt = absent.size === 0 ? Infinity : at;
   }
 
   /**
@@ -50,10 +70,12 @@ export class LaunchPacer {
   async gather(): Promise<void> {
     const { view, clock, signal } = this.#context;
     const end = clock.monotonic() + maxGatherMs;
-    for (let seen = this.#planned.units; !signal.aborted && clock.monotonic() < end;) {
+    if (this.#isTrickling && !this.#isFailoverDue()) await clock.sleep(maxPauseMs, signal);
+    for (let seen = this.#units; !signal.aborted; ) {
+      await extendLeaseIfLarge(this.#context);
       const { units, machines } = view.snapshot();
       const isArriving = Math.min(units.size - seen, machines.size) >= manyMachines;
-      const isEnough = units.size - this.#planned.units >= maxPlanChanges;
+      const isEnough = units.size - this.#units >= maxPlanChanges || clock.monotonic() >= end;
       if (!isArriving || isEnough || this.#isFailoverDue()) return;
       seen = units.size;
       await clock.sleep(Math.min(maxPauseMs, gatherMsPerMachine * machines.size), signal);
@@ -61,28 +83,31 @@ export class LaunchPacer {
   }
 
   /**
-   * Commits changes in parts, and pauses after each for as long as etcd was late with it.
-   * @returns the results of the first changes; the others were dropped in favour of a failover
+   * Commits changes in parts. Behind those of a failover, it pauses for as long as etcd was late.
+   * @returns the results of the first changes; the others were dropped because machines changed
    */
   async commit(changes: readonly PlacementChange[]): Promise<CommitResult[]> {
-    const { leadership, clock, signal } = this.#context;
+    const { view, leadership, clock, signal } = this.#context;
+    const lastUrgent = changes.findLastIndex(({ whileAbsent }) => whileAbsent !== undefined);
     const results: CommitResult[] = [];
     for (;;) {
       const sentAt = clock.monotonic();
       const part = changes.slice(results.length, results.length + changesPerCommit);
       results.push(...(await leadership.commit(part)));
-      const next = changes[results.length];
-      if (next === undefined) return results;
+      if (results.length >= changes.length) return results;
+      const isUrgent = results.length <= lastUrgent;
       const lateMs = clock.monotonic() - sentAt - promptMs;
-      if (lateMs > 0) await clock.sleep(Math.min(maxPauseMs, lateMs), signal);
-      if (signal.aborted || (next.whileAbsent === undefined && this.#isFailoverDue()))
-        return results;
+      if (!isUrgent && lateMs > 0) await clock.sleep(Math.min(maxPauseMs, lateMs), signal);
+      // A machine that is back could vanish again, and etcd would take it for absent all along.
+      const { machines } = view.snapshot();
+      const isStale = isUrgent ? this.#absent.some((id) => machines.has(id)) : this.#isFailoverDue();
+      if (signal.aborted || isStale) return results;
     }
   }
 
   #isFailoverDue(): boolean {
     const { view, clock } = this.#context;
-    const hasLostMachine = view.snapshot().machines.size < this.#planned.machines;
-    return hasLostMachine || clock.monotonic() >= this.#failoverAt;
+    const { machines } = view.snapshot();
+    return this.#present.some((id) => !machines.has(id)) || clock.monotonic() >= this.#failoverAt;
   }
 }

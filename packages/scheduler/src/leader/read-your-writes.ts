@@ -7,6 +7,11 @@ const seenEveryMs = 5;
 /** Each attempt begins the read anew, so one must have the time for a large and busy cluster. */
 const refreshTimeoutMs = 60_000;
 
+/** The larger the cluster, the longer it pays to wait for the watch instead of reading it all. */
+export function watchTimeoutMs(view: Pick<ClusterView, 'snapshot'>): number {
+  return catchUpTimeoutMs + 1000 * Math.floor(view.snapshot().units.size / 1000);
+}
+
 /** Resolves when `isSeen` returns true, after the timeout, or when the signal aborts. */
 export async function waitUntilVisible(
   clock: Pick<Clock, 'monotonic' | 'sleep'>,
@@ -58,9 +63,7 @@ export class ReadYourWrites {
    * @throws the signal's reason if it aborts during that read
    */
   async catchUp(signal: AbortSignal): Promise<void> {
-    // The larger the cluster, the longer it pays to wait for the watch instead of reading it all.
-    const thousands = this.#isMissing() ? Math.floor(this.#view.snapshot().units.size / 1000) : 0;
-    const timeoutMs = catchUpTimeoutMs + 1000 * thousands;
+    const timeoutMs = this.#isMissing() ? watchTimeoutMs(this.#view) : 0;
     await waitUntilVisible(this.#clock, signal, () => !this.#isMissing(), timeoutMs);
     if (signal.aborted) return;
     if (this.#unseen === 'unknown' || this.#isMissing())

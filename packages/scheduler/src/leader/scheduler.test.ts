@@ -62,7 +62,7 @@ async function lead(
         changed: () => finder.changed(),
         close: () => Promise.resolve(),
       }),
-    contact: { unbrokenSince: () => 0, answeredAt: () => clock.monotonic() },
+    contact: { unbrokenSince: () => -60_000, answeredAt: () => clock.monotonic() },
     leases: { ages: () => Promise.resolve(new Map()) },
     clock,
     log,
@@ -272,14 +272,15 @@ test('a failover interrupts a launch, and goes before the rest of it', async () 
   const cluster = new PlannedCluster().machine('m1').unit('z.service');
   cluster.settle();
   cluster.machine('m2');
-  for (let i = 0; i < 600; i += 1) cluster.unit(`a@${i}.service`);
-  // The scheduler trusts an absence only after etcd has answered for 10 s.
+  for (let i = 0; i < 400; i += 1) cluster.unit(`a@${i}.service`);
   const commits = await commitsOf(cluster, { after: (n) => void (n === 1 && cluster.lose('m1')) });
-  const next = commits.slice(1).flat();
-  const moved = commits[0]?.filter((unit) => next.includes(unit)) ?? [];
+  const index = commits.findIndex((units) => units.includes('z.service'));
+  const before = new Set(commits.slice(0, index).flat());
   expect(commits[0]).toHaveLength(120);
-  expect(next.slice(0, moved.length + 1).sort()).toEqual([...moved, 'z.service'].sort());
-  expect(new Set(commits.flat()).size).toBe(601);
+  expect(commits.slice(1, index).filter(({ length }) => length > 100)).toEqual([]);
+  const isMoved = commits[index]?.map((unit) => unit === 'z.service' || before.has(unit)) ?? [];
+  expect(isMoved.lastIndexOf(true)).toBe(isMoved.indexOf(false) - 1);
+  expect(new Set(commits.flat()).size).toBe(401);
 }, 60_000);
 
 test.each([

@@ -1,6 +1,7 @@
 import { linkSignals } from '@muster/core';
 import type { ClusterView, Leadership, Revision } from '@muster/core';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
+import { extendLeaseIfLarge } from './launch-pacer.ts';
 import { catchUpTimeoutMs } from './read-your-writes.ts';
 import { PlanProblemLog } from './plan-problem-log.ts';
 import type { SchedulerOptions } from './scheduler-options.ts';
@@ -48,6 +49,7 @@ export class Scheduler {
   async #lead(leadership: Leadership, signal: AbortSignal): Promise<void> {
     const { log } = this.#options;
     const view = await this.#open(signal);
+    if (view !== null) await extendLeaseIfLarge({ view, leadership });
     if (view !== null && (await this.#catchUp(view, leadership.fence, signal))) {
       const compactMs = (): number | null => this.#compactMs;
       const shared = { specCache: this.#specCache, report: this.#report, compactMs };

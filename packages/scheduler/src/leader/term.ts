@@ -1,4 +1,4 @@
-import { maxParallelMoves, ReconcileLoop } from '@muster/core';
+import { maxParallelMoves, ReconcileLoop, snapshotOrNull } from '@muster/core';
 import type { UnitAddressesWrite, MachineLoss, PlacementChange, Revision } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
 import { KeeperController } from '../files/keeper-controller.ts';
@@ -12,13 +12,12 @@ import { forgottenMachines, nextBrakeRecord, obsoleteLossRecords } from '../live
 import { GarbageCollector } from './garbage-collection.ts';
 import { absenceMarginMs, FailureDetector } from '../liveness/failure-detector.ts';
 import type { LivenessReport } from '../liveness/failure-detector.ts';
-import { maxPlanChanges } from '../placement/plan.ts';
 import type { Plan, PlanOptions } from '../placement/plan.ts';
 import type { Model } from '../model/model.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { catchUpTimeoutMs, ReadYourWrites } from './read-your-writes.ts';
 import { PlanSelfCheck } from '../planner/self-check.ts';
-import { LaunchPacer } from './launch-pacer.ts';
+import { LaunchPacer, maxChangesFor } from './launch-pacer.ts';
 import type { PlanProblemLog } from './plan-problem-log.ts';
 import { Planner } from '../planner/planner.ts';
 import { RebootCoordinator } from './reboot-coordinator.ts';
@@ -53,8 +52,6 @@ const maxRestMs = 200;
 const fewChanges = 2;
 /** The most machines that are checked to explain why a unit cannot be placed. */
 const maxReasons = 10;
-/** With this many units, plans and etcd can take too long for the usual lease of a leader. */
-const unitsForExtendedLease = 1_000;
 
 /** The state that the scheduler keeps from one term to the next. */
 interface SchedulerState {
@@ -144,7 +141,10 @@ export class LeaderTerm {
   async run(): Promise<void> {
     const { view, leadership, signal, whileLeading } = this.#context;
     const { compactMs } = this.#shared;
-    const unsubscribe = view.onChange(() => this.#loop.kick());
+    const unsubscribe = view.onChange(() => {
+      this.#failureDetector.notePresence(snapshotOrNull(view)?.machines ?? new Map());
+      this.#loop.kick();
+    });
     await Promise.all([
       whileLeading?.({ view, leadership }, signal) ?? Promise.resolve(),
       this.#loop.run(signal),
@@ -162,12 +162,11 @@ export class LeaderTerm {
 
   async #pass(): Promise<void> {
     const context = this.#context;
-    const { view, leadership, clock, signal } = context;
+    const { view, clock, signal } = context;
     const read = (): Model => this.#planner.read();
     this.#waitedMs = 0;
     await this.#readYourWrites.catchUp(signal);
     await this.#launches.gather();
-    if (view.snapshot().units.size >= unitsForExtendedLease) await leadership.extendLease();
     if (signal.aborted) return;
     if (isRestorePending(view.snapshot().restore))
       return this.#wakeTimer.set(await this.#restores.hold(read()));
@@ -255,10 +254,7 @@ export class LeaderTerm {
     const surges = this.#surges.decide(model, this.#planner.surges, absentSince);
     const timed = [plan, report, rebalance, keepers, routes, timers, surges];
     const deadlines = timed.map((each) => each.wakeAt);
-    this.#launches.planned(model, {
-      ...plan,
-      wakeAt: earliestDeadline([plan.wakeAt, report.wakeAt]),
-    });
+    this.#launches.planned(report, plan);
     return {
       plan: { ...plan, wakeAt: earliestDeadline(deadlines) },
       addresses,
@@ -280,7 +276,8 @@ export class LeaderTerm {
     };
   }
 
-  #plan({ model, now, absentSince, brake, wakeAt }: LivenessReport): Plan {
+  #plan(report: LivenessReport): Plan {
+    const { model, now, absentSince, brake } = report;
     const { snapshot } = model;
     const options: PlanOptions = {
       now,
@@ -289,8 +286,7 @@ export class LeaderTerm {
       forgotten: forgottenMachines(model),
       ...this.#previous,
       maxReasons,
-      maxChanges: maxPlanChanges,
-      isFailoverUndecided: wakeAt !== null,
+      maxChanges: maxChangesFor(report),
     };
     const plan = this.#selfCheck.checked(this.#planner, model, options);
     const { relocations, observedConditions, arrivals } = plan;

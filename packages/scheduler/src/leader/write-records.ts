@@ -1,4 +1,4 @@
-import { rollingChangeOf, StoreFullError } from '@muster/core';
+import { abortable, rollingChangeOf, StoreFullError } from '@muster/core';
 import type {
   UnitAddressesWrite,
   ChangeWrite,
@@ -8,7 +8,7 @@ import type {
   Revision,
 } from '@muster/core';
 import type { Plan } from '../placement/plan.ts';
-import { catchUpTimeoutMs, waitUntilVisible } from './read-your-writes.ts';
+import { catchUpTimeoutMs, waitUntilVisible, watchTimeoutMs } from './read-your-writes.ts';
 import type { MoveRecordWrites } from '../moves/mover.ts';
 import type { RebalanceStep } from '../moves/rebalancer.ts';
 import type { nextBrakeRecord } from '../liveness/brake.ts';
@@ -122,13 +122,14 @@ export async function writeBrakeAndLosses(
 
 /** Writes addresses, and waits until the snapshot has them, or the next pass would repeat them. */
 export async function writeAddresses(
-  { view, leadership }: TermContext,
+  { view, leadership, signal }: TermContext,
   changes: readonly UnitAddressesWrite[],
 ): Promise<void> {
   if (changes.length === 0) return;
   const revision = await leadership.writeAddresses(changes);
-  if (revision !== null)
-    await view.atLeast(revision, catchUpTimeoutMs).catch(() => view.refresh(catchUpTimeoutMs));
+  if (revision === null) return;
+  const seen = view.atLeast(revision, watchTimeoutMs(view));
+  await abortable(seen.catch(() => view.refresh(catchUpTimeoutMs)), signal);
 }
 
 /** Keeps or rolls back new credential values. The next pass retries a write that fails. */

@@ -52,6 +52,7 @@ function setUp() {
     queried,
     contact,
     check,
+    detector,
     setMeanwhile: (act: () => void) => void (meanwhile = act),
     setFailing: (isFailing: boolean) => void (fails = isFailing),
   };
@@ -192,3 +193,14 @@ test.each([
     }
   },
 );
+
+test('an absence counts anew if the machine was back between two checks', async () => {
+  const { cluster, clock, detector, check } = setUp();
+  cluster.lose('m1');
+  await check();
+  detector.notePresence(cluster.machine('m1').machines);
+  await clock.advance(9_000);
+  cluster.lose('m1');
+  const read = () => buildModel(cluster.snapshot(), new Map());
+  expect(await detector.check(read, ({ absentSince }) => absentSince.get('m1'))).toBe(9_000);
+});

@@ -76,6 +76,12 @@ export class FailureDetector {
     return decide(this.#decide(second, isNew ? null : suspects));
   }
 
+  /** Call this on each change, because a machine can return and vanish again during a long pass. */
+  notePresence(machines: ReadonlyMap<string, unknown>): void {
+    const isBack = [...this.#absentSince.keys()].some((id) => machines.has(id));
+    if (isBack) this.#absentSince = without(this.#absentSince, machines);
+  }
+
   #observe(model: Model): Observation {
     const { clock, contact, machineTtlMs } = this.#options;
     const { absent } = model;
@@ -139,6 +145,6 @@ export class FailureDetector {
   }
 }
 
-function without(absentSince: FailedMachineTimes, held: ReadonlySet<string>): FailedMachineTimes {
+function without(absentSince: FailedMachineTimes, held: Pick<ReadonlySet<string>, 'has'>): FailedMachineTimes {
   return new Map([...absentSince].filter(([machine]) => !held.has(machine)));
 }

@@ -45,11 +45,6 @@ export interface PlanOptions {
   readonly checkAllFor?: ReadonlySet<string>;
   /** Once the plan has this many changes, further new units are left to the next plan. */
   readonly maxChanges?: number;
-  /**
-   * Whether absent machines may soon be back, or have their units moved. A large launch then waits,
-   * because it would crowd the other machines and take the room that a failover needs.
-   */
-  readonly isFailoverUndecided?: boolean;
   /** `Plan.observedConditions` of the previous plan. Absent for a new leader. */
   readonly observedConditions?: RescheduleObservations;
   /** `Plan.arrivals` of the previous plan. Absent for a new leader. */

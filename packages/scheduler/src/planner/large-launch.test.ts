@@ -25,12 +25,3 @@ test('a unit of a lost machine gets the last room before a new unit', () => {
   cluster.machine('m2').unit('a.service', 'Ports=80').lose('m1');
   expect(changedUnits(cluster, { absentSince: new Map([['m1', 0]]) })).toEqual(['z.service']);
 });
-
-test.each([
-  [100, 100],
-  [101, 0],
-])('of %i new units, %i are placed while a failover is undecided', (units, placed) => {
-  const cluster = new PlannedCluster().machine('m1');
-  for (let i = 0; i < units; i += 1) cluster.unit(`a@${i}.service`);
-  expect(changedUnits(cluster, { isFailoverUndecided: true })).toHaveLength(placed);
-});

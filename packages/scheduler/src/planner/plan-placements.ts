@@ -27,9 +27,6 @@ import { copiesPausedForReboots } from '../reboots/pause-jobs.ts';
 import { copyKey, parseCopyKey } from '../hosts/copy-key.ts';
 import { CopyUptimeTimer } from '../placement/up-timer.ts';
 
-/** Up to this many new units are placed even while a failover is undecided. */
-const smallLaunch = 100;
-
 /**
  * Decides where every unit of the cluster belongs. The same model gives the same plan, and its
  * hosts are mutated to match the plan. A unit stays where it is unless the plan can name a reason.
@@ -79,7 +76,7 @@ export function planPlacements(
   evictFailedUnits(plan, toDecide);
   for (const unit of toDecide) preemptInPlace(plan, unit);
   applyTurns(plan);
-  const maxChanges = holdsLaunch(plan, toDecide) ? 0 : (options.maxChanges ?? Infinity);
+  const { maxChanges = Infinity } = options;
   for (const unit of toDecide)
     if (plan.changes.length < maxChanges || !mayWait(plan, unit.name)) decideUnit(plan, unit);
   plan.unplaced.sort((a, b) => (a.unit < b.unit ? -1 : 1));
@@ -100,11 +97,6 @@ export function planPlacements(
     rolling,
     arrivals: plan.upTimer.arrivals,
   };
-}
-
-function holdsLaunch(plan: PlanState, units: readonly Unit[]): boolean {
-  if (plan.options.isFailoverUndecided !== true) return false;
-  return units.filter((unit) => isWanted(unit) && mayWait(plan, unit.name)).length > smallLaunch;
 }
 
 /** Whether the unit needs a machine because it has left or lost its old one, or was renamed. */
