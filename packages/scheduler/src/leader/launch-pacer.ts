@@ -25,7 +25,10 @@ const maxPauseMs = 1_000;
 const trickle = { changes: 100, forMs: 20_000 };
 
 /** From 1,000 units on, plans and etcd can take too long for the usual lease of a leader. */
-export async function extendLeaseIfLarge({ view, leadership }: Pick<LaunchContext, 'view' | 'leadership'>): Promise<void> {
+export async function extendLeaseIfLarge({
+  view,
+  leadership,
+}: Pick<LaunchContext, 'view' | 'leadership'>): Promise<void> {
   if ((snapshotOrNull(view)?.units.size ?? 0) >= 1_000) await leadership.extendLease();
 }
 
@@ -71,7 +74,7 @@ export class LaunchPacer {
     const { view, clock, signal } = this.#context;
     const end = clock.monotonic() + maxGatherMs;
     if (this.#isTrickling && !this.#isFailoverDue()) await clock.sleep(maxPauseMs, signal);
-    for (let seen = this.#units; !signal.aborted; ) {
+    for (let seen = this.#units; !signal.aborted;) {
       await extendLeaseIfLarge(this.#context);
       const { units, machines } = view.snapshot();
       const isArriving = Math.min(units.size - seen, machines.size) >= manyMachines;
@@ -100,7 +103,9 @@ export class LaunchPacer {
       if (!isUrgent && lateMs > 0) await clock.sleep(Math.min(maxPauseMs, lateMs), signal);
       // A machine that is back could vanish again, and etcd would take it for absent all along.
       const { machines } = view.snapshot();
-      const isStale = isUrgent ? this.#absent.some((id) => machines.has(id)) : this.#isFailoverDue();
+      const isStale = isUrgent
+        ? this.#absent.some((id) => machines.has(id))
+        : this.#isFailoverDue();
       if (signal.aborted || isStale) return results;
     }
   }

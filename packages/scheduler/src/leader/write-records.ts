@@ -129,7 +129,10 @@ export async function writeAddresses(
   const revision = await leadership.writeAddresses(changes);
   if (revision === null) return;
   const seen = view.atLeast(revision, watchTimeoutMs(view));
-  await abortable(seen.catch(() => view.refresh(catchUpTimeoutMs)), signal);
+  await abortable(
+    seen.catch(() => view.refresh(catchUpTimeoutMs)),
+    signal,
+  );
 }
 
 /** Keeps or rolls back new credential values. The next pass retries a write that fails. */

@@ -145,6 +145,9 @@ export class FailureDetector {
   }
 }
 
-function without(absentSince: FailedMachineTimes, held: Pick<ReadonlySet<string>, 'has'>): FailedMachineTimes {
+function without(
+  absentSince: FailedMachineTimes,
+  held: Pick<ReadonlySet<string>, 'has'>,
+): FailedMachineTimes {
   return new Map([...absentSince].filter(([machine]) => !held.has(machine)));
 }
