@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import { InvalidInputError, messageOf, MusterError } from '@muster/core';
+import { InvalidInputError, messageOf, MusterError, tryOrNull } from '@muster/core';
 import { parseManifest, treeLimits } from '@muster/core/files';
 import type { Digest, Manifest } from '@muster/core/files';
 import { Header } from 'tar/header';
@@ -156,7 +156,9 @@ async function readArchive(tar: TarReader, sink: PartSink, label: string): Promi
   for (;;) {
     const [, digest] = /^files\/([0-9a-f]{64})\//.exec((await tar.nextName()) ?? '') ?? [];
     if (digest === undefined) break;
-    const tree = treeIn(await tar.small(archiveEntryNames.treeManifest(digest)), digest, label);
+    const stored = await tar.small(archiveEntryNames.treeManifest(digest));
+    const tree = tryOrNull(() => parseManifest(stored, digest));
+    if (tree === null) throw damaged(label);
     const { chunks, bytes } = await tar.open(archiveEntryNames.treeContents(digest));
     const added = index.add(tree);
     if (bytes !== added.bytes) throw damaged(label);
@@ -204,12 +206,8 @@ class TarReader {
   /** Peeks at the next block. Returns null if it is not the header of a regular file. */
   async #nextHeader(): Promise<Header | null> {
     const block = await this.#reader.peek(tarBlockBytes);
-    try {
-      const header = new Header(block);
-      return header.cksumValid && header.type === 'File' ? header : null;
-    } catch {
-      return null;
-    }
+    const header = tryOrNull(() => new Header(block));
+    return header?.cksumValid && header.type === 'File' ? header : null;
   }
 
   async *#content(name: string, size: number): AsyncGenerator<Uint8Array> {
@@ -239,14 +237,6 @@ function manifestIn(text: Buffer, label: string): BackupManifest {
   throw new InvalidInputError(
     `${label} has format ${format}, and this muster reads only format ${backupFormatVersion}: install a newer muster`,
   );
-}
-
-function treeIn(encoded: Buffer, digest: Digest, label: string): Manifest {
-  try {
-    return parseManifest(encoded, digest);
-  } catch {
-    throw damaged(label);
-  }
 }
 
 function damaged(label: string): InvalidInputError {

@@ -1,7 +1,7 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { mkdir, readFile, rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { formatBytes } from '@muster/core';
+import { errorCodeOf, formatBytes } from '@muster/core';
 import { FilesNoSpaceError, parseManifest, selectedFiles } from '@muster/core/files';
 import type { FileEntry, TreeContentStream, FileSelection, TreeStore } from '@muster/core/files';
 import { gzipFileStream } from '@muster/files';
@@ -67,8 +67,7 @@ export async function unpackBackup(options: UnpackOptions): Promise<UnpackedBack
     return { ...checked, snapshotPath, treesDirectory };
   } catch (error) {
     await clear();
-    const code: unknown = Reflect.get(Object(error), 'code');
-    throw code === 'ENOSPC' || code === 'EDQUOT' ? noSpace('some space') : error;
+    throw ['ENOSPC', 'EDQUOT'].includes(errorCodeOf(error)) ? noSpace('some space') : error;
   }
 }
 

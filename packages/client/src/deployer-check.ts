@@ -1,3 +1,4 @@
+import { tryOrNull } from '@muster/core';
 import { ApiError } from './api-error.ts';
 import type { Endpoint } from './endpoint.ts';
 
@@ -21,20 +22,10 @@ export class DeployerHeaderCheck {
   async confirm({ shown }: Endpoint, answer: AsyncIterable<Uint8Array>): Promise<void> {
     const pieces: Uint8Array[] = [];
     for await (const piece of answer) pieces.push(piece);
-    if (projectIn(Buffer.concat(pieces).toString()) !== this.project) {
+    if (tryOrNull(() => JSON.parse(Buffer.concat(pieces).toString()).project) !== this.project) {
       const message = `the musterd at ${shown} would ignore --as-deployer, so nothing was sent: upgrade it`;
       throw new ApiError(409, { error: { code: 'older-version', message } });
     }
     this.#confirmed.add(shown);
-  }
-}
-
-/** Avoids core's record parser, because every command of musterctl would have to load it. */
-function projectIn(text: string): unknown {
-  try {
-    const body: unknown = JSON.parse(text);
-    return typeof body === 'object' && body !== null && 'project' in body ? body.project : null;
-  } catch {
-    return null;
   }
 }

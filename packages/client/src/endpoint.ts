@@ -1,4 +1,5 @@
 import type { ConnectionOptions } from 'node:tls';
+import { errorCodeOf, messageOf } from '@muster/core';
 
 /**
  * The address of an API. `shown` is the address in messages. `base` is the path before `/v1`,
@@ -53,13 +54,8 @@ export function unreachableError(endpoint: Endpoint, cause: unknown): Unreachabl
   return new UnreachableError(message, { cause });
 }
 
-/** Returns the `code` of a Node error, such as `ENOENT`, or '' if it has none. */
-export function nodeErrorCodeOf(cause: unknown): unknown {
-  return typeof cause === 'object' && cause !== null && 'code' in cause ? cause.code : '';
-}
-
 function explain(endpoint: Endpoint, cause: unknown): string {
-  switch (nodeErrorCodeOf(cause)) {
+  switch (errorCodeOf(cause)) {
     case 'ENOENT':
       return 'there is no such socket (is musterd running?)';
     case 'ECONNREFUSED':
@@ -73,21 +69,13 @@ function explain(endpoint: Endpoint, cause: unknown): string {
     case 'EPIPE':
       return endpoint.type === 'unix' ? 'the connection was cut' : resetText;
     default:
-      return cause instanceof Error || hasMessage(cause) ? cause.message : String(cause);
+      return messageOf(cause);
   }
 }
 
 const resetText = 'the connection was cut (does it want https and a client certificate?)';
 
 // In a `vm` context, as in jest, errors of Node itself are not `instanceof Error`.
-function hasMessage(value: unknown): value is { message: string } {
-  return (
-    typeof value === 'object' &&
-    value !== null &&
-    'message' in value &&
-    typeof value.message === 'string'
-  );
-}
 
 /** The TLS settings of a client. The values are PEM texts, not file names. */
 export interface ClientTls extends Pick<ConnectionOptions, 'checkServerIdentity'> {

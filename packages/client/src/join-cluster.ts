@@ -1,5 +1,5 @@
 import type { DetailedPeerCertificate } from 'node:tls';
-import { InvalidInputError, MusterError } from '@muster/core';
+import { errorCodeOf, InvalidInputError, MusterError } from '@muster/core';
 import type { JoiningMachine, IssuedCertificates } from '@muster/protocol';
 import {
   apiPort,
@@ -11,7 +11,7 @@ import {
   serverUrl,
 } from '@muster/trust';
 import { createApiClient } from './client.ts';
-import { nodeErrorCodeOf, parseEndpoint, unreachableError, UnreachableError } from './endpoint.ts';
+import { parseEndpoint, unreachableError, UnreachableError } from './endpoint.ts';
 import type { ClientTls } from './endpoint.ts';
 import { fetchServerTime } from './server-time.ts';
 
@@ -54,7 +54,7 @@ export async function joinCluster(options: JoinOptions): Promise<IssuedCertifica
       ...(details === undefined ? {} : { details }),
     });
   } catch (error) {
-    const code = error instanceof UnreachableError ? nodeErrorCodeOf(error.cause) : '';
+    const code = error instanceof UnreachableError ? errorCodeOf(error.cause) : '';
     if (code !== 'CERT_NOT_YET_VALID' && code !== 'CERT_HAS_EXPIRED') throw error;
     const time = await fetchServerTime(url);
     const there = time === null ? 'an unknown time' : new Date(time).toISOString();
@@ -131,7 +131,7 @@ async function findServer(
       if (!(failure instanceof UnreachableError)) failure = error;
     }
   }
-  if (!(failure instanceof UnreachableError) || nodeErrorCodeOf(failure.cause) !== 'ECONNREFUSED')
+  if (!(failure instanceof UnreachableError) || errorCodeOf(failure.cause) !== 'ECONNREFUSED')
     throw failure;
   const hint = 'a server listens only at the address that "musterctl list-machines" shows';
   throw new UnreachableError(`${failure.message}; ${hint}`, { cause: failure.cause });

@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http';
+import { tryOrNull } from '@muster/core';
 import type { ErrorBody } from '@muster/protocol';
 import { ApiError } from './api-error.ts';
 import { UnreachableError } from './endpoint.ts';
@@ -41,12 +42,7 @@ export function parseErrorBody(status: number, text: string): ErrorBody {
   const message = `musterd answered with status ${status} and no explanation`;
   const unexplained = { error: { code: 'unknown', message } };
   if (!text.startsWith('{"error":{')) return unexplained;
-  try {
-    const body: ErrorBody = JSON.parse(text);
-    return body;
-  } catch {
-    return unexplained;
-  }
+  return tryOrNull((): ErrorBody => JSON.parse(text)) ?? unexplained;
 }
 
 /** @throws {UnreachableError} when the text is not JSON: another program may have answered */

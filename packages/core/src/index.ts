@@ -11,6 +11,8 @@ export {
   ConflictError,
   CredentialNotSetError,
   DuplicateMachineError,
+  errorCodeOf,
+  fallbackOnError,
   HostUnitError,
   InvalidInputError,
   messageOf,
@@ -19,9 +21,11 @@ export {
   StoreFullError,
   StoreUnavailableError,
   StoreUntrustedError,
+  succeeds,
   SystemdRefusedError,
   SystemdUnavailableError,
   TextEncodingError,
+  tryOrNull,
   UnitFileSyntaxError,
 } from './runtime/errors.ts';
 export { groupBy } from './runtime/group-by.ts';
@@ -321,6 +325,7 @@ export {
   optionValues,
   tryParseUnitFile,
   parseUnitFile,
+  parseUnitFileOrError,
   serializeUnitFile,
 } from './unit-file/parser.ts';
 export type { UnitFile, UnitOption } from './unit-file/parser.ts';

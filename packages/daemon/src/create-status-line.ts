@@ -1,6 +1,5 @@
 import type { OfflineStart } from '@muster/agent';
-import { MusterError } from '@muster/core';
-import type { Registry } from '@muster/registry';
+import { snapshotOrNull } from '@muster/core';
 import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext, StatusLineSources } from './daemon-context.ts';
 import { StatusLine, formatStatusLine } from './service-manager/status-line.ts';
@@ -26,7 +25,8 @@ export function createStatusLine(
     isLeading: status.isLeading,
     isRegistered: registry.agent.session() !== null,
     store: storeState(),
-    units: countUnits(registry),
+    // The number is unknown while etcd is not trusted, or has never been read.
+    units: snapshotOrNull(registry.agent)?.assignments.length ?? null,
     unitsWithoutStore: offlineStart.units(),
     refusal: admission.refusal,
     lostAddress: running.machine.lostAddress,
@@ -38,14 +38,4 @@ export function createStatusLine(
   registry.agent.onChange(status.changed);
   offlineStart.onChange(status.changed);
   return line;
-}
-
-/** Returns null if the number is unknown, because etcd is not trusted or has never been read. */
-function countUnits({ agent }: Registry): number | null {
-  try {
-    return agent.snapshot().assignments.length;
-  } catch (error) {
-    if (error instanceof MusterError) return null;
-    throw error;
-  }
 }

@@ -1,5 +1,5 @@
 import { Socket } from 'node:net';
-import { formatTimeSpan } from '@muster/core';
+import { formatTimeSpan, succeeds } from '@muster/core';
 import type { Environment } from '@muster/host';
 import { startProgram } from '@muster/systemd';
 import { toShortLine } from './short-line.ts';
@@ -60,9 +60,6 @@ export function runShellCommand(
 }
 
 function killGroup(pid: number): void {
-  try {
-    process.kill(-pid, 'SIGKILL');
-  } catch {
-    // The process group has already exited.
-  }
+  // This fails if the process group has already exited.
+  succeeds(() => process.kill(-pid, 'SIGKILL'));
 }

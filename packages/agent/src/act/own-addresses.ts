@@ -1,4 +1,4 @@
-import { groupBy, MusterError, unitDnsNames } from '@muster/core';
+import { fallbackOnError, groupBy, MusterError, snapshotOrNull, unitDnsNames } from '@muster/core';
 import type { Address, Clock, Revision, Unsubscribe, WatchedRecords } from '@muster/core';
 import { backendsByRoute, routeKey, activeBackends } from '@muster/core/routes';
 import type { Route, RouteBackend } from '@muster/core/routes';
@@ -63,12 +63,7 @@ export class AddressRecordWatcher {
 
   /** Returns whether the records are at least as new as this revision. It may have to ask etcd. */
   async isAsNewAs(revision: Revision): Promise<boolean> {
-    try {
-      return await this.#watched.isCompleteTo(revision);
-    } catch (error) {
-      if (error instanceof MusterError) return false;
-      throw error;
-    }
+    return this.#watched.isCompleteTo(revision).catch(fallbackOnError(MusterError, false));
   }
 
   /** Tracks those of the serving units whose address is published, and forgets all other units. */
@@ -106,12 +101,7 @@ export class AddressRecordWatcher {
   }
 
   #records(): Records | null {
-    try {
-      return this.#watched.snapshot().records;
-    } catch (error) {
-      if (error instanceof MusterError) return null;
-      throw error;
-    }
+    return snapshotOrNull(this.#watched)?.records ?? null;
   }
 }
 

@@ -1,6 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
+import { succeeds, tryOrNull } from '@muster/core';
 import type { RouteCertificate } from '@muster/core/routes';
 
 const maxCertificates = 20;
@@ -66,14 +67,10 @@ function readParts(text: string): { key: KeyObject; certificates: X509Certificat
   if (chain.length === 0) return `has no certificate: ${both}`;
   if (chain.length > maxCertificates)
     return `has more than ${maxCertificates} certificates: give only the chain of its key`;
-  try {
-    return {
-      key: createPrivateKey(key),
-      certificates: chain.map((pem) => new X509Certificate(pem)),
-    };
-  } catch {
-    return damaged;
-  }
+  const read = (pem: string): X509Certificate => new X509Certificate(pem);
+  return (
+    tryOrNull(() => ({ key: createPrivateKey(key), certificates: chain.map(read) })) ?? damaged
+  );
 }
 
 /** Splitting at commas is safe, because Node escapes a comma inside a name. */
@@ -91,10 +88,5 @@ function chainOf(leaf: X509Certificate, all: readonly X509Certificate[]): string
 }
 
 function isLoadable(pem: string): boolean {
-  try {
-    createSecureContext({ key: pem, cert: pem, ciphers: securityLevel });
-    return true;
-  } catch {
-    return false;
-  }
+  return succeeds(() => createSecureContext({ key: pem, cert: pem, ciphers: securityLevel }));
 }

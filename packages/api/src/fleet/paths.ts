@@ -1,3 +1,4 @@
+import { tryOrNull } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import type { EndpointAccessRule } from '../http/permission.ts';
 
@@ -21,7 +22,7 @@ export type ParsedFleetPath =
  */
 export function resolveFleetPath(path: string): ParsedFleetPath | null {
   if (path === '/') return { type: 'prefix' };
-  const decoded = decode(path);
+  const decoded = tryOrNull(() => decodeURIComponent(path));
   if (decoded === null) {
     const isOurs = prefixes.some((prefix) => path.startsWith(`${prefix}/`));
     return isOurs
@@ -74,14 +75,6 @@ function resourceAt(rest: string): ParsedFleetPath {
   if (collection === 'units') return { type: 'unit', name };
   if (collection === 'state') return { type: 'state', name };
   return { type: 'nothing' };
-}
-
-function decode(path: string): string | null {
-  try {
-    return decodeURIComponent(path);
-  } catch {
-    return null;
-  }
 }
 
 /** Removes empty, `.` and `..` segments. A slash at the end stays. */

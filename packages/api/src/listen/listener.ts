@@ -13,7 +13,7 @@ import type { Stats } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import type { Server, Socket } from 'node:net';
 import path from 'node:path';
-import { InvalidInputError, messageOf } from '@muster/core';
+import { InvalidInputError, messageOf, succeeds } from '@muster/core';
 import { formatListenAddress } from './listen-address.ts';
 import type { ListenAddress } from './listen-address.ts';
 
@@ -185,12 +185,8 @@ function listenPrivately(server: Server, socketPath: string): void {
  */
 function keepingFile(socketPath: string, close: () => void): void {
   const kept = `${socketPath}.kept-${process.pid}`;
-  try {
-    linkSync(socketPath, kept);
-  } catch {
-    // There is no file at this path, or the link cannot be created.
-    return close();
-  }
+  // Linking fails if there is no file at this path, or the link cannot be created.
+  if (!succeeds(() => linkSync(socketPath, kept))) return close();
   close();
   renameSync(kept, socketPath);
 }

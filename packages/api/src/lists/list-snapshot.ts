@@ -1,4 +1,4 @@
-import { linkSignals } from '@muster/core';
+import { linkSignals, tryOrNull } from '@muster/core';
 import type { Clock, ClusterSnapshot, ClusterView } from '@muster/core';
 import { longPollTimeoutMs } from '@muster/protocol';
 import type { HttpExchange } from '../http/exchange.ts';
@@ -48,9 +48,5 @@ export async function waitForView(
 
 /** Returns Infinity if there is no snapshot, which ends the wait so that the error is reported. */
 function revisionOf(view: ClusterView): number {
-  try {
-    return view.snapshot().revision;
-  } catch {
-    return Infinity;
-  }
+  return tryOrNull(() => view.snapshot().revision) ?? Infinity;
 }

@@ -1,3 +1,4 @@
+import { tryOrNull } from '@muster/core';
 import type { ClusterSnapshot, ClusterView, Revision } from '@muster/core';
 import type { MachineForgottenBody, MachinesDeclaredLostBody } from '@muster/protocol';
 import type { WriteContext } from '../http/context.ts';
@@ -117,11 +118,7 @@ function isMissed({ notify, notified, gone }: ClusterSnapshot, machine: string):
 
 /** Whether the record of the loss is gone. False while there is no snapshot. */
 function isLossRemoved(view: ClusterView, machine: string): boolean {
-  try {
-    return !view.snapshot().losses.has(machine);
-  } catch {
-    return false;
-  }
+  return tryOrNull(() => view.snapshot().losses.has(machine)) === false;
 }
 
 function presentError(machine: string, { machines }: ClusterSnapshot): HttpError {

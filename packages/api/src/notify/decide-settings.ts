@@ -1,4 +1,4 @@
-import { checkUnitName, InvalidInputError } from '@muster/core';
+import { checkUnitName, InvalidInputError, succeeds } from '@muster/core';
 import type { ClusterSnapshot, AlertSettingsRegistry, Origin } from '@muster/core';
 import type { AlertSettingsPatch } from '@muster/protocol';
 
@@ -47,13 +47,8 @@ function assertUrl(what: string, text: string): void {
 
 /** Node decodes the user and the password for each call, and fails if it cannot. */
 function assertLogin(what: string, { username, password }: URL): void {
-  try {
-    decodeURIComponent(`${username}:${password}`);
-  } catch {
-    throw new InvalidInputError(
-      `the user or password of the ${what} has a bare %: write it as %25`,
-    );
-  }
+  if (succeeds(() => decodeURIComponent(`${username}:${password}`))) return;
+  throw new InvalidInputError(`the user or password of the ${what} has a bare %: write it as %25`);
 }
 
 function assertService(name: string, units: ClusterSnapshot['units']): void {

@@ -6,7 +6,7 @@ import type {
   Revision,
   UnitRegistry,
 } from '@muster/core';
-import { messageOf, realTimer, withTimeout } from '@muster/core';
+import { fallbackOnError, messageOf, realTimer, withTimeout } from '@muster/core';
 import { mayHaveTrees } from '@muster/core/files';
 import {
   isRestorePending,
@@ -320,8 +320,6 @@ async function destroyDuringHold(
       request.destroy === true ||
       (starting.has(name) && !waiting.has(name) && !predecessors.has(name)),
   );
-  await destroyUnits(units, names, origin).catch((error: unknown) => {
-    // The restore was accepted meanwhile. The revision is stored, so the leader destroys the units.
-    if (!(error instanceof RestoreHeldError)) throw error;
-  });
+  // If the restore was accepted meanwhile, the leader destroys the units for the stored revision.
+  await destroyUnits(units, names, origin).catch(fallbackOnError(RestoreHeldError, null));
 }

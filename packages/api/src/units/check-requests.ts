@@ -1,8 +1,8 @@
 import {
+  parseUnitFileOrError,
   unitFactsOf,
   hashUnitFile,
   OptionSizeLimiter,
-  parseUnitFile,
   parseUnitName,
   serializeUnitFile,
   templateOf,
@@ -87,13 +87,9 @@ function likenessOf(name: string, parsed: Parsed | UnitFileSyntaxError): string 
 }
 
 function parse(text: string): Parsed | UnitFileSyntaxError {
-  try {
-    const file = parseUnitFile(text);
-    return { file, content: { hash: hashUnitFile(file), text: serializeUnitFile(file) } };
-  } catch (error) {
-    if (error instanceof UnitFileSyntaxError) return error;
-    throw error;
-  }
+  const file = parseUnitFileOrError(text);
+  if (file instanceof UnitFileSyntaxError) return file;
+  return { file, content: { hash: hashUnitFile(file), text: serializeUnitFile(file) } };
 }
 
 /**

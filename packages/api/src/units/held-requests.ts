@@ -1,3 +1,4 @@
+import { fallbackOnError } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
 import { RestoreHeldError } from '@muster/core/recovery';
 import type { CheckedUnitRequest } from './decide-unit-write.ts';
@@ -19,11 +20,6 @@ function onlyStops({ content, replace, restart, stop, desiredState }: CheckedUni
 export async function restoreHoldField(
   registry: UnitRegistry,
 ): Promise<{ readonly isHeld?: true }> {
-  try {
-    await registry.assertNotHeld();
-    return {};
-  } catch (error) {
-    if (error instanceof RestoreHeldError) return { isHeld: true };
-    throw error;
-  }
+  const ifHeld = fallbackOnError(RestoreHeldError, { isHeld: true } as const);
+  return registry.assertNotHeld().then(() => ({}), ifHeld);
 }

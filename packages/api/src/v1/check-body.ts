@@ -2,7 +2,7 @@ import type { TObject, TSchema } from '@sinclair/typebox';
 import { Errors, ValueErrorType } from '@sinclair/typebox/errors';
 import type { ValueError } from '@sinclair/typebox/errors';
 import { Check } from '@sinclair/typebox/value';
-import { InvalidInputError } from '@muster/core';
+import { fallbackOnError, InvalidInputError } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import type { BodyOf, ValidationMessages } from '@muster/protocol/schemas/schema';
 import type { HttpExchange } from '../http/exchange.ts';
@@ -155,9 +155,6 @@ export async function readSecretBody<S extends TSchema>(
   schema: S,
   maxBytes: number,
 ): Promise<BodyOf<S> | null> {
-  const body = await readJson(exchange, maxBytes).catch((error: unknown) => {
-    if (error instanceof InvalidInputError) return null;
-    throw error;
-  });
+  const body = await readJson(exchange, maxBytes).catch(fallbackOnError(InvalidInputError, null));
   return matchesSchema(schema, body) ? body : null;
 }

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { checkBackup, createBackupEncryption } from '@muster/backup';
 import type { CheckedBackup } from '@muster/backup';
 import { UnreachableError } from '@muster/client';
-import { formatBytes, InvalidInputError } from '@muster/core';
+import { formatBytes, InvalidInputError, succeeds } from '@muster/core';
 import { exitStatus, CommandFailedError, UsageError } from '../args/errors.ts';
 import { describeFsError } from '../args/file-problem.ts';
 import { throwUpgradeHint } from '../connection/api-errors.ts';
@@ -112,11 +112,8 @@ function assertFree(path: string, force: boolean): void {
 function removeAtEnd(path: string, terminal: Terminal): () => void {
   const cleanUp = (): void => {
     for (const signal of signals) process.off(signal, onSignal);
-    try {
-      rmSync(path, { force: true });
-    } catch {
-      // Ignore this error: it means that creating the file failed, which is reported instead.
-    }
+    // This fails only if creating the file has failed, which is reported instead.
+    succeeds(() => rmSync(path, { force: true }));
   };
   const onSignal = (): void => {
     cleanUp();

@@ -4,7 +4,7 @@ import { homedir } from 'node:os';
 import path from 'node:path';
 import type { Command, Option } from 'commander';
 import type { ApiClient } from '@muster/client';
-import { unitTypes } from '@muster/core';
+import { tryOrNull, unitTypes } from '@muster/core';
 import { implicitShowCommand } from '../args/normalize-arguments.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { verbPath } from '../help/help.ts';
@@ -237,18 +237,15 @@ function filesLike(typed: string, kind: Completions['files']): string[] {
   const isWanted = (name: string): boolean =>
     kind === 'file' || unitTypes.some((type) => name.endsWith(`.${type}`));
   const real = directory.replace(/^~(?=\/)/, homedir());
-  try {
-    return readdirSync(path.resolve(real), { withFileTypes: true })
+  // A missing or unreadable directory simply offers no completions.
+  const list = (): string[] =>
+    readdirSync(path.resolve(real), { withFileTypes: true })
       .filter(({ name }) => name.startsWith(begin) && (begin !== '' || !name.startsWith('.')))
       .flatMap((entry) => {
         if (isDirectory(real, entry)) return [`${directory}${entry.name}/`];
         return isWanted(entry.name) ? [`${directory}${entry.name}`] : [];
-      })
-      .sort();
-  } catch {
-    // A missing or unreadable directory simply offers no completions.
-    return [];
-  }
+      });
+  return tryOrNull(list)?.sort() ?? [];
 }
 
 function isDirectory(parent: string, entry: Dirent): boolean {

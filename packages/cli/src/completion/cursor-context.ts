@@ -1,3 +1,4 @@
+import { tryOrNull } from '@muster/core';
 import type { Command, Option } from 'commander';
 import { verbSynonyms } from '../args/habits.ts';
 import {
@@ -136,7 +137,10 @@ class LineParser {
     if (synonym !== undefined) return synonym.forEach((verb) => this.#readVerb(verb));
     const implied = implicitShowCommand(this.#command, word);
     if (implied !== null) this.#operands.push(word);
-    const verb = implied ?? verbOf(this.#command, word);
+    // An ambiguous abbreviation throws, and leaves nothing to complete.
+    const verb =
+      implied ??
+      tryOrNull(() => findSubcommand(this.#command, expandVerbPrefix(this.#command, word)));
     if (verb === null) this.#isVerbUnknown = true;
     else this.#command = verb;
   }
@@ -155,13 +159,4 @@ function isFlag(word: string): boolean {
 
 function takesValue(option: Option | undefined): boolean {
   return option !== undefined && (option.required || option.optional);
-}
-
-function verbOf(command: Command, word: string): Command | null {
-  try {
-    return findSubcommand(command, expandVerbPrefix(command, word));
-  } catch {
-    // The abbreviated verb is ambiguous, so there is nothing to complete.
-    return null;
-  }
 }

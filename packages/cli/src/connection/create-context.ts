@@ -2,6 +2,7 @@ import { userInfo } from 'node:os';
 import type { Command } from 'commander';
 import { createApiClient } from '@muster/client';
 import type { ApiClient, ApiClientOptions, ConnectionTarget } from '@muster/client';
+import { tryOrNull } from '@muster/core';
 import { caFingerprintOf } from '@muster/trust';
 import { UsageError } from '../args/errors.ts';
 import type { ConnectOptions, CommandContext } from './context.ts';
@@ -92,12 +93,8 @@ function optionsOf(program: Command, connectOptions?: ConnectOptions): GlobalOpt
 function userName(environment: CommandContext['environment']): string {
   const behindSudo = environment['SUDO_USER'];
   if (behindSudo !== undefined) return behindSudo;
-  try {
-    return userInfo().username;
-  } catch {
-    // The user has no entry in passwd(5), which is common in containers.
-    return `uid-${process.getuid?.() ?? 'unknown'}`;
-  }
+  // A user without an entry in passwd(5) is common in containers.
+  return tryOrNull(() => userInfo().username) ?? `uid-${process.getuid?.() ?? 'unknown'}`;
 }
 
 /**

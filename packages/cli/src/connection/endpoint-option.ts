@@ -1,7 +1,7 @@
 import { accessSync, constants, existsSync } from 'node:fs';
 import path from 'node:path';
 import type { ClientTls } from '@muster/client';
-import { decodeLeniently } from '@muster/core';
+import { decodeLeniently, succeeds } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
 import { describeFsError } from '../args/file-problem.ts';
 import type { ProgramName } from '../args/program-name.ts';
@@ -84,12 +84,7 @@ export function localApiSocket(): string | null {
 }
 
 function mayUse(endpoint: string): boolean {
-  try {
-    accessSync(endpoint.slice('unix:'.length), constants.W_OK);
-    return true;
-  } catch {
-    return false;
-  }
+  return succeeds(() => accessSync(endpoint.slice('unix:'.length), constants.W_OK));
 }
 
 /** Returns a socket of the system's musterd, or of the user's own if only that one can be used. */

@@ -3,6 +3,7 @@ import { homedir } from 'node:os';
 import path from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { ConnectionTarget } from '@muster/client';
+import { succeeds, tryOrNull } from '@muster/core';
 import type { IssuedCertificates } from '@muster/protocol';
 import {
   certificateExpiryOf,
@@ -50,15 +51,10 @@ export function savedClusterNames(environment: Environment): string[] {
 
 /** Returns null if no cluster is selected, or its directory was removed. */
 export function selectedCluster(environment: Environment): string | null {
-  try {
-    const name = readFileWithLimit(path.join(configDirectory(environment), 'context'))
-      .toString()
-      .trim();
-    return name !== '' && existsSync(loginDirectory(name, environment)) ? name : null;
-  } catch {
-    // Service accounts often have no home directory, or no permission to read it.
-    return null;
-  }
+  // Service accounts often have no home directory, or no permission to read it.
+  const read = () => readFileWithLimit(path.join(configDirectory(environment), 'context'));
+  const name = tryOrNull(read)?.toString().trim() ?? '';
+  return name !== '' && existsSync(loginDirectory(name, environment)) ? name : null;
 }
 
 export function selectCluster(name: string, environment: Environment): void {
@@ -98,13 +94,10 @@ export function readLogin(cluster: string, environment: Environment): Login {
 
 /** Checks whether the directory already holds keys or certificates of another cluster. */
 export function hasOtherClusterKeys(directory: string, fingerprint: string): boolean {
-  try {
-    return (
-      caFingerprintOf(readFileWithLimit(path.join(directory, 'ca.pem')).toString()) !== fingerprint
-    );
-  } catch {
-    return ['ca.pem', 'cert.pem', 'key.pem'].some((name) => existsSync(path.join(directory, name)));
-  }
+  const file = path.join(directory, 'ca.pem');
+  const stored = tryOrNull(() => caFingerprintOf(readFileWithLimit(file).toString()));
+  if (stored !== null) return stored !== fingerprint;
+  return ['ca.pem', 'cert.pem', 'key.pem'].some((name) => existsSync(path.join(directory, name)));
 }
 
 /** The CA is written first, so that a login that was interrupted can be repeated. */
@@ -195,9 +188,7 @@ export function assertLoginNotExpired({ directory, tls }: Login): void {
 }
 
 function saveServers({ directory, servers }: Login, urls: readonly string[]): void {
-  try {
-    if (urls.join() !== servers.join()) writeUrlFile(path.join(directory, 'servers'), urls);
-  } catch {
-    // Ignore write errors: the directory may be read-only, and the old server list still works.
-  }
+  // Ignore write errors: the directory may be read-only, and the old server list still works.
+  if (urls.join() !== servers.join())
+    succeeds(() => writeUrlFile(path.join(directory, 'servers'), urls));
 }

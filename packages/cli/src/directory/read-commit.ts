@@ -1,5 +1,6 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { basename, dirname, isAbsolute } from 'node:path';
+import { tryOrNull } from '@muster/core';
 import { findRepositoryRoot } from './disk-tree.ts';
 import { hasUnitType, musterYamlFileName } from './file-names.ts';
 
@@ -81,11 +82,7 @@ function isChange(entry: string): boolean {
 
 /** Resolves the paths. Returns none if one is missing, which `readUnitDirectories` reports. */
 function realPaths(paths: readonly string[]): string[] {
-  try {
-    return paths.map((path) => realpathSync.native(path));
-  } catch {
-    return [];
-  }
+  return tryOrNull(() => paths.map((path) => realpathSync.native(path))) ?? [];
 }
 
 /** Returns the output, or null if git is missing or fails. */

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { shortList } from '@muster/core';
+import { shortList, tryOrNull } from '@muster/core';
 import { compareByCodeUnit, hasUnitType } from './file-names.ts';
 import type { DirectoryEntry, FileSystemReader } from './file-tree.ts';
 
@@ -29,13 +29,8 @@ export function subdirectoryHint(directories: readonly string[], tree: FileSyste
 }
 
 function entriesOf(directory: string, tree: FileSystemReader): DirectoryEntry[] {
-  try {
-    return tree
-      .list(directory)
-      .filter(({ name }) => !name.startsWith('.'))
-      .sort((a, b) => compareByCodeUnit(a.name, b.name));
-  } catch {
-    // A directory that cannot be read is left out of the hint.
-    return [];
-  }
+  // A directory that cannot be read is left out of the hint.
+  return (tryOrNull(() => tree.list(directory)) ?? [])
+    .filter(({ name }) => !name.startsWith('.'))
+    .sort((a, b) => compareByCodeUnit(a.name, b.name));
 }

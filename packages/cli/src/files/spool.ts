@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { accessSync, constants, openSync, readSync, unlinkSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { succeeds } from '@muster/core';
 import { describeFsError } from '../args/file-problem.ts';
 import { readChunkBytes } from './listing.ts';
 import { FileSourceError } from './local-tree.ts';
@@ -44,12 +45,8 @@ export class SpoolFile {
 
 /** Prefers /var/tmp unless TMPDIR is set, because /tmp is often kept in memory. */
 function folder(): string {
-  try {
-    accessSync('/var/tmp', constants.W_OK);
-    return process.env['TMPDIR'] === undefined ? '/var/tmp' : tmpdir();
-  } catch {
-    return tmpdir();
-  }
+  const isWritable = succeeds(() => accessSync('/var/tmp', constants.W_OK));
+  return isWritable && process.env['TMPDIR'] === undefined ? '/var/tmp' : tmpdir();
 }
 
 function openNameless(): number {

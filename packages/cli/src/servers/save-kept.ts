@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { checkUnitName, groupBy, hashUnitFile, tryParseUnitFile } from '@muster/core';
+import { checkUnitName, groupBy, hashUnitFile, tryOrNull, tryParseUnitFile } from '@muster/core';
 import type { RestoreStatusBody } from '@muster/protocol';
 import { CommandFailedError } from '../args/errors.ts';
 import { describeFsError } from '../args/file-problem.ts';
@@ -108,9 +108,5 @@ function writeOnce(file: string, text: string): string | null {
 }
 
 function hasText(file: string, text: string): boolean {
-  try {
-    return readFileSync(file, 'utf8') === text;
-  } catch {
-    return false;
-  }
+  return tryOrNull(() => readFileSync(file, 'utf8')) === text;
 }

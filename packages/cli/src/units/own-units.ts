@@ -1,17 +1,13 @@
 import { readFileSync } from 'node:fs';
-import { isUnitType, parseUnitName } from '@muster/core';
+import { isUnitType, parseUnitName, tryOrNull } from '@muster/core';
 
 /**
  * Returns the systemd units that this process runs in. The program must not wait for them: a unit
  * whose `ExecStopPost=` runs `musterctl destroy` on itself ends only after musterctl.
  */
 export function unitsOfThisProcess(): ReadonlySet<string> {
-  try {
-    return parseCgroupUnits(readFileSync('/proc/self/cgroup', 'utf8'));
-  } catch {
-    // Without cgroups there is no systemd unit that could be waiting for this process.
-    return new Set();
-  }
+  // Without cgroups there is no systemd unit that could be waiting for this process.
+  return tryOrNull(() => parseCgroupUnits(readFileSync('/proc/self/cgroup', 'utf8'))) ?? new Set();
 }
 
 /** Extracts unit names from /proc/PID/cgroup, whose lines are `ID:CONTROLLERS:PATH`. */

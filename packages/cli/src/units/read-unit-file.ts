@@ -4,7 +4,7 @@ import {
   decodeText,
   embeddedQuadletOptions,
   mayBeQuadlet,
-  parseUnitFile,
+  parseUnitFileOrError,
   quadletTypeOf,
   serializeUnitFile,
   TextEncodingError,
@@ -24,7 +24,7 @@ import { quadletPlaceholderOptions } from '../directory/quadlet-files.ts';
 export function readUnitFile(file: string): string {
   const text = readText(file);
   if (quadletTypeOf(file) === null && !mayBeQuadlet(text)) return text;
-  const own = parse(text);
+  const own = parseUnitFileOrError(text);
   // A syntax error is reported later, when the text is validated.
   if (own instanceof UnitFileSyntaxError) return text;
   const options = [
@@ -37,22 +37,13 @@ export function readUnitFile(file: string): string {
 function readNamed(file: string): UnitFile | undefined {
   if (!existsSync(file)) return undefined;
   const text = readText(file);
-  const parsed = parse(text);
+  const parsed = parseUnitFileOrError(text);
   if (parsed instanceof UnitFileSyntaxError) {
     throw new UsageError(`${file}:${parsed.line}: ${parsed.reason}`);
   }
   const options = [...parsed.options, ...quadletPlaceholderOptions(file, text, parsed.options)];
   if (options.length === 0) throw new UsageError(`${file} is empty: it needs at least its section`);
   return { options };
-}
-
-function parse(text: string): UnitFile | UnitFileSyntaxError {
-  try {
-    return parseUnitFile(text);
-  } catch (error) {
-    if (error instanceof UnitFileSyntaxError) return error;
-    throw error;
-  }
 }
 
 function readText(file: string): string {

@@ -5,6 +5,7 @@ import {
   optionsWithLineNumbers,
   parseUnitName,
   serializeUnitFile,
+  tryOrNull,
   tryParseUnitFile,
 } from '@muster/core';
 import { treesNamedIn } from '@muster/core/files';
@@ -408,12 +409,8 @@ function placeOf({ name, line, reason }: Problem, source: UnitArgumentSource | u
 
 /** Rereads a file to find an error's line. Returns null if it has become unreadable or invalid. */
 function textIfValid(path: string): string | null {
-  try {
-    const text = decodeText(readFileWithLimit(path));
-    return tryParseUnitFile(text) && text;
-  } catch {
-    return null;
-  }
+  const text = tryOrNull(() => decodeText(readFileWithLimit(path)));
+  return tryParseUnitFile(text) && text;
 }
 
 function isAboutFile({ code }: Problem): boolean {

@@ -3,6 +3,7 @@ import { existsSync, lstatSync, unlinkSync } from 'node:fs';
 import { connect } from 'node:net';
 import type { Server } from 'node:net';
 import { dirname } from 'node:path';
+import { errorCodeOf } from '@muster/core';
 import { CommandFailedError } from '../args/errors.ts';
 import { describeFsError } from '../args/file-problem.ts';
 
@@ -42,16 +43,12 @@ async function isAbandoned(path: string): Promise<boolean> {
     await once(probe, 'connect');
     return false;
   } catch (error) {
-    return hasCode(error, 'ECONNREFUSED');
+    return errorCodeOf(error) === 'ECONNREFUSED';
   } finally {
     probe.destroy();
   }
 }
 
 function reasonOf(error: unknown): string {
-  return hasCode(error, 'EADDRINUSE') ? 'it is in use' : describeFsError(error).text;
-}
-
-function hasCode(error: unknown, code: string): boolean {
-  return error instanceof Error && 'code' in error && error.code === code;
+  return errorCodeOf(error) === 'EADDRINUSE' ? 'it is in use' : describeFsError(error).text;
 }

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import type { Digest, TreeSize } from '../model/tree.ts';
-import { InvalidInputError } from '../runtime/errors.ts';
+import { InvalidInputError, tryOrNull } from '../runtime/errors.ts';
 
 export const treeLimits = {
   entries: 200_000,
@@ -127,13 +127,9 @@ function entryOf(line: string, index: number): ManifestEntry {
 }
 
 function fieldsOf(line: string): readonly unknown[] {
-  try {
-    // No valid entry is this long, and a long nested line could make the parser use much memory.
-    const fields: unknown = line.length < 64 * 1024 ? JSON.parse(line) : null;
-    return Array.isArray(fields) ? fields : [];
-  } catch {
-    return [];
-  }
+  // No valid entry is this long, and a long nested line could make the parser use much memory.
+  const fields: unknown = line.length < 64 * 1024 ? tryOrNull(() => JSON.parse(line)) : null;
+  return Array.isArray(fields) ? fields : [];
 }
 
 function checked(entries: readonly ManifestEntry[], encoded: Uint8Array, digest: Digest): Manifest {

@@ -186,7 +186,7 @@ export function untilSnapshot(
 }
 
 /** Returns the snapshot, or null while the view is unreadable. `onChange` fires on recovery. */
-export function snapshotOrNull(view: View): ClusterSnapshot | null {
+export function snapshotOrNull<T>(view: { snapshot(): T }): T | null {
   try {
     return view.snapshot();
   } catch (error) {

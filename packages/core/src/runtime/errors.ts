@@ -115,3 +115,30 @@ export function messageOf(error: unknown): string {
   const hasMessage = typeof error === 'object' && error !== null && 'message' in error;
   return String(hasMessage ? error.message : error);
 }
+
+/** Returns the `code` of anything that was thrown, such as `ENOENT`, or '' if it has none. */
+export function errorCodeOf(error: unknown): string {
+  return typeof error === 'object' && error !== null && 'code' in error ? String(error.code) : '';
+}
+
+/** Returns the result of a synchronous call, or null if it throws, whatever the reason is. */
+export function tryOrNull<T>(attempt: () => T): T | null {
+  try {
+    return attempt();
+  } catch {
+    return null;
+  }
+}
+
+/** Makes a synchronous call, and returns false if it throws, whatever the reason is. */
+export function succeeds(attempt: () => unknown): boolean {
+  return tryOrNull(() => void attempt()) !== null;
+}
+
+/** Returns a function for `catch` that turns an error of this class into `value`. */
+export function fallbackOnError<T>(type: abstract new (...args: never[]) => Error, value: T) {
+  return (error: unknown): T => {
+    if (error instanceof type) return value;
+    throw error;
+  };
+}

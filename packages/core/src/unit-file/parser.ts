@@ -262,10 +262,16 @@ function excerpt(text: string): string {
 
 /** Parses a stored file. Null if it is missing or has a syntax error, which others report. */
 export function tryParseUnitFile(text: string | null | undefined): UnitFile | null {
+  const file = text == null ? null : parseUnitFileOrError(text);
+  return file instanceof UnitFileSyntaxError ? null : file;
+}
+
+/** Like `parseUnitFile`, but it returns a syntax error instead of throwing it. */
+export function parseUnitFileOrError(text: string): UnitFile | UnitFileSyntaxError {
   try {
-    return text == null ? null : parseUnitFile(text);
+    return parseUnitFile(text);
   } catch (error) {
-    if (error instanceof UnitFileSyntaxError) return null;
+    if (error instanceof UnitFileSyntaxError) return error;
     throw error;
   }
 }

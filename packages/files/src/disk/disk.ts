@@ -1,6 +1,6 @@
 import { Worker } from 'node:worker_threads';
 import type { MessagePort } from 'node:worker_threads';
-import { Mutex } from '@muster/core';
+import { errorCodeOf, Mutex } from '@muster/core';
 import { createDiskOperations } from './operations.ts';
 import type { DiskOperations } from './operations.ts';
 
@@ -118,6 +118,5 @@ export function* splitDiskBatches<T>(items: readonly T[], size = 1_000): Generat
 }
 
 export function hasErrorCode(error: unknown, ...codes: readonly string[]): boolean {
-  const isCoded = typeof error === 'object' && error !== null && 'code' in error;
-  return isCoded && codes.includes(String(error.code));
+  return codes.includes(errorCodeOf(error));
 }

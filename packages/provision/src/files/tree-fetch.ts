@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { linkSignals, MusterError } from '@muster/core';
+import { errorCodeOf, linkSignals, MusterError, tryOrNull } from '@muster/core';
 import type { Clock } from '@muster/core';
 import { FilesMismatchError, FilesUnavailableError, treeLimits } from '@muster/core/files';
 import type {
@@ -138,7 +138,7 @@ export class TreeDownloader {
       const { isTooSlow } = watch;
       if (!isTooSlow && !('error' in fault) && !(error instanceof FilesMismatchError)) throw error;
       const err = fault.error ?? error;
-      if (err instanceof Error && 'code' in err && err.code === 'busy') return 'busy';
+      if (errorCodeOf(err) === 'busy') return 'busy';
       if (isTooSlow && watch.totalBytes > 0) this.#slow.add(machine);
       if (source.hasCopy) observer?.failed('holder');
       const fields = { tree: this.#digest, machine, ...(isTooSlow ? { isTooSlow } : { err }) };
@@ -155,12 +155,9 @@ export class TreeDownloader {
   }
 
   #countFiles(): number {
-    try {
-      return this.#parts.registry.snapshot().trees.get(this.#digest)?.files ?? 0;
-    } catch {
-      // The trees' records have not been read from etcd yet, so assume the largest size.
-      return treeLimits.entries;
-    }
+    const trees = tryOrNull(() => this.#parts.registry.snapshot().trees);
+    // Until the trees' records have been read from etcd, the largest size is assumed.
+    return trees === null ? treeLimits.entries : (trees.get(this.#digest)?.files ?? 0);
   }
 
   /**

@@ -1,4 +1,4 @@
-import { messageOf, MusterError, Mutex, ReconcileLoop } from '@muster/core';
+import { messageOf, Mutex, ReconcileLoop, snapshotOrNull } from '@muster/core';
 import type { Log } from '@muster/core';
 import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
 import type { Registry } from '@muster/registry';
@@ -189,12 +189,8 @@ export function createIsolationController(
   const { config, registry, metrics, clock, log } = context;
   if (config.membership === undefined || config.agent.manager !== 'system') return null;
   const isStoreCurrent = (): boolean => {
-    try {
-      return registry.agent.snapshot().isOnHold !== true;
-    } catch (error) {
-      if (error instanceof MusterError) return false;
-      throw error;
-    }
+    const snapshot = snapshotOrNull(registry.agent);
+    return snapshot !== null && snapshot.isOnHold !== true;
   };
   const { limits, machines, contact } = registry;
   const controller = new IsolationController({

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { MusterError, parseRecord, StoreUnavailableError, withTimeout } from '@muster/core';
+import { parseRecord, snapshotOrNull, StoreUnavailableError, withTimeout } from '@muster/core';
 import type { Clock, JsonFields, Machine, WatchedRecords } from '@muster/core';
 import { isConfinableProjectName } from '@muster/core/confinement';
 import type { PortSpan } from '@muster/core/confinement';
@@ -119,15 +119,6 @@ export class IsolationPolicySource {
     for (const [address, at] of this.#seenAt)
       if (now - at > addressKeptMs) this.#seenAt.delete(address);
     return [...this.#seenAt.keys()].sort();
-  }
-}
-
-function snapshotOrNull<T>(records: WatchedRecords<T>) {
-  try {
-    return records.snapshot();
-  } catch (error) {
-    if (error instanceof MusterError) return null;
-    throw error;
   }
 }
 

@@ -1,4 +1,10 @@
-import { hostsFileLines, MusterError, ReconcileLoop, StoreUnavailableError } from '@muster/core';
+import {
+  hostsFileLines,
+  MusterError,
+  ReconcileLoop,
+  snapshotOrNull,
+  StoreUnavailableError,
+} from '@muster/core';
 import type { Clock, Log } from '@muster/core';
 import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
 import type { Registry } from '@muster/registry';
@@ -149,12 +155,8 @@ export function createHostsFileController(
   const { config, running, registry, metrics, clock, log } = context;
   // During the hold after a restore, etcd has the backup's addresses. The hosts files are newer.
   const mayWriteNames = (): boolean => {
-    try {
-      return registry.agent.snapshot().isOnHold !== true;
-    } catch (error) {
-      if (error instanceof MusterError) return false;
-      throw error;
-    }
+    const snapshot = snapshotOrNull(registry.agent);
+    return snapshot !== null && snapshot.isOnHold !== true;
   };
   const controller = new HostsFileController({
     path: () => running.config.machine.hosts,

@@ -1,4 +1,5 @@
 import { lstatSync, readdirSync, readlinkSync, statSync } from 'node:fs';
+import { tryOrNull } from '@muster/core';
 import { templateOf } from '../dbus/unit-names.ts';
 
 /** Returns the load path without muster's directory, which may appear there under another path. */
@@ -52,13 +53,9 @@ function namesForBatch(directories: readonly string[]): ReadonlySet<string> | nu
 }
 
 function listNames(directories: readonly string[]): Set<string> | null {
-  try {
-    const exists = (path: string) => statSync(path, { throwIfNoEntry: false }) !== undefined;
-    return new Set(directories.filter(exists).flatMap((path) => readdirSync(path)));
-  } catch {
-    // Fall back to single lookups, which can work in a directory that cannot be listed.
-    return null;
-  }
+  const exists = (path: string) => statSync(path, { throwIfNoEntry: false }) !== undefined;
+  // After a failure, single lookups are made, which can work in a directory that cannot be listed.
+  return tryOrNull(() => new Set(directories.filter(exists).flatMap((path) => readdirSync(path))));
 }
 
 /** Returns a sentence that says which file of the host has this name. */

@@ -10,8 +10,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { errorCodeOf } from '@muster/core';
 import type { InstallLink } from '@muster/core';
-import { errnoCode, unlessMissing } from '../programs/system-errors.ts';
+import { unlessMissing } from '../programs/system-errors.ts';
 import { replaceFile, withWriteErrorPath } from './replace-file.ts';
 
 /** The directory in which muster records its links. systemd ignores it because of the name. */
@@ -204,7 +205,7 @@ function removeIfEmpty(directory: string): boolean {
     unlessMissing(() => rmdirSync(directory));
     return true;
   } catch (error) {
-    if (errnoCode(error) === 'ENOTEMPTY') return false;
+    if (errorCodeOf(error) === 'ENOTEMPTY') return false;
     throw error;
   }
 }

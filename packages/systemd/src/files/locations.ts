@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { InvalidInputError } from '@muster/core';
+import { InvalidInputError, tryOrNull } from '@muster/core';
 import type { MachineSpecifiers } from '@muster/core';
 
 /** The system manager of the machine, or the user manager of a session. */
@@ -44,12 +44,8 @@ export function timerStampDirectory(manager: ManagerKind, env: Environment): str
 
 /** Returns the hostname and the machine-id. The machine-id is '' if the machine has none. */
 export function readHostnameAndId(): MachineSpecifiers {
-  let machineId = '';
-  try {
-    machineId = readFileSync('/etc/machine-id', 'utf8').trim();
-  } catch {
-    // This matters only to units that use the machine-id. musterd itself reports it when it starts.
-  }
+  // Only units that use the machine-id miss it. musterd itself reports its lack when it starts.
+  const machineId = tryOrNull(() => readFileSync('/etc/machine-id', 'utf8').trim()) ?? '';
   return { hostname: hostname(), machineId };
 }
 

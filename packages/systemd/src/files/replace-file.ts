@@ -1,7 +1,7 @@
 import { linkSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { getSystemErrorMap } from 'node:util';
 import { isNativeError } from 'node:util/types';
-import { messageOf, MusterError } from '@muster/core';
+import { messageOf, MusterError, succeeds } from '@muster/core';
 
 /** muster could not write a file, for example because the file system is full or read-only. */
 export class CannotWriteError extends MusterError {
@@ -67,11 +67,8 @@ export function replaceFileUsingSpare(path: string, content: string): void {
     const isThere = statSync(spare, { throwIfNoEntry: false }) !== undefined;
     writeFileSync(spare, content, { mode: 0o644, flag: isThere ? 'r+' : 'w' });
     rmSync(replaced, { force: true });
-    try {
-      linkSync(path, replaced);
-    } catch {
-      // There is no file yet, or a tmpfs has no inode for the link. The rename then frees one.
-    }
+    // This fails if there is no file yet, or a tmpfs has no inode left. The rename then frees one.
+    succeeds(() => linkSync(path, replaced));
     renameSync(spare, path);
     if (statSync(replaced, { throwIfNoEntry: false }) !== undefined) renameSync(replaced, spare);
     else writeFileSync(spare, content, { mode: 0o644 });

@@ -1,4 +1,4 @@
-import { SystemdRefusedError } from '@muster/core';
+import { fallbackOnError, SystemdRefusedError } from '@muster/core';
 import type { Clock, Log } from '@muster/core';
 import { ReconnectingBus } from '../dbus/bus.ts';
 import type { BusCall } from '../dbus/connection.ts';
@@ -103,14 +103,9 @@ export class BusOsRebootServices implements OsRebootServices {
     if (!installed.includes(logind.destination)) return false;
     // dbus-broker reports the start of a masked unit like that of a service that does not answer.
     if (await this.#isMasked(logindUnits)) return false;
-    try {
-      await this.#call(messageBus, 'StartServiceByName', 'su', [logind.destination, 0]);
-      return true;
-    } catch (error) {
-      // A refusal means that systemd will not start logind.
-      if (error instanceof SystemdRefusedError) return false;
-      throw error;
-    }
+    // A refusal means that systemd will not start logind.
+    const started = this.#call(messageBus, 'StartServiceByName', 'su', [logind.destination, 0]);
+    return started.then(() => true, fallbackOnError(SystemdRefusedError, false));
   }
 
   async #isMasked(names: readonly string[]): Promise<boolean> {

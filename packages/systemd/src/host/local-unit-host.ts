@@ -1,6 +1,7 @@
 import { constants, existsSync, readFileSync, realpathSync } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { errorCodeOf } from '@muster/core';
 import { pathBelow } from '@muster/core/files';
 import type { TreeMountHost } from '@muster/core/files';
 import { markAdapted } from '../files/generated-text.ts';
@@ -8,7 +9,7 @@ import { defaultUnitDirectory, pathSpecifierValues } from '../files/locations.ts
 import type { ManagerContext } from '../files/locations.ts';
 import { replaceFile } from '../files/replace-file.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
-import { errnoCode, unlessMissing } from '../programs/system-errors.ts';
+import { unlessMissing } from '../programs/system-errors.ts';
 
 interface UnitHostOptions extends ManagerContext {
   /** musterd's state and runtime directories. */
@@ -68,7 +69,7 @@ async function look(root: string, path: string): ReturnType<TreeMountHost['look'
       await access(root + at, constants.W_OK);
       return 'creatable';
     } catch (error) {
-      const code = errnoCode(error);
+      const code = errorCodeOf(error);
       if (obstacles[code] !== undefined) return { obstacle: `${at} ${obstacles[code]}` };
       if ((code !== 'ENOENT' && code !== 'ENOTDIR') || at === dirname(at)) throw error;
     }
@@ -81,7 +82,7 @@ async function identityOf(path: string): Promise<string | null> {
     const { dev, ino } = await stat(path, { bigint: true });
     return `${dev}:${ino}`;
   } catch (error) {
-    return ['ENOENT', 'ENOTDIR'].includes(errnoCode(error)) ? '' : null;
+    return ['ENOENT', 'ENOTDIR'].includes(errorCodeOf(error)) ? '' : null;
   }
 }
 

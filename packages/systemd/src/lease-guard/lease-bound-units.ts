@@ -1,3 +1,4 @@
+import { succeeds } from '@muster/core';
 import type { UnitFileWriteResult, LoadedUnit, Revision, Systemd } from '@muster/core';
 import { execUnitNamePrefix } from '../dbus/unit-names.ts';
 import { isLeaseBound, leaseGuardUnitName } from '../files/lease-binding.ts';
@@ -119,12 +120,7 @@ export class LeaseBoundUnits {
 
   /** Marks the units as fenced. Returns false instead of throwing, so that listing still works. */
   #tryToMark(units: readonly string[]): boolean {
-    try {
-      this.#guard.noteFenced(units);
-      return true;
-    } catch {
-      return false;
-    }
+    return succeeds(() => this.#guard.noteFenced(units));
   }
 
   /** Returns units that may be loaded as lease-bound although their files no longer say so. */

@@ -9,7 +9,7 @@ import type {
   ParseResult,
   UnitCheckpoint,
 } from '@muster/core';
-import { parseRecord, parseCheckState, parseCrashRecord } from '@muster/core';
+import { parseRecord, parseCheckState, parseCrashRecord, succeeds } from '@muster/core';
 import { replaceFile } from '../files/replace-file.ts';
 
 export interface CheckpointStoreOptions {
@@ -96,12 +96,7 @@ export class FileCheckpointStore implements CheckpointStore {
  * within one page completely or not at all, even if the process is killed.
  */
 function overwrite(path: string, text: string): boolean {
-  try {
-    writeFileSync(path, text, { flag: 'r+', encoding: 'utf8' });
-    return true;
-  } catch {
-    return false;
-  }
+  return succeeds(() => writeFileSync(path, text, { flag: 'r+', encoding: 'utf8' }));
 }
 
 /** Returns a file name of at most 255 bytes. A long name gets `~` (in no unit name) and a hash. */

@@ -1,7 +1,6 @@
 import { existsSync, readlinkSync } from 'node:fs';
-import { skippedStartResult } from '@muster/core';
+import { errorCodeOf, skippedStartResult } from '@muster/core';
 import type { Clock, JobEnd, LoadedUnit, Log } from '@muster/core';
-import { errnoCode } from '../programs/system-errors.ts';
 import type { SkippedStartDetector } from './skipped-starts.ts';
 
 export interface ExecWaiterOptions {
@@ -142,7 +141,7 @@ export function isBeforeExec(pid: number): boolean {
   try {
     return systemdProgram.test(readlinkSync(`/proc/${pid}/exe`));
   } catch (error) {
-    const code = errnoCode(error);
+    const code = errorCodeOf(error);
     // A process that has ended has no program any more.
     if (code === 'ENOENT' || code === 'ESRCH') return existsSync(`/proc/${pid}`);
     throw error;

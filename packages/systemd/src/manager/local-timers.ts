@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs';
 import { appendFile, mkdir, open, rename, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
-import { skippedStartResult, isDown, SystemdRefusedError } from '@muster/core';
+import { skippedStartResult, isDown, SystemdRefusedError, tryOrNull } from '@muster/core';
 import type { SystemdTimerStatus, TimerJobRun, SystemdTimers } from '@muster/core';
 import { asArray, asString } from '../dbus/dbus-values.ts';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
@@ -44,12 +44,9 @@ export class LocalTimers implements SystemdTimers {
   }
 
   stamp(name: string): number | undefined {
-    try {
-      return Math.max(0, Number(statSync(this.#path(name), { bigint: true }).mtimeMs));
-    } catch {
-      // An unreadable stamp file counts as missing, as it does for systemd.
-      return undefined;
-    }
+    // An unreadable stamp file counts as missing, as it does for systemd.
+    const stats = tryOrNull(() => statSync(this.#path(name), { bigint: true }));
+    return stats === null ? undefined : Math.max(0, Number(stats.mtimeMs));
   }
 
   async raiseStamp(name: string, at: number): Promise<void> {

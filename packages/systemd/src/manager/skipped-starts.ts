@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { tryOrNull } from '@muster/core';
 import type { Log } from '@muster/core';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
 import { serviceInterface, unitInterface } from '../dbus/unit-run.ts';
@@ -60,13 +61,9 @@ export class SkippedStartDetector {
   }
 
   #hasCondition(unit: string): boolean {
-    try {
-      const text = readFileSync(join(this.#unitDirectory, unit), 'utf8');
-      return /^\s*(?:Condition\w+|ExecCondition)\s*=/m.test(text);
-    } catch {
-      // If the file cannot be read, the start fails too, and reports why.
-      return false;
-    }
+    // If the file cannot be read, the start fails too, and reports why.
+    const text = tryOrNull(() => readFileSync(join(this.#unitDirectory, unit), 'utf8'));
+    return /^\s*(?:Condition\w+|ExecCondition)\s*=/m.test(text ?? '');
   }
 
   async #call(member: 'RefUnit' | 'UnrefUnit', unit: string): Promise<void> {

@@ -1,5 +1,5 @@
 import { readlinkSync, statSync } from 'node:fs';
-import { isAutoRestartSubState } from '@muster/core';
+import { isAutoRestartSubState, tryOrNull } from '@muster/core';
 import type { Clock, LoadedUnit } from '@muster/core';
 import { unlessMissing } from '../programs/system-errors.ts';
 
@@ -21,12 +21,8 @@ interface CachedList {
  * reads a symbolic link and needs no D-Bus call.
  */
 export function readExportedInvocationId(exportDirectory: string, unit: string): string | null {
-  try {
-    return readlinkSync(`${exportDirectory}/invocation:${unit}`);
-  } catch {
-    // Whatever the reason is, the callers can do without the link.
-    return null;
-  }
+  // Whatever the reason of a failure is, the callers can do without the link.
+  return tryOrNull(() => readlinkSync(`${exportDirectory}/invocation:${unit}`));
 }
 
 /**

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcess, ChildProcessByStdio, SpawnOptions } from 'node:child_process';
 import type { Readable } from 'node:stream';
-import { errnoCode } from './system-errors.ts';
+import { errorCodeOf } from '@muster/core';
 
 /** A child process without input, whose standard output and standard error are pipes. */
 export type PipedProcess = ChildProcessByStdio<null, Readable, Readable>;
@@ -65,7 +65,7 @@ export async function runProgram(
   if (options.signal?.aborted === true)
     return { ...output, status: null, signal: null, errorCode: 'ABORT_ERR', errorText: 'canceled' };
   const exit = await collectOutput(command, options, output).catch((error: unknown) => {
-    return { status: null, signal: null, errorCode: errnoCode(error) };
+    return { status: null, signal: null, errorCode: errorCodeOf(error) };
   });
   const why = exit.errorCode === 'ETIMEDOUT' ? 'it took too long' : (exit.errorCode ?? exit.signal);
   const errorText = exit.status === null ? `cannot run ${command[0]}: ${why}` : output.stderr;

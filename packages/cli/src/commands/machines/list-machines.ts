@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { forEachLimited, formatBytes } from '@muster/core';
+import { fallbackOnError, forEachLimited, formatBytes } from '@muster/core';
 import type { AbsentMachineBody, MachineBody, MachineUsageBody } from '@muster/protocol';
 import { UsageError } from '../../args/errors.ts';
 import { collectRepeatedOption } from '../../args/option-values.ts';
@@ -74,12 +74,9 @@ async function requestUsage(
 ): Promise<UsageById> {
   const usage = new Map<string, MachineUsageBody>();
   await forEachLimited(machines, maxParallelRequests, async ({ id }) => {
-    try {
-      usage.set(id, await client.machineUse(id));
-    } catch (error) {
-      // The machine has no API listener, has just left, or is too old for this endpoint.
-      if (!(error instanceof ApiError)) throw error;
-    }
+    // A machine may have no API listener, have just left, or be too old for this endpoint.
+    const used = await client.machineUse(id).catch(fallbackOnError(ApiError, null));
+    if (used !== null) usage.set(id, used);
   });
   return usage;
 }
