@@ -1,3 +1,4 @@
+import { HttpError } from '../http/http-error.ts';
 import { decideFleetMetadataPatch } from './decide-metadata.ts';
 import { parseFleetMetadataOps } from './read-body.ts';
 
@@ -6,11 +7,13 @@ const b = 'b'.repeat(32);
 const set = (path: string, value: unknown, op = 'add'): object => ({ op, path, value });
 
 function patchesIn(ops: unknown): unknown {
-  const read = parseFleetMetadataOps(ops);
-  if (read.type === 'malformed') return `unreadable: ${read.why}`;
-  const decision = decideFleetMetadataPatch(read.body);
-  if (decision.type === 'refused') return decision.message;
-  return [...decision.patches].map(([machine, patch]) => [machine, [...patch]]);
+  try {
+    const patches = decideFleetMetadataPatch(parseFleetMetadataOps(ops));
+    return [...patches].map(([machine, patch]) => [machine, [...patch]]);
+  } catch (error) {
+    if (!(error instanceof HttpError) || error.status !== 400) throw error;
+    return error.message.replace('unable to decode body', 'unreadable');
+  }
 }
 
 test.each<[string, unknown, unknown]>([

@@ -1,36 +1,33 @@
 import { isMetadataKey, isMetadataValue } from '@muster/protocol/schemas/metadata';
 import { isMachineId } from '../v1/read-request.ts';
+import { fleetError } from './errors.ts';
 import type { FleetMetadataPatchOp } from './read-body.ts';
 
 /** The new values by machine and key. Null removes the key. */
 type MetadataPatches = ReadonlyMap<string, ReadonlyMap<string, string | null>>;
 
-type MetadataDecision =
-  | { readonly type: 'patches'; readonly patches: MetadataPatches }
-  | { readonly type: 'refused'; readonly message: string };
-
 /**
  * Combines the operations of a PATCH request. Later ones override earlier ones. If one is invalid,
  * all of them are refused.
  */
-export function decideFleetMetadataPatch(ops: readonly FleetMetadataPatchOp[]): MetadataDecision {
+export function decideFleetMetadataPatch(ops: readonly FleetMetadataPatchOp[]): MetadataPatches {
   const patches = new Map<string, Map<string, string | null>>();
   for (const { op, path, value } of ops) {
     if (op !== 'add' && op !== 'replace' && op !== 'remove') {
-      return refuse('invalid op: expect add, remove, or replace');
+      throw fleetError(400, 'invalid op: expect add, remove, or replace');
     }
     const target = targetOf(path);
-    if (target === null) return refuse('machine metadata path invalid');
+    if (target === null) throw fleetError(400, 'machine metadata path invalid');
     if (op !== 'remove' && value === '') {
-      return refuse('invalid value: add and replace require a value');
+      throw fleetError(400, 'invalid value: add and replace require a value');
     }
     if (op !== 'remove' && !isMetadataValue(value)) {
-      return refuse('invalid value: it must be 1 to 1024 printable characters');
+      throw fleetError(400, 'invalid value: it must be 1 to 1024 printable characters');
     }
     const patch = patches.get(target.machine) ?? new Map<string, string | null>();
     patches.set(target.machine, patch.set(target.key, op === 'remove' ? null : value));
   }
-  return { type: 'patches', patches };
+  return patches;
 }
 
 /** Returns null for an invalid path. Metadata of an invalid id would stay in etcd for ever. */
@@ -38,8 +35,4 @@ function targetOf(path: string): { machine: string; key: string } | null {
   const [root, machine = '', metadata, key = '', ...more] = path.split('/');
   const isTarget = root === '' && metadata === 'metadata' && more.length === 0;
   return isTarget && isMachineId(machine) && isMetadataKey(key) ? { machine, key } : null;
-}
-
-function refuse(message: string): MetadataDecision {
-  return { type: 'refused', message };
 }

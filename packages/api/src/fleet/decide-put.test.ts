@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { hashUnitFile, parseUnitFile } from '@muster/core';
 import type { DesiredState, UnitOption } from '@muster/core';
+import { HttpError } from '../http/http-error.ts';
 import type { StoredUnit } from '../units/decide-unit-write.ts';
 import { decideFleetPut, validateFleetPut } from './decide-put.ts';
 import { parseFleetPutBody } from './read-body.ts';
@@ -27,12 +28,14 @@ function stored(desiredState: DesiredState, file: string | null = text): StoredU
 }
 
 /** Sums up the decision: `409 message`, `201 launched same`, or `204 nothing` without a write. */
-function outcomeOf(name: string, body: object, current: StoredUnit | null): string {
-  const read = parseFleetPutBody(body);
-  if (read.type === 'malformed') return `unreadable: ${read.why}`;
-  const put = validateFleetPut(name, read.body);
-  const decision = 'type' in put ? put : decideFleetPut(put, { current, origin });
-  if (decision.type === 'refused') return `${decision.status} ${decision.message}`;
+function outcomeOf(name: string, body: unknown, current: StoredUnit | null): string {
+  let decision;
+  try {
+    decision = decideFleetPut(validateFleetPut(name, parseFleetPutBody(body)), { current, origin });
+  } catch (error) {
+    if (error instanceof HttpError) return `${error.status} ${error.message}`;
+    throw error;
+  }
   const { write, status } = decision;
   if (write === null) return `${status} nothing`;
   expect(write).toMatchObject({ name, expect: current?.unit.modRevision ?? 0, set: { origin } });
@@ -225,11 +228,11 @@ test.each<[unknown, string]>([
   [{ options: [null] }, 'options[0] must be an object'],
   [{ options: [{}, { value: 5 }] }, 'options[1].value must be a string'],
 ])('the body %j cannot be read: %s', (body, why) => {
-  expect(parseFleetPutBody(body)).toEqual({ type: 'malformed', why });
+  expect(outcomeOf('a.service', body, null)).toBe(`400 unable to decode body: ${why}`);
 });
 
 test('absent, null and a key in another case', () => {
-  const nothing = { type: 'read', body: { name: '', options: [], desiredState: '' } };
+  const nothing = { name: '', options: [], desiredState: '' };
   for (const body of [null, {}, { name: null, options: null, extra: [1] }]) {
     expect(parseFleetPutBody(body)).toEqual(nothing);
   }
@@ -239,8 +242,9 @@ test('absent, null and a key in another case', () => {
     DESIREDSTATE: 'x',
   };
   expect(parseFleetPutBody(cased)).toEqual({
-    type: 'read',
-    body: { name: 'a', options: [{ section: 's', name: 'n', value: 'v' }], desiredState: 'x' },
+    name: 'a',
+    options: [{ section: 's', name: 'n', value: 'v' }],
+    desiredState: 'x',
   });
 });
 
@@ -252,9 +256,9 @@ test('property: stored options are read back unchanged, and have the same hash a
   fc.assert(
     fc.property(fc.array(option, { minLength: 1, maxLength: 12 }), (options) => {
       const put = validateFleetPut('a.target', { name: '', options, desiredState: '' });
-      if ('type' in put || put.content === null || put.contentProblem !== null) return;
+      if (put.content === null || put.contentProblem !== null) return;
       const decision = decideFleetPut(put, { current: null, origin });
-      const set = decision.type === 'settled' ? decision.write?.set : undefined;
+      const set = decision.write?.set;
       const back = parseUnitFile(set?.file ?? '').options;
       expect(bySection(back)).toEqual(bySection(options));
       expect(set?.hash).toBe(createHash('sha1').update(fleetText(options)).digest('hex'));
@@ -275,11 +279,10 @@ test('property: no value can inject another option', () => {
   });
   fc.assert(
     fc.property(fc.array(wild, { minLength: 1, maxLength: 4 }), (given) => {
-      const read = parseFleetPutBody({ options: given });
-      if (read.type === 'malformed') throw new Error(read.why);
-      const { options } = read.body;
-      const put = validateFleetPut('a.target', read.body);
-      if ('type' in put || put.contentProblem !== null) return;
+      const body = parseFleetPutBody({ options: given });
+      const { options } = body;
+      const put = validateFleetPut('a.target', body);
+      if (put.contentProblem !== null) return;
       const back = parseUnitFile(put.content?.text ?? '').options;
       expect(bySection(back)).toEqual(bySection(options));
     }),
@@ -329,7 +332,7 @@ test('in a failed change only another file is forced, although each request has 
     };
     const current = exists ? { unit, file: '' } : null;
     const decision = decideFleetPut(request, { current, changes, origin: by });
-    return decision.type === 'settled' ? decision.write?.set?.rolling : decision;
+    return decision.write?.set?.rolling;
   };
   const held = { id: 'r', isFileOnly: true };
   expect([rollingAfter('bad', true), rollingAfter('bad', false)]).toEqual([held, held]);

@@ -18,6 +18,7 @@ import type {
 } from '../units/decide-unit-write.ts';
 import { noPlacements } from '../units/unit-placements.ts';
 import type { UnitPlacements } from '../units/unit-placements.ts';
+import { fleetError } from './errors.ts';
 import type { FleetPutBody } from './read-body.ts';
 
 /** A PUT request with a valid unit name, checked as far as possible without etcd. */
@@ -31,30 +32,21 @@ export interface FleetPutRequest {
   readonly desiredState: string;
 }
 
-interface PutRefusal {
-  readonly type: 'refused';
-  readonly status: number;
-  readonly message: string;
+interface PutDecision {
+  /** 201 if a unit file is stored, and 204 if only the desired state changes. */
+  readonly status: 201 | 204;
+  /** Null if the unit is already as requested. */
+  readonly write: UnitWrite | null;
 }
 
-type PutDecision =
-  | {
-      readonly type: 'settled';
-      /** 201 if a unit file is stored, and 204 if only the desired state changes. */
-      readonly status: 201 | 204;
-      /** Null if the unit is already as requested. */
-      readonly write: UnitWrite | null;
-    }
-  | PutRefusal;
-
 /** @param name - the unit name in the URL */
-export function validateFleetPut(name: string, body: FleetPutBody): FleetPutRequest | PutRefusal {
+export function validateFleetPut(name: string, body: FleetPutBody): FleetPutRequest {
   if (body.name !== '' && body.name !== name) {
     const message = `name in URL ${quoted(name)} differs from unit name in request body ${quoted(body.name)}`;
-    return refuse(400, message);
+    throw fleetError(400, message);
   }
   const problem = checkUnitName(name) ?? reservedNameProblem(name);
-  if (problem !== null) return refuse(400, problem);
+  if (problem !== null) throw fleetError(400, problem);
   const { desiredState } = body;
   if (body.options.length === 0) return { name, content: null, contentProblem: null, desiredState };
   const file: UnitFile = { options: body.options };
@@ -89,14 +81,13 @@ export function decideFleetPut(
   const isNewContent = content !== null && content.hash !== current?.unit.hash;
   const isContentWritten = current === null || isNewContent;
   if (current === null && content === null) {
-    return refuse(409, 'unit does not exist and options field empty');
+    throw fleetError(409, 'unit does not exist and options field empty');
   }
-  if (isContentWritten && contentProblem !== null) return refuse(400, contentProblem);
+  if (isContentWritten && contentProblem !== null) throw fleetError(400, contentProblem);
   if (!isContentWritten && put.desiredState === '') {
-    return refuse(409, 'must provide DesiredState to update existing unit');
+    throw fleetError(409, 'must provide DesiredState to update existing unit');
   }
   const request = requestOf(put);
-  if ('type' in request) return request;
   // Clients resend the file with each request, so only a different file overrides a failed change.
   const wanted = current?.unit ?? { name: put.name, hash: content?.hash ?? '' };
   const replace =
@@ -107,19 +98,19 @@ export function decideFleetPut(
     const { status, code, reason } = decision.problem;
     // Uses the text of fleet, without muster's hint to an option that fleet does not have.
     const message = code === 'template' ? `cannot activate template "${request.name}"` : reason;
-    return refuse(status, message);
+    throw fleetError(status, message);
   }
   const status = isContentWritten ? 201 : 204;
-  return { type: 'settled', status, write: decision.type === 'write' ? decision.write : null };
+  return { status, write: decision.type === 'write' ? decision.write : null };
 }
 
-function requestOf(put: FleetPutRequest): Omit<CheckedUnitRequest, 'replace'> | PutRefusal {
+function requestOf(put: FleetPutRequest): Omit<CheckedUnitRequest, 'replace'> {
   const { name, content } = put;
   const wanted = put.desiredState === '' ? 'inactive' : put.desiredState;
   const desiredState = desiredStates.find((state) => state === wanted);
   if (desiredState === undefined) {
     const message = `invalid desiredState ${quoted(wanted)}: must be ${desiredStates.join(', ')}`;
-    return refuse(400, message);
+    throw fleetError(400, message);
   }
   return {
     name,
@@ -133,8 +124,4 @@ function requestOf(put: FleetPutRequest): Omit<CheckedUnitRequest, 'replace'> | 
     stop: false,
     rolling: false,
   };
-}
-
-function refuse(status: number, message: string): PutRefusal {
-  return { type: 'refused', status, message };
 }

@@ -31,3 +31,8 @@ function messageOf(error: unknown): string {
   if (error instanceof MusterError) return error.message;
   return 'something went wrong inside musterd; see its log';
 }
+
+/** The answer to a request whose body is no JSON, or has a field of the wrong type. */
+export function undecodableBodyError(why: string): HttpError {
+  return fleetError(400, `unable to decode body: ${why}`);
+}

@@ -24,16 +24,14 @@ import { noPlacements, readPlacements } from '../units/unit-placements.ts';
 import { decideFleetMetadataPatch } from './decide-metadata.ts';
 import { decideFleetPut, validateFleetPut } from './decide-put.ts';
 import { fleetDiscoveryDocument } from './discovery.ts';
-import { fleetError } from './errors.ts';
+import { fleetError, undecodableBodyError } from './errors.ts';
 import { FleetPagingCache } from './listing-cache.ts';
 import type { FleetListing } from './listing-cache.ts';
 import { FleetStopTracker } from './stop-tracker.ts';
 import { decodePageToken, encodePageToken } from './page-token.ts';
-import type { PageToken } from './page-token.ts';
 import { selectPage } from './pages.ts';
 import type { ParsedFleetPath } from './paths.ts';
 import { parseFleetMetadataOps, parseFleetPutBody } from './read-body.ts';
-import type { BodyParseResult } from './read-body.ts';
 import {
   fleetMachineRows,
   renderFleetRow,
@@ -132,36 +130,24 @@ export class FleetApi {
   }
 
   async #machines(exchange: HttpExchange): Promise<void> {
-    switch (exchange.req.method ?? '') {
-      case 'GET':
-        return this.#list(exchange, {
-          field: 'machines',
-          what: 'machines',
-          rows: fleetMachineRows,
-        });
-      case 'PATCH':
-        return this.#patchMachines(exchange);
-      default:
-        throw notAllowed(['GET', 'PATCH']);
-    }
+    const { method } = exchange.req;
+    if (method === 'PATCH') return this.#patchMachines(exchange);
+    if (method !== 'GET') throw notAllowed(['GET', 'PATCH']);
+    return this.#list(exchange, { field: 'machines', what: 'machines', rows: fleetMachineRows });
   }
 
   async #unit(exchange: HttpExchange, name: string): Promise<void> {
-    switch (exchange.req.method ?? '') {
-      case 'GET':
-        return this.#getUnit(exchange, name);
-      case 'PUT':
-        return this.#putUnit(exchange, name);
-      case 'DELETE':
-        return this.#deleteUnit(exchange, name);
-      default:
-        throw notAllowed(['GET', 'PUT', 'DELETE']);
-    }
+    const { method } = exchange.req;
+    if (method === 'GET') return this.#getUnit(exchange, name);
+    if (method === 'PUT') return this.#putUnit(exchange, name);
+    if (method === 'DELETE') return this.#deleteUnit(exchange, name);
+    throw notAllowed(['GET', 'PUT', 'DELETE']);
   }
 
   async #list({ res, query }: HttpExchange, { field, what, rows }: ListingKind): Promise<void> {
     const tokenLimit = this.#tokenLimit;
-    const token = readToken(query, tokenLimit);
+    const tokens = query.getAll('nextPageToken');
+    const token = tokens.length === 0 ? null : decodePageToken(tokens, tokenLimit);
     const from = token?.continued ?? null;
     const cached = from === null ? null : this.#listings.find(from.listing, what);
     const listing = cached ?? (await this.#listNow({ what, rows }, from?.revision ?? 0));
@@ -218,9 +204,7 @@ export class FleetApi {
   async #putUnit(exchange: HttpExchange, name: string): Promise<void> {
     const { req, res } = exchange;
     checkContentType(req);
-    const json = await decodeBody(exchange);
-    const put = validateFleetPut(name, bodyOf(parseFleetPutBody(json)));
-    if ('type' in put) throw fleetError(put.status, put.message);
+    const put = validateFleetPut(name, parseFleetPutBody(await decodeBody(exchange)));
     const { units, self, clock } = this.#options;
     const origin = requestOrigin(req, self.hostname, clock.now());
     const status = await retryOnConflict(async () => {
@@ -243,7 +227,6 @@ export class FleetApi {
         changes,
         origin,
       });
-      if (decision.type === 'refused') throw fleetError(decision.status, decision.message);
       if (decision.write === null) return decision.status;
       const isNew = decision.write.set?.hash !== current?.unit.hash;
       if (isNew) await checkFileProtectTrees(units, decision.write);
@@ -275,14 +258,12 @@ export class FleetApi {
   async #patchMachines(exchange: HttpExchange): Promise<void> {
     const { req, res, signal } = exchange;
     const { units, clock, self } = this.#options;
-    const json = await decodeBody(exchange);
-    const decision = decideFleetMetadataPatch(bodyOf(parseFleetMetadataOps(json)));
-    if (decision.type === 'refused') throw fleetError(400, decision.message);
+    const patches = decideFleetMetadataPatch(parseFleetMetadataOps(await decodeBody(exchange)));
     const snapshot = (await units.cluster()).snapshot();
     // Check all sizes first, so that a request that fails changes no machine.
-    for (const [machine, patch] of decision.patches) metadataAfterPatch(snapshot, machine, patch);
+    for (const [machine, patch] of patches) metadataAfterPatch(snapshot, machine, patch);
     const origin = requestOrigin(req, self.hostname, clock.now());
-    for (const [machine, patch] of decision.patches) {
+    for (const [machine, patch] of patches) {
       const { revision } = await writeMetadata({ units, clock, origin, signal }, machine, patch);
       this.#recordRevision(revision);
     }
@@ -313,14 +294,6 @@ function listingOfStates(query: URLSearchParams): ListingKind {
 
 function recordsIn(detail: StoredUnitDetail | null): readonly { readonly modRevision: Revision }[] {
   return detail === null ? [] : [detail.unit, ...detail.assignments, ...detail.states];
-}
-
-function readToken(query: URLSearchParams, limit: number): PageToken | null {
-  const values = query.getAll('nextPageToken');
-  if (values.length === 0) return null;
-  const decoded = decodePageToken(values, limit);
-  if (decoded.type === 'refused') throw fleetError(400, decoded.why);
-  return decoded.token;
 }
 
 function onlyGet(
@@ -359,16 +332,7 @@ async function decodeBody(exchange: HttpExchange): Promise<unknown> {
   const bytes = await readBody(exchange, maxBodyBytes);
   const json = parseJson(bytes);
   if (json.type === 'parsed') return json.value;
-  throw undecodable(bytes.length === 0 ? 'EOF' : json.why);
-}
-
-function bodyOf<T>(read: BodyParseResult<T>): T {
-  if (read.type === 'read') return read.body;
-  throw undecodable(read.why);
-}
-
-function undecodable(why: string): Error {
-  return fleetError(400, `unable to decode body: ${why}`);
+  throw undecodableBodyError(bytes.length === 0 ? 'EOF' : json.why);
 }
 
 function sendMoved(to: string, { res, query }: HttpExchange): void {

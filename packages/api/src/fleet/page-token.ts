@@ -1,4 +1,5 @@
 import type { Revision } from '@muster/core';
+import { fleetError } from './errors.ts';
 
 /** Identifies a row of a listing. `machine` is '' except in a listing of states. */
 export interface FleetRowKey {
@@ -45,30 +46,26 @@ export function encodePageToken({ limit, page, continued }: PageToken): string {
   return Buffer.concat(parts).toString('base64').replaceAll('+', '-').replaceAll('/', '_');
 }
 
-type DecodedToken =
-  | { readonly type: 'token'; readonly token: PageToken }
-  /** `why` is the error text that fleet has for this. */
-  | { readonly type: 'refused'; readonly why: string };
-
 /**
  * @param values - all values of `nextPageToken` in the query, at least one
  * @param limit - the number of rows on a page of this server
  */
-export function decodePageToken(values: readonly string[], limit: number): DecodedToken {
+export function decodePageToken(values: readonly string[], limit: number): PageToken {
   const [value = ''] = values;
-  if (values.length > 1) return refused('too many values for page token');
+  if (values.length > 1) throw fleetError(400, 'too many values for page token');
   const wrong = badBase64At(value);
-  if (wrong !== null) return refused(`illegal base64 data at input byte ${wrong}`);
+  if (wrong !== null) throw fleetError(400, `illegal base64 data at input byte ${wrong}`);
   const bytes = Buffer.from(value, 'base64url');
-  if (bytes.length < headBytes) return refused(bytes.length === 0 ? 'EOF' : 'unexpected EOF');
+  if (bytes.length < headBytes)
+    throw fleetError(400, bytes.length === 0 ? 'EOF' : 'unexpected EOF');
   const page = bytes.readUInt16LE(2);
-  if (bytes.readUInt16LE(0) !== limit) return refused(`token limit must be ${limit}`);
-  if (page === 0) return refused('token page must be greater than zero');
+  if (bytes.readUInt16LE(0) !== limit) throw fleetError(400, `token limit must be ${limit}`);
+  if (page === 0) throw fleetError(400, 'token page must be greater than zero');
   const continued = decodeContinued(bytes);
   if (continued !== null && !Number.isSafeInteger(continued.revision)) {
-    return refused('token of another server');
+    throw fleetError(400, 'token of another server');
   }
-  return { type: 'token', token: { limit, page, continued } };
+  return { limit, page, continued };
 }
 
 function decodeContinued(bytes: Buffer): PageToken['continued'] {
@@ -86,8 +83,4 @@ function badBase64At(value: string): number | null {
   const padding = '='.repeat((4 - (good.length % 4)) % 4);
   const isWhole = value === good + padding && good.length % 4 !== 1;
   return isWhole ? null : good.length;
-}
-
-function refused(why: string): DecodedToken {
-  return { type: 'refused', why };
 }

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import type { Machine } from '@muster/core';
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
+import { HttpError } from '../http/http-error.ts';
 import { FleetPagingCache } from './listing-cache.ts';
 import { decodePageToken, encodePageToken } from './page-token.ts';
 import type { PageToken } from './page-token.ts';
@@ -38,8 +39,9 @@ describe('tokens', () => {
   ])('%d a page, page %d: %s, as in fleet', (limit, page, text) => {
     expect(encodePageToken({ limit, page, continued: null })).toBe(text);
     expect(decodePageToken([text], limit)).toEqual({
-      type: 'token',
-      token: { limit, page: Math.min(page, 65_535), continued: null },
+      limit,
+      page: Math.min(page, 65_535),
+      continued: null,
     });
   });
 
@@ -55,7 +57,8 @@ describe('tokens', () => {
     [['ZAAAAA=='], 'token page must be greater than zero'],
     [[`ZAACA${'_'.repeat(23)}`], 'token of another server'],
   ])('%j is refused: %s', (values, why) => {
-    expect(decodePageToken(values, 100)).toEqual({ type: 'refused', why });
+    const refusal = expect.objectContaining({ status: 400, message: why });
+    expect(() => decodePageToken(values, 100)).toThrow(refusal);
   });
 
   test('property: an encoded token can be decoded, and fleet could read its part', () => {
@@ -70,7 +73,7 @@ describe('tokens', () => {
         (limit, page, key, revision) => {
           const token = { limit, page, continued: { listing, revision, after: key } };
           const text = encodePageToken(token);
-          expect(decodePageToken([text], limit)).toEqual({ type: 'token', token });
+          expect(decodePageToken([text], limit)).toEqual(token);
           expect(text).toMatch(/^[A-Za-z0-9_-]+=*$/);
           const bytes = Buffer.from(text, 'base64');
           expect([bytes.readUInt16LE(0), bytes.readUInt16LE(2)]).toEqual([limit, page]);
@@ -83,8 +86,11 @@ describe('tokens', () => {
     const text = fc.oneof(fc.string(), fc.base64String(), fc.uint8Array().map(urlSafe));
     fc.assert(
       fc.property(text, fc.integer({ min: 1, max: 3 }), (value, limit) => {
-        const decoded = decodePageToken([value], limit);
-        if (decoded.type === 'token') selectPage(rowsOf(['a', 'b', 'c']), decoded.token, limit);
+        try {
+          selectPage(rowsOf(['a', 'b', 'c']), decodePageToken([value], limit), limit);
+        } catch (error) {
+          if (!(error instanceof HttpError) || error.status !== 400) throw error;
+        }
       }),
       { numRuns: 1000 },
     );
@@ -142,9 +148,7 @@ test('property: items that exist the whole time are listed exactly once and in o
             page: i + 2,
             continued: { listing, revision: i, after: page.next },
           });
-          const decoded = decodePageToken([written], limit);
-          if (decoded.type === 'refused') throw new Error(decoded.why);
-          ({ token } = decoded);
+          token = decodePageToken([written], limit);
           const { add, remove, isLost } = steps[i % steps.length] ?? { add: [], remove: [] };
           for (const name of remove.map(nameOf)) {
             present.delete(name);

@@ -41,35 +41,17 @@ export function resolveFleetPath(path: string): ParsedFleetPath | null {
 /** Returns the route pattern of a target under `/fleet/v1`, or null if there is no such route. */
 export function fleetRoutePattern(target: ParsedFleetPath): string | null {
   const [prefix] = prefixes;
-  switch (target.type) {
-    case 'prefix':
-      return prefix;
-    case 'discovery':
-    case 'machines':
-    case 'units':
-      return `${prefix}/${target.type}`;
-    case 'states':
-      return `${prefix}/state`;
-    case 'unit':
-      return `${prefix}/units/{name}`;
-    case 'state':
-      return `${prefix}/state/{name}`;
-    case 'nothing':
-    case 'moved':
-    case 'malformed':
-      return null;
-  }
+  const { type } = target;
+  if (type === 'nothing' || type === 'moved' || type === 'malformed') return null;
+  if (type === 'prefix') return prefix;
+  if (type === 'unit') return `${prefix}/units/{name}`;
+  if (type === 'state') return `${prefix}/state/{name}`;
+  return `${prefix}/${type === 'states' ? 'state' : type}`;
 }
 
 function resourceAt(rest: string): ParsedFleetPath {
-  switch (rest) {
-    case 'discovery':
-    case 'machines':
-    case 'units':
-      return { type: rest };
-    case 'state':
-      return { type: 'states' };
-  }
+  if (rest === 'discovery' || rest === 'machines' || rest === 'units') return { type: rest };
+  if (rest === 'state') return { type: 'states' };
   const [collection, name = '', ...more] = rest.split('/');
   if (name === '' || more.length > 0) return { type: 'nothing' };
   if (collection === 'units') return { type: 'unit', name };

@@ -1,4 +1,5 @@
 import type { UnitOption } from '@muster/core';
+import { undecodableBodyError } from './errors.ts';
 
 /** The body of a PUT request. Its values are not checked yet. */
 export interface FleetPutBody {
@@ -10,28 +11,18 @@ export interface FleetPutBody {
   readonly desiredState: string;
 }
 
-export type BodyParseResult<T> =
-  | { readonly type: 'read'; readonly body: T }
-  /** `why` names the field. */
-  | { readonly type: 'malformed'; readonly why: string };
-
-/** Only thrown within `parseFleetPutBody` and `parseFleetMetadataOps`, which catch it. */
-class Malformed extends Error {}
-
 /**
  * Reads the body of a PUT request like fleet: keys in any case, unknown keys are ignored, and null
  * means absent. Removes spaces around names and values, which systemd ignores, so that the hash
  * matches the stored text.
  */
-export function parseFleetPutBody(json: unknown): BodyParseResult<FleetPutBody> {
-  return orMalformed(() => {
-    const body = json === null ? {} : objectOf(json, 'the body');
-    return {
-      name: textOf(field(body, 'name'), 'name'),
-      options: listOf(field(body, 'options'), 'options').map(readOption),
-      desiredState: textOf(field(body, 'desiredState'), 'desiredState'),
-    };
-  });
+export function parseFleetPutBody(json: unknown): FleetPutBody {
+  const body = json === null ? {} : objectOf(json, 'the body');
+  return {
+    name: textOf(field(body, 'name'), 'name'),
+    options: listOf(field(body, 'options'), 'options').map(readOption),
+    desiredState: textOf(field(body, 'desiredState'), 'desiredState'),
+  };
 }
 
 /** One operation of a PATCH request. Its values are not checked yet. `value` is '' when absent. */
@@ -45,20 +36,16 @@ export interface FleetMetadataPatchOp {
  * Reads the body of a PATCH request. A value is a string, as in fleet's documentation, or an object
  * such as `{"value":"x"}`, as in fleet's code.
  */
-export function parseFleetMetadataOps(
-  json: unknown,
-): BodyParseResult<readonly FleetMetadataPatchOp[]> {
-  return orMalformed(() =>
-    listOf(json, 'the body').map((item, i) => {
-      const at = `[${i}]`;
-      const op = item === null ? {} : objectOf(item, at);
-      return {
-        op: textOf(field(op, 'op'), `${at}.op`),
-        path: textOf(field(op, 'path'), `${at}.path`),
-        value: readValue(field(op, 'value'), `${at}.value`),
-      };
-    }),
-  );
+export function parseFleetMetadataOps(json: unknown): readonly FleetMetadataPatchOp[] {
+  return listOf(json, 'the body').map((item, i) => {
+    const at = `[${i}]`;
+    const op = item === null ? {} : objectOf(item, at);
+    return {
+      op: textOf(field(op, 'op'), `${at}.op`),
+      path: textOf(field(op, 'path'), `${at}.path`),
+      value: readValue(field(op, 'value'), `${at}.value`),
+    };
+  });
 }
 
 function readValue(value: unknown, path: string): string {
@@ -80,15 +67,6 @@ function trimmed(text: string): string {
   return text.replace(/^[ \t]+/, '').replace(/[ \t]+$/, '');
 }
 
-function orMalformed<T>(read: () => T): BodyParseResult<T> {
-  try {
-    return { type: 'read', body: read() };
-  } catch (error) {
-    if (error instanceof Malformed) return { type: 'malformed', why: error.message };
-    throw error;
-  }
-}
-
 /** Returns the value of the last key that equals `name` apart from upper and lower case. */
 function field(object: object, name: string): unknown {
   const wanted = name.toLowerCase();
@@ -97,17 +75,17 @@ function field(object: object, name: string): unknown {
 
 function objectOf(value: unknown, path: string): object {
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value;
-  throw new Malformed(`${path} must be an object`);
+  throw undecodableBodyError(`${path} must be an object`);
 }
 
 function listOf(value: unknown, path: string): readonly unknown[] {
   if (value === undefined || value === null) return [];
   if (Array.isArray(value)) return value;
-  throw new Malformed(`${path} must be an array`);
+  throw undecodableBodyError(`${path} must be an array`);
 }
 
 function textOf(value: unknown, path: string): string {
   if (value === undefined || value === null) return '';
   if (typeof value === 'string') return value;
-  throw new Malformed(`${path} must be a string`);
+  throw undecodableBodyError(`${path} must be a string`);
 }
