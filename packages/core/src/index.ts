@@ -34,6 +34,7 @@ export { warnOnce } from './runtime/log.ts';
 export type { Log } from './runtime/log.ts';
 export { manualPage } from './runtime/manual.ts';
 export { ReconcileLoop } from './runtime/reconcile-loop.ts';
+export { Semaphore } from './runtime/semaphore.ts';
 export { abortable, linkSignals, untilAborted } from './runtime/signals.ts';
 export { stronglyConnectedComponents } from './runtime/strongly-connected.ts';
 export { realTimer, withTimeout } from './runtime/timeout.ts';

@@ -1,3 +1,4 @@
+import { Semaphore } from '@muster/core';
 import type { Clock, Log, ProbeResult, Prober } from '@muster/core';
 import type { AgentObserver } from '../act/observer.ts';
 import {
@@ -39,8 +40,8 @@ export class ProbeLoops {
   readonly #options: ProbeLoopsOptions;
   readonly #onChange: () => void;
   readonly #loops = new Map<string, { run: ProbedServiceRun; stop: AbortController }>();
-  readonly #probes = new ConcurrencyLimiter(maxProbes);
-  readonly #commands = new ConcurrencyLimiter(maxCommands);
+  readonly #probes = new Semaphore({ maxPermits: maxProbes });
+  readonly #commands = new Semaphore({ maxPermits: maxCommands });
   #warnedAt = -Infinity;
   #isClosed = false;
 
@@ -152,27 +153,5 @@ export class ProbeLoops {
       log.warn({ unit, question, answer, excerpt: result.excerpt }, 'a unit fails its check');
     } else if (before.state.status === 'failing') log.info({ unit }, 'a unit passes its check now');
     this.#onChange();
-  }
-}
-
-/** Limits how many tasks run at once. The others wait in the order of their arrival. */
-class ConcurrencyLimiter {
-  #free: number;
-  readonly #waiting: (() => void)[] = [];
-
-  constructor(count: number) {
-    this.#free = count;
-  }
-
-  async run<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#free > 0) this.#free -= 1;
-    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    try {
-      return await work();
-    } finally {
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#free += 1;
-      else next();
-    }
   }
 }

@@ -1,6 +1,6 @@
+import { Semaphore } from '@muster/core';
 import { ReconnectingBus } from './bus.ts';
 import type { BusOptions } from './bus.ts';
-import { Semaphore } from './semaphore.ts';
 import { unitObjectPath } from './unit-names.ts';
 
 const service = 'org.freedesktop.systemd1';

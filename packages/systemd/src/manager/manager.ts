@@ -12,13 +12,12 @@ import type {
   InvocationResult,
   Unsubscribe,
 } from '@muster/core';
-import { HostUnitError, Listeners, SystemdRefusedError } from '@muster/core';
+import { HostUnitError, Listeners, Semaphore, SystemdRefusedError } from '@muster/core';
 import { readRunResultFromJournal } from '../commands/journal-result.ts';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
 import type { BusSignal } from '../dbus/connection.ts';
 import { asArray, asString } from '../dbus/dbus-values.ts';
 import { ManagerCalls, managerSignalMatchRules } from '../dbus/manager-calls.ts';
-import { Semaphore } from '../dbus/semaphore.ts';
 import { healthCheckUnitPrefix } from '../dbus/unit-names.ts';
 import { UnitListDecoder } from '../dbus/unit-rows.ts';
 import { hostUnitConflict, hostUnitDirectories } from '../files/host-units.ts';

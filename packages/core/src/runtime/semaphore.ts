@@ -1,4 +1,4 @@
-import type { Clock } from '@muster/core';
+import type { Clock } from './clock.ts';
 
 /** One slot of a `Semaphore`. `release` frees it, and may be called more than once. */
 export interface Permit {

@@ -1,4 +1,4 @@
-import type { Clock } from '@muster/core';
+import type { Clock } from './clock.ts';
 import { Semaphore } from './semaphore.ts';
 
 /** A clock that the test moves forward. */
