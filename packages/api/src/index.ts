@@ -6,6 +6,7 @@ export { revokeCertificates } from './access/revoke.ts';
 export { createPeers, peerKeepAliveMs } from './http/peers.ts';
 export { HttpError } from './http/http-error.ts';
 export type { Peers, TlsMaterial } from './http/peers.ts';
+export { formatListenAddress } from './listen/listen-address.ts';
 export type { InheritedSocket } from './listen/listener.ts';
 export type { ApiMetricsObserver } from './http/request-observer.ts';
 export type { LocalEtcdStatusApi } from './local/handlers.ts';

@@ -51,7 +51,7 @@ export async function createBackupEncryption(keys: readonly string[]): Promise<E
   return {
     throwawayIdentity,
     async *encrypt(chunks) {
-      yield* await encrypter.encrypt(webStreamOf(chunks));
+      yield* await encrypter.encrypt(ReadableStream.from(chunks));
     },
   };
 }
@@ -79,7 +79,7 @@ export async function* decryptBackup(
     },
   });
   if (!(await reader.peek(maxHeaderBytes)).includes('\n--- ')) throw new Error('no end of header');
-  yield* await decrypter.decrypt(webStreamOf(reader.take()));
+  yield* await decrypter.decrypt(ReadableStream.from(reader.take()));
 }
 
 async function decrypterFor(identities: readonly string[]): Promise<Decrypter> {
@@ -96,18 +96,4 @@ async function decrypterFor(identities: readonly string[]): Promise<Decrypter> {
     );
   }
   return decrypter;
-}
-
-function webStreamOf(chunks: AsyncIterable<Uint8Array>): ReadableStream<Uint8Array> {
-  const source = chunks[Symbol.asyncIterator]();
-  return new ReadableStream<Uint8Array>({
-    async pull(controller) {
-      const next = await source.next();
-      if (next.done === true) controller.close();
-      else controller.enqueue(next.value);
-    },
-    async cancel() {
-      await source.return?.();
-    },
-  });
 }

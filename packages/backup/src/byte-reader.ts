@@ -32,9 +32,3 @@ export class ByteReader {
     return true;
   }
 }
-
-export async function concatChunks(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
-  const all: Uint8Array[] = [];
-  for await (const chunk of chunks) all.push(chunk);
-  return Buffer.concat(all);
-}

@@ -2,13 +2,14 @@ import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { pipeline } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
 import { createGunzip } from 'node:zlib';
 import { InvalidInputError, messageOf, MusterError, tryOrNull } from '@muster/core';
 import { parseManifest, treeLimits } from '@muster/core/files';
 import type { Digest, Manifest } from '@muster/core/files';
 import { Header } from 'tar/header';
 import { decryptBackup, isAgeEncrypted } from './age.ts';
-import { ByteReader, concatChunks } from './byte-reader.ts';
+import { ByteReader } from './byte-reader.ts';
 import {
   archiveEntryNames,
   checksumLine,
@@ -200,7 +201,7 @@ class TarReader {
   async small(name: string): Promise<Buffer> {
     const { bytes, chunks } = await this.open(name);
     if (bytes > treeLimits.manifestBytes) throw damaged(this.#label);
-    return concatChunks(chunks);
+    return buffer(chunks);
   }
 
   /** Peeks at the next block. Returns null if it is not the header of a regular file. */

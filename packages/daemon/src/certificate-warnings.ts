@@ -1,3 +1,4 @@
+import { formatListenAddress } from '@muster/api';
 import type { Log } from '@muster/core';
 import {
   advertisedApiUrl,
@@ -6,7 +7,6 @@ import {
   readMachineAddress,
 } from '@muster/host';
 import type { CertificateProblems, ComponentContext, Config } from '@muster/host';
-import { formatListenAddress } from './daemon-api.ts';
 
 const checkEveryMs = 24 * 3_600_000;
 

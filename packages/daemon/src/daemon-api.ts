@@ -1,4 +1,4 @@
-import { createApiServer, createPeers } from '@muster/api';
+import { createApiServer, createPeers, formatListenAddress } from '@muster/api';
 import type {
   ApiServer,
   ApiServerOptions,
@@ -8,8 +8,8 @@ import type {
   TlsMaterial,
 } from '@muster/api';
 import type { ExecResult } from '@muster/core';
-import type { Config, ListenAddress } from '@muster/host';
-import { advertisedApiUrl, bracketIpv6, isDiskFullError, readApiTls } from '@muster/host';
+import type { Config } from '@muster/host';
+import { advertisedApiUrl, isDiskFullError, readApiTls } from '@muster/host';
 
 interface DaemonApiOptions extends Omit<ApiServerOptions, 'peers'> {
   readonly inherited: readonly InheritedSocket[];
@@ -82,10 +82,4 @@ export class DaemonApi {
 function nullIfNoRoom(error: unknown): null {
   if (error instanceof Error && isDiskFullError(error.cause)) return null;
   throw error;
-}
-
-/** Formats an address as the API server accepts it. */
-export function formatListenAddress(address: ListenAddress): string {
-  if (address.type === 'unix') return `unix:${address.path}`;
-  return `tcp:${bracketIpv6(address.host)}:${address.port}`;
 }

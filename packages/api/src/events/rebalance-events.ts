@@ -1,3 +1,4 @@
+import { pluralize } from '@muster/core';
 import type { Rebalance } from '@muster/core';
 import { recordTransition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
@@ -30,7 +31,7 @@ function contentOf({ before, after }: Change): Content | null {
   }
   if (before !== null && before.end === undefined) return null;
   const { by, at: time = null } = after.origin;
-  const limit = after.limit === null ? '' : `, ${movesInWords(after.limit)} at most`;
+  const limit = after.limit === null ? '' : `, ${pluralize(after.limit, 'move')} at most`;
   const text = `a rebalance has begun${limit}, by ${by}`;
   return { type: 'rebalance-begun', time, by, reason: null, text };
 }
@@ -38,10 +39,6 @@ function contentOf({ before, after }: Change): Content | null {
 function endContent({ moved, end }: Rebalance): Content | null {
   // `rebalance-failed` was the last event of this rebalance.
   if (end?.type === 'failed') return null;
-  const text = `the rebalance is over: ${movesInWords(moved)} made`;
+  const text = `the rebalance is over: ${pluralize(moved, 'move')} made`;
   return { type: 'rebalance-over', time: null, by: null, reason: end?.reason ?? null, text };
-}
-
-function movesInWords(count: number): string {
-  return count === 1 ? '1 move' : `${count} moves`;
 }

@@ -15,15 +15,8 @@ export function assertFeatureSupported(
 
 type NewFile = readonly [unit: string, text: string | undefined];
 
-/** A unit file option that an older musterd would silently ignore. */
-interface NewerOption {
-  readonly feature: VersionedFeature;
-  /** Names the option in a message, for example `web.service has Sticky=yes`. */
-  readonly phrase: string;
-}
-
 /** Returns one option for each feature that the files need. */
-function newerOptions(files: readonly NewFile[]): NewerOption[] {
+function newerOptions(files: readonly NewFile[]): ReadonlyMap<VersionedFeature, string> {
   const phrases = new Map<VersionedFeature, string>();
   for (const [name, text] of files) {
     const facts = unitFactsOf(name, text);
@@ -47,7 +40,7 @@ function newerOptions(files: readonly NewFile[]): NewerOption[] {
     const option = phrases.has('checks') ? undefined : facts.checksOption;
     if (option !== undefined) phrases.set('checks', `${name} has ${option}=`);
   }
-  return [...phrases].map(([feature, phrase]) => ({ feature, phrase }));
+  return phrases;
 }
 
 /** Returns a message if a musterd is too old for an option of these files, and otherwise null. */
@@ -55,7 +48,7 @@ export function unsupportedOptionProblem(
   snapshot: ClusterSnapshot,
   files: readonly NewFile[],
 ): string | null {
-  for (const { feature, phrase } of newerOptions(files)) {
+  for (const [feature, phrase] of newerOptions(files)) {
     const problem = olderVersionProblem(snapshot, feature);
     if (problem !== null) return `${phrase}, but ${problem}`;
   }
@@ -71,7 +64,7 @@ export async function assertOptionsSupported(
   writes: readonly UnitWrite[],
 ): Promise<void> {
   const files = writes.map(({ name, set }): NewFile => [name, set?.file]);
-  if (newerOptions(files).length === 0) return;
+  if (newerOptions(files).size === 0) return;
   const problem = unsupportedOptionProblem((await registry.cluster()).snapshot(), files);
   if (problem !== null) throw new HttpError(409, 'older-version', problem);
 }

@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, lstatSync, rmSync } from 'node:fs';
-import { open, rename } from 'node:fs/promises';
+import { open, rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { checkBackup, createBackupEncryption } from '@muster/backup';
 import type { CheckedBackup } from '@muster/backup';
 import { UnreachableError } from '@muster/client';
-import { formatBytes, InvalidInputError, succeeds } from '@muster/core';
+import { formatBytes, InvalidInputError, pluralize, succeeds } from '@muster/core';
 import { exitStatus, CommandFailedError, UsageError } from '../args/errors.ts';
 import { describeFsError } from '../args/file-problem.ts';
 import { throwUpgradeHint } from '../connection/api-errors.ts';
@@ -53,7 +53,8 @@ export async function saveBackup(
   }
   try {
     assertFree(path, force);
-    await writeSynced(temporary, encryption?.encrypt(received()) ?? received());
+    const chunks = encryption?.encrypt(received()) ?? received();
+    await writeFile(temporary, chunks, { flag: 'wx', mode: 0o600, flush: true });
     const checked = await checkBackup({
       path: temporary,
       identities: encryption === null ? [] : [encryption.throwawayIdentity],
@@ -124,16 +125,6 @@ function removeAtEnd(path: string, terminal: Terminal): () => void {
   return cleanUp;
 }
 
-async function writeSynced(path: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-  const file = await open(path, 'wx', 0o600);
-  try {
-    for await (const chunk of chunks) await file.appendFile(chunk);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-}
-
 /** Best-effort fsync: some file systems lack it, and the directory may be unreadable. */
 async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, 'r').catch(() => null);
@@ -149,7 +140,7 @@ async function report(
   { output }: OutputOptions,
 ): Promise<void> {
   const warn = (line: string): void => terminal.printError(`warning: ${escapeControls(line)}`);
-  const files = trees.length === 1 ? '1 tree of files' : `${trees.length} trees of files`;
+  const files = `${pluralize(trees.length, 'tree')} of files`;
   const contents = `a database of ${formatBytes(snapshotBytes)}${trees.length === 0 ? '' : `, ${files}`}`;
   const cluster = manifest?.cluster.name ?? '';
   const text = `Saved cluster ${cluster} to ${path} (${formatBytes(bytes)}): ${contents}.`;

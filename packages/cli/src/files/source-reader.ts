@@ -3,7 +3,7 @@ import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { templateOf } from '@muster/core';
+import { templateOrName } from '@muster/core';
 import { downloadKey, makeManifest, buildSelection } from '@muster/core/files';
 import type { Digest, FileEntry, FileSource } from '@muster/core/files';
 import type { TreesBody } from '@muster/protocol';
@@ -129,7 +129,9 @@ export class FileSourceReader {
    */
   async unlessOnlyFinderDiffers(tree: LocalTree, unit: string, place: string): Promise<LocalTree> {
     const isUsed = ({ usedBy }: TreesBody['trees'][number]): boolean =>
-      usedBy.some((user) => familyOf(user.unit) === familyOf(unit) && user.destination === place);
+      usedBy.some(
+        (user) => templateOrName(user.unit) === templateOrName(unit) && user.destination === place,
+      );
     const used = (await this.storedTrees()).filter(isUsed);
     const { digest, files } = tree.manifest;
     if (used.some((each) => each.digest === digest)) return tree;
@@ -215,10 +217,6 @@ export class FileSourceReader {
 }
 
 type Warn = (text: string) => void;
-
-function familyOf(unit: string): string {
-  return templateOf(unit) ?? unit;
-}
 
 function labelOf({ source, isUrl }: FileSource): string {
   return isUrl ? source.replace(/[?#].*/, '') : source;

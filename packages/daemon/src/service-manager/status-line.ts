@@ -1,3 +1,4 @@
+import { pluralize } from '@muster/core';
 import type { Clock } from '@muster/core';
 import { lostAddressMessage } from '@muster/host';
 import type { SdNotifier } from './sd-notify.ts';
@@ -37,20 +38,17 @@ export function formatStatusLine(facts: StatusLineData): string {
   if (refusal !== null) parts.push(`refused: ${refusal}`);
   if (lostAddress !== undefined) parts.push(lostAddressMessage(lostAddress));
   if (unitsWithoutStore !== null) {
-    const which = `${countOf(unitsWithoutStore)} started as assigned before this boot`;
+    const which = `${pluralize(unitsWithoutStore, 'unit')} started as assigned before this boot`;
     parts.push(`etcd does not answer, ${which}`);
   } else if (store === 'untrusted')
     parts.push('the store is not trusted, nothing is touched: see "musterctl accept"');
   else if (store === 'silent') parts.push('etcd does not answer, units are left as they are');
   else if (!isRegistered) parts.push('not registered');
   if (store === 'answers' && isLeading) parts.push('leads the cluster');
-  if (units !== null) parts.push(`${countOf(units)}${isRetiring ? ' still to leave' : ''}`);
+  if (units !== null)
+    parts.push(`${pluralize(units, 'unit')}${isRetiring ? ' still to leave' : ''}`);
   parts.push(`API on ${bound.join(', ')}`);
   return `Machine ${machine.slice(0, 8)}: ${parts.join('; ')}`;
-}
-
-function countOf(units: number): string {
-  return units === 1 ? '1 unit' : `${units} units`;
 }
 
 interface StatusLineOptions {

@@ -4,15 +4,12 @@ import type { UnitInspector, UnitUsage } from '@muster/core';
 import { InvalidInputError, SystemdUnavailableError } from '@muster/core';
 import { findUnitWithProjectPrefix } from '../files/host-clashes.ts';
 import { defaultRuntimeDirectory } from '../files/locations.ts';
-import type { Environment, ManagerKind } from '../files/locations.ts';
+import type { Environment, ManagerContext, ManagerKind } from '../files/locations.ts';
 import { runProgram } from '../programs/run-program.ts';
 import { readJournal } from './journal.ts';
 import { plainOutputEnvironment } from './journalctl.ts';
 
-export interface InspectorOptions {
-  readonly manager: ManagerKind;
-  /** Environment variables for the programs. */
-  readonly env: Environment;
+export interface InspectorOptions extends ManagerContext {
   /** Overrides the directory where systemd keeps a link for each unit that is up. */
   readonly unitsUpDirectory?: string;
 }

@@ -1,11 +1,8 @@
 import type { Clock, Log } from '@muster/core';
 import type { BusObserver } from '../dbus/bus.ts';
-import type { Environment, ManagerKind } from '../files/locations.ts';
+import type { ManagerContext } from '../files/locations.ts';
 
-export interface SystemdOptions {
-  readonly manager: ManagerKind;
-  /** The environment from which the defaults of `busAddress` and `unitDirectory` are derived. */
-  readonly env: Environment;
+export interface SystemdOptions extends ManagerContext {
   /** Overrides the usual D-Bus address of this manager. */
   readonly busAddress?: string;
   /** The directory for unit files. It must be on the load path, and be emptied by a reboot. */

@@ -1,6 +1,5 @@
 import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
-import type { Socket } from 'node:net';
 import type { Command } from 'commander';
 import { unreachableError } from '@muster/client';
 import type { CommandContext } from '../../connection/context.ts';
@@ -36,19 +35,14 @@ async function forward(
   const broken = (cause: unknown): Error =>
     unreachableError({ type: 'unix', shown: socketPath, socketPath }, cause);
   const socket = connect({ path: socketPath, allowHalfOpen: true });
-  // The async iterator also catches socket errors that occur while `write` is awaited.
-  const received = piecesOf(socket);
   process.stdin.pipe(socket);
   try {
-    for await (const piece of received) await write(piece);
+    // The async iterator also catches socket errors that occur while `write` is awaited.
+    for await (const piece of socket) await write(piece);
   } catch (cause) {
     throw broken(cause);
   } finally {
     process.stdin.destroy();
     socket.destroy();
   }
-}
-
-async function* piecesOf(socket: Socket): AsyncGenerator<Uint8Array> {
-  for await (const piece of socket) if (Buffer.isBuffer(piece)) yield piece;
 }
