@@ -1,6 +1,7 @@
 import type * as access from './schemas/access-schemas.ts';
 import type * as changes from './schemas/change-responses.ts';
 import type * as cluster from './schemas/cluster-responses.ts';
+import type * as discovery from './schemas/discovery-schemas.ts';
 import type { errorResponse } from './schemas/error-codes.ts';
 import type * as limits from './schemas/limits-schemas.ts';
 import type * as machines from './schemas/machine-responses.ts';
@@ -9,10 +10,14 @@ import type * as notify from './schemas/notify-schemas.ts';
 import type * as projects from './schemas/project-schemas.ts';
 import type * as requests from './schemas/requests.ts';
 import type * as restores from './schemas/restore-schemas.ts';
+import type * as routes from './schemas/route-responses.ts';
 import type * as runs from './schemas/run-schemas.ts';
 import type { BodyOf } from './schemas/schema.ts';
 import type * as servers from './schemas/server-responses.ts';
+import type * as timers from './schemas/timer-responses.ts';
+import type * as trees from './schemas/tree-schemas.ts';
 import type * as units from './schemas/unit-responses.ts';
+import type * as updates from './schemas/update-schemas.ts';
 import type * as use from './schemas/use-schemas.ts';
 import type * as wait from './schemas/wait-line.ts';
 
@@ -41,23 +46,6 @@ export { formatSse, parseSse, sseKeepAlive, sseRetry } from './sse.ts';
 export type { ServerSentEvent } from './sse.ts';
 export { recordTransition, shortHash, shortMachineId } from './schemas/transition.ts';
 export { ListCache, longPollTimeoutMs, listRowKeyFunctions } from './list-changes.ts';
-export type {
-  CredentialListBody,
-  CredentialValueBody,
-  CredentialWrittenBody,
-  StickyHomesBody,
-  DnsNamesBody,
-  CredentialRestartsBody,
-} from './schemas/discovery-schemas.ts';
-export type { RouteCaBody, RoutesBody } from './schemas/route-responses.ts';
-export type { TimersBody } from './schemas/timer-responses.ts';
-export type { TreeBody, TreesBody, TreeStoredBody } from './schemas/tree-schemas.ts';
-export type {
-  UpdateGroupPatch,
-  RebootBegunBody,
-  UpdateGroupWrittenBody,
-  OsUpdatesBody,
-} from './schemas/update-schemas.ts';
 
 /*
  * The types of all bodies. They are made from the schemas, which describe each field. This file
@@ -158,3 +146,21 @@ export type AcceptRestoreRequest = BodyOf<typeof restores.acceptRestoreRequest>;
 export type RestoreAcceptedBody = BodyOf<typeof restores.restoreAcceptedResponse>;
 export type KeptCopiesReleasedBody = BodyOf<typeof restores.keptCopiesReleasedResponse>;
 export type KeptUnitFilesBody = BodyOf<typeof restores.keptUnitFilesResponse>;
+
+export type DnsNamesBody = BodyOf<typeof discovery.dnsNamesResponse>;
+export type PrometheusTargetsBody = BodyOf<typeof discovery.prometheusTargetsResponse>;
+export type StickyHomesBody = BodyOf<typeof discovery.stickyHomesResponse>;
+export type CredentialListBody = BodyOf<typeof discovery.credentialsListResponse>;
+export type CredentialWrittenBody = BodyOf<typeof discovery.credentialWrittenResponse>;
+export type CredentialValueBody = BodyOf<typeof discovery.credentialValueResponse>;
+export type CredentialRestartsBody = BodyOf<typeof discovery.credentialRestartsResponse>;
+export type RoutesBody = BodyOf<typeof routes.routesResponse>;
+export type RouteCaBody = BodyOf<typeof routes.routeCaResponse>;
+export type TimersBody = BodyOf<typeof timers.timersResponse>;
+export type TreesBody = BodyOf<typeof trees.treesResponse>;
+export type TreeBody = BodyOf<typeof trees.treeResponse>;
+export type TreeStoredBody = BodyOf<typeof trees.treeStoredResponse>;
+export type UpdateGroupPatch = BodyOf<typeof updates.updateGroupPatch>;
+export type UpdateGroupWrittenBody = BodyOf<typeof updates.updateGroupResponse>;
+export type OsUpdatesBody = BodyOf<typeof updates.osUpdatesResponse>;
+export type RebootBegunBody = BodyOf<typeof updates.rebootBegunResponse>;

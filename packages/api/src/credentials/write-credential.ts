@@ -3,7 +3,7 @@ import type { ClusterSnapshot, Credential, CredentialWrite, UnitRegistry } from 
 import { hasProjectPrefix } from '@muster/core/confinement';
 import { keptCredentials } from '@muster/core/recovery';
 import { isProxyCredential } from '@muster/core/routes';
-import type { CredentialWrittenBody } from '@muster/protocol/schemas/discovery-schemas';
+import type { CredentialWrittenBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { ProjectByteBudget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';

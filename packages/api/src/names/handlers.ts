@@ -6,8 +6,7 @@ import {
   parseUnitName,
 } from '@muster/core';
 import type { Address, ClusterSnapshot } from '@muster/core';
-import type { DnsNamesBody } from '@muster/protocol';
-import type { PrometheusTargetsBody } from '@muster/protocol/schemas/discovery-schemas';
+import type { DnsNamesBody, PrometheusTargetsBody } from '@muster/protocol';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import type { ApiContext } from '../http/context.ts';
 import { toJsonBuffer } from '../http/response-cache.ts';

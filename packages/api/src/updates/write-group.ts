@@ -5,9 +5,8 @@ import {
   parseUpdateWindow,
 } from '@muster/core';
 import type { Origin, UpdateGroup } from '@muster/core';
-import type { UpdateGroupPatch } from '@muster/protocol';
+import type { UpdateGroupPatch, UpdateGroupWrittenBody } from '@muster/protocol';
 import { quoted } from '@muster/protocol/schemas/quoted';
-import type { UpdateGroupWrittenBody } from '@muster/protocol/schemas/update-schemas';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { WriteContext } from '../http/context.ts';
 import { retryWithSnapshot } from '../http/retry.ts';

@@ -6,7 +6,14 @@ import {
   packingStrategies,
   rebalanceEndReasons,
 } from '@muster/core';
-import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
+import {
+  machine,
+  origin,
+  reason,
+  revision,
+  silentSince,
+  snapshotResponse,
+} from './common-responses.ts';
 import { absentMachine, brakeResponse } from './machine-responses.ts';
 import { move, plannedMove } from './move-responses.ts';
 import {
@@ -97,17 +104,12 @@ export const rebalanceStoppedResponse = Type.Object(
   { title: 'RebalanceStopped' },
 );
 
-export const rebalancePlanResponse = Type.Object(
-  {
-    revision,
-    obstacle: nullableString('Why no move can start now, or null.'),
-    moves: Type.Array(plannedMove, {
-      description: 'In the order in which the leader would make them.',
-    }),
-    silentSince,
-  },
-  { title: 'RebalancePlan' },
-);
+export const rebalancePlanResponse = snapshotResponse('RebalancePlan', {
+  obstacle: nullableString('Why no move can start now, or null.'),
+  moves: Type.Array(plannedMove, {
+    description: 'In the order in which the leader would make them.',
+  }),
+});
 
 export const clusterResponse = Type.Object(
   {
@@ -200,13 +202,8 @@ const cause = Type.Object(
   { title: 'Cause', description: 'One problem.' },
 );
 
-export const clusterProblemsResponse = Type.Object(
-  {
-    revision,
-    total: uint({ description: 'The number of problems. 0: all is well.' }),
-    causes: Type.Array(cause, { description: 'The first 100, the most general one first.' }),
-    votes: Type.Optional(votes),
-    silentSince,
-  },
-  { title: 'Causes' },
-);
+export const clusterProblemsResponse = snapshotResponse('Causes', {
+  total: uint({ description: 'The number of problems. 0: all is well.' }),
+  causes: Type.Array(cause, { description: 'The first 100, the most general one first.' }),
+  votes: Type.Optional(votes),
+});

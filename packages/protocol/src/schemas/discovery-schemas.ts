@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { credentialNameProblem } from '@muster/core';
-import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
+import { machine, origin, reason, revision, snapshotResponse } from './common-responses.ts';
 import {
   enumOf,
   nullable,
@@ -10,37 +10,31 @@ import {
   stringList,
   uint,
 } from './schema.ts';
-import type { BodyOf } from './schema.ts';
 
 /** The schemas for names, credentials, and the machines that have the data of units. */
 
 const unit = Type.String();
 
-export const dnsNamesResponse = Type.Object(
-  {
-    revision,
-    names: Type.Array(
-      Type.Object({
-        name: Type.String(),
-        isGroup: Type.Boolean({
-          description: 'Whether the name stands for all instances of a template.',
-        }),
-        address: Type.String(),
-        ports: Type.Array(Type.Object({ port: uint(), protocol: Type.String() })),
-        unit,
-        machine,
-        isUp: Type.Boolean({ description: 'false: no instance with this name is up.' }),
-        checkNote: optionalString(
-          'For people: the instance is unhealthy, or waits for its health check.',
-        ),
+export const dnsNamesResponse = snapshotResponse('Names', {
+  names: Type.Array(
+    Type.Object({
+      name: Type.String(),
+      isGroup: Type.Boolean({
+        description: 'Whether the name stands for all instances of a template.',
       }),
-      { description: 'One row for each name and instance.' },
-    ),
-    hosts: stringList('The same names as lines of hosts(5).'),
-    silentSince,
-  },
-  { title: 'Names' },
-);
+      address: Type.String(),
+      ports: Type.Array(Type.Object({ port: uint(), protocol: Type.String() })),
+      unit,
+      machine,
+      isUp: Type.Boolean({ description: 'false: no instance with this name is up.' }),
+      checkNote: optionalString(
+        'For people: the instance is unhealthy, or waits for its health check.',
+      ),
+    }),
+    { description: 'One row for each name and instance.' },
+  ),
+  hosts: stringList('The same names as lines of hosts(5).'),
+});
 
 export const prometheusTargetsResponse = Type.Array(
   Type.Object({
@@ -53,14 +47,9 @@ export const prometheusTargetsResponse = Type.Array(
   { title: 'Targets' },
 );
 
-export const stickyHomesResponse = Type.Object(
-  {
-    revision,
-    homes: Type.Array(Type.Object({ unit, machine, hostname: nullable(Type.String()) })),
-    silentSince,
-  },
-  { title: 'Homes' },
-);
+export const stickyHomesResponse = snapshotResponse('Homes', {
+  homes: Type.Array(Type.Object({ unit, machine, hostname: nullable(Type.String()) })),
+});
 
 Type.FormatRegistry.Set('credential-name', (name) => credentialNameProblem(name) === null);
 
@@ -73,21 +62,16 @@ export const credentialName = Type.String({
 const value = Type.String({ description: 'Up to 1 MiB, in base64.' });
 const units = Type.Array(unit, { description: 'The units that use it. Sorted.' });
 
-export const credentialsListResponse = Type.Object(
-  {
-    revision,
-    credentials: Type.Array(
-      Type.Object({
-        name: Type.String(),
-        size: uint({ description: 'In bytes.' }),
-        origin,
-        units,
-      }),
-    ),
-    silentSince,
-  },
-  { title: 'CredentialList' },
-);
+export const credentialsListResponse = snapshotResponse('CredentialList', {
+  credentials: Type.Array(
+    Type.Object({
+      name: Type.String(),
+      size: uint({ description: 'In bytes.' }),
+      origin,
+      units,
+    }),
+  ),
+});
 
 export const setCredentialRequest = strictObject(
   {
@@ -143,33 +127,20 @@ const proxyLoading = Type.Object(
   },
 );
 
-export const credentialRestartsResponse = Type.Object(
-  {
-    revision,
-    copies: Type.Array(
-      Type.Object({
-        unit,
-        machine,
-        state: enumOf(['waiting', 'stuck', 'restarting', 'up', 'failed', 'skipped'], {
-          description:
-            '`stuck`: its turn will not come without help. `skipped`: it does not run, or its machine is unreachable.',
-        }),
-        reason: nullable(reason),
-        minReadyMs: Type.Number({ description: 'How long it has to stay up to count as working.' }),
+export const credentialRestartsResponse = snapshotResponse('CredentialRestarts', {
+  copies: Type.Array(
+    Type.Object({
+      unit,
+      machine,
+      state: enumOf(['waiting', 'stuck', 'restarting', 'up', 'failed', 'skipped'], {
+        description:
+          '`stuck`: its turn will not come without help. `skipped`: it does not run, or its machine is unreachable.',
       }),
-      { description: 'The instances that use the secret, by unit.' },
-    ),
-    rollback: optionalString('Why the secret was rolled back.'),
-    proxy: Type.Optional(proxyLoading),
-    silentSince,
-  },
-  { title: 'CredentialRestarts' },
-);
-
-export type DnsNamesBody = BodyOf<typeof dnsNamesResponse>;
-export type PrometheusTargetsBody = BodyOf<typeof prometheusTargetsResponse>;
-export type StickyHomesBody = BodyOf<typeof stickyHomesResponse>;
-export type CredentialListBody = BodyOf<typeof credentialsListResponse>;
-export type CredentialWrittenBody = BodyOf<typeof credentialWrittenResponse>;
-export type CredentialValueBody = BodyOf<typeof credentialValueResponse>;
-export type CredentialRestartsBody = BodyOf<typeof credentialRestartsResponse>;
+      reason: nullable(reason),
+      minReadyMs: Type.Number({ description: 'How long it has to stay up to count as working.' }),
+    }),
+    { description: 'The instances that use the secret, by unit.' },
+  ),
+  rollback: optionalString('Why the secret was rolled back.'),
+  proxy: Type.Optional(proxyLoading),
+});

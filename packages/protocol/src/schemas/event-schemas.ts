@@ -1,16 +1,14 @@
 import * as Type from '@sinclair/typebox';
 import { machineId } from './requests.ts';
-import { enumOf, nullable, nullableString, stringList, uint } from './schema.ts';
+import { enumOf, nullable, nullableString, optionalString, stringList, uint } from './schema.ts';
 import { eventTypes } from './event.ts';
 
 const position = 'An etcd revision, or the `id` of an event.';
 
 /** The parameters of `/v1/events`. The last three can be given more than once. */
 export const eventsQuery = Type.Object({
-  after: Type.Optional(
-    Type.String({
-      description: `${position} The stream resumes after it, and \`0\` sends all events that are kept. By default, the stream begins now, or with \`follow=false\` with the oldest event.`,
-    }),
+  after: optionalString(
+    `${position} The stream resumes after it, and \`0\` sends all events that are kept. By default, the stream begins now, or with \`follow=false\` with the oldest event.`,
   ),
   follow: Type.Optional(
     enumOf(['true', 'false'], {
@@ -24,9 +22,7 @@ export const eventsQuery = Type.Object({
 });
 
 export const eventsHeaders = Type.Object({
-  'Last-Event-ID': Type.Optional(
-    Type.String({ description: `${position} It takes precedence over \`after\`.` }),
-  ),
+  'Last-Event-ID': optionalString(`${position} It takes precedence over \`after\`.`),
 });
 
 /** The `data` of one server-sent event. A test compares it with `EventBody`. */

@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import { journalQuery } from './queries.ts';
 import { machineId, unitName } from './requests.ts';
-import { nullable, optionalString, uint } from './schema.ts';
+import { nullable, optionalBoolean, optionalString, uint } from './schema.ts';
 
 const { lines, follow, since, until, grep } = journalQuery.properties;
 
@@ -55,7 +55,7 @@ export const journalRequest = Type.Object(
           'How many of its latest entries each machine sends. The default is 10, and null means all.',
       }),
     ),
-    follow: Type.Optional(Type.Boolean({ description: 'Continues with new entries.' })),
+    follow: optionalBoolean('Continues with new entries.'),
     since,
     until,
     grep,

@@ -5,6 +5,7 @@ import {
   origin,
   revision,
   silentSince,
+  snapshotResponse,
 } from './common-responses.ts';
 import { task } from './move-responses.ts';
 import {
@@ -105,36 +106,26 @@ export const absentMachine = Type.Object(
   { title: 'AbsentMachine', description: 'An unreachable machine that has units.' },
 );
 
-export const machinesResponse = Type.Object(
-  {
-    revision,
-    machines: Type.Array(machineResponse, { description: 'Sorted by ID.' }),
-    ...incrementalListFields('the id'),
-    absent: Type.Array(absentMachine, { description: 'Sorted by ID.' }),
-    silentSince,
-  },
-  { title: 'Machines' },
-);
+export const machinesResponse = snapshotResponse('Machines', {
+  machines: Type.Array(machineResponse, { description: 'Sorted by ID.' }),
+  ...incrementalListFields('the id'),
+  absent: Type.Array(absentMachine, { description: 'Sorted by ID.' }),
+});
 
-export const machineNamesResponse = Type.Object(
-  {
-    revision,
-    machines: Type.Array(
-      Type.Object({
-        id: machine,
-        state: enumOf(['present', 'absent', 'former'], {
-          description:
-            '`absent`: it is unreachable. `former`: it is also without records and without a valid certificate.',
-        }),
-        hostname: optionalString('Its latest known host name.'),
-        names: stringList('Its host names and addresses, also earlier ones.'),
+export const machineNamesResponse = snapshotResponse('MachineNames', {
+  machines: Type.Array(
+    Type.Object({
+      id: machine,
+      state: enumOf(['present', 'absent', 'former'], {
+        description:
+          '`absent`: it is unreachable. `former`: it is also without records and without a valid certificate.',
       }),
-      { description: 'Sorted by ID.' },
-    ),
-    silentSince,
-  },
-  { title: 'MachineNames' },
-);
+      hostname: optionalString('Its latest known host name.'),
+      names: stringList('Its host names and addresses, also earlier ones.'),
+    }),
+    { description: 'Sorted by ID.' },
+  ),
+});
 
 export const cordonResponse = Type.Object(
   {

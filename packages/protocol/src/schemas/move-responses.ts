@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { unitDrainOutcomeTypes, drainStates, moveOrders, rebootStates } from '@muster/core';
-import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
+import { machine, origin, reason, revision, snapshotResponse } from './common-responses.ts';
 import {
   enumOf,
   nullable,
@@ -44,14 +44,9 @@ export const plannedMove = Type.Object({
   gain: optionalString('What the move improves, as one phrase.'),
 });
 
-export const movesResponse = Type.Object(
-  {
-    revision,
-    moves: Type.Array(move, { description: 'Moves under way, except those of a rebalance.' }),
-    silentSince,
-  },
-  { title: 'Moves' },
-);
+export const movesResponse = snapshotResponse('Moves', {
+  moves: Type.Array(move, { description: 'Moves under way, except those of a rebalance.' }),
+});
 
 export const moveBegunResponse = Type.Object(
   {
@@ -97,48 +92,41 @@ export const task = nullable(
   },
 );
 
-export const drainProgressResponse = Type.Object(
-  {
-    revision,
-    machine,
-    task: nullable(enumOf(['drain', 'reboot']), {
-      description: 'null: the machine is not drained. `units` shows what would become of them.',
-    }),
-    state: nullable(state),
-    since: nullable(Type.Number({ description: 'When this state began, in ms since the epoch.' })),
-    moved: uint({ description: 'How many units have left the machine.' }),
-    of: uint({ description: 'How many units have left or can still leave.' }),
-    why: nullableString('What the drain waits for, as one phrase.'),
-    obstacle: Type.Optional(
-      nullableString('Why a request would be refused now, or would have to wait before it begins.'),
-    ),
-    units: Type.Array(
-      Type.Object({
-        unit: Type.String(),
-        type: enumOf(unitDrainOutcomeTypes, {
-          description:
-            '`moves`: it is moving. `goes`: it can move. `waits`: it can move later. `stays`: no machine can take it, or it belongs here. `held`: it must not be stopped, as with `MaxUnavailable=0`. `failed`: it failed on another machine.',
-        }),
-        to: nullable(machine),
-        order: nullable(order),
-        reason: nullable(reason),
-        isLeftRunning: optionalBoolean(
-          'Whether a unit that is not global stays and keeps running. An older musterd omits it.',
-        ),
-        runsAgain: optionalTrue(
-          'A finished job without `Once=yes`: a move or a reboot runs it again.',
-        ),
-        takenOverBy: optionalString('The machine that gets a finished job if this one shuts down.'),
-        rebootRefusal: optionalString(
-          'Why a unit that stays may not go down with the machine now.',
-        ),
+export const drainProgressResponse = snapshotResponse('Drain', {
+  machine,
+  task: nullable(enumOf(['drain', 'reboot']), {
+    description: 'null: the machine is not drained. `units` shows what would become of them.',
+  }),
+  state: nullable(state),
+  since: nullable(Type.Number({ description: 'When this state began, in ms since the epoch.' })),
+  moved: uint({ description: 'How many units have left the machine.' }),
+  of: uint({ description: 'How many units have left or can still leave.' }),
+  why: nullableString('What the drain waits for, as one phrase.'),
+  obstacle: Type.Optional(
+    nullableString('Why a request would be refused now, or would have to wait before it begins.'),
+  ),
+  units: Type.Array(
+    Type.Object({
+      unit: Type.String(),
+      type: enumOf(unitDrainOutcomeTypes, {
+        description:
+          '`moves`: it is moving. `goes`: it can move. `waits`: it can move later. `stays`: no machine can take it, or it belongs here. `held`: it must not be stopped, as with `MaxUnavailable=0`. `failed`: it failed on another machine.',
       }),
-      { description: 'Units that have not left the machine, by name.' },
-    ),
-    silentSince,
-  },
-  { title: 'Drain' },
-);
+      to: nullable(machine),
+      order: nullable(order),
+      reason: nullable(reason),
+      isLeftRunning: optionalBoolean(
+        'Whether a unit that is not global stays and keeps running. An older musterd omits it.',
+      ),
+      runsAgain: optionalTrue(
+        'A finished job without `Once=yes`: a move or a reboot runs it again.',
+      ),
+      takenOverBy: optionalString('The machine that gets a finished job if this one shuts down.'),
+      rebootRefusal: optionalString('Why a unit that stays may not go down with the machine now.'),
+    }),
+    { description: 'Units that have not left the machine, by name.' },
+  ),
+});
 
 export const drainBegunResponse = Type.Object(
   {

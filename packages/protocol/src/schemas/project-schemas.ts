@@ -1,6 +1,13 @@
 import * as Type from '@sinclair/typebox';
 import { desiredStates, projectNamePattern, rollingRestartOrders } from '@muster/core';
-import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
+import {
+  machine,
+  origin,
+  reason,
+  revision,
+  silentSince,
+  snapshotResponse,
+} from './common-responses.ts';
 import { bringsFiles, unitName } from './requests.ts';
 import {
   enumOf,
@@ -248,51 +255,41 @@ const failure = Type.Object(
   { description: 'Only if the state is `failed`.' },
 );
 
-export const rolloutResponse = Type.Object(
-  {
-    revision,
-    ...rollout,
-    completed: Type.Array(uint(), {
-      description: 'The stored revisions that were completed.',
+export const rolloutResponse = snapshotResponse('Rollout', {
+  ...rollout,
+  completed: Type.Array(uint(), {
+    description: 'The stored revisions that were completed.',
+  }),
+  units: Type.Array(
+    Type.Object({
+      unit: Type.String(),
+      to: nullable(enumOf(desiredStates), { description: 'null: it is destroyed.' }),
+      state: enumOf(['done', 'skipped', 'changing', 'waiting', 'failed', 'blocked'], {
+        description:
+          '`skipped`: its machine is unreachable, and is not waited for. `waiting`: its turn has not come. `blocked`: no machine can take it, it has another owner, or it has to run and does not.',
+      }),
+      machines: Type.Array(machine, { description: 'Where it is, or where it has failed.' }),
+      reason: nullable(reason),
+      failure: Type.Optional(failure),
+      hasLastGoodFile: optionalTrue(
+        'The update has failed, and the unit runs its last healthy version.',
+      ),
     }),
-    units: Type.Array(
-      Type.Object({
-        unit: Type.String(),
-        to: nullable(enumOf(desiredStates), { description: 'null: it is destroyed.' }),
-        state: enumOf(['done', 'skipped', 'changing', 'waiting', 'failed', 'blocked'], {
-          description:
-            '`skipped`: its machine is unreachable, and is not waited for. `waiting`: its turn has not come. `blocked`: no machine can take it, it has another owner, or it has to run and does not.',
-        }),
-        machines: Type.Array(machine, { description: 'Where it is, or where it has failed.' }),
-        reason: nullable(reason),
-        failure: Type.Optional(failure),
-        hasLastGoodFile: optionalTrue(
-          'The update has failed, and the unit runs its last healthy version.',
-        ),
-      }),
-      { description: 'The units that this rollout changes. Sorted.' },
-    ),
-    silentSince,
-  },
-  { title: 'Rollout' },
-);
+    { description: 'The units that this rollout changes. Sorted.' },
+  ),
+});
 
-export const projectRevisionsResponse = Type.Object(
-  {
-    revision,
-    project: projectName,
-    revisions: Type.Array(
-      Type.Object({
-        ...source,
-        state: enumOf(['rolling', 'stuck', 'done', 'superseded'], {
-          description: '`superseded`: another revision came before it was completed.',
-        }),
-        units: uint({ description: 'How many units it has.' }),
-        changed: uint({ description: 'How many units it creates, changes or destroys.' }),
+export const projectRevisionsResponse = snapshotResponse('Revisions', {
+  project: projectName,
+  revisions: Type.Array(
+    Type.Object({
+      ...source,
+      state: enumOf(['rolling', 'stuck', 'done', 'superseded'], {
+        description: '`superseded`: another revision came before it was completed.',
       }),
-      { description: 'The last 10 and the last completed one, oldest first.' },
-    ),
-    silentSince,
-  },
-  { title: 'Revisions' },
-);
+      units: uint({ description: 'How many units it has.' }),
+      changed: uint({ description: 'How many units it creates, changes or destroys.' }),
+    }),
+    { description: 'The last 10 and the last completed one, oldest first.' },
+  ),
+});

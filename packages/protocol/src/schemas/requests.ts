@@ -9,6 +9,7 @@ import {
   optionalBoolean,
   optionalString,
   boundedRequestArray,
+  optionalUint,
   strictObject,
   uint,
 } from './schema.ts';
@@ -184,11 +185,8 @@ export const moveRequest = strictObject(
   {
     machine: machineId,
     leaveData: optionalBoolean('Also moves units with `Sticky=yes`. Their data stays behind.'),
-    unchangedSince: Type.Optional(
-      uint({
-        description:
-          'For stopped units whose data were copied. Refuses the move if one was written after this revision. They never go back by themselves.',
-      }),
+    unchangedSince: optionalUint(
+      'For stopped units whose data were copied. Refuses the move if one was written after this revision. They never go back by themselves.',
     ),
   },
   { title: 'MoveRequest' },

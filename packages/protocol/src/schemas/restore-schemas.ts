@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { restoreAcceptanceOutcomes, restoreHoldStates } from '@muster/core/recovery';
-import { machine, revision, silentSince } from './common-responses.ts';
+import { machine, revision, snapshotResponse } from './common-responses.ts';
 import { machineId, unitName } from './requests.ts';
 import {
   enumOf,
@@ -59,60 +59,53 @@ const revocations = Type.Object(
   { description: 'During the pause: the revocations since the backup.' },
 );
 
-export const restoreStatusResponse = Type.Object(
-  {
-    revision,
-    restore: nullable(
-      Type.Object({
-        id: Type.String(),
-        savedAt: time,
-        at: time,
-        hold: enumOf(restoreHoldStates, {
-          description: 'The state of the scheduling pause. `accepted`: the leader is ending it.',
-        }),
+export const restoreStatusResponse = snapshotResponse('Restore', {
+  restore: nullable(
+    Type.Object({
+      id: Type.String(),
+      savedAt: time,
+      at: time,
+      hold: enumOf(restoreHoldStates, {
+        description: 'The state of the scheduling pause. `accepted`: the leader is ending it.',
       }),
-      { description: 'null: muster has never restored this cluster.' },
-    ),
-    copies: Type.Array(copy, {
-      description:
-        'During the pause: the instances that differ from the backup. Later: the kept ones. Sorted by unit.',
     }),
-    missing: stringList(
-      'During the pause: the machines that are not back, and will count as lost.',
-    ),
-    cordoned: stringList(
-      'During the pause: the machines that are cordoned or draining in the backup.',
-    ),
-    rollouts: stringList('During the pause: the projects whose rollout will continue.'),
-    undone: Type.Optional(
-      stringList('During the pause: the projects that were undone or destroyed in it.'),
-    ),
-    rolling: Type.Optional(
-      stringList('During the pause: the units that a rolling update will restart.'),
-    ),
-    stickyData: Type.Optional(
-      Type.Array(stickyData, {
-        description: 'During the pause: the sticky units whose data are not where the backup says.',
-      }),
-    ),
-    jobs: Type.Optional(
-      stringList('During the pause: the jobs with `Once=yes` whose last run is forgotten.'),
-    ),
-    revocations: Type.Optional(revocations),
-    credentials: Type.Optional(
-      Type.Array(keptCredential, {
-        description: 'The secrets that are newer on machines than in the backup.',
-      }),
-    ),
-    withOldKeys: Type.Optional(
-      stringList('The IDs of the machines that have not joined since `--new-keys`.'),
-    ),
-    hostnames: Type.Record(Type.String(), Type.String(), { description: 'By machine ID.' }),
-    refusal: nullableString('Why the restore cannot be accepted now.'),
-    silentSince,
-  },
-  { title: 'Restore' },
-);
+    { description: 'null: muster has never restored this cluster.' },
+  ),
+  copies: Type.Array(copy, {
+    description:
+      'During the pause: the instances that differ from the backup. Later: the kept ones. Sorted by unit.',
+  }),
+  missing: stringList('During the pause: the machines that are not back, and will count as lost.'),
+  cordoned: stringList(
+    'During the pause: the machines that are cordoned or draining in the backup.',
+  ),
+  rollouts: stringList('During the pause: the projects whose rollout will continue.'),
+  undone: Type.Optional(
+    stringList('During the pause: the projects that were undone or destroyed in it.'),
+  ),
+  rolling: Type.Optional(
+    stringList('During the pause: the units that a rolling update will restart.'),
+  ),
+  stickyData: Type.Optional(
+    Type.Array(stickyData, {
+      description: 'During the pause: the sticky units whose data are not where the backup says.',
+    }),
+  ),
+  jobs: Type.Optional(
+    stringList('During the pause: the jobs with `Once=yes` whose last run is forgotten.'),
+  ),
+  revocations: Type.Optional(revocations),
+  credentials: Type.Optional(
+    Type.Array(keptCredential, {
+      description: 'The secrets that are newer on machines than in the backup.',
+    }),
+  ),
+  withOldKeys: Type.Optional(
+    stringList('The IDs of the machines that have not joined since `--new-keys`.'),
+  ),
+  hostnames: Type.Record(Type.String(), Type.String(), { description: 'By machine ID.' }),
+  refusal: nullableString('Why the restore cannot be accepted now.'),
+});
 
 /** The preview that the operator has confirmed. The request is refused if more would happen now. */
 export const acceptRestoreRequest = strictObject(

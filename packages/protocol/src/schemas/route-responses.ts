@@ -1,8 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import { certificateStates, proxyStates } from '@muster/core/routes';
-import { machine, revision, silentSince } from './common-responses.ts';
+import { machine, snapshotResponse } from './common-responses.ts';
 import { enumOf, nullable, nullableString, optionalString, stringList, uint } from './schema.ts';
-import type { BodyOf } from './schema.ts';
 
 const time = Type.Number({ description: 'In ms since the epoch.' });
 
@@ -38,9 +37,7 @@ const route = Type.Object(
         'The lists of `RouteAllow=`, each with spaces between its networks. A client has to be in each.',
       ),
     ),
-    redirectTo: Type.Optional(
-      Type.String({ description: 'The host to which a host of `RouteRedirectFrom=` leads.' }),
-    ),
+    redirectTo: optionalString('The host to which a host of `RouteRedirectFrom=` leads.'),
     project: nullableString(
       'The project that owns the host. null: the units outside of projects own it.',
     ),
@@ -92,23 +89,15 @@ const proxy = Type.Object(
   { title: 'Proxy' },
 );
 
-export const routesResponse = Type.Object(
-  {
-    revision,
-    routes: Type.Array(route, { description: 'Sorted by host and path.' }),
-    proxyUnit: nullableString('The unit with `Proxy=`.'),
-    certificates: optionalString('Its `Certificates=`, if there is such a unit.'),
-    proxies: Type.Array(proxy, { description: 'One for each ingress machine.' }),
-    note: nullableString('For people: why there is no ingress machine.'),
-    silentSince,
-  },
-  { title: 'Routes' },
-);
+export const routesResponse = snapshotResponse('Routes', {
+  routes: Type.Array(route, { description: 'Sorted by host and path.' }),
+  proxyUnit: nullableString('The unit with `Proxy=`.'),
+  certificates: optionalString('Its `Certificates=`, if there is such a unit.'),
+  proxies: Type.Array(proxy, { description: 'One for each ingress machine.' }),
+  note: nullableString('For people: why there is no ingress machine.'),
+});
 
 export const routeCaResponse = Type.Object(
   { certificate: Type.String({ description: 'In PEM.' }) },
   { title: 'RouteAuthority' },
 );
-
-export type RoutesBody = BodyOf<typeof routesResponse>;
-export type RouteCaBody = BodyOf<typeof routeCaResponse>;

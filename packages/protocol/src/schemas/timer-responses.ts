@@ -1,7 +1,6 @@
 import * as Type from '@sinclair/typebox';
-import { machine, revision, silentSince } from './common-responses.ts';
+import { machine, snapshotResponse } from './common-responses.ts';
 import { nullable, uint } from './schema.ts';
-import type { BodyOf } from './schema.ts';
 
 const time = uint({ description: 'In ms since the epoch.' });
 
@@ -17,23 +16,16 @@ const run = Type.Object(
   { description: 'The latest run of the unit that the timer starts, also one started by hand.' },
 );
 
-export const timersResponse = Type.Object(
-  {
-    revision,
-    timers: Type.Array(
-      Type.Object({
-        unit: Type.String(),
-        machine: nullable(machine),
-        activates: nullable(Type.String()),
-        next: nullable(time),
-        last: nullable(time),
-        run: nullable(run),
-      }),
-      { description: 'A global timer has one row for each machine.' },
-    ),
-    silentSince,
-  },
-  { title: 'Timers' },
-);
-
-export type TimersBody = BodyOf<typeof timersResponse>;
+export const timersResponse = snapshotResponse('Timers', {
+  timers: Type.Array(
+    Type.Object({
+      unit: Type.String(),
+      machine: nullable(machine),
+      activates: nullable(Type.String()),
+      next: nullable(time),
+      last: nullable(time),
+      run: nullable(run),
+    }),
+    { description: 'A global timer has one row for each machine.' },
+  ),
+});

@@ -1,7 +1,6 @@
 import * as Type from '@sinclair/typebox';
-import { machine, revision, silentSince } from './common-responses.ts';
+import { machine, revision, snapshotResponse } from './common-responses.ts';
 import { enumOf, nullable, nullableString, stringList, uint } from './schema.ts';
-import type { BodyOf } from './schema.ts';
 
 /** The digest that identifies a tree of `Files=`. */
 
@@ -24,51 +23,41 @@ const treeFields = {
   ),
 };
 
-export const treesResponse = Type.Object(
-  {
-    revision,
-    keepers: Type.Array(
-      Type.Object({ machine, hostname: nullable(Type.String()), isPresent: Type.Boolean() }),
-      { description: 'The machines that store a replica of every bundle.' },
-    ),
-    trees: Type.Array(
-      Type.Object({
-        ...treeFields,
-        keepers: Type.Array(machine, { description: 'The keepers that have it.' }),
-        machines: uint({ description: 'How many machines have it, keepers included.' }),
-        usedBy: Type.Array(
-          Type.Object({
-            unit: Type.String({ description: 'A template stands for its instances.' }),
-            destination: Type.String({
-              description: 'The destination, or the relative path that names the bundle.',
-            }),
+export const treesResponse = snapshotResponse('Trees', {
+  keepers: Type.Array(
+    Type.Object({ machine, hostname: nullable(Type.String()), isPresent: Type.Boolean() }),
+    { description: 'The machines that store a replica of every bundle.' },
+  ),
+  trees: Type.Array(
+    Type.Object({
+      ...treeFields,
+      keepers: Type.Array(machine, { description: 'The keepers that have it.' }),
+      machines: uint({ description: 'How many machines have it, keepers included.' }),
+      usedBy: Type.Array(
+        Type.Object({
+          unit: Type.String({ description: 'A template stands for its instances.' }),
+          destination: Type.String({
+            description: 'The destination, or the relative path that names the bundle.',
           }),
-          { description: 'Empty if only earlier revisions name it, or nothing does.' },
-        ),
-      }),
-      { description: 'Sorted by digest.' },
-    ),
-    silentSince,
-  },
-  { title: 'Trees' },
-);
+        }),
+        { description: 'Empty if only earlier revisions name it, or nothing does.' },
+      ),
+    }),
+    { description: 'Sorted by digest.' },
+  ),
+});
 
-export const treeResponse = Type.Object(
-  {
-    revision,
-    ...treeFields,
-    holders: Type.Array(
-      Type.Object({
-        machine,
-        apiUrl: nullableString('null: it has no TCP address.'),
-        isKeeper: Type.Boolean(),
-      }),
-      { description: 'The reachable machines that have it, keepers first.' },
-    ),
-    silentSince,
-  },
-  { title: 'Tree' },
-);
+export const treeResponse = snapshotResponse('Tree', {
+  ...treeFields,
+  holders: Type.Array(
+    Type.Object({
+      machine,
+      apiUrl: nullableString('null: it has no TCP address.'),
+      isKeeper: Type.Boolean(),
+    }),
+    { description: 'The reachable machines that have it, keepers first.' },
+  ),
+});
 
 export const treeStoredResponse = Type.Object(
   {
@@ -115,7 +104,3 @@ export const treeContentStream = binary(
 export const treeUploadStream = binary(
   'The length of the compressed manifest in 4 bytes, big-endian; that manifest; a selection; the selected files in one gzip stream.',
 );
-
-export type TreesBody = BodyOf<typeof treesResponse>;
-export type TreeBody = BodyOf<typeof treeResponse>;
-export type TreeStoredBody = BodyOf<typeof treeStoredResponse>;

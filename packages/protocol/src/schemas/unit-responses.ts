@@ -16,6 +16,7 @@ import {
   reason,
   revision,
   silentSince,
+  snapshotResponse,
 } from './common-responses.ts';
 import {
   enumOf,
@@ -84,15 +85,10 @@ export const unitResponse = Type.Object(
   { title: 'Unit' },
 );
 
-export const unitsResponse = Type.Object(
-  {
-    revision,
-    units: Type.Array(unitResponse, { description: 'Sorted by name.' }),
-    ...incrementalListFields('the name'),
-    silentSince,
-  },
-  { title: 'Units' },
-);
+export const unitsResponse = snapshotResponse('Units', {
+  units: Type.Array(unitResponse, { description: 'Sorted by name.' }),
+  ...incrementalListFields('the name'),
+});
 
 const exitFields = {
   code: enumOf(processExitKinds, { description: '`dumped`: killed, with a core dump.' }),
@@ -224,29 +220,24 @@ export const unitStateResponse = Type.Object(
   { title: 'UnitState', description: 'What systemd says of a unit on one machine.' },
 );
 
-export const unitStatesResponse = Type.Object(
-  {
-    revision,
-    states: Type.Array(unitStateResponse, { description: 'Sorted by unit and machine.' }),
-    ...incrementalListFields('`UNIT MACHINE`'),
-    pending: Type.Array(
-      Type.Object({
-        unit,
-        machine: nullableString('The unreachable machine that has the unit. null: none has it.'),
-        code: Type.Optional(
-          enumOf(pendingUnitCodes, {
-            description:
-              'The reason for programs. `placing`: the unit is about to be placed. Later versions may add codes.',
-          }),
-        ),
-        reason,
-      }),
-      { description: 'Units that should run, but are on no reachable machine. Sorted by unit.' },
-    ),
-    silentSince,
-  },
-  { title: 'States' },
-);
+export const unitStatesResponse = snapshotResponse('States', {
+  states: Type.Array(unitStateResponse, { description: 'Sorted by unit and machine.' }),
+  ...incrementalListFields('`UNIT MACHINE`'),
+  pending: Type.Array(
+    Type.Object({
+      unit,
+      machine: nullableString('The unreachable machine that has the unit. null: none has it.'),
+      code: Type.Optional(
+        enumOf(pendingUnitCodes, {
+          description:
+            'The reason for programs. `placing`: the unit is about to be placed. Later versions may add codes.',
+        }),
+      ),
+      reason,
+    }),
+    { description: 'Units that should run, but are on no reachable machine. Sorted by unit.' },
+  ),
+});
 
 export const unitDetailResponse = Type.Object(
   {

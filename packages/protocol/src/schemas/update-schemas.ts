@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { machine, origin, reason, revision, silentSince } from './common-responses.ts';
+import { machine, origin, reason, revision, snapshotResponse } from './common-responses.ts';
 import {
   enumOf,
   nullable,
@@ -9,7 +9,6 @@ import {
   strictObject,
   uint,
 } from './schema.ts';
-import type { BodyOf } from './schema.ts';
 
 /** The schemas for reboots, and for the groups of machines that reboot for OS updates. */
 
@@ -68,55 +67,50 @@ export const updateGroupResponse = Type.Object(
   { title: 'UpdateGroupWritten' },
 );
 
-export const osUpdatesResponse = Type.Object(
-  {
-    revision,
-    groups: Type.Array(group, { description: 'The groups whose updates are on. Sorted.' }),
-    machines: Type.Array(
+export const osUpdatesResponse = snapshotResponse('Updates', {
+  groups: Type.Array(group, { description: 'The groups whose updates are on. Sorted.' }),
+  machines: Type.Array(
+    Type.Object({
+      machine,
+      hostname: nullableString('null: it is unreachable, and its name is not known.'),
+      bootId: nullableString('null: it is unreachable.'),
+      group: Type.String(),
+      task: nullable(enumOf(['drain', 'reboot'])),
+      state: enumOf(['updated', 'unknown', 'waiting', 'draining', 'rebooting', 'checking'], {
+        description:
+          '`updated`: it needs no reboot, whether or not it ever had an update. `unknown`: it does not say.',
+      }),
+      since: nullable(Type.Number({ description: 'In ms since the epoch.' })),
+      version: nullableString('The version of its operating system.'),
+      kernel: optionalString('The release of its kernel, if it is known.'),
+      nextVersion: nullableString('What a reboot brings, if it is known.'),
+      moved: uint({ description: 'While it is drained: how many units have left it.' }),
+      of: uint({ description: 'How many units have left or can still leave.' }),
+      why: nullable(reason, { description: 'What it waits for.' }),
+      problem: nullable(reason, {
+        description: 'Stops the group until the machine has passed its check.',
+      }),
+      ailment: optionalString('If it did not become healthy: the `why` that `problem` quotes.'),
+    }),
+    {
+      description:
+        'Reachable machines, and unreachable ones that are rebooting. Sorted by group and name.',
+    },
+  ),
+  absent: Type.Optional(
+    Type.Array(
       Type.Object({
         machine,
-        hostname: nullableString('null: it is unreachable, and its name is not known.'),
-        bootId: nullableString('null: it is unreachable.'),
-        group: Type.String(),
-        task: nullable(enumOf(['drain', 'reboot'])),
-        state: enumOf(['updated', 'unknown', 'waiting', 'draining', 'rebooting', 'checking'], {
-          description:
-            '`updated`: it needs no reboot, whether or not it ever had an update. `unknown`: it does not say.',
-        }),
-        since: nullable(Type.Number({ description: 'In ms since the epoch.' })),
-        version: nullableString('The version of its operating system.'),
-        kernel: optionalString('The release of its kernel, if it is known.'),
-        nextVersion: nullableString('What a reboot brings, if it is known.'),
-        moved: uint({ description: 'While it is drained: how many units have left it.' }),
-        of: uint({ description: 'How many units have left or can still leave.' }),
-        why: nullable(reason, { description: 'What it waits for.' }),
-        problem: nullable(reason, {
-          description: 'Stops the group until the machine has passed its check.',
-        }),
-        ailment: optionalString('If it did not become healthy: the `why` that `problem` quotes.'),
+        hostname: nullable(Type.String()),
+        group: nullableString('null: it is not known.'),
       }),
       {
         description:
-          'Reachable machines, and unreachable ones that are rebooting. Sorted by group and name.',
+          'The other unreachable machines, which may or may not need a reboot. Sorted by ID.',
       },
     ),
-    absent: Type.Optional(
-      Type.Array(
-        Type.Object({
-          machine,
-          hostname: nullable(Type.String()),
-          group: nullableString('null: it is not known.'),
-        }),
-        {
-          description:
-            'The other unreachable machines, which may or may not need a reboot. Sorted by ID.',
-        },
-      ),
-    ),
-    silentSince,
-  },
-  { title: 'Updates' },
-);
+  ),
+});
 
 export const rebootBegunResponse = Type.Object(
   {
@@ -129,8 +123,3 @@ export const rebootBegunResponse = Type.Object(
   },
   { title: 'RebootBegun' },
 );
-
-export type UpdateGroupPatch = BodyOf<typeof updateGroupPatch>;
-export type UpdateGroupWrittenBody = BodyOf<typeof updateGroupResponse>;
-export type OsUpdatesBody = BodyOf<typeof osUpdatesResponse>;
-export type RebootBegunBody = BodyOf<typeof rebootBegunResponse>;
