@@ -1,6 +1,5 @@
 import { recordTransition, shortMachineId } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
-import { defaultEventFields } from './event-parts.ts';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /**
@@ -17,7 +16,6 @@ export function brakeEvent(change: RecordChangeOf<'brake'>): EventContent | null
     ? `the brake is on, ${reason}: units of ${held} stay where they are`
     : `the brake is off, ${reason}: units of absent machines are placed elsewhere`;
   return {
-    ...defaultEventFields,
     type: isOn ? 'brake-on' : 'brake-off',
     time: at,
     reason,
@@ -37,7 +35,6 @@ export function machineLossEvent(change: RecordChangeOf<'loss'>): EventContent |
   if (before !== null && before.isForgotten === after.isForgotten) return null;
   const what = after.isForgotten ? 'is forgotten' : 'is accepted as lost';
   return {
-    ...defaultEventFields,
     type: after.isForgotten ? 'machine-forgotten' : 'loss-accepted',
     time,
     machine,

@@ -15,7 +15,7 @@ export function rollingChangeEvent(change: RecordChangeOf<'change'>): EventConte
   ): EventContent => {
     const details = { name, hash, code, invocationId, rolledBack };
     const text = `the rolling change of ${name} ${what}`;
-    return { type, time: null, unit, machine, by: null, reason, text, details };
+    return { type, unit, machine, reason, text, details };
   };
   for (const failure of now) {
     const known = then.find(({ id }) => id === failure.id);

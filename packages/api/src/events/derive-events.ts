@@ -3,7 +3,6 @@ import type { EventBody, EventContent } from '@muster/protocol';
 import { brakeEvent, machineLossEvent } from './brake-events.ts';
 import { rollingChangeEvent } from './change-events.ts';
 import { credentialEvent, stickyHomeEvent } from './discovery-events.ts';
-import { defaultEventFields } from './event-parts.ts';
 import {
   certificateEvent,
   leaderEvent,
@@ -35,7 +34,10 @@ export function deriveEvents({ revision, changes }: ChangeBatch): readonly Event
   return changes.flatMap((change) => {
     const content = contentOf(change, transaction);
     const { index } = change;
-    return content === null ? [] : [{ id: `${revision}.${index}`, revision, index, ...content }];
+    const defaults = { time: null, unit: null, machine: null, by: null, reason: null };
+    return content === null
+      ? []
+      : [{ id: `${revision}.${index}`, revision, index, ...defaults, ...content }];
   });
 }
 
@@ -82,7 +84,7 @@ function contentOf(change: RecordChange, transaction: EventTxnContext): EventCon
     case 'corrupt': {
       const { key, problem } = change;
       const text = `the record ${key} does not parse: ${problem}`;
-      return { ...defaultEventFields, type: 'record-corrupt', text, details: { key, problem } };
+      return { type: 'record-corrupt', text, details: { key, problem } };
     }
     case 'audit':
       return runCommandEvent(change.entries);

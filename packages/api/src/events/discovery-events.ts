@@ -9,10 +9,10 @@ export function credentialEvent(change: RecordChangeOf<'credential'>): EventCont
   const restartsUnits = after !== null && after.restartRevision === after.modRevision;
   const wasKeeping = before?.formerSlot !== undefined && !restartsUnits;
   if (wasKeeping && isDeepStrictEqual(before.origin, after?.origin)) return null;
-  const common = { unit: null, machine: null, reason: null, details: { name, restartsUnits } };
+  const common = { details: { name, restartsUnits } };
   if (after === null) {
     const text = `the credential ${name} is removed`;
-    return { ...common, type: 'credential-removed', time: null, by: null, text };
+    return { ...common, type: 'credential-removed', text };
   }
   const { by, at: time = null } = after.origin;
   const { rollback: reason = null } = after;
@@ -34,7 +34,6 @@ export function stickyHomeEvent(change: RecordChangeOf<'home'>): EventContent | 
     unit,
     machine: home.machine,
     by: after?.origin?.by ?? null,
-    reason: null,
     text: `${unit} ${after === null ? 'no longer keeps' : 'keeps'} its data on ${shortMachineId(home.machine)}`,
     details: recordTransition(change, ({ machine }) => ({ machine })),
   };

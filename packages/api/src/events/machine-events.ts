@@ -3,18 +3,17 @@ import type { Machine } from '@muster/core';
 import { recordTransition, shortMachineId } from '@muster/protocol';
 import type { EventContent, MachineEventFields } from '@muster/protocol';
 import { describeRole } from '@muster/trust';
-import { defaultEventFields } from './event-parts.ts';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null when the machine has only registered again, without a change that events report. */
 export function machinePresenceEvent(change: RecordChangeOf<'machine'>): EventContent | null {
   const { machine, before, after } = change;
   const details = recordTransition(change, machineFacts);
-  const common = { unit: null, machine, by: null, reason: null, details };
+  const common = { machine, details };
   if (after === null) {
     const reason = leftReason(before);
     const text = `machine ${describeMachine(machine, before)} is gone: ${reason}`;
-    return { ...common, type: 'machine-left', time: null, reason, text };
+    return { ...common, type: 'machine-left', reason, text };
   }
   const name = describeMachine(machine, after);
   const time = after.at ?? null;
@@ -99,7 +98,7 @@ export function machineMetadataEvent(change: RecordChangeOf<'settings'>): EventC
   const whose = by === null ? '' : `, by ${by}`;
   const text = `metadata of machine ${shortMachineId(machine)}: ${phrases.join(', ')}${whose}`;
   const details = recordTransition(change, ({ metadata }) => metadata);
-  return { ...defaultEventFields, type: 'metadata-changed', time, machine, by, text, details };
+  return { type: 'metadata-changed', time, machine, by, text, details };
 }
 
 /**
@@ -128,7 +127,6 @@ export function leaderEvent({ before, after }: RecordChangeOf<'leader'>): EventC
   const { machine, apiUrl } = leader;
   const isElected = after !== null;
   return {
-    ...defaultEventFields,
     type: isElected ? 'leader-elected' : 'leader-lost',
     time: isElected ? (leader.at ?? null) : null,
     machine,
@@ -142,7 +140,7 @@ export function certificateEvent({ after }: RecordChangeOf<'holder'>): EventCont
   const { name, role, hostname, token, revoked } = after;
   const { by, at: time = null } = revoked ?? after.origin;
   const machine = hostname === null ? null : name;
-  const common = { time, unit: null, machine, by, reason: null, details: { name, role, token } };
+  const common = { time, machine, by, details: { name, role, token } };
   const holder = `${hostname ?? name} (${describeRole(after)})`;
   if (revoked !== undefined) {
     const text = `${by} has revoked the certificates of ${holder}`;

@@ -7,15 +7,12 @@ type Content = Pick<EventContent, 'time' | 'by' | 'reason' | 'text'> & {
   readonly type: MaintenanceEventType;
 };
 
-const nobody = { time: null, by: null, reason: null };
-
 /** Returns null when nothing has changed for the machine, such as when it is cordoned again. */
 export function maintenanceEvent(change: Change): EventContent | null {
   const content = rebootContent(change) ?? contentOf(change);
   if (content === null) return null;
   return {
     ...content,
-    unit: null,
     machine: change.machine,
     details: recordTransition(change, ({ cordon, task }) => ({
       ...(cordon === undefined ? {} : { cordon }),
@@ -29,15 +26,15 @@ function contentOf({ machine, before, after }: Change): Content | null {
   const { cordon, task } = after ?? {};
   if (task !== undefined && task.state !== before?.task?.state) {
     if (task.state === 'drained') {
-      return { type: 'machine-drained', ...nobody, time: task.since, text: `${name} is drained` };
+      return { type: 'machine-drained', time: task.since, text: `${name} is drained` };
     }
     const { by } = task.origin;
     const text = `${name} is being drained for ${by}`;
-    return { type: 'machine-draining', ...nobody, time: task.since, by, text };
+    return { type: 'machine-draining', time: task.since, by, text };
   }
   // A removed record does not say who removed it.
   if ((cordon ?? task) === undefined && (before?.cordon ?? before?.task) !== undefined) {
-    return { type: 'machine-uncordoned', ...nobody, text: `${name} takes new units again` };
+    return { type: 'machine-uncordoned', text: `${name} takes new units again` };
   }
   if (cordon === undefined || before?.cordon !== undefined) return null;
   const { origin, reason = null } = cordon;
@@ -55,18 +52,17 @@ function rebootContent({ machine, before, after }: Change): Content | null {
   if (task === undefined) {
     if (last === undefined) return null;
     const text = `the reboot of ${name} ${last.state === 'checking' ? 'is over' : 'was called off'}`;
-    return { type: 'reboot-ended', ...nobody, text };
+    return { type: 'reboot-ended', text };
   }
   const { problem, state, since: time, origin } = task;
   if (problem !== undefined && problem !== last?.problem) {
     const text = `${name} has a problem: ${problem}`;
-    return { type: 'reboot-problem', ...nobody, reason: problem, text };
+    return { type: 'reboot-problem', reason: problem, text };
   }
   if (state === last?.state || state === 'draining') return null;
-  if (state === 'rebooting')
-    return { type: 'reboot-permitted', ...nobody, time, text: `${name} may reboot` };
+  if (state === 'rebooting') return { type: 'reboot-permitted', time, text: `${name} may reboot` };
   if (state === 'checking')
-    return { type: 'reboot-checking', ...nobody, time, text: `${name} has booted, and is checked` };
+    return { type: 'reboot-checking', time, text: `${name} has booted, and is checked` };
   const text = `${origin.by} has asked to reboot ${name}`;
-  return { type: 'reboot-requested', ...nobody, time, by: origin.by, text };
+  return { type: 'reboot-requested', time, by: origin.by, text };
 }

@@ -1,7 +1,6 @@
 import type { Policy } from '@muster/core';
 import { recordTransition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
-import { defaultEventFields } from './event-parts.ts';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null when no setting has changed. Without a record the defaults apply. */
@@ -13,7 +12,6 @@ export function policyEvent(change: RecordChangeOf<'policy'>): EventContent | nu
   if (changes.length === 0) return null;
   const { by = null, at: time = null } = change.after?.origin ?? {};
   return {
-    ...defaultEventFields,
     type: 'policy-changed',
     time,
     by,
@@ -35,10 +33,10 @@ export function restoreEvent(change: RecordChangeOf<'restore'>): EventContent | 
   const { before, after } = change;
   if (after === null || after.hold === 'held' || after.hold === before?.hold) return null;
   const details = recordTransition(change, ({ id, hold }) => ({ id, hold }));
-  const common = { unit: null, machine: null, reason: null, details };
+  const common = { details };
   if (after.hold === 'over') {
     const text = 'the hold after the restore is over: units are placed again';
-    return { type: 'restore-over', time: null, by: null, text, ...common };
+    return { type: 'restore-over', text, ...common };
   }
   const { by = null, at: time = null } = after.acceptedBy ?? {};
   const text = `the restore is accepted${by === null ? '' : `, by ${by}`}`;

@@ -1,6 +1,5 @@
 import { isRolledOut } from '@muster/core';
 import type { EventContent } from '@muster/protocol';
-import { defaultEventFields } from './event-parts.ts';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns the event for a new revision of a project, and null for the removal of an old one. */
@@ -15,7 +14,7 @@ export function projectRevisionEvent({ after }: RecordChangeOf<'revision'>): Eve
       ? `project ${project} is being destroyed for ${by}`
       : `${by} has applied revision ${number} of project ${project}${what}`;
   const details = { project, number, ...(commit === undefined ? {} : { commit }) };
-  return { ...defaultEventFields, type: 'rollout-begun', time, by, reason, text, details };
+  return { type: 'rollout-begun', time, by, reason, text, details };
 }
 
 /** Returns an event if a rollout is complete or the project is gone, and otherwise null. */
@@ -25,9 +24,9 @@ export function rolloutEndEvent(change: RecordChangeOf<'project'>): EventContent
   const details = { project, number: before.revision };
   if (after === null) {
     const text = `project ${project} is gone`;
-    return { ...defaultEventFields, type: 'project-destroyed', text, details };
+    return { type: 'project-destroyed', text, details };
   }
   if (isRolledOut(before) || !isRolledOut(after)) return null;
   const text = `revision ${after.revision} of project ${project} is rolled out`;
-  return { ...defaultEventFields, type: 'rollout-done', time: after.doneAt ?? null, text, details };
+  return { type: 'rollout-done', time: after.doneAt ?? null, text, details };
 }

@@ -15,8 +15,6 @@ export function rebalanceEvent(change: Change): EventContent | null {
   if (content === null) return null;
   return {
     ...content,
-    unit: null,
-    machine: null,
     details: recordTransition(change, ({ limit, atOnce, moved }) => ({ limit, atOnce, moved })),
   };
 }
@@ -27,18 +25,18 @@ function contentOf({ before, after }: Change): Content | null {
     if (before?.end !== undefined) return null;
     const { type, reason } = after.end;
     const text = `the rebalance ${type === 'failed' ? 'has failed' : 'is to end'}: ${reason}`;
-    return { type: `rebalance-${type}`, time: null, by: null, reason, text };
+    return { type: `rebalance-${type}`, reason, text };
   }
   if (before !== null && before.end === undefined) return null;
   const { by, at: time = null } = after.origin;
   const limit = after.limit === null ? '' : `, ${pluralize(after.limit, 'move')} at most`;
   const text = `a rebalance has begun${limit}, by ${by}`;
-  return { type: 'rebalance-begun', time, by, reason: null, text };
+  return { type: 'rebalance-begun', time, by, text };
 }
 
 function endContent({ moved, end }: Rebalance): Content | null {
   // `rebalance-failed` was the last event of this rebalance.
   if (end?.type === 'failed') return null;
   const text = `the rebalance is over: ${pluralize(moved, 'move')} made`;
-  return { type: 'rebalance-over', time: null, by: null, reason: end?.reason ?? null, text };
+  return { type: 'rebalance-over', reason: end?.reason ?? null, text };
 }

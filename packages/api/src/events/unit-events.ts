@@ -30,7 +30,7 @@ export function unitEvent(
 ): EventContent | null {
   const { unit, before, after } = change;
   const details = recordTransition(change, unitFacts);
-  const common = { unit, machine: null, reason: null, details };
+  const common = { unit, details };
   if (after === null) {
     const entry = audit.find((each) => each.type === 'destroyed' && each.unit === unit);
     const origin = entry?.type === 'destroyed' ? entry.origin : null;
@@ -114,7 +114,7 @@ export function assignmentEvent(
 ): EventContent | null {
   const { unit, machine, before, after } = change;
   const details = recordTransition(change, assignmentFacts);
-  const common = { unit, machine, by: null, details };
+  const common = { unit, machine, details };
   const place = shortMachineId(machine);
   if (after === null) {
     const entry = audit.find((each) => {
@@ -175,13 +175,13 @@ export function unitStateEvent(
 ): EventContent | null {
   const { unit, machine, before, after } = change;
   const details = recordTransition(change, stateFacts);
-  const common = { type: 'unit-state' as const, unit, machine, by: null, details };
+  const common = { type: 'unit-state' as const, unit, machine, details };
   const place = `${unit} on ${shortMachineId(machine)}`;
   if (after === null) {
     const was = before === null ? '' : ` (was ${before.activeState})`;
     const reason = goneMachines.has(machine) ? 'the machine is gone' : null;
     const what = reason === null ? 'no longer there' : `not known any more, ${reason}`;
-    return { ...common, time: null, reason, text: `${place}: ${what}${was}` };
+    return { ...common, reason, text: `${place}: ${what}${was}` };
   }
   if (after.cutsRequests === true && before?.cutsRequests !== true) {
     const reason = 'its wait for open requests has run out';
@@ -191,12 +191,12 @@ export function unitStateEvent(
   const [was, is] = [before?.check?.status, after.check?.status];
   if (is === 'failing' && was !== is) {
     const reason = healthCheckNote(after);
-    return { ...common, type: 'unit-unhealthy', time: null, reason, text: `${place}: ${reason}` };
+    return { ...common, type: 'unit-unhealthy', reason, text: `${place}: ${reason}` };
   }
   if (before !== null && !isUnitChange(before, after)) {
     if (is !== 'passing' || was === is || was === undefined) return null;
     const text = `${place}: passes its check${was === 'failing' ? ' again' : ''}`;
-    return { ...common, type: 'unit-healthy', time: null, reason: null, text };
+    return { ...common, type: 'unit-healthy', text };
   }
   const crash = details.changed.includes('crash') ? after.crash : undefined;
   const reason =
@@ -276,5 +276,5 @@ export function runCommandEvent(entries: readonly RemovalAuditEntry[]): EventCon
   const { by, at: time = null } = run.origin;
   const text = `${by} runs ${program === null ? unit : `${escapeControls(program)} in a copy of ${unit}`}`;
   const details = { id, program };
-  return { type: 'run-begun', time, unit, machine, by, reason: null, text, details };
+  return { type: 'run-begun', time, unit, machine, by, text, details };
 }

@@ -1,7 +1,6 @@
 import { formatTimeSpan } from '@muster/core';
 import { recordTransition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
-import { defaultEventFields } from './event-parts.ts';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null when the settings of the group are as before. */
@@ -13,9 +12,9 @@ export function osUpdateGroupEvent(change: RecordChangeOf<'updates'>): EventCont
       return { name, slots, zone, window, settleMs, isPaused: paused !== undefined };
     },
   );
-  const common = { ...defaultEventFields, type: 'updates-changed', details } as const;
+  const common = { type: 'updates-changed', details } as const;
   const updates = `the updates of the group ${group}`;
-  if (after === null) return { ...common, time: null, by: null, text: `${updates} are off` };
+  if (after === null) return { ...common, text: `${updates} are off` };
   if (before !== null && details.changed.length === 0) return null;
   const { slots, zone = '', window = '', settleMs, paused } = after;
   const { by, at: time = null } = after.origin;

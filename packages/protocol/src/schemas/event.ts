@@ -207,8 +207,7 @@ type EventDetails =
       readonly details: { readonly key: string; readonly problem: string };
     };
 
-/** An event without its position in the history. */
-export type EventContent = EventDetails & {
+interface EventFields {
   /**
    * In ms since the epoch, by the clock of the machine that caused the event, or null if not
    * recorded. To order events of different machines, compare their revisions.
@@ -223,17 +222,21 @@ export type EventContent = EventDetails & {
   readonly reason: string | null;
   /** The whole event in one sentence for people. */
   readonly text: string;
-};
+}
+
+/** An event without its position in the history. Fields that are left out are null. */
+export type EventContent = EventDetails & Partial<EventFields> & Pick<EventFields, 'text'>;
 
 /** One event. Every musterd derives exactly the same event from the same change, at any time. */
-export type EventBody = EventContent & {
-  /** `REVISION.INDEX`. A client continues after this event by sending its id as `after`. */
-  readonly id: string;
-  /** The revision of etcd, which all events of one transaction share. */
-  readonly revision: Revision;
-  /** Position of the changed key in the transaction. Not every position has an event. */
-  readonly index: number;
-};
+export type EventBody = EventContent &
+  EventFields & {
+    /** `REVISION.INDEX`. A client continues after this event by sending its id as `after`. */
+    readonly id: string;
+    /** The revision of etcd, which all events of one transaction share. */
+    readonly revision: Revision;
+    /** Position of the changed key in the transaction. Not every position has an event. */
+    readonly index: number;
+  };
 
 /** The last line of a stream that does not follow: all events up to this revision were sent. */
 export interface EventsEnd {
