@@ -9,10 +9,10 @@ export function credentialEvent(change: RecordChangeOf<'credential'>): EventCont
   const restartsUnits = after !== null && after.restartRevision === after.modRevision;
   const wasKeeping = before?.formerSlot !== undefined && !restartsUnits;
   if (wasKeeping && isDeepStrictEqual(before.origin, after?.origin)) return null;
-  const common = { details: { name, restartsUnits } };
+  const details = { name, restartsUnits };
   if (after === null) {
     const text = `the credential ${name} is removed`;
-    return { ...common, type: 'credential-removed', text };
+    return { details, type: 'credential-removed', text };
   }
   const { by, at: time = null } = after.origin;
   const { rollback: reason = null } = after;
@@ -20,7 +20,7 @@ export function credentialEvent(change: RecordChangeOf<'credential'>): EventCont
     reason === null
       ? `${by} has set the credential ${name}${restartsUnits ? '' : ', without restarts'}`
       : `the credential ${name} is rolled back: ${reason}`;
-  return { ...common, type: 'credential-set', time, by, reason, text };
+  return { details, type: 'credential-set', time, by, reason, text };
 }
 
 /** Returns an event if the machine that has a sticky unit's data has changed. */

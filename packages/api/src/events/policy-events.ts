@@ -33,12 +33,11 @@ export function restoreEvent(change: RecordChangeOf<'restore'>): EventContent | 
   const { before, after } = change;
   if (after === null || after.hold === 'held' || after.hold === before?.hold) return null;
   const details = recordTransition(change, ({ id, hold }) => ({ id, hold }));
-  const common = { details };
   if (after.hold === 'over') {
     const text = 'the hold after the restore is over: units are placed again';
-    return { type: 'restore-over', text, ...common };
+    return { type: 'restore-over', text, details };
   }
   const { by = null, at: time = null } = after.acceptedBy ?? {};
   const text = `the restore is accepted${by === null ? '' : `, by ${by}`}`;
-  return { type: 'restore-accepted', time, by, text, ...common };
+  return { type: 'restore-accepted', time, by, text, details };
 }

@@ -6,7 +6,6 @@ import {
 } from '@muster/core';
 import { httpStatusOfError } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import type { FleetErrorBody } from './rows.ts';
 
 /** Makes an error response with fleet's text. @param message - '' where fleet sends none */
 export function fleetError(
@@ -18,7 +17,7 @@ export function fleetError(
 }
 
 /** Renders an error in the format of fleet's API. */
-export function fleetErrorBody(error: unknown): FleetErrorBody {
+export function fleetErrorBody(error: unknown): { error: { code: number; message: string } } {
   return { error: { code: httpStatusOfError(error).status, message: messageOf(error) } };
 }
 

@@ -214,7 +214,3 @@ interface FleetMachine {
   readonly metadata?: Metadata;
   readonly primaryIP?: string;
 }
-
-export interface FleetErrorBody {
-  readonly error: { readonly code: number; readonly message: string };
-}

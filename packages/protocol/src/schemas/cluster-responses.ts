@@ -19,6 +19,7 @@ import { move, plannedMove } from './move-responses.ts';
 import {
   enumOf,
   nullable,
+  nullableNumber,
   nullableString,
   optionalString,
   optionalUint,
@@ -191,7 +192,7 @@ const cause = Type.Object(
     unitCount: uint({ description: 'How many units it concerns.' }),
     machines: Type.Array(machine, { description: 'The first 20 machines that it concerns.' }),
     project: optionalString('The project whose rollout it stops.'),
-    since: nullable(Type.Number(), { description: 'In ms since the epoch. null: not known.' }),
+    since: nullableNumber('In ms since the epoch. null: not known.'),
     example: Type.Optional(
       Type.Object(
         { unit: Type.String(), machine, since: Type.Number() },

@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { optionalString, optionalUint, stringList, uint } from './schema.ts';
+import { optionalString, optionalStringList, optionalUint, uint } from './schema.ts';
 
 /** Fields that several responses share. Later versions may add fields to any response. */
 
@@ -30,7 +30,7 @@ export const origin = Type.Object(
 /** The fields of a long list that has only changed rows. @param key - what identifies a row */
 export const incrementalListFields = (key: string) => ({
   since: optionalUint('Set if the list has only the rows that have changed since this revision.'),
-  gone: Type.Optional(stringList(`With \`since\`: ${key} of each removed row.`)),
+  gone: optionalStringList(`With \`since\`: ${key} of each removed row.`),
 });
 
 /** The schema of a response that is made from a snapshot of the cluster, which may be stale. */

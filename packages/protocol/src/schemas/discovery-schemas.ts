@@ -6,6 +6,7 @@ import {
   nullable,
   optionalBoolean,
   optionalString,
+  optionalStringList,
   strictObject,
   stringList,
   uint,
@@ -96,7 +97,7 @@ export const credentialWrittenResponse = Type.Object(
     revision,
     name: Type.String(),
     result: enumOf(['created', 'updated', 'unchanged', 'removed']),
-    warnings: Type.Optional(stringList('Units that cannot start with this value.')),
+    warnings: optionalStringList('Units that cannot start with this value.'),
   },
   { title: 'CredentialWritten' },
 );

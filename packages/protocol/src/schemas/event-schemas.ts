@@ -1,6 +1,14 @@
 import * as Type from '@sinclair/typebox';
 import { machineId } from './requests.ts';
-import { enumOf, nullable, nullableString, optionalString, stringList, uint } from './schema.ts';
+import {
+  enumOf,
+  nullable,
+  nullableNumber,
+  nullableString,
+  optionalString,
+  optionalStringList,
+  uint,
+} from './schema.ts';
 import { eventTypes } from './event.ts';
 
 const position = 'An etcd revision, or the `id` of an event.';
@@ -16,7 +24,7 @@ export const eventsQuery = Type.Object({
       default: 'true',
     }),
   ),
-  unit: Type.Optional(stringList('Names or patterns, such as `web@*.service`.')),
+  unit: optionalStringList('Names or patterns, such as `web@*.service`.'),
   machine: Type.Optional(Type.Array(machineId, { description: 'Machine IDs.' })),
   type: Type.Optional(Type.Array(enumOf(eventTypes), { description: 'Types of events.' })),
 });
@@ -38,10 +46,9 @@ export const eventResponse = Type.Object(
     type: enumOf(eventTypes, {
       description: 'Ignore unknown types: later versions may have more.',
     }),
-    time: nullable(Type.Number(), {
-      description:
-        'In ms since the epoch, if it was recorded. Clocks differ, so only IDs give the order of events.',
-    }),
+    time: nullableNumber(
+      'In ms since the epoch, if it was recorded. Clocks differ, so only IDs give the order of events.',
+    ),
     unit: nullable(Type.String()),
     machine: nullable(Type.String()),
     by: nullableString('Who asked for the change, if it is known.'),

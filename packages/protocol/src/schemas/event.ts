@@ -14,7 +14,8 @@ import type {
   UnitState,
 } from '@muster/core';
 import type { Restore } from '@muster/core/recovery';
-import type { UpdateGroupPatch } from './update-schemas.ts';
+import type { BodyOf } from './schema.ts';
+import type { updateGroupPatch } from './update-schemas.ts';
 import type { RecordTransition } from './transition.ts';
 
 /** Clients must ignore types that they do not know, because later versions may have more. */
@@ -114,98 +115,52 @@ export type MaintenanceEventType =
   | 'machine-drained'
   | Extract<EventType, `reboot-${string}`>;
 
-type GroupFacts = Required<UpdateGroupPatch> & { readonly name: string };
-type MaintenanceFacts = Pick<Maintenance, 'cordon' | 'task'>;
-type LossFacts = Pick<MachineLoss, 'isForgotten'>;
+type GroupFacts = Required<BodyOf<typeof updateGroupPatch>> & { readonly name: string };
 type RebalanceFacts = Pick<Rebalance, 'limit' | 'atOnce' | 'moved'>;
-type BrakeFacts = Pick<Brake, 'isOn' | 'machines'>;
+
+interface EventOf<Type extends EventType, Details> {
+  readonly type: Type;
+  readonly details: Readonly<Details>;
+}
+
+/** An event whose details are a record before and after its change. */
+type ChangeOf<Type extends EventType, Facts> = EventOf<Type, RecordTransition<Facts>>;
 
 type EventDetails =
-  | {
-      readonly type: 'unit-submitted' | 'unit-changed' | 'unit-destroyed';
-      readonly details: RecordTransition<UnitEventFields>;
-    }
-  | {
-      readonly type: 'unit-assigned' | 'unit-reassigned' | 'unit-withdrawn';
-      readonly details: RecordTransition<AssignmentEventFields>;
-    }
-  | {
-      readonly type: 'unit-state' | 'requests-cut' | 'unit-unhealthy' | 'unit-healthy';
-      readonly details: RecordTransition<UnitStateEventFields>;
-    }
-  | {
-      readonly type: 'change-failed' | 'change-rolled-back' | 'change-cleared';
-      /** `name` is the template, or the unit if it is no instance. */
-      readonly details: { readonly name: string } & Pick<
-        ChangeFailure,
-        'hash' | 'code' | 'invocationId' | 'rolledBack'
-      >;
-    }
-  | {
-      readonly type:
-        'machine-joined' | 'machine-changed' | 'machine-away' | 'machine-back' | 'machine-left';
-      readonly details: RecordTransition<MachineEventFields>;
-    }
-  | {
-      /** The metadata that operators have set. Null hides a key of the machine's config. */
-      readonly type: 'metadata-changed';
-      readonly details: RecordTransition<OperatorMetadata['metadata']>;
-    }
-  | {
-      readonly type: MaintenanceEventType;
-      readonly details: RecordTransition<MaintenanceFacts>;
-    }
-  | {
-      readonly type: 'loss-accepted' | 'machine-forgotten';
-      readonly details: RecordTransition<LossFacts>;
-    }
-  | {
-      readonly type: 'restore-accepted' | 'restore-over';
-      readonly details: RecordTransition<Pick<Restore, 'id' | 'hold'>>;
-    }
-  | {
-      readonly type: 'policy-changed';
-      readonly details: RecordTransition<Pick<Policy, 'placement' | 'rebalance'>>;
-    }
-  | {
-      readonly type:
-        'rebalance-begun' | 'rebalance-stopped' | 'rebalance-failed' | 'rebalance-over';
-      readonly details: RecordTransition<RebalanceFacts>;
-    }
-  | {
-      readonly type: 'rollout-begun' | 'rollout-done' | 'project-destroyed';
-      readonly details: {
-        readonly project: string;
-        readonly number: number;
-        readonly commit?: string;
-      };
-    }
-  | {
-      readonly type: 'credential-set' | 'credential-removed';
-      readonly details: { readonly name: string; readonly restartsUnits: boolean };
-    }
-  | {
-      readonly type: 'run-begun';
-      readonly details: { readonly id: string; readonly program: string | null };
-    }
-  | {
-      readonly type: 'home-changed';
-      readonly details: RecordTransition<{ readonly machine: string }>;
-    }
-  | { readonly type: 'updates-changed'; readonly details: RecordTransition<GroupFacts> }
-  | {
-      readonly type: 'certificate-issued' | 'certificate-revoked';
-      readonly details: Pick<Identity, 'name' | 'role' | 'token'>;
-    }
-  | { readonly type: 'brake-on' | 'brake-off'; readonly details: RecordTransition<BrakeFacts> }
-  | {
-      readonly type: 'leader-elected' | 'leader-lost';
-      readonly details: { readonly apiUrl: string | null };
-    }
-  | {
-      readonly type: 'record-corrupt';
-      readonly details: { readonly key: string; readonly problem: string };
-    };
+  | ChangeOf<'unit-submitted' | 'unit-changed' | 'unit-destroyed', UnitEventFields>
+  | ChangeOf<'unit-assigned' | 'unit-reassigned' | 'unit-withdrawn', AssignmentEventFields>
+  | ChangeOf<
+      'unit-state' | 'requests-cut' | 'unit-unhealthy' | 'unit-healthy',
+      UnitStateEventFields
+    >
+  /** `name` is the template, or the unit if it is no instance. */
+  | EventOf<
+      'change-failed' | 'change-rolled-back' | 'change-cleared',
+      { name: string } & Pick<ChangeFailure, 'hash' | 'code' | 'invocationId' | 'rolledBack'>
+    >
+  | ChangeOf<
+      'machine-joined' | 'machine-changed' | 'machine-away' | 'machine-back' | 'machine-left',
+      MachineEventFields
+    >
+  /** The metadata that operators have set. Null hides a key of the machine's config. */
+  | ChangeOf<'metadata-changed', OperatorMetadata['metadata']>
+  | ChangeOf<MaintenanceEventType, Pick<Maintenance, 'cordon' | 'task'>>
+  | ChangeOf<'loss-accepted' | 'machine-forgotten', Pick<MachineLoss, 'isForgotten'>>
+  | ChangeOf<'restore-accepted' | 'restore-over', Pick<Restore, 'id' | 'hold'>>
+  | ChangeOf<'policy-changed', Pick<Policy, 'placement' | 'rebalance'>>
+  | ChangeOf<Extract<EventType, `rebalance-${string}`>, RebalanceFacts>
+  | EventOf<
+      'rollout-begun' | 'rollout-done' | 'project-destroyed',
+      { project: string; number: number; commit?: string }
+    >
+  | EventOf<'credential-set' | 'credential-removed', { name: string; restartsUnits: boolean }>
+  | EventOf<'run-begun', { id: string; program: string | null }>
+  | ChangeOf<'home-changed', { readonly machine: string }>
+  | ChangeOf<'updates-changed', GroupFacts>
+  | EventOf<'certificate-issued' | 'certificate-revoked', Pick<Identity, 'name' | 'role' | 'token'>>
+  | ChangeOf<'brake-on' | 'brake-off', Pick<Brake, 'isOn' | 'machines'>>
+  | EventOf<'leader-elected' | 'leader-lost', { apiUrl: string | null }>
+  | EventOf<'record-corrupt', { key: string; problem: string }>;
 
 interface EventFields {
   /**

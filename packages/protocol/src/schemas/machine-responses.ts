@@ -11,6 +11,7 @@ import { task } from './move-responses.ts';
 import {
   enumOf,
   nullable,
+  nullableNumber,
   nullableString,
   optionalBoolean,
   optionalString,
@@ -73,10 +74,9 @@ export const machineResponse = Type.Object(
     haproxy: optionalString('Version of its HAProxy, if it has one.'),
     podman: optionalString('Version of its podman, if that has Quadlet.'),
     bootId: Type.String({ description: 'Changes with each boot.' }),
-    awaySince: nullable(Type.Number(), {
-      description:
-        'When its musterd was stopped on purpose, in ms since the epoch. null while it runs.',
-    }),
+    awaySince: nullableNumber(
+      'When its musterd was stopped on purpose, in ms since the epoch. null while it runs.',
+    ),
     cordon,
     task,
     units: uint({ description: 'How many units are assigned to it.' }),
@@ -144,9 +144,7 @@ export const brakeResponse = Type.Object(
   {
     isOn: Type.Boolean({ description: 'Whether failover is suspended.' }),
     reason: nullableString('One phrase. null: it was never on.'),
-    since: nullable(Type.Number(), {
-      description: 'In ms since the epoch. null: it was never on.',
-    }),
+    since: nullableNumber('In ms since the epoch. null: it was never on.'),
   },
   { title: 'Brake', description: 'The brake suspends failover when many machines vanish at once.' },
 );
@@ -201,7 +199,7 @@ export const metadataResponse = Type.Object(
 export const machineUsageResponse = Type.Object(
   {
     machine,
-    cpus: nullable(Type.Number(), { description: 'CPUs used during half a second.' }),
+    cpus: nullableNumber('CPUs used during half a second.'),
     memoryBytes: nullable(Type.Number()),
     tasks: nullable(Type.Number()),
   },

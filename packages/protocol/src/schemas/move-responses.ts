@@ -7,6 +7,7 @@ import {
   nullableString,
   optionalBoolean,
   optionalString,
+  optionalStringList,
   optionalTrue,
   stringList,
   uint,
@@ -19,8 +20,8 @@ const order = enumOf(moveOrders, {
     '`successor-first`: the old instance runs until the new one is up. `stop-first`: it stops first.',
 });
 
-const getGoodFile = Type.Optional(
-  stringList('Units with a failed update, which get their last healthy version if they move.'),
+const getGoodFile = optionalStringList(
+  'Units with a failed update, which get their last healthy version if they move.',
 );
 
 const moveFields = {
@@ -56,7 +57,7 @@ export const moveBegunResponse = Type.Object(
         '`there`: the unit is already on this machine. `noted`: a sticky unit that is on no reachable machine is now pinned there.',
     }),
     units: stringList('The unit, and those that go with it.'),
-    runAgain: Type.Optional(stringList('Finished jobs that the move runs again.')),
+    runAgain: optionalStringList('Finished jobs that the move runs again.'),
     getGoodFile,
   },
   { title: 'MoveBegun' },

@@ -12,9 +12,11 @@ import { bringsFiles, unitName } from './requests.ts';
 import {
   enumOf,
   nullable,
+  nullableNumber,
   nullableString,
   optionalBoolean,
   optionalString,
+  optionalStringList,
   optionalTrue,
   optionalUint,
   boundedRequestArray,
@@ -136,10 +138,8 @@ const unitChange = Type.Object(
     lacksCheck: optionalTrue(
       'It has a service discovery name and is restarted, but has no `Check=`.',
     ),
-    inheritsFrom: Type.Optional(
-      stringList(
-        'The units whose data and pinned machine it takes over. It starts after they have stopped.',
-      ),
+    inheritsFrom: optionalStringList(
+      'The units whose data and pinned machine it takes over. It starts after they have stopped.',
     ),
     options: Type.Array(
       Type.Object({
@@ -200,7 +200,7 @@ export const projectAppliedResponse = Type.Object(
     project: projectName,
     number: source.number,
     hasChanges: Type.Boolean({ description: 'false: nothing was written.' }),
-    warnings: Type.Optional(stringList('One sentence each.')),
+    warnings: optionalStringList('One sentence each.'),
   },
   { title: 'Applied' },
 );
@@ -222,9 +222,7 @@ const rollout = {
       { description: 'The reason for programs, if the rollout is stuck.' },
     ),
   ),
-  since: nullable(Type.Number(), {
-    description: 'When it was completed, or else applied, in ms since the epoch.',
-  }),
+  since: nullableNumber('When it was completed, or else applied, in ms since the epoch.'),
 };
 
 export const projectsResponse = Type.Object(

@@ -6,6 +6,7 @@ import {
   enumOf,
   nullable,
   nullableString,
+  optionalStringList,
   optionalTrue,
   strictObject,
   stringList,
@@ -80,19 +81,15 @@ export const restoreStatusResponse = snapshotResponse('Restore', {
     'During the pause: the machines that are cordoned or draining in the backup.',
   ),
   rollouts: stringList('During the pause: the projects whose rollout will continue.'),
-  undone: Type.Optional(
-    stringList('During the pause: the projects that were undone or destroyed in it.'),
-  ),
-  rolling: Type.Optional(
-    stringList('During the pause: the units that a rolling update will restart.'),
-  ),
+  undone: optionalStringList('During the pause: the projects that were undone or destroyed in it.'),
+  rolling: optionalStringList('During the pause: the units that a rolling update will restart.'),
   stickyData: Type.Optional(
     Type.Array(stickyData, {
       description: 'During the pause: the sticky units whose data are not where the backup says.',
     }),
   ),
-  jobs: Type.Optional(
-    stringList('During the pause: the jobs with `Once=yes` whose last run is forgotten.'),
+  jobs: optionalStringList(
+    'During the pause: the jobs with `Once=yes` whose last run is forgotten.',
   ),
   revocations: Type.Optional(revocations),
   credentials: Type.Optional(
@@ -100,8 +97,8 @@ export const restoreStatusResponse = snapshotResponse('Restore', {
       description: 'The secrets that are newer on machines than in the backup.',
     }),
   ),
-  withOldKeys: Type.Optional(
-    stringList('The IDs of the machines that have not joined since `--new-keys`.'),
+  withOldKeys: optionalStringList(
+    'The IDs of the machines that have not joined since `--new-keys`.',
   ),
   hostnames: Type.Record(Type.String(), Type.String(), { description: 'By machine ID.' }),
   refusal: nullableString('Why the restore cannot be accepted now.'),
@@ -125,8 +122,8 @@ export const restoreAcceptedResponse = Type.Object({ revision }, { title: 'Accep
 export const releaseKeptCopiesRequest = strictObject(
   {
     copies: Type.Array(strictObject({ unit: unitName, machine: machineId })),
-    credentials: Type.Optional(
-      stringList("Secrets that go back to the backup's value, which restarts their units."),
+    credentials: optionalStringList(
+      "Secrets that go back to the backup's value, which restarts their units.",
     ),
   },
   { title: 'ReleaseRequest' },

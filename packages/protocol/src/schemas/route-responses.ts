@@ -1,7 +1,15 @@
 import * as Type from '@sinclair/typebox';
 import { certificateStates, proxyStates } from '@muster/core/routes';
 import { machine, snapshotResponse } from './common-responses.ts';
-import { enumOf, nullable, nullableString, optionalString, stringList, uint } from './schema.ts';
+import {
+  enumOf,
+  nullable,
+  nullableString,
+  optionalString,
+  optionalStringList,
+  stringList,
+  uint,
+} from './schema.ts';
 
 const time = Type.Number({ description: 'In ms since the epoch.' });
 
@@ -31,11 +39,9 @@ const route = Type.Object(
     host: Type.String(),
     path: Type.String(),
     isPlain: Type.Boolean({ description: 'Whether the route is plain HTTP (`http://`).' }),
-    auth: Type.Optional(stringList('The credentials of `RouteAuth=`. Each has to know the user.')),
-    allow: Type.Optional(
-      stringList(
-        'The lists of `RouteAllow=`, each with spaces between its networks. A client has to be in each.',
-      ),
+    auth: optionalStringList('The credentials of `RouteAuth=`. Each has to know the user.'),
+    allow: optionalStringList(
+      'The lists of `RouteAllow=`, each with spaces between its networks. A client has to be in each.',
     ),
     redirectTo: optionalString('The host to which a host of `RouteRedirectFrom=` leads.'),
     project: nullableString(

@@ -1,10 +1,9 @@
 import * as Type from '@sinclair/typebox';
 import { serverBusyReasons, strayMachineReasons } from '@muster/core/recovery';
 import { machine, reason } from './common-responses.ts';
-import { enumOf, nullable, nullableString, optionalTrue, uint } from './schema.ts';
+import { enumOf, nullable, nullableNumber, nullableString, optionalTrue, uint } from './schema.ts';
 
-const time = (description: string) =>
-  nullable(Type.Number(), { description: `${description}, in ms since the epoch.` });
+const time = (description: string) => nullableNumber(`${description}, in ms since the epoch.`);
 
 const report = Type.Object(
   {
@@ -22,7 +21,7 @@ const report = Type.Object(
       }),
       { description: 'null: its etcd does not respond, or it runs none.' },
     ),
-    freeBytes: nullable(Type.Number(), { description: 'On the disk of the state directory.' }),
+    freeBytes: nullableNumber('On the disk of the state directory.'),
     certificateExpiresAt: time('When its certificates expire'),
     lacksAddress: Type.Optional(Type.Literal(true)),
     backup: Type.Optional(
