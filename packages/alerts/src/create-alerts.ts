@@ -3,11 +3,10 @@ import type { TestWebhookSender } from '@muster/api';
 import { machineDisplayNames, snapshotOrNull } from '@muster/core';
 import type {
   AccessRegistry,
-  Clock,
+  ClockAndLog,
   ClusterView,
   PlacementExplainer,
   Leadership,
-  Log,
   UnitRegistry,
 } from '@muster/core';
 import { isRestorePending, rebootsAsPlanned } from '@muster/core/recovery';
@@ -22,15 +21,13 @@ import type { AlertSenderOptions } from './sender.ts';
 import { groupCausesBySubject, replaceServerNamesWithIds } from './subjects.ts';
 import { absentMachineCauses } from './absent-machines.ts';
 
-interface AlertsOptions extends Pick<AlertSenderOptions, 'runUnit'> {
+interface AlertsOptions extends Pick<AlertSenderOptions, 'runUnit'>, ClockAndLog {
   readonly units: UnitRegistry;
   readonly explainer: PlacementExplainer;
   /** Null if the cluster was configured by hand, without `musterctl init`. */
   readonly access: AccessRegistry | null;
   readonly servers: Pick<ServerStatusCache, 'isManaged' | 'last' | 'recent'>;
   readonly metrics: Pick<Metrics, 'setSources'>;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 type View = Omit<ClusterView, 'changed' | 'close'>;

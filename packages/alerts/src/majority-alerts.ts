@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { machineDisplayNames, ReconcileLoop, warnOnce } from '@muster/core';
-import type { AlertEvent, AlertSettingsRegistry, Clock, Log, OngoingAlert } from '@muster/core';
+import type { AlertEvent, AlertSettingsRegistry, ClockAndLog, OngoingAlert } from '@muster/core';
 import { describeQuorum, noMajorityRemedy, quorumStatusOf } from '@muster/core/recovery';
 import type { ServerSurvey } from '@muster/core/recovery';
 import { isJsonObject, StateFile } from '@muster/host';
@@ -9,13 +9,11 @@ import { emptyAlertState } from './plan-changes.ts';
 import { createAlertSender } from './sender.ts';
 import type { AlertSenderOptions } from './sender.ts';
 
-interface MajorityAlertOptions extends AlertSenderOptions {
+interface MajorityAlertOptions extends AlertSenderOptions, ClockAndLog {
   /** The id of this server. */
   readonly machine: string;
   readonly state: string;
   readonly survey: () => Promise<ServerSurvey | null>;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 /** The content of `alerts.json`, which has all that a server needs to send alerts without etcd. */

@@ -1,10 +1,9 @@
 import { backoffMs, ConflictError, linkSignals, untilSnapshot, warnOnce } from '@muster/core';
 import type {
-  Clock,
+  ClockAndLog,
   ClusterSnapshot,
   ClusterView,
   Leadership,
-  Log,
   AlertState,
 } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
@@ -17,13 +16,11 @@ import {
 import type { ProblemSnapshot, ProblemDurations, DeliveryResult } from './plan-changes.ts';
 import type { AlertSender } from './sender.ts';
 
-interface ReporterOptions {
+interface ReporterOptions extends ClockAndLog {
   readonly view: Pick<ClusterView, 'snapshot' | 'atLeast' | 'onChange'>;
   readonly leadership: Pick<Leadership, 'writeNotified'>;
   readonly observe: () => Promise<ProblemSnapshot>;
   readonly sender: AlertSender;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 const passMs = 5000;

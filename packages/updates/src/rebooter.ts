@@ -3,8 +3,7 @@ import { SystemdRefusedError } from '@muster/core';
 import type {
   AgentRegistry,
   AgentSnapshot,
-  Clock,
-  Log,
+  ClockAndLog,
   Maintenance,
   RebootTask,
   Revision,
@@ -14,7 +13,7 @@ import { toShortLine } from './short-line.ts';
 import type { ShellCommandResult } from './shell-command.ts';
 import type { OsStateReporter } from './os-state-reporter.ts';
 
-export interface RebooterOptions {
+export interface RebooterOptions extends ClockAndLog {
   readonly state: OsStateReporter;
   readonly agent: Pick<AgentRegistry, 'snapshot'>;
   readonly clients: Pick<Agent['leaving'], 'mayGoDown' | 'staysUp'>;
@@ -23,8 +22,6 @@ export interface RebooterOptions {
   readonly runs?: () => readonly LogindInhibitor[];
   /** Runs the command `updates.reboot`. Returns null if none is configured. */
   readonly rebootCommand: () => Promise<ShellCommandResult> | null;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 interface Failure {

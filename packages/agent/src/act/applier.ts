@@ -7,7 +7,7 @@ import {
   StoreUnavailableError,
   SystemdUnavailableError,
 } from '@muster/core';
-import type { Clock, Log, Systemd } from '@muster/core';
+import type { ClockAndLog, Log, Systemd } from '@muster/core';
 import type { TasksByReadiness } from '../decide/hold-back.ts';
 import { checkpointBeforeJob } from '../decide/plan.ts';
 import { problemFromError } from '../decide/states.ts';
@@ -16,10 +16,8 @@ import type { JobType, UnitTask } from '../decide/unit-task.ts';
 import type { CheckpointCache } from './checkpoints.ts';
 import type { AgentObserver } from './observer.ts';
 
-export interface ApplierOptions {
+export interface ApplierOptions extends ClockAndLog {
   readonly systemd: Systemd;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly observer?: Pick<AgentObserver, 'taskEnded'>;
 }
 

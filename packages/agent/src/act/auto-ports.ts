@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { unitFactsOf, StoreUnavailableError, isAutoRestartSubState } from '@muster/core';
-import type { Clock, LoadedUnit, Log, Prober, Systemd } from '@muster/core';
+import type { ClockAndLog, LoadedUnit, Prober, Systemd } from '@muster/core';
 import { formatPortSpan } from '@muster/core/confinement';
 import type { PortSpan } from '@muster/core/confinement';
 import { autoPort, autoPortRange } from '@muster/core/routes';
@@ -19,12 +19,10 @@ import { isRunningOrChanging } from '../decide/predicates.ts';
 import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { CheckpointCache } from './checkpoints.ts';
 
-export interface AutoPortOptions {
+export interface AutoPortOptions extends ClockAndLog {
   readonly systemd: Pick<Systemd, 'ports' | 'findUnits' | 'runs'>;
   /** Remembers the ports across reboots. Without it, they are chosen anew after each boot. */
   readonly portStore?: LastAutoPortStore | undefined;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 interface Pass {

@@ -1,15 +1,13 @@
-import type { Clock, Log } from '@muster/core';
+import type { ClockAndLog } from '@muster/core';
 import type { ProxyRegistry, Route } from '@muster/core/routes';
 import type { ProxyUsage } from '../decide/drain.ts';
 import type { AddressRecordWatcher } from './own-addresses.ts';
 
-export interface ProxyUsagePollerOptions {
+export interface ProxyUsagePollerOptions extends ClockAndLog {
   /** Without the addresses, no stop waits for clients. */
   readonly addresses?: AddressRecordWatcher;
   /** Without this registry, no proxy is assumed to use any port. */
   readonly proxies?: Pick<ProxyRegistry, 'portsInUse'>;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 /** The known use of one draining unit by the proxies. Times are ms on the boot clock. */

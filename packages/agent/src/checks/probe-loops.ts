@@ -1,5 +1,5 @@
 import { Semaphore } from '@muster/core';
-import type { Clock, Log, ProbeResult, Prober } from '@muster/core';
+import type { ClockAndLog, ProbeResult, Prober } from '@muster/core';
 import type { AgentObserver } from '../act/observer.ts';
 import {
   nextProbeAt,
@@ -12,10 +12,8 @@ import type { ProbeTally } from './probe-tally.ts';
 import { podmanHealthCheckKey } from './service-files.ts';
 import type { ServiceHealthCheck } from './service-files.ts';
 
-export interface ProbeLoopsOptions {
+export interface ProbeLoopsOptions extends ClockAndLog {
   readonly prober: Prober;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly observer?: Pick<AgentObserver, 'probed'>;
 }
 

@@ -1,5 +1,5 @@
 import { messageOf, Mutex, StoreUnavailableError } from '@muster/core';
-import type { Clock, Credential, CredentialRegistry, Log, Revision } from '@muster/core';
+import type { ClockAndLog, Credential, CredentialRegistry, Revision } from '@muster/core';
 
 /** Fetches a credential's value and its record's mod revision. Returns null if it is not set. */
 export type FetchCredentialValue = (
@@ -16,11 +16,9 @@ export function credentialFetcherForEtcd(
   };
 }
 
-export interface LocalCredentialsOptions {
+export interface LocalCredentialsOptions extends ClockAndLog {
   readonly files: CredentialDiskStore;
   readonly fetch: FetchCredentialValue;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 /**

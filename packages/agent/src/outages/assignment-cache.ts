@@ -4,20 +4,17 @@ import type {
   AgentRegistry,
   Assignment,
   AssignmentDiskStore,
-  Clock,
-  Log,
+  ClockAndLog,
   CachedAssignments,
   AgentSnapshot,
   Revision,
 } from '@muster/core';
 import type { KeptUnitFileCollector } from './kept-files.ts';
 
-export interface AssignmentCacheOptions {
+export interface AssignmentCacheOptions extends ClockAndLog {
   readonly registry: AgentRegistry;
   readonly assignments: AssignmentDiskStore;
   readonly keptFiles?: Pick<KeptUnitFileCollector, 'hasCollected' | 'onChange'>;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 /** Changes within this time are written together. */

@@ -1,10 +1,8 @@
-import type { Clock, LoadedUnit, Log, Systemd } from '@muster/core';
+import type { ClockAndLog, LoadedUnit, Systemd } from '@muster/core';
 import { isRunningOrChanging } from '../decide/predicates.ts';
 
-export interface MachineShutdownOptions {
+export interface MachineShutdownOptions extends ClockAndLog {
   readonly systemd: Pick<Systemd, 'isStopping' | 'files' | 'listUnits' | 'stop'>;
-  readonly clock: Clock;
-  readonly log: Log;
   /** Called every 200 ms while units are up, to ask systemd for more time. Must not throw. */
   readonly onWait: (units: readonly string[]) => void;
 }

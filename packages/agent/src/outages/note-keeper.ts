@@ -3,9 +3,8 @@ import { ReconcileLoop } from '@muster/core';
 import type {
   AgentRegistry,
   Assignment,
-  Clock,
+  ClockAndLog,
   Credential,
-  Log,
   Revision,
   StickyHome,
   WatchedRecords,
@@ -14,7 +13,7 @@ import { isUndoneByRestore } from '@muster/core/recovery';
 import type { HomeNote, MachineNotes, RevisionNote } from '@muster/core/recovery';
 import type { CredentialDiskStore } from '../credentials/local-credentials.ts';
 
-export interface NoteKeeperOptions {
+export interface NoteKeeperOptions extends ClockAndLog {
   readonly machine: string;
   readonly registry: {
     readonly agent: Pick<AgentRegistry, 'snapshot' | 'onChange'>;
@@ -28,8 +27,6 @@ export interface NoteKeeperOptions {
   readonly credentialFiles: Pick<CredentialDiskStore, 'list'> | null;
   /** Replaces `Machine.notes`, which has to be `saved` at first. */
   readonly publish: (notes: MachineNotes | undefined) => void;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 const noNotes: MachineNotes = { homes: [], credentials: [], runs: [] };

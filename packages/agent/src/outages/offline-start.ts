@@ -5,8 +5,8 @@ import type {
   AssignmentDiskStore,
   CachedAssignments,
   Clock,
+  ClockAndLog,
   SavedMachineLease,
-  Log,
   StoreConnectivity,
   Unsubscribe,
 } from '@muster/core';
@@ -17,11 +17,9 @@ import type { MachineFacts, UnitInput, UnitTask } from '../decide/unit-task.ts';
 /** A source of assignments: etcd, or the copy on disk. */
 export type AssignmentReader = Pick<AgentRegistry, 'snapshot' | 'unitFiles'>;
 
-export interface OfflineStartOptions {
+export interface OfflineStartOptions extends ClockAndLog {
   readonly connectivity: StoreConnectivity;
   readonly assignments: AssignmentDiskStore;
-  readonly clock: Clock;
-  readonly log: Log;
   /** `agent.offline`: how long etcd has to be silent first. Null disables offline starts. */
   readonly afterMs: number | null;
   /** Why offline starts are forbidden in this boot, or null. See `offlineStartBlocker`. */

@@ -1,12 +1,10 @@
 import { earlierDeadlines, leaseDeadlines } from '@muster/core';
-import type { AgentRegistry, Clock, LeaseDeadlines, LoadedUnit, Log, Systemd } from '@muster/core';
+import type { AgentRegistry, ClockAndLog, LeaseDeadlines, LoadedUnit, Systemd } from '@muster/core';
 import { isUnitStopping, isRunningOrChanging } from '../decide/predicates.ts';
 
-export interface SelfFencingOptions {
+export interface SelfFencingOptions extends ClockAndLog {
   readonly registry: AgentRegistry;
   readonly systemd: Systemd;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 const checkEveryMs = 1_000;

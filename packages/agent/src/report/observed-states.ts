@@ -1,5 +1,5 @@
 import { isActive, sameTimer, isAutoRestartSubState } from '@muster/core';
-import type { Clock, Log, StateReport, Systemd, InvocationResult } from '@muster/core';
+import type { ClockAndLog, StateReport, Systemd, InvocationResult } from '@muster/core';
 import type { PendingDownload } from '@muster/core/files';
 import type { AwaitedJob } from '../act/applier.ts';
 import type { HealthPassContext, UnitHealthMonitor } from '../checks/unit-health.ts';
@@ -42,10 +42,8 @@ export interface ObservedUnitState {
   readonly isPlain: boolean;
 }
 
-interface Options {
+interface Options extends ClockAndLog {
   readonly systemd: Systemd;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly bootId: string;
 }
 

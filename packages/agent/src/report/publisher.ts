@@ -1,5 +1,5 @@
 import { drainingSubState, isActive, withTimeout } from '@muster/core';
-import type { AgentRegistry, Clock, Log, StateReport } from '@muster/core';
+import type { AgentRegistry, ClockAndLog, StateReport } from '@muster/core';
 import type { AddressRecordWatcher } from '../act/own-addresses.ts';
 import type { UnitHealthMonitor } from '../checks/unit-health.ts';
 import { isSameReport } from '../decide/states.ts';
@@ -12,10 +12,8 @@ import type {
   EventsSinceLastPass,
 } from './observed-states.ts';
 
-export interface PublisherOptions {
+export interface PublisherOptions extends ClockAndLog {
   readonly registry: AgentRegistry;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly addresses?: Pick<AddressRecordWatcher, 'isListed'>;
 }
 

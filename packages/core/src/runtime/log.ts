@@ -1,9 +1,17 @@
+import type { Clock } from './clock.ts';
+
 /** A structured log. The daemon implements it with pino. */
 export interface Log {
   debug(fields: object, message: string): void;
   info(fields: object, message: string): void;
   warn(fields: object, message: string): void;
   error(fields: object, message: string): void;
+}
+
+/** What nearly every long-running part of musterd is given. */
+export interface ClockAndLog {
+  readonly clock: Clock;
+  readonly log: Log;
 }
 
 /**

@@ -1,10 +1,8 @@
-import type { Clock, ClockSkew, Leader, Log } from '@muster/core';
+import type { ClockAndLog, ClockSkew, Leader } from '@muster/core';
 
-interface ClockWatchOptions {
+interface ClockWatchOptions extends ClockAndLog {
   /** The id of this machine. */
   readonly machine: string;
-  readonly clock: Clock;
-  readonly log: Log;
   /** Reads the leader's record. Null if there is no leader. */
   readonly leader: () => Promise<Pick<Leader, 'machine' | 'apiUrl'> | null>;
   /** Asks an API for its time, in ms since the epoch. Null if it does not respond. */

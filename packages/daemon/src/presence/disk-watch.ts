@@ -2,14 +2,12 @@ import { constants } from 'node:fs';
 import { access, rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '@muster/core';
-import type { Clock, Log } from '@muster/core';
+import type { ClockAndLog } from '@muster/core';
 import { CannotWriteError } from '@muster/systemd';
 
-interface DiskWatchOptions {
+interface DiskWatchOptions extends ClockAndLog {
   /** The directories that musterd writes to. */
   readonly directories: readonly string[];
-  readonly clock: Clock;
-  readonly log: Log;
   /** Called when `Machine.diskProblem` changes. */
   readonly onProblem: (problem: string | undefined) => void;
   /** Called after each check, for other checks of the disks. It must not reject. */

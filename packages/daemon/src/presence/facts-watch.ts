@@ -1,17 +1,15 @@
 import { hostname, networkInterfaces } from 'node:os';
-import type { Clock, Log } from '@muster/core';
+import type { ClockAndLog } from '@muster/core';
 import type { Config } from '@muster/host';
 import { readMachineAddress } from '@muster/host';
 import type { MachineSelfReport } from '@muster/registry';
 
-interface FactsWatchOptions {
+interface FactsWatchOptions extends ClockAndLog {
   /** The current configuration and machine record. `watchSystemChanges` replaces `machine`. */
   readonly running: {
     readonly config: { readonly machine: Pick<Config['machine'], 'address'> };
     machine: MachineSelfReport;
   };
-  readonly clock: Clock;
-  readonly log: Log;
   /** Returns the URL at which other machines would reach the API at `address`, or null if none. */
   readonly urlAt: (address: string | null) => string | null;
   /** Publishes the machine's record to the cluster and to its units. Never rejects. */

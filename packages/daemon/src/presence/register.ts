@@ -1,16 +1,14 @@
 import { DuplicateMachineError } from '@muster/core';
-import type { Clock, Log } from '@muster/core';
+import type { ClockAndLog } from '@muster/core';
 import type { MachineSelfReport, RegisterOptions, Registry } from '@muster/registry';
 import type { ClusterAdmissionState } from '@muster/servers';
 
-interface RegistrationOptions {
+interface RegistrationOptions extends ClockAndLog {
   readonly presence: Pick<Registry['presence'], 'register'>;
   /** Returns the current record of this machine. */
   readonly machine: () => MachineSelfReport;
   readonly lease: Pick<RegisterOptions, 'ttlSeconds' | 'leaseStore'>;
   readonly admission: ClusterAdmissionState;
-  readonly clock: Clock;
-  readonly log: Log;
   /** Called when another machine with the same machine-id is alive. Never rejects. */
   readonly onDuplicate: () => Promise<void>;
   /** Called when a machine that was refused has now been registered. Never rejects. */

@@ -2,9 +2,8 @@ import type {
   AgentRegistry,
   AgentSnapshot,
   CheckpointStore,
-  Clock,
+  ClockAndLog,
   Leader,
-  Log,
   Systemd,
 } from '@muster/core';
 import { untilAborted } from '@muster/core';
@@ -15,13 +14,11 @@ interface LeaderView {
   close(): Promise<void>;
 }
 
-interface RetirementOptions {
+interface RetirementOptions extends ClockAndLog {
   readonly registry: AgentRegistry;
   readonly systemd: Pick<Systemd, 'files'>;
   readonly checkpoints: Pick<CheckpointStore, 'load'>;
   readonly openView: () => Promise<LeaderView>;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 const checkEveryMs = 500;

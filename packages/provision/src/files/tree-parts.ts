@@ -1,4 +1,4 @@
-import type { Clock, Log } from '@muster/core';
+import type { ClockAndLog } from '@muster/core';
 import type {
   TreeReplicaRegistry,
   Digest,
@@ -42,7 +42,7 @@ export interface TreeTimestamps {
 export type TreeTimestampsByDigest = Readonly<Record<Digest, TreeTimestamps>>;
 
 /** The dependencies of `LocalTreeManager` and its loops. */
-export interface MachineTreesOptions {
+export interface MachineTreesOptions extends ClockAndLog {
   readonly machine: string;
   readonly architecture: string;
   readonly store: TreeStore & { pathOf(digest: Digest): string };
@@ -57,7 +57,5 @@ export interface MachineTreesOptions {
   readonly roomBytes: () => Promise<number>;
   /** Called when `Machine.lacksRoomForTrees` changes. */
   readonly onRoom: (isLacking: boolean) => void;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly observer?: TreeMetricsRecorder;
 }

@@ -5,7 +5,7 @@ import {
   snapshotOrNull,
   StoreUnavailableError,
 } from '@muster/core';
-import type { Clock, Log } from '@muster/core';
+import type { ClockAndLog } from '@muster/core';
 import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
 import type { Registry } from '@muster/registry';
 import type { Metrics } from '@muster/telemetry';
@@ -13,7 +13,7 @@ import { HostsFile } from './hosts-file.ts';
 import { InotifyWatches } from './watches.ts';
 import { podmanRunDirectory, treeRootHostsPath, updateHostsFiles } from './write-names.ts';
 
-interface HostsControllerOptions {
+interface HostsControllerOptions extends ClockAndLog {
   /** Returns the path of the hosts file, or null if `machine.hosts` is `off`. */
   readonly path: () => string | null;
   /** The directory below which podman keeps its containers' hosts files. Null to skip them. */
@@ -23,8 +23,6 @@ interface HostsControllerOptions {
   readonly lines: () => readonly string[];
   /** Called when a problem begins, changes, or ends (null). */
   readonly onProblem: (problem: string | null) => void;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 /** The delay after another program has changed a hosts file, which lets it finish writing. */

@@ -11,7 +11,7 @@ import {
   SystemdUnavailableError,
   withTimeout,
 } from '@muster/core';
-import type { Clock, Log, ProcessExit } from '@muster/core';
+import type { ClockAndLog, ProcessExit } from '@muster/core';
 import { asString } from '../dbus/dbus-values.ts';
 import { jobRemovedMatchRule, ManagerCalls } from '../dbus/manager-calls.ts';
 import { healthCheckUnitPrefix } from '../dbus/unit-names.ts';
@@ -24,11 +24,9 @@ import { replaceFile } from '../files/replace-file.ts';
 import { derivedServiceName, deriveService } from './service-copy.ts';
 import type { OriginalService } from './service-copy.ts';
 
-export interface CheckCommandOptions extends ManagerContext {
+export interface CheckCommandOptions extends ManagerContext, ClockAndLog {
   /** musterd's runtime directory. */
   readonly directory: string;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 interface CommandRequest {

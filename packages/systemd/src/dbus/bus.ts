@@ -1,13 +1,11 @@
-import type { CallMetricsObserver, Clock, Log } from '@muster/core';
+import type { CallMetricsObserver, ClockAndLog } from '@muster/core';
 import { SystemdRefusedError, SystemdUnavailableError, backoffMs } from '@muster/core';
 import { BusConnection } from './connection.ts';
 import type { BusCall, ConnectionOptions } from './connection.ts';
 
-export interface BusOptions extends ConnectionOptions {
+export interface BusOptions extends ConnectionOptions, ClockAndLog {
   /** Match rules, which are added on every new connection. */
   readonly matches?: readonly string[];
-  readonly clock: Clock;
-  readonly log: Log;
   /** Called for each new connection, after which any cached state may be stale. */
   readonly onConnected?: () => void;
   readonly onLost?: () => void;

@@ -1,16 +1,14 @@
 import { existsSync, readlinkSync } from 'node:fs';
 import { errorCodeOf, skippedStartResult } from '@muster/core';
-import type { Clock, JobEnd, LoadedUnit, Log } from '@muster/core';
+import type { ClockAndLog, JobEnd, LoadedUnit } from '@muster/core';
 import type { SkippedStartDetector } from './skipped-starts.ts';
 
-export interface ExecWaiterOptions {
+export interface ExecWaiterOptions extends ClockAndLog {
   /** Returns 0 if the service has no main process. */
   readonly mainPid: (unit: string) => Promise<number>;
   readonly isBeforeExec: (pid: number) => boolean;
   readonly skips: Pick<SkippedStartDetector, 'holds' | 'wasSkipped' | 'release'>;
   readonly report: (end: JobEnd) => void;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 /** Larger batches of jobs skip the wait for exec, whose polling would slow a big launch down. */

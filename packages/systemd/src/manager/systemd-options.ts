@@ -1,8 +1,8 @@
-import type { Clock, Log } from '@muster/core';
+import type { ClockAndLog } from '@muster/core';
 import type { BusObserver } from '../dbus/bus.ts';
 import type { ManagerContext } from '../files/locations.ts';
 
-export interface SystemdOptions extends ManagerContext {
+export interface SystemdOptions extends ManagerContext, ClockAndLog {
   /** Overrides the usual D-Bus address of this manager. */
   readonly busAddress?: string;
   /** The directory for unit files. It must be on the load path, and be emptied by a reboot. */
@@ -11,7 +11,5 @@ export interface SystemdOptions extends ManagerContext {
   readonly guardDirectory: string;
   /** Where confined `Once=yes` jobs record their stages on disk. Defaults to `guardDirectory`. */
   readonly stateDirectory?: string;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly observer?: BusObserver;
 }
