@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { PortSpan, ProjectLimits } from '../model/limits.ts';
-import { isIpAddress } from '../options/ports.ts';
+import { isIpNetwork } from '../options/networks.ts';
 import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
@@ -61,9 +61,7 @@ export function mergePortSpans(spans: readonly PortSpan[]): PortSpan[] {
 
 /** Whether the word is a valid value for systemd's `IPAddressDeny=`. */
 export function isValidDenyAddress(word: string): boolean {
-  if (/^(?:any|localhost|link-local|multicast)$/.test(word)) return true;
-  const [, address = '', bits = 0] = /^([^/]+)(?:\/(0|[1-9]\d*))?$/.exec(word) ?? [];
-  return isIpAddress(address) && Number(bits) <= (address.includes(':') ? 128 : 32);
+  return /^(?:any|localhost|link-local|multicast)$/.test(word) || isIpNetwork(word);
 }
 
 const sameForAll = [

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { Digest, TreeSize } from '../model/tree.ts';
 import { InvalidInputError, tryOrNull } from '../runtime/errors.ts';
 
@@ -53,7 +53,7 @@ export function isDigest(text: string): boolean {
 export function makeManifest(entries: readonly ManifestEntry[]): Manifest {
   const sorted = entries.toSorted((a, b) => comparePaths(a.path, b.path));
   const encoded = Buffer.from(heading + sorted.map(lineOf).join(''));
-  return checked(sorted, encoded, digestOf(encoded));
+  return checked(sorted, encoded, hash('sha256', encoded));
 }
 
 /**
@@ -63,7 +63,7 @@ export function makeManifest(entries: readonly ManifestEntry[]): Manifest {
  * @throws {InvalidInputError}
  */
 export function parseManifest(encoded: Uint8Array, digest: Digest): Manifest {
-  if (digestOf(encoded) !== digest) refuse(`the manifest does not have the digest ${digest}`);
+  if (hash('sha256', encoded) !== digest) refuse(`the manifest does not have the digest ${digest}`);
   const manifest = recent.get(digest)?.deref() ?? checked(entriesIn(encoded), encoded, digest);
   recent.delete(digest);
   recent.set(digest, new WeakRef(manifest));
@@ -77,10 +77,6 @@ export function comparePaths(a: string, b: string): number {
   let at = 0;
   while (at < length && a.charCodeAt(at) === b.charCodeAt(at)) at += 1;
   return (a.codePointAt(at) ?? -1) - (b.codePointAt(at) ?? -1);
-}
-
-function digestOf(encoded: Uint8Array): Digest {
-  return createHash('sha256').update(encoded).digest('hex');
 }
 
 function lineOf(entry: ManifestEntry): string {

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { hostPathsInUnitFile } from './host-paths.ts';
 import { isDigest } from './manifest.ts';
@@ -81,9 +81,7 @@ export function fileSourceName({ destination, source }: FileSource): string {
 
 /** Returns a cache key for a download. It omits the URL, which may be re-signed or hold a token. */
 export function downloadKey({ sha256, unpack }: Pick<FileSource, 'sha256' | 'unpack'>): string {
-  return createHash('sha256')
-    .update(JSON.stringify([sha256, unpack]))
-    .digest('hex');
+  return hash('sha256', JSON.stringify([sha256, unpack]));
 }
 
 type Options = Pick<FileSource, 'sha256' | 'unpack' | 'architecture'>;

@@ -1,4 +1,5 @@
 import { groupBy } from '../runtime/group-by.ts';
+import { pluralize } from './quantities.ts';
 
 /** Items with the same reason. Numbers and machine ids in the reason may differ. */
 interface ReasonGroup<T> {
@@ -39,7 +40,6 @@ export function summarizeRefusals(refusals: readonly { readonly reason: string }
   if (first === undefined) return '';
   const { length } = first.items;
   const others = refusals.length - length;
-  const machines = length === 1 ? '1 machine' : `${length} machines`;
   const rest = others === 0 ? '' : `; ${others} more for other reasons`;
-  return `${machines}: ${formatGroupReason(first)}${rest}`;
+  return `${pluralize(length, 'machine')}: ${formatGroupReason(first)}${rest}`;
 }
