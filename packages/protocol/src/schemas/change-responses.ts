@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { reason, revision, silentSince } from './common-responses.ts';
+import { reason, revision, snapshotResponse } from './common-responses.ts';
 import { enumOf, nullableString, optionalString, optionalUint, stringList } from './schema.ts';
 
 export const failedChange = Type.Object(
@@ -13,10 +13,9 @@ export const failedChange = Type.Object(
   { title: 'FailedChange' },
 );
 
-export const failedChangesResponse = Type.Object(
-  { revision, changes: Type.Array(failedChange, { description: 'Sorted by name.' }), silentSince },
-  { title: 'FailedChanges' },
-);
+export const failedChangesResponse = snapshotResponse('FailedChanges', {
+  changes: Type.Array(failedChange, { description: 'Sorted by name.' }),
+});
 
 export const rolloutRetryResponse = Type.Object(
   {

@@ -21,6 +21,7 @@ import {
   nullable,
   nullableNumber,
   nullableString,
+  optionalList,
   optionalString,
   optionalUint,
   stringList,
@@ -78,10 +79,7 @@ const rebalance = nullable(rebalanceResponse, {
   description: 'null: none is under way, and none has failed.',
 });
 
-export const rebalanceStatusResponse = Type.Object(
-  { revision, rebalance, silentSince },
-  { title: 'RebalanceStatus' },
-);
+export const rebalanceStatusResponse = snapshotResponse('RebalanceStatus', { rebalance });
 
 export const rebalanceBegunResponse = Type.Object(
   {
@@ -149,30 +147,25 @@ export const clusterResponse = Type.Object(
     problems: Type.Array(Type.Object({ unit: Type.String(), machine, problem: Type.String() }), {
       description: 'Assignments that muster could not carry out, by unit and machine.',
     }),
-    rolling: Type.Optional(
-      Type.Array(
-        Type.Object({
-          group: Type.String({ description: 'A template, or a unit without one.' }),
-          waiting: uint({ description: 'How many instances wait for their turn.' }),
-          of: uint({ description: 'How many instances the update covers.' }),
-          why: nullable(reason, { description: 'What the first of them waits for.' }),
-        }),
-        { description: 'Rolling updates in which instances wait, if there are any. Sorted.' },
-      ),
-    ),
-    hostsProblems: Type.Optional(
-      Type.Array(Type.Object({ machine, hostname: Type.String(), problem: Type.String() }), {
-        description: 'Machines that cannot write names to their hosts file, if there are any.',
+    rolling: optionalList(
+      Type.Object({
+        group: Type.String({ description: 'A template, or a unit without one.' }),
+        waiting: uint({ description: 'How many instances wait for their turn.' }),
+        of: uint({ description: 'How many instances the update covers.' }),
+        why: nullable(reason, { description: 'What the first of them waits for.' }),
       }),
+      'Rolling updates in which instances wait, if there are any. Sorted.',
+    ),
+    hostsProblems: optionalList(
+      Type.Object({ machine, hostname: Type.String(), problem: Type.String() }),
+      'Machines that cannot write names to their hosts file, if there are any.',
     ),
     ignoredByOlder: optionalString(
       'Set if `olderMachines` would ignore secrets, `Sticky=` or `Once=`.',
     ),
-    olderMachines: Type.Optional(
-      Type.Array(machine, {
-        description:
-          'Machines whose musterd would ignore the cordons, drains or moves that are stored, if it became the leader.',
-      }),
+    olderMachines: optionalList(
+      machine,
+      'Machines whose musterd would ignore the cordons, drains or moves that are stored, if it became the leader.',
     ),
     silentSince,
   },

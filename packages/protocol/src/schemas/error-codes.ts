@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { nullable, optionalString, optionalUint, uint } from './schema.ts';
+import { nullable, optionalList, optionalString, optionalUint, uint } from './schema.ts';
 
 /** The codes of errors, each with its HTTP status and its meaning. */
 export const errorCodes = {
@@ -89,18 +89,16 @@ export const errorResponse = Type.Object(
     error: Type.Object({
       code: Type.String({ description: 'A stable code for programs.' }),
       message: Type.String({ description: 'One sentence for people.' }),
-      units: Type.Optional(
-        Type.Array(
-          Type.Object({
-            name: Type.String(),
-            code: Type.String(),
-            message: Type.String({ description: 'A sentence that names the unit.' }),
-            reason: Type.String({ description: 'The same without the unit and the line.' }),
-            line: nullable(uint(), { description: 'Line of the unit file, from 1.' }),
-            rule: optionalString('The sandbox rule that the unit breaks.'),
-          }),
-          { description: 'The units of the request that are refused.' },
-        ),
+      units: optionalList(
+        Type.Object({
+          name: Type.String(),
+          code: Type.String(),
+          message: Type.String({ description: 'A sentence that names the unit.' }),
+          reason: Type.String({ description: 'The same without the unit and the line.' }),
+          line: nullable(uint(), { description: 'Line of the unit file, from 1.' }),
+          rule: optionalString('The sandbox rule that the unit breaks.'),
+        }),
+        'The units of the request that are refused.',
       ),
       oldest: optionalUint('With `compacted`: the etcd revision to resume after.'),
     }),

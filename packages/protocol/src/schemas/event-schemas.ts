@@ -5,6 +5,7 @@ import {
   nullable,
   nullableNumber,
   nullableString,
+  optionalList,
   optionalString,
   optionalStringList,
   uint,
@@ -25,8 +26,8 @@ export const eventsQuery = Type.Object({
     }),
   ),
   unit: optionalStringList('Names or patterns, such as `web@*.service`.'),
-  machine: Type.Optional(Type.Array(machineId, { description: 'Machine IDs.' })),
-  type: Type.Optional(Type.Array(enumOf(eventTypes), { description: 'Types of events.' })),
+  machine: optionalList(machineId, 'Machine IDs.'),
+  type: optionalList(enumOf(eventTypes), 'Types of events.'),
 });
 
 export const eventsHeaders = Type.Object({

@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import { maxProjectUnits } from '@muster/core';
 import { origin, revision, silentSince } from './common-responses.ts';
-import { nullable, optionalBoolean, strictObject, uint } from './schema.ts';
+import { nullable, optionalBoolean, optionalList, strictObject, uint } from './schema.ts';
 
 const port = uint({ maximum: 65_535 });
 const texts = (maxItems: number, description: string) =>
@@ -47,10 +47,9 @@ const limits = Type.Object(
     project: Type.String(),
     ...quota,
     ports: Type.Array(Type.Object({ first: port, last: port })),
-    connect: Type.Optional(
-      Type.Array(Type.Object({ first: port, last: port }), {
-        description: 'The ports that units may connect to besides their own. Absent: any port.',
-      }),
+    connect: optionalList(
+      Type.Object({ first: port, last: port }),
+      'The ports that units may connect to besides their own. Absent: any port.',
     ),
     ...lists,
     origin,
@@ -61,11 +60,9 @@ const limits = Type.Object(
     withoutPortFilter: Type.Array(Type.Object({ id: Type.String(), hostname: Type.String() }), {
       description: 'Those of them whose systemd ignores `SocketBindDeny=`.',
     }),
-    withoutIsolation: Type.Optional(
-      Type.Array(
-        Type.Object({ id: Type.String(), hostname: Type.String(), reason: Type.String() }),
-        { description: 'The machines that are left out because they cannot enforce `connect`.' },
-      ),
+    withoutIsolation: optionalList(
+      Type.Object({ id: Type.String(), hostname: Type.String(), reason: Type.String() }),
+      'The machines that are left out because they cannot enforce `connect`.',
     ),
   },
   { title: 'ProjectLimits' },

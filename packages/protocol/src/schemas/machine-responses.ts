@@ -4,7 +4,6 @@ import {
   machine,
   origin,
   revision,
-  silentSince,
   snapshotResponse,
 } from './common-responses.ts';
 import { task } from './move-responses.ts';
@@ -21,6 +20,12 @@ import {
 } from './schema.ts';
 
 const resource = (description: string): Type.TNumber => Type.Number({ description, minimum: 0 });
+
+const amounts = {
+  cpus: resource('Number of CPUs.'),
+  memoryBytes: resource('Memory.'),
+  diskBytes: resource('Disk space.'),
+};
 
 const cordon = nullable(
   Type.Object({
@@ -43,31 +48,18 @@ export const machineResponse = Type.Object(
     }),
     capacity: Type.Object(
       {
-        cpus: resource('Number of CPUs.'),
-        memoryBytes: resource('Memory.'),
+        ...amounts,
         diskBytes: Type.Optional(resource('Size of the file system of the state directory.')),
         tasks: Type.Optional(resource('How many tasks all units may have (`machine.tasks`).')),
         cpuList: optionalString("CPUs that are online, in the kernel's notation: `0-3,6`."),
         reserved: Type.Optional(
-          Type.Object(
-            {
-              cpus: resource('Number of CPUs.'),
-              memoryBytes: resource('Memory.'),
-              diskBytes: resource('Disk space.'),
-            },
-            { description: 'What is set aside for the system.' },
-          ),
+          Type.Object(amounts, { description: 'What is set aside for the system.' }),
         ),
       },
       { title: 'Capacity', description: 'An omitted value is not known, and is not limited.' },
     ),
     promised: Type.Object(
-      {
-        cpus: resource('Number of CPUs.'),
-        memoryBytes: resource('Memory.'),
-        diskBytes: resource('Disk space.'),
-        tasks: resource('Number of tasks.'),
-      },
+      { ...amounts, tasks: resource('Number of tasks.') },
       { description: 'What the units on this machine have reserved.' },
     ),
     version: Type.String({ description: 'Version of its musterd.' }),
@@ -149,10 +141,10 @@ export const brakeResponse = Type.Object(
   { title: 'Brake', description: 'The brake suspends failover when many machines vanish at once.' },
 );
 
-export const brakeStatusResponse = Type.Object(
-  { revision, ...brakeResponse.properties, absent: Type.Array(absentMachine), silentSince },
-  { title: 'BrakeStatus' },
-);
+export const brakeStatusResponse = snapshotResponse('BrakeStatus', {
+  ...brakeResponse.properties,
+  absent: Type.Array(absentMachine),
+});
 
 export const declaredLostResponse = Type.Object(
   {

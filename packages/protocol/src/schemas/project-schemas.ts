@@ -1,13 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { desiredStates, projectNamePattern, rollingRestartOrders } from '@muster/core';
-import {
-  machine,
-  origin,
-  reason,
-  revision,
-  silentSince,
-  snapshotResponse,
-} from './common-responses.ts';
+import { machine, origin, reason, revision, snapshotResponse } from './common-responses.ts';
 import { bringsFiles, unitName } from './requests.ts';
 import {
   enumOf,
@@ -225,10 +218,9 @@ const rollout = {
   since: nullableNumber('When it was completed, or else applied, in ms since the epoch.'),
 };
 
-export const projectsResponse = Type.Object(
-  { revision, projects: Type.Array(Type.Object(rollout)), silentSince },
-  { title: 'Projects' },
-);
+export const projectsResponse = snapshotResponse('Projects', {
+  projects: Type.Array(Type.Object(rollout)),
+});
 
 const failure = Type.Object(
   {

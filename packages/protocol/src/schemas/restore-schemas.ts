@@ -6,6 +6,7 @@ import {
   enumOf,
   nullable,
   nullableString,
+  optionalList,
   optionalStringList,
   optionalTrue,
   strictObject,
@@ -83,19 +84,17 @@ export const restoreStatusResponse = snapshotResponse('Restore', {
   rollouts: stringList('During the pause: the projects whose rollout will continue.'),
   undone: optionalStringList('During the pause: the projects that were undone or destroyed in it.'),
   rolling: optionalStringList('During the pause: the units that a rolling update will restart.'),
-  stickyData: Type.Optional(
-    Type.Array(stickyData, {
-      description: 'During the pause: the sticky units whose data are not where the backup says.',
-    }),
+  stickyData: optionalList(
+    stickyData,
+    'During the pause: the sticky units whose data are not where the backup says.',
   ),
   jobs: optionalStringList(
     'During the pause: the jobs with `Once=yes` whose last run is forgotten.',
   ),
   revocations: Type.Optional(revocations),
-  credentials: Type.Optional(
-    Type.Array(keptCredential, {
-      description: 'The secrets that are newer on machines than in the backup.',
-    }),
+  credentials: optionalList(
+    keptCredential,
+    'The secrets that are newer on machines than in the backup.',
   ),
   withOldKeys: optionalStringList(
     'The IDs of the machines that have not joined since `--new-keys`.',

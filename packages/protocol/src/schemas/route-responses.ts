@@ -5,6 +5,7 @@ import {
   enumOf,
   nullable,
   nullableString,
+  optionalList,
   optionalString,
   optionalStringList,
   stringList,
@@ -85,10 +86,9 @@ const proxy = Type.Object(
     refused: Type.Array(Type.Object({ credential: Type.String(), message: Type.String() }), {
       description: 'The secrets whose current values HAProxy has rejected.',
     }),
-    unreachable: Type.Optional(
-      Type.Array(Type.Object({ unit: Type.String(), machine, port: uint() }), {
-        description: 'Instances that are up, but to which this machine cannot connect.',
-      }),
+    unreachable: optionalList(
+      Type.Object({ unit: Type.String(), machine, port: uint() }),
+      'Instances that are up, but to which this machine cannot connect.',
     ),
     notes: stringList('For people: why it is not up or current.'),
   },

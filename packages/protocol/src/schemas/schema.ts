@@ -70,6 +70,8 @@ export const optionalTrue = (description: string) =>
 export const optionalUint = (description: string) => Type.Optional(uint({ description }));
 export const nullableString = (description: string) => nullable(Type.String(), { description });
 export const stringList = (description: string) => Type.Array(Type.String(), { description });
+export const optionalList = <S extends Type.TSchema>(items: S, description: string) =>
+  Type.Optional(Type.Array(items, { description }));
 export const optionalStringList = (description: string) => Type.Optional(stringList(description));
 export const nullableNumber = (description: string) => nullable(Type.Number(), { description });
 

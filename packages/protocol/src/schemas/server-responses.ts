@@ -1,7 +1,15 @@
 import * as Type from '@sinclair/typebox';
 import { serverBusyReasons, strayMachineReasons } from '@muster/core/recovery';
 import { machine, reason } from './common-responses.ts';
-import { enumOf, nullable, nullableNumber, nullableString, optionalTrue, uint } from './schema.ts';
+import {
+  enumOf,
+  nullable,
+  nullableNumber,
+  nullableString,
+  optionalList,
+  optionalTrue,
+  uint,
+} from './schema.ts';
 
 const time = (description: string) => nullableNumber(`${description}, in ms since the epoch.`);
 
@@ -48,10 +56,9 @@ const report = Type.Object(
         { description: 'The maintenance that its member needs.' },
       ),
     ),
-    strays: Type.Optional(
-      Type.Array(Type.Object({ reason: enumOf(strayMachineReasons), address: Type.String() }), {
-        description: 'Machines that respond to it, but cannot follow its notice.',
-      }),
+    strays: optionalList(
+      Type.Object({ reason: enumOf(strayMachineReasons), address: Type.String() }),
+      'Machines that respond to it, but cannot follow its notice.',
     ),
   },
   { title: 'ServerReport', description: 'Sizes can be off by a tenth, or by 4 MiB.' },

@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { restoreNoticeOutcomes } from '@muster/core/recovery';
-import { enumOf, nullable, strictObject, stringList, uint } from './schema.ts';
+import { enumOf, nullable, optionalList, strictObject, stringList, uint } from './schema.ts';
 
 export const signedRestoreNotice = strictObject(
   {
@@ -30,10 +30,9 @@ export const localEtcdStatusResponse = Type.Object({
   machines: Type.Array(Type.Object({ id: Type.String(), address: Type.String() }), {
     description: 'The machines that it last knew.',
   }),
-  revocations: Type.Optional(
-    Type.Array(Type.Object({ name: Type.String(), generation: uint() }), {
-      description: 'The revocations that it last knew, each with the highest revoked generation.',
-    }),
+  revocations: optionalList(
+    Type.Object({ name: Type.String(), generation: uint() }),
+    'The revocations that it last knew, each with the highest revoked generation.',
   ),
   health: nullable(Type.Object({}, { additionalProperties: true })),
   data: nullable(Type.Object({ revision: uint(), raftTerm: uint(), raftIndex: uint() }), {

@@ -15,7 +15,6 @@ import {
   origin,
   reason,
   revision,
-  silentSince,
   snapshotResponse,
 } from './common-responses.ts';
 import {
@@ -23,6 +22,7 @@ import {
   nullable,
   nullableString,
   optionalBoolean,
+  optionalList,
   optionalString,
   optionalTrue,
   optionalUint,
@@ -72,11 +72,7 @@ export const unitResponse = Type.Object(
       description: 'Requests for single machines, by machine id.',
     }),
     failures: nullable(failures, { description: 'null: it was not moved for a failure.' }),
-    keptOn: Type.Optional(
-      Type.Array(machine, {
-        description: 'The machines that have kept an instance since a restore.',
-      }),
-    ),
+    keptOn: optionalList(machine, 'The machines that have kept an instance since a restore.'),
     project,
     home: optionalString('Only in the list: the machine with the data of a sticky unit.'),
     origin,
@@ -347,10 +343,9 @@ const explanation = Type.Object(
   { title: 'Explanation' },
 );
 
-export const placementExplainResponse = Type.Object(
-  { revision, ...explanation.properties, silentSince },
-  { title: 'ExplanationAnswer' },
-);
+export const placementExplainResponse = snapshotResponse('ExplanationAnswer', {
+  ...explanation.properties,
+});
 
 const { revision: _, ...plannedResult } = unitWriteResult.properties;
 

@@ -5,6 +5,7 @@ import {
   nullable,
   nullableString,
   optionalBoolean,
+  optionalList,
   optionalString,
   strictObject,
   uint,
@@ -97,18 +98,13 @@ export const osUpdatesResponse = snapshotResponse('Updates', {
         'Reachable machines, and unreachable ones that are rebooting. Sorted by group and name.',
     },
   ),
-  absent: Type.Optional(
-    Type.Array(
-      Type.Object({
-        machine,
-        hostname: nullable(Type.String()),
-        group: nullableString('null: it is not known.'),
-      }),
-      {
-        description:
-          'The other unreachable machines, which may or may not need a reboot. Sorted by ID.',
-      },
-    ),
+  absent: optionalList(
+    Type.Object({
+      machine,
+      hostname: nullable(Type.String()),
+      group: nullableString('null: it is not known.'),
+    }),
+    'The other unreachable machines, which may or may not need a reboot. Sorted by ID.',
   ),
 });
 
