@@ -78,7 +78,6 @@ export async function unpackBackup(options: UnpackOptions): Promise<UnpackedBack
 export async function restoreTrees(
   { trees, treesDirectory }: Pick<UnpackedBackup, 'trees' | 'treesDirectory'>,
   store: TreeStore,
-  signal: AbortSignal = new AbortController().signal,
 ): Promise<void> {
   if (trees.length === 0) return;
   const index = new FileOffsetIndex();
@@ -99,7 +98,7 @@ export async function restoreTrees(
           selection,
           chunks: gzipFileStream(selectedFiles(manifest, selection), read),
         });
-      await store.add(manifest, open, { signal });
+      await store.add(manifest, open, { signal: new AbortController().signal });
     }
   } finally {
     closeSync(contents);

@@ -75,8 +75,6 @@ function explain(endpoint: Endpoint, cause: unknown): string {
 
 const resetText = 'the connection was cut (does it want https and a client certificate?)';
 
-// In a `vm` context, as in jest, errors of Node itself are not `instanceof Error`.
-
 /** The TLS settings of a client. The values are PEM texts, not file names. */
 export interface ClientTls extends Pick<ConnectionOptions, 'checkServerIdentity'> {
   /** If absent, Node's default CAs are trusted. */

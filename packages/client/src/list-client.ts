@@ -9,8 +9,6 @@ import type {
 } from '@muster/protocol';
 import type { RequestFunctions } from './calls.ts';
 
-export type ClusterListClient = ReturnType<typeof clusterListClient>;
-
 /** Fills in the fields of a machine that older versions of musterd do not send. */
 function withDefaults(
   machine: Omit<MachineBody, 'promised' | 'cordon' | 'task'> & Partial<MachineBody>,

@@ -3,7 +3,6 @@
 export { FilesMismatchError, FilesNoSpaceError, FilesUnavailableError } from './files/errors.ts';
 export { architectureMismatch, whyFilesMayBeUnsupported } from './files/file-needs.ts';
 export { hostPathsInUnitFile } from './files/host-paths.ts';
-export type { HostResolvedPath } from './files/host-paths.ts';
 export {
   comparePaths,
   isDigest,

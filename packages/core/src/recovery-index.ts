@@ -8,11 +8,7 @@ export {
   previewRestoreAcceptance,
   startsAfterAcceptance,
 } from './acceptance/preview.ts';
-export type {
-  RestoreAcceptancePreview,
-  CopyOutcomeAfterHold,
-  KeptUnitRelocation,
-} from './acceptance/preview.ts';
+export type { KeptUnitRelocation } from './acceptance/preview.ts';
 export type {
   TrustRestoredEtcdRequest,
   RecoverRequest,

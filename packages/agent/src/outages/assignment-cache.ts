@@ -73,10 +73,6 @@ export class AssignmentCache {
     await clock.sleep(restMs, signal);
   }
 
-  async #saveIfChanged(): Promise<void> {
-    if (this.#hasChanged()) await this.#save();
-  }
-
   #hasChanged(): boolean {
     const { registry, keptFiles } = this.#options;
     if (registry.session() === null) return false;
@@ -86,7 +82,8 @@ export class AssignmentCache {
     return !areSame(this.#stored, holders(snapshot.assignments));
   }
 
-  async #save(): Promise<void> {
+  async #saveIfChanged(): Promise<void> {
+    if (!this.#hasChanged()) return;
     const { registry, assignments: store } = this.#options;
     const snapshot = registry.snapshot();
     const held = holders(snapshot.assignments);

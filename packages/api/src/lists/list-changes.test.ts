@@ -5,7 +5,7 @@ import { gunzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { ClusterListClient } from '../../../client/src/list-client.ts';
+import type { clusterListClient } from '../../../client/src/list-client.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { ListDeltaHistory } from './list-history.ts';
 
@@ -26,7 +26,7 @@ afterEach(() => api.close());
 
 const read = async (path: string) => JSON.parse((await api.request('GET', path)).text);
 
-async function listsOf(lists: ClusterListClient): Promise<unknown> {
+async function listsOf(lists: ReturnType<typeof clusterListClient>): Promise<unknown> {
   const { states, pending } = await lists.statesAfter(0);
   const { machines, absent } = await lists.allMachines();
   return { states, pending, machines, absent, units: await lists.units() };

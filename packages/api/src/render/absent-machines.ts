@@ -1,3 +1,4 @@
+import { isHolder } from '@muster/core';
 import type { ClusterSnapshot, MachineLoss } from '@muster/core';
 import type { AbsentMachineBody, BrakeBody } from '@muster/protocol';
 
@@ -6,10 +7,8 @@ export function renderAbsentMachines(snapshot: ClusterSnapshot): AbsentMachineBo
   const { assignments, losses, brake } = snapshot;
   const held = new Map([...losses.keys()].map((machine) => [machine, 0]));
   for (const byMachine of assignments.values()) {
-    for (const { machine, role, isLeaving } of byMachine.values()) {
-      const isHeld = role === 'holder' && isLeaving !== true;
-      held.set(machine, (held.get(machine) ?? 0) + (isHeld ? 1 : 0));
-    }
+    for (const copy of byMachine.values())
+      held.set(copy.machine, (held.get(copy.machine) ?? 0) + (isHolder(copy) ? 1 : 0));
   }
   return [...held]
     .filter(([id]) => isMachineAbsent(snapshot, id))

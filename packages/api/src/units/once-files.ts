@@ -22,7 +22,8 @@ export function onceOptionProblem(snapshot: ClusterSnapshot, files: NewFiles): s
   const jobs = [...files].filter(([name, text]) => unitFactsOf(name, text).isOnce);
   const older = jobs[0] === undefined ? null : olderVersionProblem(snapshot, 'once');
   if (older !== null) return `${jobs[0]?.[0]} has Once=yes, but ${older}`;
-  for (const name of jobs.length > 0 ? allNames(snapshot, files) : files.keys()) {
+  const others = jobs.length > 0 ? snapshot.units.keys() : [];
+  for (const name of new Set([...files.keys(), ...others])) {
     const text = textOf(snapshot, files, name);
     const file = text !== null && mayMisuse(name, text) ? tryParseUnitFile(text) : null;
     if (file === null) continue;
@@ -67,10 +68,6 @@ function allTimers({ units, files }: ClusterSnapshot): StoredUnit[] {
   return [...units.values()]
     .filter(({ name }) => name.endsWith('.timer'))
     .map((unit) => ({ unit, file: files.get(unit.hash) ?? null }));
-}
-
-function allNames({ units }: ClusterSnapshot, files: NewFiles): ReadonlySet<string> {
-  return new Set([...files.keys(), ...units.keys()]);
 }
 
 function textOf(snapshot: ClusterSnapshot, files: NewFiles, name: string): string | null {

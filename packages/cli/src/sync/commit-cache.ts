@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { tryOrNull } from '@muster/core';
 import type { ProjectApplyRequest } from '@muster/protocol';
 
 /** The result of reading a commit. */
@@ -26,13 +27,12 @@ export class CommitCache {
   }
 
   load(): UnitsFromCommit | null {
-    try {
-      if (this.#file === null) return null;
-      const content = JSON.parse(readFileSync(this.#file, 'utf8')) as UnitsFromCommit;
+    const file = this.#file;
+    if (file === null) return null;
+    return tryOrNull(() => {
+      const content = JSON.parse(readFileSync(file, 'utf8')) as UnitsFromCommit;
       return content.hash === hashJson(content.units) ? content : null;
-    } catch {
-      return null;
-    }
+    });
   }
 
   save(content: UnitsFromCommit): void {

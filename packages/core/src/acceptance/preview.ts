@@ -42,7 +42,7 @@ export const restoreAcceptanceOutcomes = [
   'stops',
 ] as const;
 
-export interface CopyOutcomeAfterHold {
+interface CopyOutcomeAfterHold {
   readonly unit: string;
   /** The copy's machine. Null if the unit will start, and the leader has yet to place it. */
   readonly machine: string | null;
@@ -72,7 +72,7 @@ export interface KeptUnitRelocation {
   readonly setsHome: boolean;
 }
 
-export interface RestoreAcceptancePreview {
+interface RestoreAcceptancePreview {
   /** The affected copies, sorted by unit. Units that match the backup are omitted. */
   readonly copies: readonly CopyOutcomeAfterHold[];
   readonly relocations: readonly KeptUnitRelocation[];

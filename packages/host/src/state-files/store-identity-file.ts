@@ -55,10 +55,9 @@ export class EtcdIdentityFile implements EtcdIdentityStore {
 
 function parseKnown(value: unknown): EtcdIdentityRecord | null {
   if (!isJsonObject(value)) return null;
-  const { clusterId, revision } = value;
-  if (typeof clusterId !== 'string' || clusterId === '') return null;
-  if (typeof revision !== 'number' || !Number.isSafeInteger(revision) || revision < 0) return null;
-  const more = parseRecord(JSON.stringify(value), (f) => ({
+  const known = parseRecord(JSON.stringify(value), (f) => ({
+    clusterId: f.matching('clusterId', /./s, 'an id'),
+    revision: f.count('revision'),
     ...f.optionalCounts('acceptedAt', 'actedOn'),
     ...f.marks('keepsNoUnits'),
     ...f.optionalPart('restore', (r) => ({
@@ -66,12 +65,11 @@ function parseKnown(value: unknown): EtcdIdentityRecord | null {
       firstRevision: r.count('firstRevision'),
     })),
   }));
-  if (more.type === 'malformed') return null;
-  const known = { clusterId, revision, ...more.record };
+  if (known.type === 'malformed') return null;
   // Up to version 0.1 the record has no `log`.
-  if (value['log'] === undefined) return known;
+  if (value['log'] === undefined) return known.record;
   const log = parseLog(value['log']);
-  return log === null ? null : { ...known, log };
+  return log === null ? null : { ...known.record, log };
 }
 
 function parseLog(value: unknown): RaftLogIdentity | null {
