@@ -1,7 +1,10 @@
 import type { Copy } from '../model/cluster.ts';
 import { isProblemStatus } from '../model/status.ts';
 import type { DisplayStatus } from '../model/status.ts';
+import { shortUnitName } from '../model/text.ts';
+import { ShowMoreList } from './controls.tsx';
 import { Age, LinkedText, StatusIcon, Text } from './text.tsx';
+import { unitHref } from './url-hash.ts';
 
 /** Shows systemd's state of a copy, with its time and reason. */
 export function CopyState({ of: { state, status, reason } }: { of: Copy }) {
@@ -37,11 +40,26 @@ export function RowLink(props: { status: DisplayStatus; name: string; href: stri
   );
 }
 
-export function CopyRow({ copy, ...link }: { copy: Copy; name: string; href: string | undefined }) {
+/** Lists copies. By default, each row has the name of its unit and links to it. */
+export function CopyList({
+  copies,
+  first,
+  linkOf = ({ unit, machine }) => ({ name: shortUnitName(unit), href: unitHref(unit, machine) }),
+}: {
+  copies: readonly Copy[];
+  first: number;
+  linkOf?: (copy: Copy) => { name: string; href: string | undefined };
+}) {
   return (
-    <div class="row" data-row>
-      <RowLink status={copy.status} {...link} />
-      <CopyState of={copy} />
+    <div class="rows">
+      <ShowMoreList items={copies} first={first}>
+        {(copy) => (
+          <div key={`${copy.unit} ${copy.machine}`} class="row" data-row>
+            <RowLink status={copy.status} {...linkOf(copy)} />
+            <CopyState of={copy} />
+          </div>
+        )}
+      </ShowMoreList>
     </div>
   );
 }

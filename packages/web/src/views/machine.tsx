@@ -3,22 +3,14 @@ import type { MachineBody, MachineUsageBody } from '@muster/protocol';
 import { machineBadge } from '../model/cluster.ts';
 import type { Machine } from '../model/cluster.ts';
 import { problemsFirst } from '../model/status.ts';
-import {
-  formatBytes,
-  formatNumber,
-  joinWithDots,
-  naturalOrder,
-  pluralize,
-  shortUnitName,
-} from '../model/text.ts';
+import { formatBytes, formatNumber, joinWithDots, naturalOrder, pluralize } from '../model/text.ts';
 import { drainCardItems, osUpdateCardItem } from '../model/under-way.ts';
 import { ShowMoreList } from '../parts/controls.tsx';
-import { CopyRow } from '../parts/copy-row.tsx';
+import { CopyList } from '../parts/copy-row.tsx';
 import { EventList } from '../parts/event-list.tsx';
 import { usePage, usePolledJson } from '../parts/hooks.ts';
 import { InProgressCard } from '../parts/step-card.tsx';
 import { ErrorMessage, Text } from '../parts/text.tsx';
-import { unitHref } from '../parts/url-hash.ts';
 import { ResourceUsageTable } from '../parts/usage-table.tsx';
 
 export function MachineView({ id }: { id: string }) {
@@ -60,18 +52,7 @@ export function MachineView({ id }: { id: string }) {
           {body && <Resources body={body} />}
           {body && <ResourceUsageTable key={id} of="machine" name={id} />}
           <h2>{pluralize(copies.length, 'unit')}</h2>
-          <div class="rows">
-            <ShowMoreList items={copies} first={100}>
-              {(copy) => (
-                <CopyRow
-                  key={copy.unit}
-                  copy={copy}
-                  name={shortUnitName(copy.unit)}
-                  href={unitHref(copy.unit, id)}
-                />
-              )}
-            </ShowMoreList>
-          </div>
+          <CopyList copies={copies} first={100} />
         </div>
         <aside>
           <h2>Events</h2>

@@ -2,15 +2,15 @@ import { useMemo } from 'preact/hooks';
 import { projectHealth, revisionSource } from '../model/project.ts';
 import type { Project } from '../model/project.ts';
 import { problemsFirst } from '../model/status.ts';
-import { joinWithDots, naturalOrder, shortUnitName } from '../model/text.ts';
-import { SearchField, ShowMoreList } from '../parts/controls.tsx';
-import { CopyRow } from '../parts/copy-row.tsx';
+import { joinWithDots, naturalOrder } from '../model/text.ts';
+import { SearchField } from '../parts/controls.tsx';
+import { CopyList } from '../parts/copy-row.tsx';
 import { usePage, useRightsOnProject } from '../parts/hooks.ts';
 import { JournalViewer } from '../parts/journal.tsx';
 import { RolloutProgress } from '../parts/project-status.tsx';
 import { RevisionList } from '../parts/revisions.tsx';
 import { LinkedText, Text } from '../parts/text.tsx';
-import { getUrlParam, unitHref } from '../parts/url-hash.ts';
+import { getUrlParam } from '../parts/url-hash.ts';
 import { ResourceUsageTable } from '../parts/usage-table.tsx';
 
 export function ProjectView({ name }: { name: string }) {
@@ -40,18 +40,7 @@ function ProjectDetails({ of }: { of: Project }) {
         <RevisionList of={of} outcome={outcome} />
         <div>
           <h2>Instances</h2>
-          <div class="rows">
-            <ShowMoreList items={sorted} first={10}>
-              {(copy) => (
-                <CopyRow
-                  key={`${copy.unit} ${copy.machine}`}
-                  copy={copy}
-                  name={shortUnitName(copy.unit)}
-                  href={unitHref(copy.unit, copy.machine)}
-                />
-              )}
-            </ShowMoreList>
-          </div>
+          <CopyList copies={sorted} first={10} />
           {copies.length > 0 && <ResourceUsageTable of="project" name={project} />}
         </div>
       </div>

@@ -14,7 +14,7 @@ import {
   shortUnitName,
 } from '../model/text.ts';
 import { SearchField, ShowMoreList } from '../parts/controls.tsx';
-import { CopyRow } from '../parts/copy-row.tsx';
+import { CopyList } from '../parts/copy-row.tsx';
 import { EventList } from '../parts/event-list.tsx';
 import { usePage, usePolledJson, useRightsOnUnit } from '../parts/hooks.ts';
 import { JournalViewer } from '../parts/journal.tsx';
@@ -32,6 +32,10 @@ export function UnitView({ name }: { name: string }) {
   const copies = (unit?.copies ?? cluster.copies.filter((copy) => copy.unit === name)).toSorted(
     (a, b) => problemsFirst(a, b) || naturalOrder(nameOf(a), nameOf(b)),
   );
+  const linkOf = (copy: Copy) => ({
+    name: nameOf(copy),
+    href: copy.machine === null ? undefined : machineHref(copy.machine),
+  });
   const isKept = copies.some(({ state }) => state?.kept !== undefined);
   const unknown = isKept ? 'The backup does not know this unit.' : 'There is no such unit.';
   return (
@@ -47,18 +51,7 @@ export function UnitView({ name }: { name: string }) {
         {(unit || isKept) && (
           <div>
             {copies.length > 0 && <h2>Machines</h2>}
-            <div class="rows">
-              <ShowMoreList items={copies} first={6}>
-                {(copy) => (
-                  <CopyRow
-                    key={copy.machine}
-                    copy={copy}
-                    name={nameOf(copy)}
-                    href={copy.machine === null ? undefined : machineHref(copy.machine)}
-                  />
-                )}
-              </ShowMoreList>
-            </div>
+            <CopyList copies={copies} first={6} linkOf={linkOf} />
             {copies.length > 0 && <ResourceUsageTable key={name} of="unit" name={name} />}
             {rights.canInspect && <JournalSection unit={name} copies={copies} />}
             {unit && <WhyHere unit={unit} />}
