@@ -22,6 +22,7 @@ import {
   nullableNumber,
   nullableString,
   optionalList,
+  optionalObject,
   optionalString,
   optionalUint,
   stringList,
@@ -186,11 +187,9 @@ const cause = Type.Object(
     machines: Type.Array(machine, { description: 'The first 20 machines that it concerns.' }),
     project: optionalString('The project whose rollout it stops.'),
     since: nullableNumber('In ms since the epoch. null: not known.'),
-    example: Type.Optional(
-      Type.Object(
-        { unit: Type.String(), machine, since: Type.Number() },
-        { description: 'An instance whose journal can say more, and when its state began.' },
-      ),
+    example: optionalObject(
+      { unit: Type.String(), machine, since: Type.Number() },
+      'An instance whose journal can say more, and when its state began.',
     ),
   },
   { title: 'Cause', description: 'One problem.' },

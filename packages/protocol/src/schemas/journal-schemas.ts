@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import { journalQuery } from './queries.ts';
 import { machineId, unitName } from './requests.ts';
-import { nullable, optionalBoolean, optionalString, uint } from './schema.ts';
+import { nullable, optionalBoolean, optionalObject, optionalString, uint } from './schema.ts';
 
 const { lines, follow, since, until, grep } = journalQuery.properties;
 
@@ -59,11 +59,9 @@ export const journalRequest = Type.Object(
     since,
     until,
     grep,
-    resume: Type.Optional(
-      Type.Object(
-        { beganAt: milliseconds, positions: Type.Array(journalPosition, { maxItems: 1000 }) },
-        { description: 'Resumes a response with `follow` that was interrupted.' },
-      ),
+    resume: optionalObject(
+      { beganAt: milliseconds, positions: Type.Array(journalPosition, { maxItems: 1000 }) },
+      'Resumes a response with `follow` that was interrupted.',
     ),
   },
   { title: 'JournalRequest', additionalProperties: false },

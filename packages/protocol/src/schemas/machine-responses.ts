@@ -13,6 +13,7 @@ import {
   nullableNumber,
   nullableString,
   optionalBoolean,
+  optionalObject,
   optionalString,
   optionalTrue,
   stringList,
@@ -52,9 +53,7 @@ export const machineResponse = Type.Object(
         diskBytes: Type.Optional(resource('Size of the file system of the state directory.')),
         tasks: Type.Optional(resource('How many tasks all units may have (`machine.tasks`).')),
         cpuList: optionalString("CPUs that are online, in the kernel's notation: `0-3,6`."),
-        reserved: Type.Optional(
-          Type.Object(amounts, { description: 'What is set aside for the system.' }),
-        ),
+        reserved: optionalObject(amounts, 'What is set aside for the system.'),
       },
       { title: 'Capacity', description: 'An omitted value is not known, and is not limited.' },
     ),

@@ -8,6 +8,7 @@ import {
   nullableNumber,
   nullableString,
   optionalBoolean,
+  optionalObject,
   optionalString,
   optionalStringList,
   optionalTrue,
@@ -115,14 +116,9 @@ const unitChange = Type.Object(
       description:
         'For a restart: how many instances may be down at once. 0: it starts on another machine first.',
     }),
-    way: Type.Optional(
-      Type.Object(
-        { order: enumOf(rollingRestartOrders), reason: Type.String() },
-        {
-          description:
-            'How and why a unit with Strategy=blue-green, or the only instance of a unit with a health check, is restarted.',
-        },
-      ),
+    way: optionalObject(
+      { order: enumOf(rollingRestartOrders), reason: Type.String() },
+      'How and why a unit with Strategy=blue-green, or the only instance of a unit with a health check, is restarted.',
     ),
     isFirst: Type.Boolean({
       description: 'Whether it is destroyed first, because a new unit needs its place.',
@@ -206,14 +202,12 @@ const rollout = {
     description: '`stuck`: work remains, but nothing is in progress.',
   }),
   why: nullableString('What it waits for, as one phrase.'),
-  stuckAt: Type.Optional(
-    Type.Object(
-      {
-        code: enumOf(['failed', 'blocked', 'waiting', 'leader-too-old']),
-        unit: nullableString('The unit that is in this state.'),
-      },
-      { description: 'The reason for programs, if the rollout is stuck.' },
-    ),
+  stuckAt: optionalObject(
+    {
+      code: enumOf(['failed', 'blocked', 'waiting', 'leader-too-old']),
+      unit: nullableString('The unit that is in this state.'),
+    },
+    'The reason for programs, if the rollout is stuck.',
   ),
   since: nullableNumber('When it was completed, or else applied, in ms since the epoch.'),
 };
@@ -232,14 +226,12 @@ const failure = Type.Object(
       'Only for the unit whose failure is stored: `failed`, `unhealthy`, `crashed`, `vanished` or `companion`. A later version may have others.',
     ),
     isStored: optionalTrue('The failure stops the update until it is retried.'),
-    rollback: Type.Optional(
-      Type.Object(
-        {
-          state: enumOf(['changing', 'done', 'failed']),
-          reason: nullable(reason),
-        },
-        { description: 'The state of its rollback to the last healthy version, if there is one.' },
-      ),
+    rollback: optionalObject(
+      {
+        state: enumOf(['changing', 'done', 'failed']),
+        reason: nullable(reason),
+      },
+      'The state of its rollback to the last healthy version, if there is one.',
     ),
   },
   { description: 'Only if the state is `failed`.' },

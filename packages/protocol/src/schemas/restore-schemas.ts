@@ -7,6 +7,7 @@ import {
   nullable,
   nullableString,
   optionalList,
+  optionalObject,
   optionalStringList,
   optionalTrue,
   strictObject,
@@ -23,11 +24,9 @@ const copy = Type.Object({
     description:
       '`kept-…`: the instance is left alone, because the backup lacks the unit, has another file, has it stopped, or has it elsewhere. `follows`: the unit is assigned to where it runs. `waits`: it can only run on a machine that is not back. `stops`: it was stopped, unloaded or destroyed during the pause.',
   }),
-  kept: Type.Optional(
-    Type.Object(
-      { hash, desiredState: enumOf(['loaded', 'launched']) },
-      { description: 'What the machine keeps, if it keeps an instance.' },
-    ),
+  kept: optionalObject(
+    { hash, desiredState: enumOf(['loaded', 'launched']) },
+    'What the machine keeps, if it keeps an instance.',
   ),
   isDown: optionalTrue('The kept instance does not run.'),
   isReleased: optionalTrue("The instance is released, so the cluster's records apply to it."),

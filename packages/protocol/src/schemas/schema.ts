@@ -72,6 +72,8 @@ export const nullableString = (description: string) => nullable(Type.String(), {
 export const stringList = (description: string) => Type.Array(Type.String(), { description });
 export const optionalList = <S extends Type.TSchema>(items: S, description: string) =>
   Type.Optional(Type.Array(items, { description }));
+export const optionalObject = <F extends Type.TProperties>(fields: F, description: string) =>
+  Type.Optional(Type.Object(fields, { description }));
 export const optionalStringList = (description: string) => Type.Optional(stringList(description));
 export const nullableNumber = (description: string) => nullable(Type.Number(), { description });
 

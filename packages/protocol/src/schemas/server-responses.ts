@@ -7,6 +7,7 @@ import {
   nullableNumber,
   nullableString,
   optionalList,
+  optionalObject,
   optionalTrue,
   uint,
 } from './schema.ts';
@@ -32,29 +33,25 @@ const report = Type.Object(
     freeBytes: nullableNumber('On the disk of the state directory.'),
     certificateExpiresAt: time('When its certificates expire'),
     lacksAddress: Type.Optional(Type.Literal(true)),
-    backup: Type.Optional(
-      Type.Object(
-        {
-          savedAt: time('When its newest backup was last up to date'),
-          problem: Type.Optional(reason),
-        },
-        { description: 'Omitted if automatic backups are off.' },
-      ),
+    backup: optionalObject(
+      {
+        savedAt: time('When its newest backup was last up to date'),
+        problem: Type.Optional(reason),
+      },
+      'Omitted if automatic backups are off.',
     ),
     fullBackupAt: Type.Optional(
       Type.Number({
         description: 'When it last sent a backup with all file bundles, in ms since the epoch.',
       }),
     ),
-    due: Type.Optional(
-      Type.Object(
-        {
-          work: enumOf(['restart', 'defragment']),
-          problem: Type.Optional(reason),
-          isForAlarm: optionalTrue('The work frees space in a full etcd.'),
-        },
-        { description: 'The maintenance that its member needs.' },
-      ),
+    due: optionalObject(
+      {
+        work: enumOf(['restart', 'defragment']),
+        problem: Type.Optional(reason),
+        isForAlarm: optionalTrue('The work frees space in a full etcd.'),
+      },
+      'The maintenance that its member needs.',
     ),
     strays: optionalList(
       Type.Object({ reason: enumOf(strayMachineReasons), address: Type.String() }),

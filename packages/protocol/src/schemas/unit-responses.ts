@@ -23,6 +23,7 @@ import {
   nullableString,
   optionalBoolean,
   optionalList,
+  optionalObject,
   optionalString,
   optionalTrue,
   optionalUint,
@@ -100,18 +101,16 @@ const check = Type.Object(
     hasPassed: Type.Boolean({ description: 'This run has passed at some time.' }),
     isOutdated: optionalTrue('The check has changed, and has no new result yet.'),
     isAdvisory: optionalTrue('It comes from `HealthCmd=` alone, and is only shown.'),
-    fault: Type.Optional(
-      Type.Object(
-        {
-          code: Type.String({
-            description:
-              '`status`, `redirect`, `timeout`, `refused`, `loopback` (refused, but open on loopback), `connection`, `exit`, `container` or `no-verdict`. Later versions may add codes.',
-          }),
-          question: Type.String({ description: 'For people: `GET http://10.0.0.1:8080/up`.' }),
-          answer: Type.String({ description: 'For people: `500`, or `no answer in 2s`.' }),
-        },
-        { description: 'The last probe that failed. Omitted while the check passes.' },
-      ),
+    fault: optionalObject(
+      {
+        code: Type.String({
+          description:
+            '`status`, `redirect`, `timeout`, `refused`, `loopback` (refused, but open on loopback), `connection`, `exit`, `container` or `no-verdict`. Later versions may add codes.',
+        }),
+        question: Type.String({ description: 'For people: `GET http://10.0.0.1:8080/up`.' }),
+        answer: Type.String({ description: 'For people: `500`, or `no answer in 2s`.' }),
+      },
+      'The last probe that failed. Omitted while the check passes.',
     ),
   },
   {
@@ -164,45 +163,37 @@ export const unitStateResponse = Type.Object(
     check: Type.Optional(check),
     crash: Type.Optional(crash),
     port: optionalUint("The instance's port for `Ports=auto`."),
-    kept: Type.Optional(
-      Type.Object(
-        {
-          desiredState: enumOf(['loaded', 'launched'], {
-            description: 'The desired state of its last assignment.',
-          }),
-        },
-        {
-          description: 'Set if the instance is from before a restore, and muster leaves it alone.',
-        },
-      ),
+    kept: optionalObject(
+      {
+        desiredState: enumOf(['loaded', 'launched'], {
+          description: 'The desired state of its last assignment.',
+        }),
+      },
+      'Set if the instance is from before a restore, and muster leaves it alone.',
     ),
     pulling: optionalString('The image that the unit waits for.'),
-    fetching: Type.Optional(
-      Type.Object(
-        {
-          path: Type.String({ description: 'Their destination, or a relative path.' }),
-          bytes: uint(),
-          totalBytes: uint(),
-        },
-        { description: 'The files that the unit waits for.' },
-      ),
+    fetching: optionalObject(
+      {
+        path: Type.String({ description: 'Their destination, or a relative path.' }),
+        bytes: uint(),
+        totalBytes: uint(),
+      },
+      'The files that the unit waits for.',
     ),
     problem: nullableString('Why muster could not carry out the assignment. null: it could.'),
-    problemDetails: Type.Optional(
-      Type.Object(
-        {
-          code: enumOf(
-            ['credential-not-set', 'files-unavailable', 'files-no-space', 'files-replaced'],
-            {
-              description: 'Later versions may add codes.',
-            },
-          ),
-          credential: optionalString(
-            'With `credential-not-set`: the secret that the unit waits for.',
-          ),
-        },
-        { description: 'The problem for programs, if it has a code.' },
-      ),
+    problemDetails: optionalObject(
+      {
+        code: enumOf(
+          ['credential-not-set', 'files-unavailable', 'files-no-space', 'files-replaced'],
+          {
+            description: 'Later versions may add codes.',
+          },
+        ),
+        credential: optionalString(
+          'With `credential-not-set`: the secret that the unit waits for.',
+        ),
+      },
+      'The problem for programs, if it has a code.',
     ),
     failure: nullableString(
       'Everything that is wrong, in one phrase for people. null: nothing is.',
