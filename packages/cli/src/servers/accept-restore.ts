@@ -78,20 +78,26 @@ async function carryOut(run: Run, first: RestoreStatusBody): Promise<RestoreStat
   let body = first;
   const accepted = body.restore?.hold === 'held' ? await askAndAccept(run, body) : null;
   const released = accepted?.released ?? (await askAndRelease(run, body));
-  const firstRound = await releaseNextCopies(client, released);
+  // The backup's files may need the backup's credentials, which can change only after the hold.
+  const needsCredentials = replacedCredentials(options, body).length > 0;
+  const early = needsCredentials ? null : await releaseNextCopies(client, released);
   if (isRestoreOnHold(body)) {
     const { revision } = accepted ?? body;
     body = await waitForEndOfRestoreHold(client, { revision, terminal, timeout: options.timeout });
     say('The hold is over.');
   }
-  if (released.length > 0) body = await finishRelease(run, body, released, firstRound);
+  body = await revertCredentials(run, body);
+  if (released.length > 0) {
+    const firstRound = early ?? (await releaseNextCopies(client, released));
+    const { credentials = [] } = body;
+    body = { ...(await finishRelease(run, body, released, firstRound)), credentials };
+  }
   // Right after the hold ends, stale reports can still show copies as kept, so filter them out.
   const kept = isRestoreOnHold(first) ? body.copies.filter(staysKeptAfterHold) : body.copies;
   if (kept.length > 0) say(...keptCopiesTable(body, kept), ...keptAdvice);
   else if (isRestoreOnHold(first) || released.length > 0 || first.credentials?.length)
     say('No unit is kept.');
   else say('There is nothing to accept, and no unit is kept.');
-  body = await revertCredentials(run, body);
   say(...keptCredentialLines(body));
   return body;
 }

@@ -233,6 +233,20 @@ describe('--replace with several instances', () => {
     expect(await replacing).toMatchObject({ status: 0, err: '' });
   });
 
+  test("reverts a credential before the units, because the backup's files may need it", async () => {
+    const { cluster } = cli();
+    await cli().musterctl('credential', 'set', 'key', cli().unitFile('value', 'old'));
+    const credentials = [{ name: 'key', revision: cluster.store.revision + 1 }];
+    cluster.addMachine(m1, null, { recordVersion, notes: { homes: [], runs: [], credentials } });
+    await cluster.restore();
+    const replacing = cli().musterctl('accept', '--yes', '--replace', 'web@*', 'key');
+    await revert(first, { activeState: 'failed', subState: 'failed', result: 'exit-code' });
+    expect(await replacing).toMatchObject({
+      status: 1,
+      out: expect.stringContaining('being restarted'),
+    });
+  });
+
   test('leaves the others running if the first one fails', async () => {
     const replacing = replace();
     await revert(first, { activeState: 'failed', subState: 'failed', result: 'exit-code' });

@@ -14,6 +14,9 @@ interface ReleaseContext extends CommandContext {
   readonly say: (line: string) => void;
 }
 
+/** The wait for a unit has a limit, because the backup's version may fit on no machine. */
+const defaultStartSeconds = 300;
+
 type Copies = readonly RestorePreviewRow[];
 
 const keyOf = ({ unit, machine }: RestorePreviewRow): string => `${unit} ${machine}`;
@@ -60,7 +63,10 @@ export async function finishRelease(
     for (const copy of released) if (families.has(familyOf(copy))) await untilUp(run, body, copy);
   } catch (error) {
     const names = shortNameList([...new Set(chosen.filter(isLeft).map(({ unit }) => unit))]);
-    if (names !== '') terminal.printError(`Still kept: ${names}. To go on, repeat the command.`);
+    if (names !== '')
+      terminal.printError(
+        `Still kept: ${names}. A repeat reverts the next instance, so first correct a unit that is not up.`,
+      );
     throw error;
   }
   const left = body.copies.filter(isLeft);
@@ -74,14 +80,16 @@ async function untilUp(
   { unit, machine }: RestorePreviewRow,
 ): Promise<void> {
   const { client, terminal, options, say } = run;
-  if ((await client.unit(unit))?.desiredState !== 'launched') return;
-  // A global unit cannot be up on all machines while some still keep it.
+  const stored = await client.unit(unit);
+  if (stored?.desiredState !== 'launched') return;
+  // While other machines keep the unit, only a global one is sure to start on this machine.
   const machines = machine !== null && copies.some((each) => each.unit === unit) ? [machine] : null;
+  if (machines !== null && !stored.isGlobal) return;
   await waitForUnits(run, textReporter({ ...terminal, print: say }, false), {
     units: [unit],
     until: 'launched',
     machines,
     afterRevision: revision,
-    limitMs: options.timeout === undefined ? null : options.timeout * 1000,
+    limitMs: (options.timeout ?? defaultStartSeconds) * 1000,
   });
 }
