@@ -78,9 +78,7 @@ test('an interrupted --atomic names the command that undoes it', async () => {
   );
   await apply.until('units are done');
   expect(await apply.interrupt()).toBe(130);
-  expect(apply.out).toContain(
-    'not undone if it fails. To undo it: musterctl rollout undo --prune shop',
-  );
+  expect(apply.out).toContain('not undone if it fails. To undo it: musterctl rollout undo shop');
 });
 
 test('an apply that is superseded names the other revision', async () => {

@@ -192,8 +192,7 @@ export async function followRollout(
 function notUndoneNote(apply: Following, number: number, rollout: RolloutBody | null): string {
   const note = '; it is not undone if it fails';
   if (number === 1 || rollout?.completed.length === 0) return note;
-  const prune = apply.plan.changes.some(({ action }) => action === 'create') ? ' --prune' : '';
-  return `${note}. To undo it: ${apply.programName} rollout undo${prune} ${apply.project}`;
+  return `${note}. To undo it: ${apply.programName} rollout undo ${apply.project}`;
 }
 
 /** Undoes the revision of an `apply --atomic`. @throws {CommandFailedError} with the outcome */
