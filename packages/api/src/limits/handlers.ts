@@ -9,6 +9,7 @@ import type { HandlersOf } from '../http/router.ts';
 import { snapshotGetHandler } from '../lists/list-handlers.ts';
 import { readValidJson } from '../v1/check-body.ts';
 import { projectInPath } from '../v1/read-request.ts';
+import { decideProjectLimits } from './decide-limits.ts';
 import type { limitsOperations } from './operations.ts';
 import { renderAllLimits } from './render-limits.ts';
 import { removeLimits, setLimits } from './write-limits.ts';
@@ -48,15 +49,19 @@ export function limitsHandlers(
 async function assertServerVersionsKnown(
   { servers, units, self }: ApiContext,
   project: string,
-  { connect, force }: LimitsRequest,
+  request: LimitsRequest,
 ): Promise<void> {
+  const { connect, force } = request;
   if (connect == null || force === true || servers?.isManaged !== true) return;
-  const { machines, limits } = (await units.cluster()).snapshot();
+  const snapshot = (await units.cluster()).snapshot();
+  const { machines, limits } = snapshot;
   if (limits.get(project)?.connect !== undefined) return;
   const unknown = (await servers.look()).servers.find(
     ({ machine, health }) => !machines.has(machine ?? '') && health?.version !== self.version,
   );
   if (unknown === undefined) return;
-  const message = `the server ${unknown.name} is absent or has another version, and an older musterd would open ${project} again: bring it back with version ${self.version}, or say --force`;
+  // The other refusals come first, because --force overrides them too.
+  decideProjectLimits(snapshot, project, request);
+  const message = `the server ${unknown.name} is absent or has another version, and an older musterd would open ${project} again: bring it back with version ${self.version}, remove it with "musterctl machine forget", or say --force`;
   throw new HttpError(409, 'older-version', message);
 }

@@ -26,7 +26,8 @@ export function blueGreenBlocker(
 }
 
 const waitReasons = {
-  starting: 'the surge copies have to be up first',
+  starting:
+    'the surge copies have to be up first, and the proxies have to load any new access rule',
   switched: 'the surge copies get the requests, and it stays ready for a switch back',
   restarting: null,
 } as const;
