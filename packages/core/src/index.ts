@@ -493,3 +493,4 @@ export {
 } from './projects/unit-progress.ts';
 export { machineRebootInfo, updateGroupOf } from './updates/reboot-facts.ts';
 export { parseUpdateWindow, rebootWindowState } from './updates/window.ts';
+export { unique } from './options/option-values.ts';

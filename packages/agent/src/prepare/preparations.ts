@@ -34,7 +34,8 @@ interface Preparation extends PreparationAttempt {
 export class PrerequisiteFetcher {
   readonly #providers: readonly Provider[];
   readonly #onChange: () => void;
-  readonly #texts = new TaskTexts();
+  /** The unit files of open tasks by hash, so that a waiting task does not read etcd in each pass. */
+  readonly #texts = new Map<string, string>();
   readonly #all = new Map<string, Preparation>();
 
   constructor(providers: readonly Provider[], onChange: () => void) {
@@ -72,12 +73,12 @@ export class PrerequisiteFetcher {
     allInputs: readonly UnitInput[],
     reader: UnitFileReader,
   ): Promise<TasksByReadiness> {
-    const outage = await this.#texts.read(tasks, reader);
+    const outage = await this.#readTexts(tasks, reader);
     if (tasks.length + this.#all.size === 0) return { ready: [], waiting: [], failed: [] };
     const inputs = new Map(allInputs.map((input) => [input.unit, input]));
     this.#forgetNeedless(tasks, inputs);
     const blockers = new Map<string, TaskBlocker>();
-    const texts = this.#texts.known;
+    const texts = this.#texts;
     const completed = tasks.map((task) => {
       const { unit, write } = task;
       const hash = hashToPrepare(task) ?? '';
@@ -178,6 +179,20 @@ export class PrerequisiteFetcher {
     this.#all.set(unit, attempt);
     return attempt;
   }
+
+  /** Reads the tasks' files and forgets all others. Returns the error if etcd failed, else null. */
+  async #readTexts(tasks: readonly UnitTask[], reader: UnitFileReader): Promise<Error | null> {
+    const wanted = new Set(tasks.flatMap((task) => hashToPrepare(task) ?? []));
+    for (const hash of this.#texts.keys()) if (!wanted.has(hash)) this.#texts.delete(hash);
+    const missing = [...wanted].filter((hash) => !this.#texts.has(hash));
+    if (missing.length === 0) return null;
+    try {
+      for (const [hash, text] of await reader.unitFiles(missing)) this.#texts.set(hash, text);
+      return null;
+    } catch (cause) {
+      return new StoreUnavailableError('cannot read unit files from etcd', { cause });
+    }
+  }
 }
 
 async function provideAll(attempt: Preparation): Promise<void> {
@@ -206,24 +221,4 @@ function hashToPrepare({ write, job, checkpoint, isHealing }: UnitTask): string 
 /** Like `hashToPrepare`, but also for healing. */
 function hashToStart(task: UnitTask): string | null {
   return hashToPrepare({ ...task, isHealing: false });
-}
-
-/** Caches the unit files of open tasks, so that a waiting task does not read etcd in each pass. */
-class TaskTexts {
-  /** The texts, by hash. */
-  readonly known = new Map<string, string>();
-
-  /** Reads the tasks' files and forgets all others. Returns the error if etcd failed, else null. */
-  async read(tasks: readonly UnitTask[], reader: UnitFileReader): Promise<Error | null> {
-    const wanted = new Set(tasks.flatMap((task) => hashToPrepare(task) ?? []));
-    for (const hash of this.known.keys()) if (!wanted.has(hash)) this.known.delete(hash);
-    const missing = [...wanted].filter((hash) => !this.known.has(hash));
-    if (missing.length === 0) return null;
-    try {
-      for (const [hash, text] of await reader.unitFiles(missing)) this.known.set(hash, text);
-      return null;
-    } catch (cause) {
-      return new StoreUnavailableError('cannot read unit files from etcd', { cause });
-    }
-  }
 }

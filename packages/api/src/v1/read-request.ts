@@ -1,4 +1,4 @@
-import { InvalidInputError, reservedNameProblem } from '@muster/core';
+import { InvalidInputError, reservedNameProblem, unique } from '@muster/core';
 import type { JournalQuery } from '@muster/core';
 import type { UnitsDryRunRequest, UnitWriteRequest, WaitRequest } from '@muster/protocol';
 import { projectName } from '@muster/protocol/schemas/project-schemas';
@@ -154,8 +154,4 @@ function refuseTwice(names: readonly string[]): void {
     if (seen.has(name)) throw new InvalidInputError(`unit "${name}" is named twice`);
     seen.add(name);
   }
-}
-
-function unique(values: readonly string[]): readonly string[] {
-  return [...new Set(values)];
 }

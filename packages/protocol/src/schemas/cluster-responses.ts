@@ -21,6 +21,7 @@ import {
   nullable,
   nullableNumber,
   nullableString,
+  nullableUint,
   optionalList,
   optionalObject,
   optionalString,
@@ -59,7 +60,7 @@ export const schedulerPolicyResponse = Type.Object(
 export const rebalanceResponse = Type.Object(
   {
     origin,
-    limit: nullable(uint(), { description: 'The largest number of moves. null: no limit.' }),
+    limit: nullableUint('The largest number of moves. null: no limit.'),
     atOnce: uint({ description: 'How many moves may be under way at once.' }),
     moved: uint({ description: 'How many moves are complete.' }),
     moves: Type.Array(move, { description: 'The moves that are under way.' }),

@@ -16,6 +16,7 @@ export const silentSince = Type.Optional(
 
 export const machine = Type.String({ description: 'A machine ID.' });
 
+export const time = Type.Number({ description: 'In ms since the epoch.' });
 export const reason = Type.String({ description: 'A phrase for people.' });
 
 export const origin = Type.Object(

@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { nullable, optionalList, optionalString, optionalUint, uint } from './schema.ts';
+import { nullableUint, optionalList, optionalString, optionalUint } from './schema.ts';
 
 /** The codes of errors, each with its HTTP status and its meaning. */
 export const errorCodes = {
@@ -95,7 +95,7 @@ export const errorResponse = Type.Object(
           code: Type.String(),
           message: Type.String({ description: 'A sentence that names the unit.' }),
           reason: Type.String({ description: 'The same without the unit and the line.' }),
-          line: nullable(uint(), { description: 'Line of the unit file, from 1.' }),
+          line: nullableUint('Line of the unit file, from 1.'),
           rule: optionalString('The sandbox rule that the unit breaks.'),
         }),
         'The units of the request that are refused.',

@@ -7,6 +7,7 @@ import {
   nullable,
   nullableNumber,
   nullableString,
+  nullableUint,
   optionalBoolean,
   optionalObject,
   optionalString,
@@ -93,9 +94,7 @@ const source = {
   number: uint({ description: 'The revision of the project, from 1.' }),
   origin,
   subject: nullableString("The first line of the commit's message."),
-  restores: nullable(uint(), {
-    description: 'For an undo: the revision that it restores.',
-  }),
+  restores: nullableUint('For an undo: the revision that it restores.'),
 };
 
 const unitChange = Type.Object(
@@ -112,10 +111,9 @@ const unitChange = Type.Object(
     isAdopted: Type.Boolean({ description: 'Whether the project adopts it.' }),
     isRestarted: Type.Boolean(),
     isGlobal: Type.Boolean(),
-    atOnce: nullable(uint(), {
-      description:
-        'For a restart: how many instances may be down at once. 0: it starts on another machine first.',
-    }),
+    atOnce: nullableUint(
+      'For a restart: how many instances may be down at once. 0: it starts on another machine first.',
+    ),
     way: optionalObject(
       { order: enumOf(rollingRestartOrders), reason: Type.String() },
       'How and why a unit with Strategy=blue-green, or the only instance of a unit with a health check, is restarted.',

@@ -6,6 +6,7 @@ import { quoted } from './quoted.ts';
 import {
   enumOf,
   nullable,
+  nullableUint,
   optionalBoolean,
   optionalString,
   boundedRequestArray,
@@ -128,9 +129,7 @@ export const waitRequest = strictObject(
     afterRevision: Type.Optional(
       // null is accepted as well, for old clients.
       Type.Unsafe<number>(
-        nullable(uint(), {
-          description: 'A revision that a write returned. Older states do not count.',
-        }),
+        nullableUint('A revision that a write returned. Older states do not count.'),
       ),
     ),
     rolling: Type.Optional(
@@ -139,7 +138,7 @@ export const waitRequest = strictObject(
           'true: the rolling updates of the units must be complete. false: in a failed update, an instance with its last healthy version is enough.',
       }),
     ),
-    timeoutMs: Type.Optional(nullable(uint(), { description: 'By default, there is no limit.' })),
+    timeoutMs: Type.Optional(nullableUint('By default, there is no limit.')),
   },
   { title: 'WaitRequest' },
 );

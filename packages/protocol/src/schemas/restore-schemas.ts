@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { restoreAcceptanceOutcomes, restoreHoldStates } from '@muster/core/recovery';
-import { machine, revision, snapshotResponse } from './common-responses.ts';
+import { machine, revision, snapshotResponse, time } from './common-responses.ts';
 import { machineId, unitName } from './requests.ts';
 import {
   enumOf,
@@ -14,7 +14,6 @@ import {
   stringList,
 } from './schema.ts';
 
-const time = Type.Number({ description: 'In ms since the epoch.' });
 const hash = Type.String({ description: 'SHA-1 of the normalised unit file, in hex.' });
 
 const copy = Type.Object({

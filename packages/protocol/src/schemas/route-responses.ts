@@ -1,18 +1,17 @@
 import * as Type from '@sinclair/typebox';
 import { certificateStates, proxyStates } from '@muster/core/routes';
-import { machine, snapshotResponse } from './common-responses.ts';
+import { machine, snapshotResponse, time } from './common-responses.ts';
 import {
   enumOf,
   nullable,
   nullableString,
+  nullableUint,
   optionalList,
   optionalString,
   optionalStringList,
   stringList,
   uint,
 } from './schema.ts';
-
-const time = Type.Number({ description: 'In ms since the epoch.' });
 
 const certificate = Type.Object(
   {
@@ -58,7 +57,7 @@ const route = Type.Object(
         unit: Type.String(),
         machine,
         address: Type.String(),
-        port: nullable(uint(), { description: 'null: its machine has not chosen one yet.' }),
+        port: nullableUint('null: its machine has not chosen one yet.'),
         isUp: Type.Boolean(),
         getsRequests: Type.Boolean({
           description:

@@ -75,6 +75,7 @@ export const optionalList = <S extends Type.TSchema>(items: S, description: stri
 export const optionalObject = <F extends Type.TProperties>(fields: F, description: string) =>
   Type.Optional(Type.Object(fields, { description }));
 export const optionalStringList = (description: string) => Type.Optional(stringList(description));
+export const nullableUint = (description: string) => nullable(uint(), { description });
 export const nullableNumber = (description: string) => nullable(Type.Number(), { description });
 
 /** The body of a request, or a part of it. Unknown keys are refused, because they are mistakes. */

@@ -21,6 +21,7 @@ import {
   enumOf,
   nullable,
   nullableString,
+  nullableUint,
   optionalBoolean,
   optionalList,
   optionalObject,
@@ -43,9 +44,7 @@ const role = enumOf(assignmentRoles, {
 const failures = Type.Object(
   {
     attempts: uint({ description: 'How often the unit was moved because it had failed.' }),
-    limit: nullable(uint(), {
-      description: 'The largest number of attempts. null: no limit.',
-    }),
+    limit: nullableUint('The largest number of attempts. null: no limit.'),
     isExhausted: Type.Boolean({
       description: 'The unit is not moved any more, until somebody changes or starts it.',
     }),
@@ -156,10 +155,9 @@ export const unitStateResponse = Type.Object(
       }),
       { description: 'How the process that made a service fail has ended. null: none did.' },
     ),
-    flapping: nullable(uint(), {
-      description:
-        'Restarts within 10 minutes that nobody asked for, if there were at least 5 at the last report.',
-    }),
+    flapping: nullableUint(
+      'Restarts within 10 minutes that nobody asked for, if there were at least 5 at the last report.',
+    ),
     check: Type.Optional(check),
     crash: Type.Optional(crash),
     port: optionalUint("The instance's port for `Ports=auto`."),

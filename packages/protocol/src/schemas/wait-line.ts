@@ -4,9 +4,7 @@ import { nullable, nullableString, optionalString, uint } from './schema.ts';
 
 const unit = Type.String({ description: 'Name of the unit.' });
 
-const pending = Type.Array(
-  Type.Object({ unit, why: Type.String({ description: 'A phrase for people.' }) }),
-);
+const pending = Type.Array(Type.Object({ unit, why: reason }));
 
 /** A wait answers with lines of JSON. The last one is `end`, or `error` if the wait broke off. */
 export const waitProgressLine = Type.Union(
