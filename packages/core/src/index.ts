@@ -116,6 +116,7 @@ export type { VersionedFeature } from './model/feature-versions.ts';
 export type { StickyHome, StickyHomeFields } from './model/home.ts';
 export { dataMoveHelperPrefix } from './model/home.ts';
 export { stateDirectoriesOf } from './options/sticky.ts';
+export { unique } from './options/option-values.ts';
 export {
   describeFailedJobRun,
   isOnceJobDone,
@@ -493,4 +494,3 @@ export {
 } from './projects/unit-progress.ts';
 export { machineRebootInfo, updateGroupOf } from './updates/reboot-facts.ts';
 export { parseUpdateWindow, rebootWindowState } from './updates/window.ts';
-export { unique } from './options/option-values.ts';

@@ -176,7 +176,7 @@ function sourceOrDirectory(argument: string): UnitArgumentSource | string {
   }
   const file = findFile(directory, fileName);
   if (file !== null) return { name, path: file, template: null, isStoredOnly: false };
-  if (isDirectory(argument)) return argument;
+  if (readStats(argument)?.isDirectory() === true) return argument;
   refuseMisnamed(argument);
   const template = templateOf(name);
   if (template === null) {
@@ -221,10 +221,6 @@ function sourcesOfDirectory(units: readonly DirectoryUnit[]): UnitArgumentSource
 
 function isFile(file: string): boolean {
   return readStats(file)?.isFile() ?? false;
-}
-
-function isDirectory(file: string): boolean {
-  return readStats(file)?.isDirectory() ?? false;
 }
 
 /** Returns null if there is no such file. @throws {UsageError} if that cannot be determined */
