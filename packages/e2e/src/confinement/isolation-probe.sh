@@ -14,11 +14,22 @@ case $1 in
       sleep 0.02
     done
     ;;
-  # Sends to ports of 127.0.0.1 through the datagram socket that systemd has passed in.
+  # Tries ports of the loopback address through each socket that systemd has passed in.
+  # A TCP socket can connect once AF_UNSPEC has ended its listening.
   socket)
-    perl -MSocket -e 'open(S, "+<&=3"); recv(S, $_, 9, 0);
-      print send(S, "x", 0, pack_sockaddr_in($_, INADDR_LOOPBACK)) ? "open\n" : "refused\n" for @ARGV' \
-      "${@:2}" >"$STATE_DIRECTORY/socket"
+    perl -MSocket=:all -e 'for $fd (3 .. 2 + $ENV{LISTEN_FDS}) {
+        open(my $s, "+<&=$fd");
+        $is6 = sockaddr_family(getsockname $s) == AF_INET6;
+        $isTcp = unpack("i", getsockopt($s, SOL_SOCKET, SO_TYPE)) == SOCK_STREAM;
+        print $isTcp ? "tcp" : "udp", $is6 ? 6 : 4;
+        for (@ARGV) {
+          $to = $is6 ? pack_sockaddr_in6($_, IN6ADDR_LOOPBACK) : pack_sockaddr_in($_, INADDR_LOOPBACK);
+          $isOpen = $isTcp ? connect($s, pack("S x14", AF_UNSPEC)) && connect($s, $to) : send($s, "x", 0, $to);
+          print $isOpen ? " open" : " refused";
+        }
+        print "\n";
+      }' "${@:2}" >"$STATE_DIRECTORY/socket"
+    exec sleep infinity
     ;;
   # An echo server for TCP on these ports of all addresses.
   serve)

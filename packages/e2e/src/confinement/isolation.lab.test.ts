@@ -41,12 +41,14 @@ function projectFiles(): string {
   const watch = `${probe} watch tcp/${second}/${foreign} tcp/${second}/${own}`;
   const files = {
     'my-shop/my-shop-web.service': service(watch, `${inState}\n${check}`),
-    'my-shop/my-shop-udp.socket': '[Socket]\nListenDatagram=127.0.0.1:8101',
-    'my-shop/my-shop-udp.service': service(`${probe} socket ${foreign} ${own}`, inState),
+    'my-shop/my-shop-in.socket': `[Socket]
+ListenDatagram=127.0.0.1:8101\nListenDatagram=[::1]:8102\nListenStream=127.0.0.1:8103\nListenStream=[::1]:8104`,
+    'my-shop/my-shop-in.service': service(`${probe} socket ${foreign} ${own}`, inState),
     'db/db-main.service': service('/bin/sleep infinity', '[X-Fleet]\nMinReadySec=0'),
+    'edge/edge-main.service': service('/bin/sleep infinity', '[X-Fleet]\nMinReadySec=0'),
   };
   const puts = Object.entries(files).map(([name, text]) => put(`/root/${name}`, text));
-  return `mkdir /root/my-shop /root/db\n${puts.join('')}`;
+  return `mkdir /root/my-shop /root/db /root/edge\n${puts.join('')}`;
 }
 
 /** Expects these results from a run in the unit. */
@@ -98,8 +100,9 @@ describe.each(labSystems)('network isolation on %s', (system) => {
       'db-main',
       Object.fromEntries([...at(own, 'open'), ...at(unowned, 'open')]),
     );
-    await lab.sh(1, `${probe} try udp/127.0.0.1/8101`);
-    await untilText(() => lab.sh(1, `cat ${state}/socket`), 'refused\nopen');
+    await lab.sh(1, `${probe} try tcp/::1/8104`);
+    const ofSockets = ['udp4', 'udp6', 'tcp4', 'tcp6'].map((kind) => `${kind} refused open`);
+    await untilText(() => lab.sh(1, `cat ${state}/socket`), ofSockets.join('\n'));
     expect(await lab.sh(1, `sort -u ${state}/check`)).toBe('refused');
     expect(await watched()).toBe('refused');
     const unknown = `systemd-run -q --pipe --slice confined-new.slice ${probe} try tcp/::1/${own}`;
@@ -120,11 +123,28 @@ describe.each(labSystems)('network isolation on %s', (system) => {
     await lab.sh(2, 'mv /usr/sbin/nft.away /usr/sbin/nft');
   });
 
+  test("a worker isolates its units, and the server's metrics count refusals", async () => {
+    await untilText(() => tables(2), 'muster muster-owned other');
+    await admin(`limits set edge ${quota.replace('server', 'worker')} --connect ${granted}`);
+    await admin('apply --yes --project edge /root/edge');
+    expect(await lab.sh(2, 'systemctl show -P ActiveState edge-main')).toBe('active');
+    await expectVerdicts('edge-main', {
+      [`tcp/fd57::1/${granted}`]: 'open',
+      [`tcp/fd57::1/${foreign}`]: 'refused',
+      [`tcp/127.0.0.1/${unowned}`]: 'refused',
+    });
+    await admin('destroy --yes --project edge');
+    const scrape = `node -e "http.get({ socketPath: '/run/muster/muster.sock', path: '/metrics' }, (answer) => answer.pipe(process.stdout))"`;
+    await untilText(
+      () => lab.sh(1, scrape),
+      /^muster_project_refused_connections_total\{project="my-shop"\} [1-9]/m,
+    );
+  });
+
   test('changes, a flush and the end of the owner open nothing, and cut or restart nothing', async () => {
     const before = await pids();
     await admin('limits set db --connect none');
     await expectVerdicts('db-main', { [`tcp/::1/${own}`]: 'refused' });
-    await untilText(() => tables(2), 'muster muster-owned other');
     await lab.sh(1, 'systemctl stop musterd muster-isolation');
     expect([await tables(1), await watched()]).toEqual(['muster other', 'refused']);
     await lab.sh(1, 'systemctl start muster-isolation; nft flush ruleset');
