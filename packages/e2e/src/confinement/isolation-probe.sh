@@ -14,20 +14,24 @@ case $1 in
       sleep 0.02
     done
     ;;
-  # Tries ports of the loopback address through each socket that systemd has passed in.
-  # A TCP socket can connect once AF_UNSPEC has ended its listening.
+  # Tries ports of the loopback address through each datagram socket that systemd has passed in.
+  # For a stream socket it tries them with a new connection, and greets each client.
   socket)
-    perl -MSocket=:all -e 'for $fd (3 .. 2 + $ENV{LISTEN_FDS}) {
+    perl -MSocket=:all -e '$| = 1; $SIG{PIPE} = "IGNORE";
+      for $fd (3 .. 2 + $ENV{LISTEN_FDS}) {
         open(my $s, "+<&=$fd");
         $is6 = sockaddr_family(getsockname $s) == AF_INET6;
         $isTcp = unpack("i", getsockopt($s, SOL_SOCKET, SO_TYPE)) == SOCK_STREAM;
         print $isTcp ? "tcp" : "udp", $is6 ? 6 : 4;
         for (@ARGV) {
           $to = $is6 ? pack_sockaddr_in6($_, IN6ADDR_LOOPBACK) : pack_sockaddr_in($_, INADDR_LOOPBACK);
-          $isOpen = $isTcp ? connect($s, pack("S x14", AF_UNSPEC)) && connect($s, $to) : send($s, "x", 0, $to);
+          $isOpen = $isTcp ? socket($new, sockaddr_family($to), SOCK_STREAM, 0) && connect($new, $to) : send($s, "x", 0, $to);
           print $isOpen ? " open" : " refused";
         }
         print "\n";
+        next if !$isTcp || fork;
+        while (accept($peer, $s)) { print $peer "hello\n"; close $peer }
+        exit;
       }' "${@:2}" >"$STATE_DIRECTORY/socket"
     exec sleep infinity
     ;;

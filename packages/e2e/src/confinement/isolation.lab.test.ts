@@ -103,6 +103,8 @@ describe.each(labSystems)('network isolation on %s', (system) => {
     await lab.sh(1, `${probe} try tcp/::1/8104`);
     const ofSockets = ['udp4', 'udp6', 'tcp4', 'tcp6'].map((kind) => `${kind} refused open`);
     await untilText(() => lab.sh(1, `cat ${state}/socket`), ofSockets.join('\n'));
+    for (const target of ['127.0.0.1/8103', '::1/8104'])
+      expect(await lab.sh(1, `timeout 60 bash -c 'cat </dev/tcp/${target}'`)).toBe('hello');
     expect(await lab.sh(1, `sort -u ${state}/check`)).toBe('refused');
     expect(await watched()).toBe('refused');
     const unknown = `systemd-run -q --pipe --slice confined-new.slice ${probe} try tcp/::1/${own}`;
