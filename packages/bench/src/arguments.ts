@@ -14,6 +14,7 @@ const ownCases = [
   'files',
   'isolation',
   'join',
+  'lost-leader',
   'lost-server',
   'move',
   'names',

@@ -17,6 +17,8 @@ interface LostServerOptions {
 
 const workers = 2;
 const renewEveryMs = 2000;
+/** The bound of docs/reference/guarantees.md for a lost machine that has led etcd. */
+const leaderFailoverMs = 13_000;
 const passesOfCommands = 5;
 const shapes: readonly { readonly servers: number; readonly faults: readonly Fault[] }[] = [
   { servers: 3, faults: ['power cut', 'cut cable', 'hang'] },
@@ -39,6 +41,23 @@ export async function lostServerRows(lab: Lab, { rounds, add }: LostServerOption
     if (servers === 3) add(await commandsRow(cluster, loss));
     await lab.down();
   }
+}
+
+/** Cuts the power of etcd's leader again and again. It leads muster too, which is the slowest case. */
+export async function lostLeaderRows(lab: Lab, { rounds, add }: LostServerOptions): Promise<void> {
+  const servers = 3;
+  const loss = await ServerLoss.prepare(await Cluster.up(servers + 1, { servers }, lab));
+  const options = { fault: 'power cut', victim: 'muster and etcd', units: unitsOnLost } as const;
+  const losses: Loss[] = [];
+  while (losses.length < rounds) losses.push(await measureLoss(loss, options));
+  const row = lossRow({ ...options, servers }, losses);
+  const repeated = losses.filter(({ elections }) => elections > 1).length;
+  const late = losses.filter(({ movedMs }) => movedMs > leaderFailoverMs).length;
+  add({
+    ...row,
+    measured: `${row.measured}; several elections in ${repeated}; over ${seconds(leaderFailoverMs)} in ${late}`,
+    hasFailed: row.hasFailed === true || late > 0,
+  });
 }
 
 /** Loses a machine at a random time between two renewals of its lease. */

@@ -8,7 +8,7 @@ import { blueGreenRows } from './blue-green/blue-green-rows.ts';
 import { containerRows } from './containers.ts';
 import { fileRows } from './files/file-rows.ts';
 import { isolationRows } from './isolation.ts';
-import { lostServerRows } from './lost-server.ts';
+import { lostLeaderRows, lostServerRows } from './lost-server.ts';
 import { moveDataRows } from './move-data.ts';
 import { nameOutageRows, nameRows } from './names.ts';
 import { step } from './progress.ts';
@@ -46,6 +46,7 @@ const measures: Record<OwnCase, (lab: Lab, add: AddRows, options: Arguments) => 
     ),
   isolation: isolationRows,
   join: setupRows,
+  'lost-leader': (lab, add, { isQuick }) => lostLeaderRows(lab, { rounds: isQuick ? 3 : 30, add }),
   'lost-server': (lab, add, { isQuick }) => lostServerRows(lab, { rounds: isQuick ? 2 : 10, add }),
   move: moveDataRows,
   names: nameRows,
@@ -72,7 +73,7 @@ export async function measureOwnCase(
 
 /** Names the shape and the Node of a case. Without the .deb, machines have this system's Node. */
 export function describeOwnCase(name: OwnCase): string {
-  if (name === 'backup' || name === 'files' || name === 'lost-server') {
+  if (['backup', 'files', 'lost-leader', 'lost-server'].includes(name)) {
     return `shape installed, musterd on Node ${packagedNode()}`;
   }
   const shape =

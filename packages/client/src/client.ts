@@ -175,7 +175,7 @@ function clientOver(
       return { ...body, rebalance: body.rebalance ?? null };
     },
     /** Changes the policy of the whole cluster. It does not move units that already run. */
-    setPolicy: (policy: Partial<Pick<SchedulerPolicyBody, 'placement' | 'rebalance'>>) =>
+    setPolicy: (policy: Partial<Omit<SchedulerPolicyBody, 'origin'>>) =>
       json<SchedulerPolicyBody>('PATCH', '/v1/cluster', policy),
     states: async () => (await json<UnitStatesBody>('GET', '/v1/states')).states,
     /** Returns null when there is no such unit. */

@@ -1,10 +1,11 @@
-import { StoreUnavailableError } from '@muster/core';
+import { manualPage, StoreUnavailableError } from '@muster/core';
 import { quorumStatusOf, lacksMajority, describeQuorum } from '@muster/core/recovery';
 import type { RebalancePlanBody, RebalanceStatusBody } from '@muster/protocol';
 import { schedulerPolicyPatch, rebalanceRequest } from '@muster/protocol/schemas/requests';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
+import { HttpError } from '../http/http-error.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { snapshotGetHandler } from '../lists/list-handlers.ts';
 import { renderCluster, renderRebalance } from '../render/render.ts';
@@ -28,6 +29,10 @@ export function clusterHandlers(context: ApiContext): HandlersOf<typeof clusterO
       },
       PATCH: async (exchange) => {
         const patch = await readValidJson(exchange, schedulerPolicyPatch);
+        if (patch.etcd === 'large' && context.servers?.isManaged !== true) {
+          const message = `"musterctl init" has not set up the etcd of this cluster, so tune it yourself: ${manualPage('docs/reference/performance.md')}`;
+          throw new HttpError(409, 'own-etcd', message);
+        }
         const body = await writeSchedulerPolicy(writeContextOf(exchange, context), patch);
         sendJson(exchange.res, 200, body);
       },

@@ -13,7 +13,7 @@ export const clusterOperations = {
       summary: 'Changes the given settings of the cluster.',
       body: requests.schedulerPolicyPatch,
       responses: { 200: cluster.schedulerPolicyResponse },
-      errors: ['conflict', 'store-full'],
+      errors: ['conflict', 'older-version', 'own-etcd', 'store-full'],
     },
   },
   '/v1/rebalance': {

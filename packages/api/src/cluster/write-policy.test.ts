@@ -1,4 +1,5 @@
-import { ApiFixture } from '../testing/fixture.ts';
+import { recordVersion } from '@muster/core';
+import { ApiFixture, here } from '../testing/fixture.ts';
 import type { Answer } from '../testing/fixture.ts';
 
 let fixture: ApiFixture;
@@ -13,7 +14,12 @@ const policy = async (): Promise<unknown> =>
   JSON.parse((await fixture.request('GET', '/v1/cluster')).text).policy;
 
 test('the default policy applies until it is set', async () => {
-  expect(await policy()).toEqual({ placement: 'spread', rebalance: 'manual', origin: null });
+  expect(await policy()).toEqual({
+    placement: 'spread',
+    rebalance: 'manual',
+    etcd: 'default',
+    origin: null,
+  });
   const { status, text } = await set({ placement: 'pack' });
   expect(status).toBe(200);
   const body: unknown = JSON.parse(text);
@@ -27,6 +33,25 @@ test('each setting can be changed alone', async () => {
   expect(await policy()).toMatchObject({ placement: 'pack', rebalance: 'auto' });
   await set({ rebalance: 'manual' });
   expect(await policy()).toMatchObject({ placement: 'pack', rebalance: 'manual' });
+});
+
+test('etcd=large needs an etcd that muster runs, and a musterd that knows it everywhere', async () => {
+  const outcome = async (etcd: string): Promise<unknown> => {
+    const { error, ...body } = JSON.parse((await set({ etcd })).text);
+    return error?.code ?? body.etcd;
+  };
+  expect([await outcome('large'), await outcome('default')]).toEqual(['own-etcd', 'default']);
+  await fixture.close();
+  const survey = { servers: [] };
+  const servers = { isManaged: true, look: async () => survey, recent: async () => survey };
+  fixture = await ApiFixture.open({ servers });
+  fixture.cluster.addMachine(here, null, { recordVersion: 14 });
+  expect(await outcome('large')).toBe('older-version');
+  fixture.cluster.addMachine(here, null, { recordVersion });
+  expect(await outcome('large')).toBe('large');
+  await set({ placement: 'pack' });
+  expect(await policy()).toMatchObject({ placement: 'pack', etcd: 'large' });
+  expect(await outcome('default')).toBe('default');
 });
 
 test('changes at the same time are not lost', async () => {
@@ -45,10 +70,13 @@ test('changes at the same time are not lost', async () => {
 });
 
 test.each([
-  [{}, 'body must have placement or rebalance'],
+  [{}, 'body must have placement, rebalance or etcd'],
   [{ rebalance: 'always' }, 'rebalance must be one of manual, auto'],
   [{ placement: 'tight' }, 'placement must be one of spread, pack'],
-  [{ placement: 'pack', ttl: 8 }, 'body has the unknown key "ttl"; known are placement, rebalance'],
+  [
+    { placement: 'pack', ttl: 8 },
+    'body has the unknown key "ttl"; known are placement, rebalance, etcd',
+  ],
   [['pack'], 'body must be an object'],
 ])('%j is refused', async (body, message) => {
   const { status, text } = await set(body);

@@ -1,11 +1,12 @@
 import type { SchedulerPolicyBody, SchedulerPolicyPatch } from '@muster/protocol';
+import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { WriteContext } from '../http/context.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
 import { renderPolicy } from '../render/render.ts';
 
 /**
- * Changes the policy that the scheduler follows.
- * @throws {HttpError} 409 when other clients keep changing it; nothing was written then
+ * Changes the settings of the cluster.
+ * @throws {HttpError} 409 when other clients keep changing them, or a musterd is too old
  */
 export async function writeSchedulerPolicy(
   writer: WriteContext,
@@ -14,9 +15,15 @@ export async function writeSchedulerPolicy(
   const { units, origin } = writer;
   const message = 'the policy is being changed by others, try again';
   return retryWithSnapshot(writer, message, async (snapshot) => {
-    const { placement, rebalance } = { ...renderPolicy(snapshot), ...patch };
-    const policy = { placement, ...(rebalance === 'auto' ? { rebalance } : {}), origin };
+    if (patch.etcd === 'large') assertFeatureSupported(snapshot, 'largeEtcd');
+    const { placement, rebalance, etcd } = { ...renderPolicy(snapshot), ...patch };
+    const policy = {
+      placement,
+      ...(rebalance === 'auto' ? { rebalance } : {}),
+      ...(etcd === 'large' ? { etcd } : {}),
+      origin,
+    };
     const written = await units.writePolicy(policy, snapshot.policy?.modRevision ?? 0);
-    return written.type === 'written' ? { placement, rebalance, origin } : null;
+    return written.type === 'written' ? { placement, rebalance, etcd, origin } : null;
   });
 }

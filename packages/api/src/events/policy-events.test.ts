@@ -18,6 +18,12 @@ test.each<[string, Policy | null, Policy | null, string | null]>([
     { ...set('pack'), rebalance: 'auto' },
     'rebalance is auto (was manual), by kim@box',
   ],
+  [
+    'set to a large etcd',
+    null,
+    { ...set('spread'), etcd: 'large' },
+    'etcd is large (was default), by kim@box',
+  ],
   ['set to the default', null, set('spread'), null],
 ])('%s', (_, before, after, text) => {
   const event = policyEvent({ index: 0, type: 'policy', before, after });

@@ -16,16 +16,17 @@ export function policyEvent(change: RecordChangeOf<'policy'>): EventContent | nu
     time,
     by,
     text: `${changes.join(', ')}${by === null ? '' : `, by ${by}`}`,
-    details: recordTransition(change, ({ placement, rebalance }) => ({
+    details: recordTransition(change, ({ placement, rebalance, etcd }) => ({
       placement,
       ...(rebalance === undefined ? {} : { rebalance }),
+      ...(etcd === undefined ? {} : { etcd }),
     })),
   };
 }
 
 function settingsOf(policy: Policy | null): Readonly<Record<string, string>> {
-  const { placement = 'spread', rebalance = 'manual' } = policy ?? {};
-  return { placement, rebalance };
+  const { placement = 'spread', rebalance = 'manual', etcd = 'default' } = policy ?? {};
+  return { placement, rebalance, etcd };
 }
 
 /** Returns an event if a restore was accepted or its hold has ended, and otherwise null. */

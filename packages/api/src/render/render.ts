@@ -385,6 +385,7 @@ export function renderPolicy({ policy }: ClusterSnapshot): SchedulerPolicyBody {
   return {
     placement: policy?.placement ?? 'spread',
     rebalance: policy?.rebalance ?? 'manual',
+    etcd: policy?.etcd ?? 'default',
     origin: policy?.origin ?? null,
   };
 }

@@ -31,8 +31,8 @@ const memberCases: readonly CaseName[] = ['services', 'credential'];
 
 export interface Arguments {
   /**
-   * `installed` has TLS, the packaged etcd and workers. `large` adds the manual's settings of etcd for a
-   * large cluster. `own-etcd` has this system's etcd, open to all.
+   * `installed` has TLS, the packaged etcd and workers. `large` adds the cluster's setting
+   * `etcd=large`. `own-etcd` has this system's etcd, open to all.
    */
   readonly shape: 'installed' | 'large' | 'own-etcd';
   readonly only: ReadonlySet<CaseName>;

@@ -39,7 +39,7 @@ interface Installation {
   readonly directory: string;
   readonly prefix: string;
   readonly machines: number;
-  /** etcd gets the settings of "Tuning etcd" in docs/reference/performance.md. */
+  /** The cluster has the setting `etcd=large`. */
   readonly isLarge: boolean;
 }
 
@@ -79,12 +79,11 @@ export async function install(
   await saveCertificates(state, own.issued);
   const location = { prefix, servers: [address], etcd: null };
   await writeMembership(state, { role: 'server', machine: id, address, by: 'init', ...location });
-  const setup = { name: id, address, peers: [], token: id };
+  const setup = { name: id, address, peers: [], token: id, isLarge };
   await new LocalEtcd(state).configure({ ...setup, isNew: true });
 
   const program = await providePrograms(directory);
   const [endpoint, tls] = [serviceUrl(address, 'etcd'), etcdTlsOf(own)];
-  const httpUrl = isLarge ? `https://${address}:7453` : endpoint;
   const { store, roster, users } = openEtcdAdmin({ endpoints: [endpoint], tls, prefix });
   const knownStore = new MemoryIdentityStore();
   const registry = openRegistryOn(store, { prefix, machineId: id, clock, log: noLog, knownStore });
@@ -103,18 +102,22 @@ export async function install(
     for (const worker of workers) await registry.access.writeHolder(worker);
     const flags = { isReady: true, isEndpoint: true, lostMember: null };
     await roster.changeServers(() => [{ machine: id, hostname, address, ...flags }]);
+    if (isLarge)
+      await registry.units.writePolicy({ placement: 'spread', etcd: 'large', origin }, 0);
     say(`adding ${workers.length} users to etcd`);
     await users.addWorkers(new Map(workers.map((each) => [etcdUserOf(each), each.name])));
     await users.addServer(etcdUserOf(server));
     say('restarting etcd');
     await stop();
     await new LocalEtcd(state).configure(setup);
-    await startEtcd(isLarge ? { ETCD_LISTEN_CLIENT_HTTP_URLS: httpUrl, GOGC: '200' } : {});
+    await startEtcd();
     await users.enforce();
   } finally {
     await registry.close();
   }
-  return { endpoint, members, signalEtcd, etcdMetrics: () => fetchMetrics(httpUrl, tls) };
+  const etcdMetrics = (): Promise<Samples> =>
+    isLarge ? fetchMetrics(join(state, 'etcd/http.sock')) : fetchMetrics(endpoint, tls);
+  return { endpoint, members, signalEtcd, etcdMetrics };
 }
 
 /** Fills the folder that comes first in the server's `PATH`. Returns the path of etcd. */

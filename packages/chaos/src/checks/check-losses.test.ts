@@ -36,7 +36,8 @@ describe('F1: failovers', () => {
   test.each<[string, Partial<Evidence>, number]>([
     ['a server that does not lead', {}, 10],
     ['the leader of etcd', led, 13],
-    ['the leader, with two elections', { elections: [elected(2, 1, 0), elected(4, 2, 24)] }, 15],
+    ['the leader, with two elections', { elections: [elected(2, 1, 0), elected(4, 2, 24)] }, 13],
+    ['the leader, with three elections', { elections: [elected(2, 1, 0), elected(5, 2, 24)] }, 15],
     [
       'the leader, with an election after its return',
       { elections: [...led.elections, elected(4, 3, 52)] },
@@ -138,6 +139,11 @@ describe('F2: the other machines', () => {
       { ...exclusive, ...led, processes: [ran(2, [0, 24])] },
       'ended',
     ],
+    [
+      'it ends in one split vote',
+      { ...exclusive, ...split, processes: [ran(2, [0, 24])] },
+      'ended',
+    ],
     ['an ordinary unit ends in a split vote', { ...split, processes: [ran(2, [0, 24])] }, 'ended'],
     [
       'a unit ends when the machine returns',
@@ -169,8 +175,16 @@ describe('F2: the other machines', () => {
   test.each<[string, Partial<Evidence>]>([
     ['the old copy ends on the lost machine', movedAfter(9)],
     [
-      'a unit with OnPartition=stop ends in a split vote',
-      { ...exclusive, ...split, processes: [ran(2, [0, 24])] },
+      'a unit with OnPartition=stop ends in a split vote of an external etcd',
+      { ...exclusive, ...split, shape: 'own-etcd', processes: [ran(2, [0, 24])] },
+    ],
+    [
+      'it ends in two split votes',
+      {
+        ...exclusive,
+        elections: [elected(2, 1, 0), elected(5, 2, 23.5)],
+        processes: [ran(2, [0, 24])],
+      },
     ],
     [
       'the lost machine loses its lease',

@@ -88,7 +88,8 @@ export function failoversOf(evidence: Evidence, loss: UndisturbedLoss): readonly
     const elections = term - loss.term;
     // An election that the loss has not caused is a second fault.
     if (!loss.ledEtcd && elections > 0) return [];
-    const boundMs = boundFor(unit, { ledEtcd: loss.ledEtcd, elections });
+    const further = Math.max(0, elections - harmlessElections(evidence));
+    const boundMs = boundFor(unit, { ledEtcd: loss.ledEtcd, further });
     const due = lost.from + boundMs;
     if (due > lost.until && (startedAt === null || startedAt > lost.until)) return [];
     if (wasAsked(evidence, unit, { from: watched.from, until: Math.min(end, due) })) return [];
@@ -98,12 +99,17 @@ export function failoversOf(evidence: Evidence, loss: UndisturbedLoss): readonly
   });
 }
 
+/** The short election timeout of muster's own etcd leaves time for a second election. */
+function harmlessElections({ shape }: Evidence): number {
+  return shape === 'installed' ? 2 : 1;
+}
+
 /** The bounds of docs/reference/guarantees.md. */
 function boundFor(
   { kind }: CastUnit,
-  { ledEtcd, elections }: { ledEtcd: boolean; elections: number },
+  { ledEtcd, further }: { ledEtcd: boolean; further: number },
 ): number {
-  const absent = ledEtcd ? ttlMs + 5000 + 2000 * Math.max(0, elections - 1) : ttlMs + 2000;
+  const absent = ledEtcd ? ttlMs + 5000 + 2000 * further : ttlMs + 2000;
   return kind === 'exclusive' ? absent + ttlMs + 2000 : absent;
 }
 
@@ -129,12 +135,14 @@ export function wasAsked({ requests, rounds }: Evidence, unit: CastUnit, span: S
 }
 
 /**
- * Whether etcd needed more than one election for a leader around this time. Units with
- * `OnPartition=stop` may then end on all machines.
+ * Whether etcd needed so many elections for a leader around this time that units with
+ * `OnPartition=stop` may end on all machines.
  */
-export function isDuringSplitVote({ elections }: Evidence, at: number): boolean {
+export function isDuringSplitVote(evidence: Evidence, at: number): boolean {
+  const { elections } = evidence;
   return elections.some(
     ({ term, seenAt }, i) =>
-      term > (elections[i - 1]?.term ?? term) + 1 && Math.abs(at - seenAt) < ttlMs / 2,
+      term > (elections[i - 1]?.term ?? term) + harmlessElections(evidence) &&
+      Math.abs(at - seenAt) < ttlMs / 2,
   );
 }

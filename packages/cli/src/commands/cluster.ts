@@ -6,6 +6,9 @@ import type { CommandContext } from '../connection/context.ts';
 import { textFormatOption, printData } from '../output/print-data.ts';
 import type { OutputOptions } from '../output/print-data.ts';
 
+const etcdRestartNote =
+  'Servers whose settings change restart their etcd, one at a time. Within 20 s, "musterctl servers -o wide" shows which are due. With fewer than three servers a restart pauses etcd, so it waits for "musterctl servers maintain" if a unit has OnPartition=stop.';
+
 export function addClusterCommand(program: Command, context: CommandContext): void {
   const cluster = program
     .command('cluster')
@@ -22,11 +25,12 @@ export function addClusterCommand(program: Command, context: CommandContext): vo
   cluster
     .command('set')
     .description('change a setting; running units stay where they are')
-    .argument('<key=value>', 'placement=spread|pack or rebalance=manual|auto')
+    .argument('<key=value>', 'placement=spread|pack, rebalance=manual|auto or etcd=default|large')
     .addOption(textFormatOption())
     .action(async (pair: string, { output }: OutputOptions) => {
       const setting = readSetting(pair);
       await printPolicy(context, output, await context.connect().setPolicy(setting));
+      if (setting.etcd !== undefined && output === 'text') context.terminal.print(etcdRestartNote);
     });
 }
 
@@ -36,12 +40,13 @@ async function printPolicy(
   policy: SchedulerPolicyBody,
 ): Promise<void> {
   if (output !== 'text') return printData(terminal, output, policy);
-  const { placement, rebalance, origin } = policy;
+  const { placement, rebalance, etcd, origin } = policy;
   const how = origin === null ? 'as nobody has set otherwise' : `set by ${origin.by}`;
-  terminal.print(`placement=${placement} rebalance=${rebalance} (${how})`);
+  const tuning = etcd === 'large' ? ' etcd=large' : '';
+  terminal.print(`placement=${placement} rebalance=${rebalance}${tuning} (${how})`);
 }
 
-type Setting = Partial<Pick<SchedulerPolicyBody, 'placement' | 'rebalance'>>;
+type Setting = Partial<Omit<SchedulerPolicyBody, 'origin'>>;
 
 /** The valid settings are listed here, because importing core's parser would slow the start. */
 const settings = new Map<string, Setting>([
@@ -49,6 +54,8 @@ const settings = new Map<string, Setting>([
   ['placement=pack', { placement: 'pack' }],
   ['rebalance=manual', { rebalance: 'manual' }],
   ['rebalance=auto', { rebalance: 'auto' }],
+  ['etcd=default', { etcd: 'default' }],
+  ['etcd=large', { etcd: 'large' }],
 ]);
 
 function readSetting(pair: string): Setting {

@@ -128,7 +128,10 @@ export const operandCompletionSources: Readonly<
   'machine forget': [[absentMachines(() => true)]],
   'brake release': [[absentMachines(({ isHeldBack }) => isHeldBack)]],
   'cluster set': [
-    [words(['placement=spread', 'placement=pack', 'rebalance=manual', 'rebalance=auto'])],
+    [
+      words(['placement=spread', 'placement=pack', 'rebalance=manual', 'rebalance=auto']),
+      words(['etcd=default', 'etcd=large']),
+    ],
   ],
   'metadata set': [[machines], [metadataKeys('=')]],
   'metadata remove': [[machines], [metadataKeys('')]],

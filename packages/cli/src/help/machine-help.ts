@@ -214,10 +214,11 @@ export const machineHelp = {
   },
   'cluster set': {
     details:
-      'Among equally good machines, placement=spread (the default) chooses the least loaded one. placement=pack chooses the fullest one that can take the unit, so that others stay empty. A machine is full when its units have reserved its resources, so units that reserve nothing all go to one machine. With rebalance=auto, units are rebalanced a minute after the last machine has joined or come back. The default is rebalance=manual.',
+      'Among equally good machines, placement=spread (the default) chooses the least loaded one. placement=pack chooses the fullest one that can take the unit, so that others stay empty. A machine is full when its units have reserved its resources, so units that reserve nothing all go to one machine. With rebalance=auto, units are rebalanced a minute after the last machine has joined or come back. The default is rebalance=manual. etcd=large tunes etcd for more than a few hundred machines, and moves its own /metrics and /health to a socket. etcd=default takes that back.',
     examples: [
       ['cluster set placement=pack', 'fills one machine after the other'],
       ['cluster set placement=spread', 'chooses the least loaded machine again'],
+      ['cluster set etcd=large', 'restarts etcd with other settings, one server at a time'],
     ],
   },
   ssh: {

@@ -14,7 +14,7 @@ const quiet: ClusterBody = {
     failed: 0,
     flapping: 0,
   },
-  policy: { placement: 'spread', rebalance: 'manual', origin: null },
+  policy: { placement: 'spread', rebalance: 'manual', etcd: 'default', origin: null },
   rebalance: null,
   brake: { isOn: false, reason: null, since: null },
   absent: [],
@@ -24,7 +24,7 @@ const quiet: ClusterBody = {
 
 test('only a policy that is not the default is shown', () => {
   const origin = { by: 'kim@box' };
-  const policy = { placement: 'pack', rebalance: 'auto', origin } as const;
+  const policy = { placement: 'pack', rebalance: 'auto', etcd: 'default', origin } as const;
   expect(clusterStatusLines({ ...quiet, policy }).slice(4)).toEqual([
     '  Placement: pack, set by kim@box',
     '  Rebalancing: by itself, set by kim@box',

@@ -31,6 +31,8 @@ export interface Policy {
   readonly placement: PackingStrategy;
   /** With `auto`, the leader starts a rebalance when a machine joins. Otherwise only users do. */
   readonly rebalance?: 'auto';
+  /** With `large`, the servers give their etcd the settings for many machines. */
+  readonly etcd?: 'large';
   readonly origin: Origin;
   readonly modRevision: Revision;
 }

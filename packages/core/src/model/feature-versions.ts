@@ -26,6 +26,7 @@ const firstVersions = {
   blueGreen: 14,
   assets: 14,
   routeSettings: 15,
+  largeEtcd: 15,
 } as const;
 
 export type VersionedFeature = keyof typeof firstVersions;

@@ -43,7 +43,7 @@ export interface Capacity {
  * - 12: `limits/<project>`, and confined units
  * - 13: `isOnTrial` in `credential/<name>`, and the format `chat` in `notify`
  * - 14: surge copies, `stage` in `change/<name>`, and `isStandby` in addresses
- * - 15: route settings in addresses, and `connect` in `limits/<project>`
+ * - 15: route settings in addresses, `connect` in `limits/<project>`, and `etcd` in `policy`
  */
 export const recordVersion = 15;
 

@@ -52,6 +52,9 @@ export const schedulerPolicyResponse = Type.Object(
     rebalance: enumOf(['manual', 'auto'], {
       description: '`auto`: a rebalance starts when a machine has joined.',
     }),
+    etcd: enumOf(['default', 'large'], {
+      description: '`large`: the servers give their etcd the settings for many machines.',
+    }),
     origin: nullable(origin, { description: 'null: these are the defaults.' }),
   },
   { title: 'Policy' },

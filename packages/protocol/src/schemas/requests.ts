@@ -195,11 +195,12 @@ export const schedulerPolicyPatch = strictObject(
   {
     placement: Type.Optional(schedulerPolicyResponse.properties.placement),
     rebalance: Type.Optional(schedulerPolicyResponse.properties.rebalance),
+    etcd: Type.Optional(schedulerPolicyResponse.properties.etcd),
   },
   {
     title: 'PolicyPatch',
     minProperties: 1,
-    emptyFault: () => 'must have placement or rebalance',
+    emptyFault: () => 'must have placement, rebalance or etcd',
   },
 );
 

@@ -2,6 +2,7 @@ import { ConflictError, InvalidInputError, parseRecord } from '@muster/core';
 import type { JsonFields, Revision } from '@muster/core';
 import type { ServerHealth, EtcdMaintenanceLock } from '@muster/core/recovery';
 import { strayMachineReasons } from '@muster/core/recovery';
+import { parsePolicy } from '../records/codec.ts';
 import { createKeyBuilder } from '../records/keys.ts';
 import { parseServerTurn } from '../records/maintenance-codec.ts';
 import { get, prefixRange, singleKeyRange, put, remove, unchanged } from '../store/store.ts';
@@ -40,6 +41,8 @@ export interface Roster {
   readonly health: ReadonlyMap<string, ServerHealth>;
   /** Which server may restart or defragment its etcd now. Absent if none may. */
   readonly turn?: EtcdMaintenanceLock | undefined;
+  /** Whether the cluster has `etcd=large`. Absent if `policy` is malformed. It is not watched. */
+  readonly isLarge?: boolean | undefined;
   /** The revision at which `servers` was written, or 0 if it never was. */
   readonly modRevision: Revision;
   /** The revision at which all this was read. */
@@ -58,6 +61,7 @@ export class RosterStore {
   readonly #prefix: string;
   readonly #serversKey: string;
   readonly #turnKey: string;
+  readonly #policyKey: string;
   #lastRead: Roster | null = null;
 
   constructor(store: Store, prefix: string) {
@@ -65,6 +69,7 @@ export class RosterStore {
     this.#prefix = prefix;
     this.#serversKey = `${prefix}/roster/servers`;
     this.#turnKey = createKeyBuilder(prefix).serverTurn;
+    this.#policyKey = createKeyBuilder(prefix).policy;
   }
 
   /** The result of the last `read`, for use while etcd is down. Null before the first read. */
@@ -75,7 +80,8 @@ export class RosterStore {
   /** @throws {InvalidInputError} if the list of servers cannot be parsed */
   async read(): Promise<Roster> {
     const range = prefixRange(`${this.#prefix}/roster/`);
-    const { gets, revision } = await this.#store.txn({ success: [get(range)] });
+    const success = [get(range), get(singleKeyRange(this.#policyKey))];
+    const { gets, revision } = await this.#store.txn({ success });
     const keys = gets[0]?.keys ?? [];
     const stored = keys.find(({ key }) => key === this.#serversKey);
     const under = departureKey(this.#prefix, '');
@@ -95,8 +101,9 @@ export class RosterStore {
       const parsed = parseRecord(value, parseServerHealth);
       if (parsed.type === 'parsed') health.set(parsed.record.machine, parsed.record);
     }
+    const isLarge = isLargeIn(gets[1]?.keys[0]);
     const modRevision = stored?.modRevision ?? 0;
-    this.#lastRead = { servers, departures, health, turn, modRevision, revision };
+    this.#lastRead = { servers, departures, health, turn, isLarge, modRevision, revision };
     return this.#lastRead;
   }
 
@@ -182,6 +189,12 @@ export class RosterStore {
   #healthKey(machine: string): string {
     return `${this.#prefix}/roster/health/${machine}`;
   }
+}
+
+function isLargeIn(policy: StoredKey | undefined): boolean | undefined {
+  if (policy === undefined) return false;
+  const parsed = parsePolicy(policy);
+  return parsed.type === 'parsed' ? parsed.record.etcd === 'large' : undefined;
 }
 
 const readServers = field.objects<Server>({

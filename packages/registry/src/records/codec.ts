@@ -285,6 +285,7 @@ export const { encode: encodePolicy, parse: parsePolicy } = singletonCodec<Polic
   placement: field.oneOf(packingStrategies),
   // An unknown value from a later version is treated as absent.
   rebalance: (f, name) => (f.optionalText(name) === 'auto' ? 'auto' : undefined),
+  etcd: (f, name) => (f.optionalText(name) === 'large' ? 'large' : undefined),
   origin: field.origin,
 });
 

@@ -2,17 +2,33 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseRecord } from '@muster/core';
 import { readFileIfPresent, writeFileAtomically } from '@muster/host';
+import type { Roster } from '@muster/registry';
+import {
+  withElectionTimeout,
+  withLargeClusterSettings,
+  withLines,
+} from '../members/etcd-tuning.ts';
 import {
   etcdDefaultSettings,
   etcdSecuritySettings,
   skipSanCheckVariables,
 } from '../members/local-etcd.ts';
 
+/** The facts about the cluster on which `etcd.env` depends. */
+export interface EtcdClusterShape extends Pick<Roster, 'isLarge'> {
+  readonly servers: readonly { readonly isEndpoint: boolean }[];
+}
+
 /**
  * Returns the `etcd.env` that this version of etcd should have. Only the security settings are
- * overwritten, and missing defaults are added. All other lines stay as they are.
+ * overwritten, and missing defaults are added. The operator's other lines stay as they are.
  */
-export function desiredEtcdEnv(text: string, state: string, version: string): string {
+export function desiredEtcdEnv(
+  text: string,
+  state: string,
+  version: string,
+  cluster: EtcdClusterShape,
+): string {
   const security = etcdSecuritySettings(state, version);
   const missing = new Map(Object.entries({ ...security, ...etcdDefaultSettings }));
   const lines = text.split('\n').flatMap((line) => {
@@ -24,9 +40,13 @@ export function desiredEtcdEnv(text: string, state: string, version: string): st
       return Object.values(skipSanCheckVariables).includes(name) ? [] : [line];
     return [value === String(wanted) ? line : `ETCD_${name}=${wanted}`];
   });
-  const kept = lines.join('\n');
   const added = [...missing].map(([name, value]) => `ETCD_${name}=${value}\n`).join('');
-  return added === '' || kept.endsWith('\n') ? kept + added : `${kept}\n${added}`;
+  const complete = withLines(lines.join('\n'), added);
+  // Fewer than three voters elect no new leader after a loss, and a restart would pause them.
+  const voters = cluster.servers.filter(({ isEndpoint }) => isEndpoint).length;
+  const timed = voters < 3 ? complete : withElectionTimeout(complete);
+  const { isLarge } = cluster;
+  return isLarge === undefined ? timed : withLargeClusterSettings(timed, state, isLarge);
 }
 
 /** Updates `etcd.env`. Until `keep` is called, even a later musterd can `undo` the update. */
@@ -41,12 +61,12 @@ export class EtcdEnvFile {
     this.#trial = `${this.#path}.trial`;
   }
 
-  async isOutdated(version: string): Promise<boolean> {
-    return (await this.#change(version)) !== null;
+  async isOutdated(version: string, cluster: EtcdClusterShape): Promise<boolean> {
+    return (await this.#change(version, cluster)) !== null;
   }
 
-  async update(version: string): Promise<void> {
-    const change = await this.#change(version);
+  async update(version: string, cluster: EtcdClusterShape): Promise<void> {
+    const change = await this.#change(version, cluster);
     if (change === null) return;
     await writeFileAtomically(this.#trial, JSON.stringify(change), 0o600);
     await writeFileAtomically(this.#path, change.after, 0o600);
@@ -74,10 +94,13 @@ export class EtcdEnvFile {
     return isOnTrial;
   }
 
-  async #change(version: string): Promise<{ before: string; after: string } | null> {
+  async #change(
+    version: string,
+    cluster: EtcdClusterShape,
+  ): Promise<{ before: string; after: string } | null> {
     const before = await readFileIfPresent(this.#path);
     if (before === null) return null;
-    const after = desiredEtcdEnv(before, this.#state, version);
+    const after = desiredEtcdEnv(before, this.#state, version, cluster);
     return after === before ? null : { before, after };
   }
 }

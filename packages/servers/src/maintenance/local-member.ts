@@ -6,6 +6,7 @@ import type { DueEtcdMaintenance } from '@muster/core/recovery';
 import type { EtcdAdmin, MemberStatus } from '@muster/registry';
 import { etcdUpgradeAdvice, minorVersionOf } from '../members/etcd-version.ts';
 import { EtcdEnvFile } from './etcd-env-file.ts';
+import type { EtcdClusterShape } from './etcd-env-file.ts';
 
 const minUnusedBytes = 100e6;
 const versionCacheMs = 10 * 60_000;
@@ -41,7 +42,11 @@ export class LocalEtcdMember {
   }
 
   /** Returns the maintenance that the member needs. `isFresh` bypasses the cached etcd version. */
-  async due(status: MemberStatus, isFresh = false): Promise<DueEtcdMaintenance | undefined> {
+  async due(
+    status: MemberStatus,
+    cluster: EtcdClusterShape,
+    isFresh = false,
+  ): Promise<DueEtcdMaintenance | undefined> {
     const { version: running, databaseBytes, usedBytes } = status;
     const installed = await this.#installedVersion(running, isFresh);
     if (installed !== null && minorVersionOf(installed) !== minorVersionOf(running)) {
@@ -49,7 +54,8 @@ export class LocalEtcdMember {
       return { work: 'restart', problem };
     }
     if (installed !== null) {
-      const isOutdated = installed !== running || (await this.#settings.isOutdated(installed));
+      const isOutdated =
+        installed !== running || (await this.#settings.isOutdated(installed, cluster));
       if (isOutdated) return { work: 'restart' };
     }
     if (databaseBytes - usedBytes < Math.max(minUnusedBytes, databaseBytes / 2)) return undefined;
@@ -58,10 +64,10 @@ export class LocalEtcdMember {
   }
 
   /** Restarts the member with the installed etcd and updated settings. Returns an error or null. */
-  async restart(signal: AbortSignal): Promise<string | null> {
+  async restart(cluster: EtcdClusterShape, signal: AbortSignal): Promise<string | null> {
     const installed = await this.#options.installed();
     if (installed === null) return 'no etcd is installed';
-    await this.#settings.update(installed);
+    await this.#settings.update(installed, cluster);
     const problem = await this.#restartService(signal);
     if (problem === null) await this.#settings.keep();
     else if (await this.#settings.undo()) {

@@ -1,6 +1,9 @@
 // needs: etcd packaged-etcd
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { get } from 'node:http';
+import { join } from 'node:path';
+import { text as readText } from 'node:stream/consumers';
 import { put, remove } from '../../../registry/src/store/store.ts';
 import { MaintainedServers, until } from '../testing/maintained-servers.ts';
 import type { TestServer } from '../testing/maintained-servers.ts';
@@ -95,7 +98,7 @@ test('a musterd takes back the settings whose trial its predecessor has not ende
   const server = cluster.server(4);
   await outdate(server);
   const before = await settingsOf(server);
-  await new EtcdEnvFile(server.state).update('3.5.30');
+  await new EtcdEnvFile(server.state).update('3.5.30', { servers: [] });
   cluster.maintain(server);
   await until('the restart is due again', () => server.due?.work === 'restart');
   expect(await settingsOf(server)).toBe(before);
@@ -121,6 +124,30 @@ test('a turn that has waited for its musterd is given back if a voter is down by
   await other.start(cluster.programs);
   await untilAtRest();
   expect(restarts()).toEqual([0, 1, 0, 0]);
+});
+
+test('etcd=large restarts each member once, and moves its metrics to a socket', async () => {
+  const { units } = cluster.registry;
+  const policy = { placement: 'spread', origin: { by: 'kim' } } as const;
+  const all = (): Promise<string[]> => Promise.all(cluster.servers.map(settingsOf));
+  const before = await all();
+  await units.writePolicy({ ...policy, etcd: 'large' }, 0);
+  for (const server of cluster.servers) cluster.maintain(server);
+  await until('all have restarted', () => restarts().every((count) => count > 0));
+  await untilAtRest();
+  for (const { state } of cluster.servers) {
+    const options = { socketPath: join(state, 'etcd/http.sock'), path: '/metrics', agent: false };
+    const page = await new Promise<string>((resolve, reject) => {
+      get(options, (response) => resolve(readText(response))).on('error', reject);
+    });
+    expect(page).toMatch(/^etcd_server_is_learner [01]$/m);
+  }
+  expect(restarts()).toEqual([1, 1, 1, 1]);
+
+  await units.writePolicy(policy, (await units.cluster()).snapshot().policy?.modRevision ?? 0);
+  await until('all have restarted again', () => restarts().every((count) => count > 1));
+  await untilAtRest();
+  expect([restarts(), await all()]).toEqual([[2, 2, 2, 2], before]);
 });
 
 test('a restart that does not bring the installed version is not repeated', async () => {

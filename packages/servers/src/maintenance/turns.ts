@@ -71,7 +71,7 @@ export class EtcdTurnCoordinator {
   /** Reports pending maintenance, and does it in this server's turn. True means to poll soon. */
   async use(status: MemberStatus | null, roster: Roster, signal: AbortSignal): Promise<boolean> {
     const { machine, admin, local, report } = this.#options;
-    const due = status === null ? undefined : await local.due(status);
+    const due = status === null ? undefined : await local.due(status, roster);
     const turn = roster.turn?.machine === machine ? roster.turn : null;
     if (turn === null) {
       report(due);
@@ -84,7 +84,7 @@ export class EtcdTurnCoordinator {
       return true;
     }
     if (this.#outcome?.of !== turn.modRevision)
-      this.#outcome = { of: turn.modRevision, problem: await this.#work(turn, signal) };
+      this.#outcome = { of: turn.modRevision, problem: await this.#work(turn, roster, signal) };
     const { problem } = this.#outcome;
     if (problem === null) await admin.turns.end(turn);
     else {
@@ -96,14 +96,18 @@ export class EtcdTurnCoordinator {
   }
 
   /** Does the maintenance. Returns an error message, or null if it succeeded or was skipped. */
-  async #work(turn: EtcdMaintenanceLock, signal: AbortSignal): Promise<string | null> {
+  async #work(
+    turn: EtcdMaintenanceLock,
+    roster: Roster,
+    signal: AbortSignal,
+  ): Promise<string | null> {
     const { local, clock, log, report, settleMs } = this.#options;
     const { work, isConfirmed, modRevision } = turn;
     // An earlier musterd may have begun the work, so wait until the member is back.
     const silence = await local.untilBack(signal);
     const status = await local.status();
     if (silence !== null || status === null) return silence;
-    const due = await local.due(status, true);
+    const due = await local.due(status, roster, true);
     report(due);
     if (due?.work !== work || due.problem !== undefined) return null;
     // Check the turn again, because it may be stale if this musterd was stopped meanwhile.
@@ -114,11 +118,11 @@ export class EtcdTurnCoordinator {
     signal.throwIfAborted();
     log.info({ work }, 'maintaining the etcd of this server');
     const problem = await (work === 'restart'
-      ? local.restart(signal)
+      ? local.restart(roster, signal)
       : local.defragment(status, signal));
     const after = await local.status();
     if (problem !== null || after === null) return problem ?? 'etcd has stopped answering again';
-    const left = await local.due(after, true);
+    const left = await local.due(after, roster, true);
     // If the same work is still due, fail the turn, or the member would be taken down repeatedly.
     if (left?.work === work)
       return 'it has had no effect; "systemctl cat muster-etcd" may differ from the unit of this version';

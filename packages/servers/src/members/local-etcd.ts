@@ -9,6 +9,7 @@ import {
   serviceUrl,
   writeFileAtomically,
 } from '@muster/host';
+import { withElectionTimeout, withLargeClusterSettings } from './etcd-tuning.ts';
 import { installedEtcdVersion, minorVersionOf } from './etcd-version.ts';
 
 export const etcdService = 'muster-etcd.service';
@@ -26,6 +27,8 @@ export interface EtcdMemberConfig {
   readonly token: string;
   /** The size limit of the database. If absent, etcd's default applies. */
   readonly quotaBytes?: number;
+  /** Whether the cluster has the setting `etcd=large`. */
+  readonly isLarge?: boolean | undefined;
 }
 
 /** The etcd of this server: its files below the state directory, and its service. */
@@ -86,7 +89,9 @@ export class LocalEtcd {
     await mkdir(this.#directory, { recursive: true, mode: 0o700 });
     const variables = etcdVariables(this.#state, setup, await installedEtcdVersion());
     const lines = Object.entries(variables).map(([name, value]) => `ETCD_${name}=${value}\n`);
-    await writeFileAtomically(this.#environment, lines.join(''), 0o600);
+    const text = withElectionTimeout(lines.join(''));
+    const tuned = withLargeClusterSettings(text, this.#state, setup.isLarge === true);
+    await writeFileAtomically(this.#environment, tuned, 0o600);
   }
 
   async start(): Promise<void> {

@@ -33,7 +33,7 @@ export async function reconcileOwnEtcdMember(
       const peers = members.filter((other) => other !== member).map(({ peerUrl }) => peerUrl);
       await etcd.setAside();
       const config = { name: machine, address: own.address, peers, token: member.id };
-      await etcd.configure({ ...config, ...quotaOf(roster) });
+      await etcd.configure({ ...config, ...quotaOf(roster), isLarge: roster.isLarge });
       log.info({ peers }, 'this server is a new member of etcd, and copies the data');
     }
     await etcd.start();

@@ -173,7 +173,8 @@ export class LoopbackMembers {
 
   async startEtcd(server: Member): Promise<void> {
     const env = parseEnv(readFileSync(join(server.state, 'etcd/etcd.env'), 'utf8'));
-    const flags = ['--unsafe-no-fsync', '--heartbeat-interval=20', '--election-timeout=200'];
+    Object.assign(env, { ETCD_HEARTBEAT_INTERVAL: '20', ETCD_ELECTION_TIMEOUT: '200' });
+    const flags = ['--unsafe-no-fsync'];
     this.#etcds.set(server, spawn(join(this.#programs, 'etcd'), flags, { env, stdio: 'ignore' }));
     await this.atEtcd(server, ({ roster }) => until('etcd to answer', () => roster.read()));
   }

@@ -96,7 +96,7 @@ export async function stageNewServer(
       await staged.close();
       if (identity !== null) await new EtcdIdentityFile(files).save(identity);
       await trustRestoredEtcd(files, { clusterId: saved.clusterId, restore: record });
-      return await markReady(setup, place, { ...source, id: staged.id });
+      return await markReady(setup, place, { ...source, id: staged.id, isLarge: staged.isLarge });
     } finally {
       await staged.close();
     }
@@ -164,8 +164,9 @@ function assertNothingToRevoke(
 async function markReady(
   { config: { state }, step }: Setup,
   place: RestoreWorkspace,
-  { id, prefix, server, hasNewKeys, revoke = [], backup }: Source & { readonly id: string },
+  source: Source & Pick<RestoredEtcdData, 'id' | 'isLarge'>,
 ): Promise<void> {
+  const { id, prefix, server, hasNewKeys, revoke = [], backup, isLarge } = source;
   const { id: machine, address } = server;
   const cluster = { prefix, servers: [address], etcd: null };
   const own = { role: 'server', machine, address, by: 'init' } as const;
@@ -183,7 +184,7 @@ async function markReady(
     file: backup?.file ?? null,
     hasNewKeys,
     revoke,
-    member: { name: machine, address, peers: [], token: id, quotaBytes },
+    member: { name: machine, address, peers: [], token: id, quotaBytes, isLarge },
     unpacked: backup && { trees: backup.trees, treesDirectory: backup.treesDirectory },
   } satisfies PendingRestore);
 }

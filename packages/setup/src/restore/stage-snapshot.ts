@@ -36,6 +36,8 @@ export interface RestoredEtcdData {
   /** The revision of the snapshot. */
   readonly formerRevision: Revision;
   readonly saved: BackupClusterInfo;
+  /** Whether the data has the setting `etcd=large`. */
+  readonly isLarge: boolean;
   readonly admin: EtcdAdmin;
   readonly data: RestoredEtcdEditor;
   /** Stops the private etcd. The call is idempotent. */
@@ -96,12 +98,14 @@ export async function stageSnapshot(
   try {
     await etcd.child.until(() => data.disarmAlarms().then(() => true));
     const saved = await data.read(revision);
-    if (saved === null || (await admin.roster.read()).servers.length === 0) {
+    const { servers, isLarge = false } = await admin.roster.read();
+    if (saved === null || servers.length === 0) {
       throw new SetupError(
         `this data has no cluster below ${prefix} whose servers run etcd: set etcd.prefix if it had another prefix, and for an etcd that you operate see ${manualPage('docs/guides/backup.md')}`,
       );
     }
-    return { id, firstRevision: revision + 1, formerRevision: former, saved, admin, data, close };
+    const revisions = { firstRevision: revision + 1, formerRevision: former };
+    return { id, ...revisions, saved, isLarge, admin, data, close };
   } catch (error) {
     await close();
     throw error;
