@@ -64,7 +64,7 @@ test('a lost machine ends the gathering', async () => {
 test.each([
   [300, [0, 300, 600]],
   [500, [0, 700, 1_400]],
-  [2_000, [0, 3_000, 6_000]],
+  [1_400, [0, 2_400, 4_800]],
 ])('if a commit takes %i ms, the parts are sent at %j', async (commitMs, times) => {
   const { clock, pacer, sentAt, changesOf } = setUp(2, commitMs);
   const results = pacer.commit(changesOf(250));
@@ -83,16 +83,21 @@ test.each([
   expect(await results).toHaveLength(committed);
 });
 
-test('a failover has no pauses, and ends when one of its machines is back', async () => {
+test('a failover has no pauses, and ends when one of its machines was back', async () => {
   const { cluster, clock, pacer, report, sentAt, launch } = setUp(2, 500);
   launch(800);
   cluster.applyPlan();
   const { changes } = cluster.lose('m1').plan();
   pacer.planned(report(), { changes, wakeAt: null });
   const results = pacer.commit(changes);
-  clock.after(700, () => void cluster.machine('m1'));
+  clock.after(700, () => {
+    cluster.machine('m1');
+    pacer.notePresence();
+    cluster.lose('m1');
+  });
   await clock.advance(10_000);
   expect([changes.length, (await results).length, sentAt]).toEqual([400, 240, [0, 500]]);
+  expect(await pacer.commit(changes)).toEqual([]);
 });
 
 test('around a failover, a launch goes on with 100 units a second', async () => {
@@ -102,4 +107,17 @@ test('around a failover, a launch goes on with 100 units a second', async () => 
   expect(reports.map(maxChangesFor)).toEqual([4_000, 100, 100, 4_000]);
   pacer.planned(failed(0), { changes: changesOf(100), wakeAt: null });
   expect(await gatheredUntil()).toBe(1_000);
+});
+
+test.each([
+  ['', 240],
+  ['MachineOf=u1.service', 251],
+])('after 5 s the rest of a plan is dropped, unless it has followers: %j', async (fleet, count) => {
+  const { cluster, clock, pacer, report, changesOf } = setUp(2, 2_000);
+  cluster.unit('z.service', fleet);
+  const changes = changesOf(250);
+  pacer.planned(report(), { changes, wakeAt: null });
+  const results = pacer.commit(changes);
+  await clock.advance(10_000);
+  expect(await results).toHaveLength(count);
 });

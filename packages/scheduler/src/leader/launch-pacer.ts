@@ -21,6 +21,8 @@ const changesPerCommit = 120;
 const promptMs = 300;
 /** A failover may have to wait for the end of one pause. */
 const maxPauseMs = 1_000;
+/** After this long, the rest of a plan is dropped, so that addresses and stops get a pass. */
+const maxCommitMs = 5_000;
 /** Until a failover is over, a launch gets only this many changes for each pause. */
 const trickle = { changes: 100, forMs: 20_000 };
 
@@ -45,6 +47,9 @@ export class LaunchPacer {
   #units = Infinity;
   #present: readonly string[] = [];
   #absent: readonly string[] = [];
+  /** Those of `#absent` that were seen since. etcd would not notice if they vanished again. */
+  readonly #back = new Set<string>();
+  #commitMs = Infinity;
   #isTrickling = false;
   /** When the units of an absent machine may have to move, in boot-clock ms. */
   #failoverAt = Infinity;
@@ -54,7 +59,7 @@ export class LaunchPacer {
   }
 
   planned(report: LivenessReport, { changes, wakeAt }: Pick<Plan, 'changes' | 'wakeAt'>): void {
-    const { snapshot, absent } = report.model;
+    const { snapshot, absent, affinity } = report.model;
     const max = maxChangesFor(report);
     // A full plan has left units over, so there is no need to gather more.
     const isFull = changes.filter(({ whileAbsent }) => whileAbsent === undefined).length >= max;
@@ -62,8 +67,17 @@ export class LaunchPacer {
     this.#isTrickling = isFull && max === trickle.changes;
     this.#present = [...snapshot.machines.keys()];
     this.#absent = [...absent];
+    this.#back.clear();
+    // In a later plan, other units could take the room that followers need beside their peers.
+    this.#commitMs = changes.some(({ unit }) => affinity.of(unit).length > 0) ? Infinity : maxCommitMs;
     const at = Math.min(wakeAt ?? Infinity, report.wakeAt ?? Infinity);
     this.#failoverAt = absent.size === 0 ? Infinity : at;
+  }
+
+  /** Call this on each change of the view. */
+  notePresence(): void {
+    const machines = this.#absent.length > 0 ? snapshotOrNull(this.#context.view)?.machines : null;
+    for (const id of this.#absent) if (machines?.has(id) === true) this.#back.add(id);
   }
 
   /**
@@ -87,27 +101,25 @@ export class LaunchPacer {
 
   /**
    * Commits changes in parts. Behind those of a failover, it pauses for as long as etcd was late.
-   * @returns the results of the first changes; the others were dropped because machines changed
+   * @returns the results of the first changes; the others are left to the next plan
    */
   async commit(changes: readonly PlacementChange[]): Promise<CommitResult[]> {
-    const { view, leadership, clock, signal } = this.#context;
+    const { leadership, clock, signal } = this.#context;
+    const end = clock.monotonic() + this.#commitMs;
     const lastUrgent = changes.findLastIndex(({ whileAbsent }) => whileAbsent !== undefined);
     const results: CommitResult[] = [];
-    for (;;) {
+    while (!signal.aborted) {
       const sentAt = clock.monotonic();
       const part = changes.slice(results.length, results.length + changesPerCommit);
+      if (part.some(({ whileAbsent }) => whileAbsent?.some((id) => this.#back.has(id)))) break;
       results.push(...(await leadership.commit(part)));
-      if (results.length >= changes.length) return results;
-      const isUrgent = results.length <= lastUrgent;
+      if (results.length >= changes.length) break;
+      if (results.length <= lastUrgent) continue;
       const lateMs = clock.monotonic() - sentAt - promptMs;
-      if (!isUrgent && lateMs > 0) await clock.sleep(Math.min(maxPauseMs, lateMs), signal);
-      // A machine that is back could vanish again, and etcd would take it for absent all along.
-      const { machines } = view.snapshot();
-      const isStale = isUrgent
-        ? this.#absent.some((id) => machines.has(id))
-        : this.#isFailoverDue();
-      if (signal.aborted || isStale) return results;
+      if (lateMs > 0) await clock.sleep(Math.min(maxPauseMs, lateMs), signal);
+      if (clock.monotonic() >= end || this.#isFailoverDue()) break;
     }
+    return results;
   }
 
   #isFailoverDue(): boolean {

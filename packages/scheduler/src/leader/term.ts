@@ -1,4 +1,4 @@
-import { maxParallelMoves, ReconcileLoop, snapshotOrNull } from '@muster/core';
+import { maxParallelMoves, ReconcileLoop } from '@muster/core';
 import type { UnitAddressesWrite, MachineLoss, PlacementChange, Revision } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
 import { KeeperController } from '../files/keeper-controller.ts';
@@ -112,7 +112,8 @@ export class LeaderTerm {
     const { view, clock, observer, signal } = context;
     this.#context = context;
     this.#shared = shared;
-    this.#planner = new Planner(view, shared.specCache);
+    const changed = () => this.#failureDetector.noteChanges(view.changed());
+    this.#planner = new Planner({ snapshot: () => view.snapshot(), changed }, shared.specCache);
     this.#readYourWrites = new ReadYourWrites(view, clock);
     this.#selfCheck = new PlanSelfCheck(context);
     this.#failureDetector = new FailureDetector(context);
@@ -142,7 +143,7 @@ export class LeaderTerm {
     const { view, leadership, signal, whileLeading } = this.#context;
     const { compactMs } = this.#shared;
     const unsubscribe = view.onChange(() => {
-      this.#failureDetector.notePresence(snapshotOrNull(view)?.machines ?? new Map());
+      this.#launches.notePresence();
       this.#loop.kick();
     });
     await Promise.all([

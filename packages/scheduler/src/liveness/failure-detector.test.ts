@@ -2,7 +2,7 @@ import { StoreUnavailableError } from '@muster/core';
 import type { LeaseAge } from '@muster/core';
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
 import { FailureDetector } from './failure-detector.ts';
-import { buildModel } from '../planner/incremental-model.ts';
+import { allRecordsAsChanged, buildModel } from '../planner/incremental-model.ts';
 import { PlannedCluster } from '../testing/planned-cluster.ts';
 
 const ttlMs = 8_000;
@@ -198,9 +198,9 @@ test('an absence counts anew if the machine was back between two checks', async 
   const { cluster, clock, detector, check } = setUp();
   cluster.lose('m1');
   await check();
-  detector.notePresence(cluster.machine('m1').machines);
+  const machines = new Set(['m1']);
+  detector.noteChanges({ ...allRecordsAsChanged(cluster.snapshot()), isAll: false, machines });
   await clock.advance(9_000);
-  cluster.lose('m1');
   const read = () => buildModel(cluster.snapshot(), new Map());
   expect(await detector.check(read, ({ absentSince }) => absentSince.get('m1'))).toBe(9_000);
 });

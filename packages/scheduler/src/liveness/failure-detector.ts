@@ -1,4 +1,4 @@
-import type { StoreConnectivity } from '@muster/core';
+import type { ChangedRecords, StoreConnectivity } from '@muster/core';
 import { updateFailedMachineTimes } from './absence.ts';
 import type { FailedMachineTimes } from '../placement/plan.ts';
 import { decideBrake, delayBrakeRelease, needsLeaseCheck, readBrakeInput } from './brake.ts';
@@ -76,10 +76,10 @@ export class FailureDetector {
     return decide(this.#decide(second, isNew ? null : suspects));
   }
 
-  /** Call this on each change, because a machine can return and vanish again during a long pass. */
-  notePresence(machines: ReadonlyMap<string, unknown>): void {
-    const isBack = [...this.#absentSince.keys()].some((id) => machines.has(id));
-    if (isBack) this.#absentSince = without(this.#absentSince, machines);
+  /** Restarts the absence of changed machines, which may have been back since the last check. */
+  noteChanges(changed: ChangedRecords): ChangedRecords {
+    this.#absentSince = changed.isAll ? new Map() : without(this.#absentSince, changed.machines);
+    return changed;
   }
 
   #observe(model: Model): Observation {
@@ -145,9 +145,6 @@ export class FailureDetector {
   }
 }
 
-function without(
-  absentSince: FailedMachineTimes,
-  held: Pick<ReadonlySet<string>, 'has'>,
-): FailedMachineTimes {
+function without(absentSince: FailedMachineTimes, held: ReadonlySet<string>): FailedMachineTimes {
   return new Map([...absentSince].filter(([machine]) => !held.has(machine)));
 }
