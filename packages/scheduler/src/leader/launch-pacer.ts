@@ -69,7 +69,9 @@ export class LaunchPacer {
     this.#absent = [...absent];
     this.#back.clear();
     // In a later plan, other units could take the room that followers need beside their peers.
-    this.#commitMs = changes.some(({ unit }) => affinity.of(unit).length > 0) ? Infinity : maxCommitMs;
+    this.#commitMs = changes.some(({ unit }) => affinity.of(unit).length > 0)
+      ? Infinity
+      : maxCommitMs;
     const at = Math.min(wakeAt ?? Infinity, report.wakeAt ?? Infinity);
     this.#failoverAt = absent.size === 0 ? Infinity : at;
   }
