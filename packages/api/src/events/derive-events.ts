@@ -35,9 +35,9 @@ export function deriveEvents({ revision, changes }: ChangeBatch): readonly Event
     const content = contentOf(change, transaction);
     const { index } = change;
     const defaults = { time: null, unit: null, machine: null, by: null, reason: null };
-    return content === null
-      ? []
-      : [{ id: `${revision}.${index}`, revision, index, ...defaults, ...content }];
+    if (content === null) return [];
+    const head = { id: `${revision}.${index}`, revision, index, type: content.type };
+    return [{ ...head, ...defaults, ...content }];
   });
 }
 
