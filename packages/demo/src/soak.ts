@@ -114,8 +114,11 @@ async function playRound(stage: Stage, round: number, title: string): Promise<st
   await stage.cluster.settled();
   if (operation === 'reboot' && (await bootOf()) === boot)
     throw new Error(`${other.name} has not rebooted`);
-  if (operation === 'drain') await stage.type(`musterctl uncordon ${other.name}`);
   await stage.databases();
+  if (operation === 'drain') {
+    await stage.type(command);
+    await stage.type(`musterctl uncordon ${other.name}`);
+  }
   if (operation === 'deploy') {
     await stage.type('musterctl rollout retry shop', 'any');
     await stage.type(applyShop);
