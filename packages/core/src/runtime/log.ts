@@ -8,7 +8,7 @@ export interface Log {
   error(fields: object, message: string): void;
 }
 
-/** What nearly every long-running part of musterd is given. */
+/** Nearly every long-running part of musterd gets these two. */
 export interface ClockAndLog {
   readonly clock: Clock;
   readonly log: Log;

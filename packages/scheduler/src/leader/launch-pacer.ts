@@ -47,7 +47,7 @@ export class LaunchPacer {
   #units = Infinity;
   #present: readonly string[] = [];
   #absent: readonly string[] = [];
-  /** Those of `#absent` that were seen since. etcd would not notice if they vanished again. */
+  /** These absent machines have returned since the plan. A commit cannot detect a second loss. */
   readonly #back = new Set<string>();
   #commitMs = Infinity;
   #isTrickling = false;
