@@ -100,7 +100,7 @@ export const machineHelp = {
   },
   backup: {
     details:
-      'The file has the keys of the cluster and all secrets, so whoever reads it can be root on all machines. It needs an admin and a server, but no majority. Each server also saves a backup without file bundles each hour, in /var/lib/muster/backups.',
+      'The file has the keys of the cluster and all secrets, so whoever reads it can be root on all machines. It needs an admin and a server, but no majority. Each server also saves a backup without file bundles after changes, in /var/lib/muster/backups.',
     examples: [
       ['backup shop.backup', 'saves the cluster with its file bundles'],
       ['backup shop.backup --recipient age1…', 'encrypts it for a key of age-keygen'],
