@@ -3,6 +3,8 @@ import type { Assignment } from '@muster/core';
 import fc from 'fast-check';
 import { findUnitConflict } from './constraints/conflicts.ts';
 import { machineMismatch } from './constraints/machine.ts';
+import { ExplainerModels } from './explain/explainer-models.ts';
+import { explainWhenSettled, previewPlacements } from './explain/preview.ts';
 import type { Host } from './hosts/host.ts';
 import type { Model } from './model/model.ts';
 import { buildModel } from './planner/incremental-model.ts';
@@ -583,6 +585,33 @@ test('an incremental model equals one built from scratch, even after planning wi
         [leavesAFullerMachine],
       ],
     },
+  );
+});
+
+test('the incremental model predicts the same refusals as a preview, and stays as it was', () => {
+  fc.assert(
+    fc.property(fc.array(step, { minLength: 10, maxLength: 60, size: 'max' }), (steps) => {
+      const cluster = new PlannedCluster();
+      const finder = new ChangeFinder(() => cluster.snapshot());
+      const models = new ExplainerModels(() => finder.changed());
+      for (const one of steps) {
+        if (one.type !== 'plan') {
+          applyEvent(cluster, one);
+          continue;
+        }
+        const snapshot = cluster.snapshot();
+        const request = { units: [...snapshot.units.values()], files: new Map(), destroyed: [] };
+        const [found, previewed] = [
+          explainWhenSettled(models, snapshot, [...snapshot.units.keys()]),
+          previewPlacements(snapshot, request, new Map()).units,
+        ].map((units) => units.filter(({ status }) => status !== 'placed'));
+        expect(found).toEqual(previewed);
+        const fresh = comparable(buildModel(snapshot, new Map()));
+        expect(models.use(snapshot, comparable)).toEqual(fresh);
+        cluster.applyPlan(one.mayDeclareAbsent);
+      }
+    }),
+    { numRuns: 100 },
   );
 });
 

@@ -1,7 +1,7 @@
-import type { ChangeTracker, ClusterSnapshot } from '@muster/core';
+import type { ChangedRecords, ChangeTracker, ClusterSnapshot } from '@muster/core';
 import type { Model } from '../model/model.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
-import { allRecordsAsChanged, buildModel, IncrementalModel } from '../planner/incremental-model.ts';
+import { allRecordsAsChanged, IncrementalModel } from '../planner/incremental-model.ts';
 
 /**
  * Keeps a model for the explainer up to date, so that a read costs only as much as has changed.
@@ -24,13 +24,35 @@ export class ExplainerModels {
 
   /** Calls `act` with the model of the snapshot, and then undoes its changes to the model. */
   use<T>(snapshot: ClusterSnapshot, act: (model: Model) => T): T {
-    const model = this.#read(snapshot);
+    const { model } = this.#read(snapshot);
     return model.index.tentatively(() => act(model));
   }
 
-  #read(snapshot: ClusterSnapshot): Model {
+  /** Like `use`, for a copy of the snapshot in which only these units are placed differently. */
+  useVariant<T>(
+    snapshot: ClusterSnapshot,
+    { variant, units }: { readonly variant: ClusterSnapshot; readonly units: ReadonlySet<string> },
+    act: (model: Model) => T,
+  ): T {
+    const { incremental } = this.#read(snapshot);
+    const changed = recordsOfUnits(units, [snapshot, variant]);
+    try {
+      const model = incremental.update(variant, changed);
+      const result = model.index.tentatively(() => act(model));
+      incremental.update(snapshot, changed);
+      return result;
+    } catch (error) {
+      this.#models.delete(snapshot.units);
+      throw error;
+    }
+  }
+
+  #read(snapshot: ClusterSnapshot): { incremental: IncrementalModel; model: Model } {
     const changed = this.#changesOf(snapshot);
-    if (changed === null) return buildModel(snapshot, this.specsOf(snapshot));
+    if (changed === null) {
+      const incremental = new IncrementalModel(this.specsOf(snapshot));
+      return { incremental, model: incremental.update(snapshot, allRecordsAsChanged(snapshot)) };
+    }
     if (changed.isAll) this.#specs.delete(snapshot.units);
     const known = changed.isAll ? undefined : this.#models.get(snapshot.units);
     // If the update throws, the next read begins with a new model.
@@ -38,6 +60,20 @@ export class ExplainerModels {
     const incremental = known ?? new IncrementalModel(this.specsOf(snapshot));
     const model = incremental.update(snapshot, known ? changed : allRecordsAsChanged(snapshot));
     this.#models.set(snapshot.units, incremental);
-    return model;
+    return { incremental, model };
   }
+}
+
+/** Marks the placements, assignments and states of the units as changed. */
+function recordsOfUnits(
+  units: ReadonlySet<string>,
+  snapshots: readonly ClusterSnapshot[],
+): ChangedRecords {
+  const records = snapshots.flatMap(({ assignments, states }) => [assignments, states]);
+  const machinesOf = (unit: string): Set<string> =>
+    new Set(records.flatMap((byUnit) => [...(byUnit.get(unit)?.keys() ?? [])]));
+  const copies = new Map([...units].map((unit) => [unit, machinesOf(unit)]));
+  const none = new Set<string>();
+  const others = { addresses: none, changes: none, credentials: none, machines: none, files: none };
+  return { ...others, isAll: false, units, assignments: copies, states: copies };
 }

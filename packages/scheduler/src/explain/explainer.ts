@@ -14,7 +14,7 @@ import type { DryRun } from './dry-run.ts';
 import { ExplainerModels } from './explainer-models.ts';
 import { maxPlanChanges } from '../placement/plan.ts';
 import type { Model } from '../model/model.ts';
-import { previewPlacements } from './preview.ts';
+import { explainWhenSettled, previewPlacements } from './preview.ts';
 import { explainDrain, explainMove, explainTurns } from './explain-moves.ts';
 import { explainTurnWaits } from './explain-turns.ts';
 import { planRebalance } from '../moves/rebalance.ts';
@@ -36,8 +36,6 @@ export function createExplainer(changesOf: ChangeTracker = () => null): Placemen
     outcomes.set(snapshot, outcome);
     return outcome;
   };
-  const preview: PlacementExplainer['preview'] = (snapshot, request) =>
-    previewPlacements(snapshot, request, new Map(models.specsOf(snapshot)));
   return {
     explain: (snapshot, unit) =>
       models.use(snapshot, (model) => explainUnit(dryRunFor(model, [unit]), unit)),
@@ -50,11 +48,13 @@ export function createExplainer(changesOf: ChangeTracker = () => null): Placemen
       pendingOf.set(snapshot, pending);
       return pending;
     },
-    refused: (snapshot, units) =>
-      models.use(snapshot, (model) => explainRefused(model, units)) ??
-      preview(snapshot, { units, files: new Map(), destroyed: [] }).units.filter(
-        ({ status }) => status !== 'placed',
-      ),
+    refused: (snapshot, units) => {
+      const names = units.map(({ name }) => name);
+      return (
+        models.use(snapshot, (model) => explainRefused(model, names)) ??
+        explainWhenSettled(models, snapshot, names).filter(({ status }) => status !== 'placed')
+      );
+    },
     reboots: (snapshot, now) => models.use(snapshot, (model) => explainReboots(model, now)),
     rebalance: (snapshot) => models.use(snapshot, planRebalance),
     turns: (snapshot, units) => models.use(snapshot, (model) => explainTurns(model, units)),
@@ -66,7 +66,8 @@ export function createExplainer(changesOf: ChangeTracker = () => null): Placemen
       models.use(snapshot, (model) => explainDrain(model, machine, isForced)),
     move: (snapshot, unit, machine) =>
       models.use(snapshot, (model) => explainMove(model, unit, machine)),
-    preview,
+    preview: (snapshot, request) =>
+      previewPlacements(snapshot, request, new Map(models.specsOf(snapshot))),
   };
 }
 
@@ -76,17 +77,19 @@ function dryRunFor(model: Model, units: readonly string[]): DryRun {
 }
 
 /** Returns null if one plan cannot tell, because units that stop may make room. */
-function explainRefused(model: Model, units: readonly Unit[]): UnitExplanation[] | null {
-  const names = units.map(({ name }) => name);
+function explainRefused(model: Model, names: readonly string[]): UnitExplanation[] | null {
   const outcome = dryRunFor(model, names.slice(0, maxUnitsToCheck));
   const { plan, unplaced, isEnding } = outcome;
+  const isFull = plan.changes.length >= maxPlanChanges;
   const isTaken = (name: string): boolean =>
-    (plan.changes.length >= maxPlanChanges && !unplaced.has(name)) ||
+    (isFull && !unplaced.has(name)) ||
     assignmentVerdicts(outcome, name).some(({ verdict }) => ['holds', 'takes'].includes(verdict));
   const left = names.filter((name) => !isTaken(name));
   const specs = left.flatMap((name) => model.specs.get(name) ?? []);
   const needsRoom = specs.some((spec) => model.index.machineMismatches(spec, 1) === null);
-  if (needsRoom && (isEnding || plan.changes.some((each) => each.withdraw.length > 0))) return null;
+  // During a large launch no unit counts as refused yet, because finding out would plan all of it.
+  if (needsRoom && (isEnding || plan.changes.some((each) => each.withdraw.length > 0)))
+    return isFull ? [] : null;
   return left.flatMap((name) => explainUnit(outcome, name) ?? []);
 }
 

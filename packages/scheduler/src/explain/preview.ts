@@ -13,6 +13,7 @@ import type {
 import { explainUnit } from './explain-unit.ts';
 import { dryRun } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';
+import type { ExplainerModels } from './explainer-models.ts';
 import { blueGreenSuggestion, surgeCapacityWarnings } from './preview-surges.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';
@@ -21,6 +22,7 @@ import type { Model } from '../model/model.ts';
 import { fileChangeNeedsRestart } from '../model/rolling-units.ts';
 import { affinityGroupOf, findMoveTarget } from '../moves/decide-move.ts';
 import { moveOrderFor } from '../moves/move-group.ts';
+import type { Plan } from '../placement/plan.ts';
 import { buildModel } from '../planner/incremental-model.ts';
 import { chooseRestartStrategy } from '../turns/only-instance.ts';
 
@@ -73,6 +75,33 @@ export function previewPlacements(
     ...(ways.size === 0 ? {} : { ways }),
     ...(warnings.size === 0 ? {} : { warnings }),
   };
+}
+
+/**
+ * Explains stored units as they will be once all stops are done and the leader has nothing left to
+ * do. It answers as `previewPlacements` does, but plans only the units that are not settled.
+ */
+export function explainWhenSettled(
+  models: ExplainerModels,
+  snapshot: ClusterSnapshot,
+  names: readonly string[],
+): UnitExplanation[] {
+  const known = [...snapshot.assignments.keys(), ...snapshot.states.keys()];
+  const units = new Set(known.filter((name) => !snapshot.units.has(name)));
+  const checkAllFor = new Set(names);
+  let variant = withoutEnding(snapshot);
+  let relocations: Plan['relocations'] = new Map();
+  for (let plans = 1; ; plans += 1) {
+    const result = models.useVariant(snapshot, { variant, units }, (model) => {
+      const outcome = dryRun(model, { relocations, checkAllFor });
+      if (plans < maxPlans && outcome.plan.changes.length > 0) return outcome.plan;
+      return names.flatMap((name) => explainUnit(outcome, name) ?? []);
+    });
+    if (Array.isArray(result)) return result;
+    ({ relocations } = result);
+    variant = carryOut(variant, result.changes);
+    for (const { unit } of result.changes) units.add(unit);
+  }
 }
 
 /** The snapshot after destroyed units have ended on the machines that are present. */
