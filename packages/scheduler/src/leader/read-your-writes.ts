@@ -1,5 +1,6 @@
 import { abortable } from '@muster/core';
-import type { Clock, ClusterView, PlacementChange } from '@muster/core';
+import type { Clock, ClusterView, PlacementChange, Revision } from '@muster/core';
+import type { TermContext } from './scheduler-options.ts';
 
 /** The timeout for the leader's snapshot to show one of its own writes. */
 export const catchUpTimeoutMs = 2_000;
@@ -8,21 +9,44 @@ const seenEveryMs = 5;
 const refreshTimeoutMs = 60_000;
 
 /** The larger the cluster, the longer it pays to wait for the watch instead of reading it all. */
-export function watchTimeoutMs(view: Pick<ClusterView, 'snapshot'>): number {
+function watchTimeoutMs(view: Pick<ClusterView, 'snapshot'>): number {
   return catchUpTimeoutMs + 1000 * Math.floor(view.snapshot().units.size / 1000);
 }
 
-/** Resolves when `isSeen` returns true, after the timeout, or when the signal aborts. */
-export async function waitUntilVisible(
-  clock: Pick<Clock, 'monotonic' | 'sleep'>,
-  signal: AbortSignal,
-  isSeen: () => boolean,
-  timeoutMs = catchUpTimeoutMs,
-): Promise<void> {
-  const end = clock.monotonic() + timeoutMs;
-  while (!signal.aborted && !isSeen() && clock.monotonic() < end) {
+interface ViewContext extends Pick<TermContext, 'clock' | 'signal'> {
+  readonly view: Pick<ClusterView, 'snapshot' | 'refresh'>;
+}
+
+/**
+ * Reads the whole cluster again.
+ * @throws {StoreUnavailableError} if it could not be read
+ * @throws the signal's reason if it aborts
+ */
+export function rereadCluster({ view, signal }: ViewContext): Promise<void> {
+  return abortable(view.refresh(refreshTimeoutMs), signal);
+}
+
+/**
+ * Waits until `isSeen` finds a write in the snapshot, or the write that it has conflicted with. If
+ * the watch does not bring it, the cluster is read again. It resolves early if the signal aborts.
+ * @throws as `rereadCluster`
+ */
+export async function waitUntilVisible(context: ViewContext, isSeen: () => boolean): Promise<void> {
+  const { view, clock, signal } = context;
+  if (isSeen()) return;
+  const end = clock.monotonic() + watchTimeoutMs(view);
+  while (!signal.aborted && !isSeen()) {
+    if (clock.monotonic() >= end) return rereadCluster(context);
     await clock.sleep(seenEveryMs, signal);
   }
+}
+
+/** Waits until the snapshot contains a revision that etcd has. @throws as `rereadCluster` */
+export async function waitForRevision(context: TermContext, revision: Revision): Promise<void> {
+  const { view, signal } = context;
+  await abortable(view.atLeast(revision, watchTimeoutMs(view)), signal).catch((error: unknown) =>
+    signal.aborted ? Promise.reject(error) : rereadCluster(context),
+  );
 }
 
 /**
@@ -63,11 +87,10 @@ export class ReadYourWrites {
    * @throws the signal's reason if it aborts during that read
    */
   async catchUp(signal: AbortSignal): Promise<void> {
-    const timeoutMs = this.#isMissing() ? watchTimeoutMs(this.#view) : 0;
-    await waitUntilVisible(this.#clock, signal, () => !this.#isMissing(), timeoutMs);
+    const context = { view: this.#view, clock: this.#clock, signal };
+    await waitUntilVisible(context, () => !this.#isMissing());
     if (signal.aborted) return;
-    if (this.#unseen === 'unknown' || this.#isMissing())
-      await abortable(this.#view.refresh(refreshTimeoutMs), signal);
+    if (this.#unseen === 'unknown') await rereadCluster(context);
     this.#unseen = null;
   }
 

@@ -4,7 +4,7 @@ import type { Model } from '../model/model.ts';
 import type { Reboot, RebootDecision } from '../reboots/context.ts';
 import { decideReboots } from '../reboots/decide-reboots.ts';
 import { etcdMembersUnknownReason } from '../reboots/etcd-rule.ts';
-import { catchUpTimeoutMs, waitUntilVisible } from './read-your-writes.ts';
+import { waitUntilVisible } from './read-your-writes.ts';
 import { earliestDeadline } from './wake-timer.ts';
 import type { TermContext } from './scheduler-options.ts';
 
@@ -33,7 +33,7 @@ export class RebootCoordinator {
    * Writes at most one step. Returns when to call again, in boot-clock ms, or null for no deadline.
    */
   async step(readModel: () => Model): Promise<number | null> {
-    const { view, leadership, clock, log, signal } = this.#context;
+    const { view, leadership, clock, log } = this.#context;
     const { maintenance, updateGroups } = view.snapshot();
     if (maintenance.size === 0 && updateGroups.size === 0 && this.#since.size === 0) return null;
     const model = readModel();
@@ -48,9 +48,7 @@ export class RebootCoordinator {
     log[fields.problem === undefined ? 'info' : 'warn'](fields, 'rebooting a machine');
     this.#remember(step, decided);
     // The next plan has to know that the units of this machine count as down.
-    const isSeen = (): boolean => view.snapshot().lastCordon !== change.lastCordon;
-    await waitUntilVisible(clock, signal, isSeen);
-    if (!signal.aborted && !isSeen()) await view.refresh(catchUpTimeoutMs);
+    await waitUntilVisible(this.#context, () => view.snapshot().lastCordon !== change.lastCordon);
     return clock.monotonic();
   }
 

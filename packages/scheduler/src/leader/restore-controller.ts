@@ -12,7 +12,7 @@ import { planKeptCopyReleases } from '../restores/plan-releases.ts';
 import type { KeptCopyReleasePlan } from '../restores/plan-releases.ts';
 import { planRouteHostOwners } from '../routes/plan-hosts.ts';
 import { logPlacementChanges } from './log-changes.ts';
-import { catchUpTimeoutMs } from './read-your-writes.ts';
+import { rereadCluster, waitForRevision } from './read-your-writes.ts';
 import { writeAddresses } from './write-records.ts';
 import type { TermContext } from './scheduler-options.ts';
 
@@ -46,7 +46,7 @@ export class RestoreController {
     const reportedAt = Math.max(0, ...this.#seenAt.values()) + reportMs;
     if (now < reportedAt) return reportedAt;
     await this.#nextStep(model, restore);
-    await this.#context.view.refresh(catchUpTimeoutMs);
+    await rereadCluster(this.#context);
     return clock.monotonic() + 100;
   }
 
@@ -113,12 +113,12 @@ export class RestoreController {
 
   async write({ release, remove }: KeptCopyReleasePlan): Promise<void> {
     if (release.length + remove.length === 0) return;
-    const { leadership, view, clock, log } = this.#context;
+    const { leadership, clock, log } = this.#context;
     const origin = { by: 'the leader', at: clock.now() };
     const writes = release.map(({ unit, machine }) => ({ unit, machine, origin }));
     const revision = await leadership.writeReleases(writes, remove);
     if (revision === null) return;
     for (const { unit, machine } of writes) log.info({ unit, machine }, 'a kept unit is released');
-    await view.atLeast(revision, catchUpTimeoutMs);
+    await waitForRevision(this.#context, revision);
   }
 }

@@ -1,7 +1,7 @@
 import { clearUnitFactsCache, isRolledOut } from '@muster/core';
 import type { ClusterSnapshot, RolloutWrite } from '@muster/core';
 import { nextRolloutStep } from '../rollouts/next-step.ts';
-import { catchUpTimeoutMs, waitUntilVisible } from './read-your-writes.ts';
+import { waitUntilVisible } from './read-your-writes.ts';
 import type { UpSinceTimes } from '../placement/up-timer.ts';
 import type { TermContext } from './scheduler-options.ts';
 
@@ -83,11 +83,9 @@ export class RolloutController {
   }
 
   async #write(step: RolloutWrite): Promise<void> {
-    const { view, leadership, clock, log, signal } = this.#context;
+    const { view, leadership, log } = this.#context;
     const result = await leadership.writeRollout(step);
-    const isSeen = (): boolean => isOutdated(step, view.snapshot());
-    await waitUntilVisible(clock, signal, isSeen);
-    if (!signal.aborted && !isSeen()) await view.refresh(catchUpTimeoutMs);
+    await waitUntilVisible(this.#context, () => isOutdated(step, view.snapshot()));
     if (result !== 'committed') return;
     const { name: project, revision } = step.project;
     if (step.type === 'units')

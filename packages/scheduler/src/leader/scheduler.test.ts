@@ -119,6 +119,25 @@ test('after two refusals in a row the cluster is read again before the next plan
   expect(asked).toEqual(['commit', 'beyond it', 'commit', 'anew', 'commit']);
 });
 
+test('after refusals in a large cluster, its view gets the time to catch up', async () => {
+  const cluster = new PlannedCluster().machine('m1').unit('a.service');
+  for (let i = 0; i < 1000; i += 1) cluster.unit(`b@${i}.service`, '', 'inactive');
+  const timeouts: number[] = [];
+  await lead(1_000, {
+    fence: 1,
+    view: {
+      snapshot: () => cluster.snapshot(),
+      atLeast: async (revision, timeoutMs) => {
+        if (revision > 1) timeouts.push(timeoutMs);
+        return cluster.snapshot();
+      },
+      refresh: async (timeoutMs) => void timeouts.push(timeoutMs),
+    },
+    commit: async (changes) => changes.map(() => 'conflict'),
+  });
+  expect(timeouts.slice(0, 2)).toEqual([3_000, 60_000]);
+});
+
 test('a change that is always refused is tried every two seconds at most', async () => {
   const asked = await leadFor(600_000, () => 'conflict');
   const commits = asked.filter((what) => what === 'commit').length;

@@ -4,7 +4,7 @@ import type { FailedMachineTimes } from '../placement/plan.ts';
 import { CopyUptimeTimer } from '../placement/up-timer.ts';
 import type { UpSinceTimes } from '../placement/up-timer.ts';
 import { planSurgeCopies } from '../surge/plan-surge-copies.ts';
-import { catchUpTimeoutMs, waitUntilVisible } from './read-your-writes.ts';
+import { waitUntilVisible } from './read-your-writes.ts';
 import type { TermContext } from './scheduler-options.ts';
 import { earliestDeadline } from './wake-timer.ts';
 
@@ -34,15 +34,14 @@ export class SurgeController {
 
   /** Waits until the snapshot has the writes. The next pass repeats those that have failed. */
   async write(writes: readonly UnitWrite[]): Promise<void> {
-    const { view, leadership, clock, log, signal } = this.#context;
+    const { view, leadership, log } = this.#context;
     const isSeen = (): boolean =>
       writes.every(
         ({ name, expect }) => (view.snapshot().units.get(name)?.modRevision ?? 0) !== expect,
       );
     try {
       await leadership.writeSurgeCopies(writes);
-      await waitUntilVisible(clock, signal, isSeen);
-      if (!signal.aborted && !isSeen()) await view.refresh(catchUpTimeoutMs);
+      await waitUntilVisible(this.#context, isSeen);
     } catch (err) {
       // A full etcd must not keep the leader from its other work.
       log.warn({ err }, 'cannot create or destroy surge copies now');

@@ -15,7 +15,7 @@ import type { LivenessReport } from '../liveness/failure-detector.ts';
 import type { Plan, PlanOptions } from '../placement/plan.ts';
 import type { Model } from '../model/model.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
-import { catchUpTimeoutMs, ReadYourWrites } from './read-your-writes.ts';
+import { ReadYourWrites, rereadCluster, waitForRevision } from './read-your-writes.ts';
 import { PlanSelfCheck } from '../planner/self-check.ts';
 import { LaunchPacer, maxChangesFor } from './launch-pacer.ts';
 import type { PlanProblemLog } from './plan-problem-log.ts';
@@ -229,12 +229,11 @@ export class LeaderTerm {
 
   /** If etcd has refused changes, the view was stale. It has to catch up before the next plan. */
   async #catchUpAfterConflicts(refused: PlacementChange[], revision: Revision): Promise<void> {
-    const { view } = this.#context;
     const before = this.#conflicts;
     this.#conflicts = new Map(refused.map(({ unit }) => [unit, (before.get(unit) ?? 0) + 1]));
     const inARow = [...this.#conflicts.values()].reduce((a, b) => Math.max(a, b), 0);
-    if (inARow === 1) await view.atLeast(revision + 1, catchUpTimeoutMs);
-    if (inARow > 1) await view.refresh(catchUpTimeoutMs);
+    if (inARow === 1) await waitForRevision(this.#context, revision + 1);
+    if (inARow > 1) await rereadCluster(this.#context);
     if (inARow > 2) {
       const units = [...this.#conflicts.keys()].join(', ');
       throw new Error(`etcd refuses the changes of ${units}, although the cluster was read again`);

@@ -1,4 +1,4 @@
-import { abortable, rollingChangeOf, StoreFullError } from '@muster/core';
+import { rollingChangeOf, StoreFullError } from '@muster/core';
 import type {
   UnitAddressesWrite,
   ChangeWrite,
@@ -8,7 +8,7 @@ import type {
   Revision,
 } from '@muster/core';
 import type { Plan } from '../placement/plan.ts';
-import { catchUpTimeoutMs, waitUntilVisible, watchTimeoutMs } from './read-your-writes.ts';
+import { waitForRevision, waitUntilVisible } from './read-your-writes.ts';
 import type { MoveRecordWrites } from '../moves/mover.ts';
 import type { RebalanceStep } from '../moves/rebalancer.ts';
 import type { nextBrakeRecord } from '../liveness/brake.ts';
@@ -18,13 +18,14 @@ import type { CredentialVerdict } from '../turns/credential-trials.ts';
 import type { Model } from '../model/model.ts';
 
 /**
- * Writes the records of rolling changes, and waits briefly until the snapshot contains them.
+ * Writes the records of rolling changes, and waits until the snapshot contains them.
  * @returns false after a conflict, or if another daemon leads
  */
 export async function writeRollingChanges(
-  { view, leadership, clock, log, signal }: TermContext,
+  context: TermContext,
   { changeWrites: writes, changes }: Pick<Plan, 'changeWrites' | 'changes'>,
 ): Promise<boolean> {
+  const { view, leadership, log } = context;
   if (writes.length === 0) return true;
   const known = new Set(writes.flatMap(({ name }) => view.snapshot().changes.get(name)?.failures));
   const result = await leadership.writeChanges(writes).catch(async (error: unknown) => {
@@ -35,7 +36,7 @@ export async function writeRollingChanges(
   });
   const isSeen = ({ name, expect }: ChangeWrite): boolean =>
     (view.snapshot().changes.get(name)?.modRevision ?? 0) !== expect;
-  await waitUntilVisible(clock, signal, () => writes.every(isSeen));
+  await waitUntilVisible(context, () => writes.every(isSeen));
   if (result !== 'committed') return false;
   for (const failure of writes.flatMap(({ record }) => record?.failures ?? [])) {
     const { unit, machine, reason, rolledBack } = failure;
@@ -62,24 +63,25 @@ export function guardByRollingChanges(
 
 /** Like `writeRollingChanges`, but for the tasks of machines and the `moves` record. */
 export async function writeMoves(
-  { view, leadership, clock, log, signal }: TermContext,
+  context: TermContext,
   { moves, maintenance }: MoveRecordWrites,
   movesRevision: Revision,
 ): Promise<boolean> {
+  const { view, leadership, log } = context;
   // Tasks come first, so that a failure is recorded before its move is removed.
   for (const record of maintenance) {
     const { machine, task, modRevision } = record;
     const result = await leadership.writeMaintenance(record);
     const revision = (): Revision | undefined =>
       view.snapshot().maintenance.get(machine)?.modRevision;
-    await waitUntilVisible(clock, signal, () => revision() !== modRevision);
+    await waitUntilVisible(context, () => revision() !== modRevision);
     if (result !== 'committed') return false;
     log.info({ machine, state: task?.state, failed: task?.failed }, 'draining a machine');
   }
   if (moves === null) return true;
   const result = await leadership.writeMoves(moves, movesRevision);
   const revision = (): Revision => view.snapshot().moves?.modRevision ?? 0;
-  await waitUntilVisible(clock, signal, () => revision() !== movesRevision);
+  await waitUntilVisible(context, () => revision() !== movesRevision);
   if (result !== 'committed') return false;
   log.debug({ moves }, 'moving units');
   return true;
@@ -87,15 +89,16 @@ export async function writeMoves(
 
 /** Like `writeRollingChanges`, but for the `rebalance` record at the revision `expect`. */
 export async function writeRebalanceRecord(
-  { view, leadership, clock, log, signal }: TermContext,
+  context: TermContext,
   step: RebalanceStep,
   expect: Revision,
 ): Promise<boolean> {
+  const { view, leadership, log } = context;
   if (step === null) return true;
   const record = step.type === 'write' ? step.record : null;
   const result = await leadership.writeRebalance(record, expect);
   const revision = (): Revision => view.snapshot().rebalance?.modRevision ?? 0;
-  await waitUntilVisible(clock, signal, () => revision() !== expect);
+  await waitUntilVisible(context, () => revision() !== expect);
   if (result !== 'committed') return false;
   if (record === null) log.info({}, 'the rebalance is over');
   else if (record.end?.type === 'failed') log.warn({ ...record }, 'the rebalance has failed');
@@ -122,17 +125,12 @@ export async function writeBrakeAndLosses(
 
 /** Writes addresses, and waits until the snapshot has them, or the next pass would repeat them. */
 export async function writeAddresses(
-  { view, leadership, signal }: TermContext,
+  context: TermContext,
   changes: readonly UnitAddressesWrite[],
 ): Promise<void> {
   if (changes.length === 0) return;
-  const revision = await leadership.writeAddresses(changes);
-  if (revision === null) return;
-  const seen = view.atLeast(revision, watchTimeoutMs(view));
-  await abortable(
-    seen.catch(() => view.refresh(catchUpTimeoutMs)),
-    signal,
-  );
+  const revision = await context.leadership.writeAddresses(changes);
+  if (revision !== null) await waitForRevision(context, revision);
 }
 
 /** Keeps or rolls back new credential values. The next pass retries a write that fails. */
