@@ -15,7 +15,7 @@ export interface MachineShutdownOptions extends ClockAndLog {
 export type ShutdownWaitResult = 'ended' | 'cancelled' | 'unknown';
 
 const pollMs = 200;
-/** The wait ends if systemd is silent for this long. A call can take 5 s, plus a reconnect. */
+/** The wait ends if systemd is silent for this long. That allows for one timeout and a reconnect. */
 const silentMs = 15_000;
 /**
  * The wait ends if nothing changes for this long. Units may wait for each other, but one that is

@@ -1,6 +1,6 @@
 import type { CallMetricsObserver, ClockAndLog } from '@muster/core';
 import { SystemdRefusedError, SystemdUnavailableError, backoffMs } from '@muster/core';
-import { BusConnection } from './connection.ts';
+import { BusConnection, minCallLimitMs } from './connection.ts';
 import type { BusCall, ConnectionOptions } from './connection.ts';
 
 export interface BusOptions extends ConnectionOptions, ClockAndLog {
@@ -24,10 +24,16 @@ export interface BusObserver {
 const busName = 'org.freedesktop.DBus';
 const minPauseMs = 100;
 const maxPauseMs = 5_000;
+const maxCallLimitMs = 60_000;
+/** A raised timeout falls back when no call has been slow for this long. */
+const calmMs = 60_000;
 
 /**
  * A D-Bus client that reconnects with backoff when the connection is lost. It never retries a call:
  * if the connection breaks, the call fails, and may or may not have been carried out.
+ *
+ * The timeout of calls is twice the time of the slowest recent one, whether that was answered or
+ * not. With a fixed timeout, every attempt would fail on a starved machine.
  */
 export class ReconnectingBus {
   readonly #options: BusOptions;
@@ -35,6 +41,8 @@ export class ReconnectingBus {
   #connection: Promise<BusConnection>;
   #current: BusConnection | null = null;
   readonly #done: Promise<void>;
+  /** The raised timeout, and the monotonic time in ms until which it applies. */
+  #raised = { limitMs: minCallLimitMs, until: -Infinity };
 
   constructor(options: BusOptions) {
     this.#options = options;
@@ -48,7 +56,9 @@ export class ReconnectingBus {
    * @throws {SystemdRefusedError}
    */
   async call(call: BusCall): Promise<readonly unknown[]> {
-    const ended = this.#options.observer?.call(call.member);
+    const { observer, clock } = this.#options;
+    const ended = observer?.call(call.member);
+    const began = clock.monotonic();
     try {
       const connection = this.#current ?? (await this.#connection);
       const answer = await connection.call(call);
@@ -57,7 +67,21 @@ export class ReconnectingBus {
     } catch (error) {
       ended?.(error instanceof SystemdRefusedError ? 'refused' : 'unanswered');
       throw error;
+    } finally {
+      this.#adaptCallLimit(began, clock.monotonic());
     }
+  }
+
+  #callLimitMs(): number {
+    const { limitMs, until } = this.#raised;
+    return this.#options.clock.monotonic() < until ? limitMs : minCallLimitMs;
+  }
+
+  #adaptCallLimit(began: number, now: number): void {
+    const neededMs = 2000 * Math.round((now - began) / 1000);
+    if (neededMs <= minCallLimitMs) return;
+    const limitMs = Math.min(maxCallLimitMs, Math.max(neededMs, this.#callLimitMs()));
+    this.#raised = { limitMs, until: now + calmMs };
   }
 
   async close(): Promise<void> {
@@ -68,7 +92,7 @@ export class ReconnectingBus {
 
   async #connect(): Promise<BusConnection> {
     const { matches = [] } = this.#options;
-    const connection = openConnection(this.#options);
+    const connection = openConnection({ ...this.#options, callLimitMs: () => this.#callLimitMs() });
     const giveUp = (): void => connection.close();
     this.#closing.signal.addEventListener('abort', giveUp);
     try {

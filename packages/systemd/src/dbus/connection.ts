@@ -17,8 +17,9 @@ export interface BusCall {
   readonly signature?: string;
   readonly body?: readonly unknown[];
   /**
-   * Marks a call that blocks the receiver, as a daemon-reload does. Its timeout is 30 s, and calls
-   * behind it get more time too. It is batched with the other calls of this turn of the event loop.
+   * Marks a call that blocks the receiver, as a daemon-reload does. Its timeout is at least 30 s,
+   * and calls behind it get more time too. It is batched with the other calls of this turn of the
+   * event loop.
    */
   readonly isSlow?: boolean;
 }
@@ -35,9 +36,11 @@ export interface ConnectionOptions {
   readonly address: string;
   /** Called while a batch of messages is being parsed. It must not throw. */
   readonly onSignal?: (signal: BusSignal) => void;
+  /** Returns the timeout for a call that begins now, in ms. */
+  readonly callLimitMs?: () => number;
 }
 
-const callLimitMs = 5_000;
+export const minCallLimitMs = 5_000;
 const slowLimitMs = 30_000;
 const helloSerial = 1;
 const unbatchedCalls = 2;
@@ -69,6 +72,7 @@ export class BusConnection {
   readonly #bus: MessageBus;
   readonly #inner: EventEmitter;
   readonly #stream: Socket;
+  readonly #callLimitMs: () => number;
   readonly #pending = new Set<(error: SystemdUnavailableError) => void>();
   /** Resolves with the reason when the connection is dead. Never rejects. */
   readonly down: Promise<SystemdUnavailableError>;
@@ -78,6 +82,7 @@ export class BusConnection {
 
   /** Starts to connect. @throws when the address is not valid */
   constructor(options: ConnectionOptions) {
+    this.#callLimitMs = options.callLimitMs ?? (() => minCallLimitMs);
     this.down = new Promise((resolve) => {
       this.#announceDown = resolve;
     });
@@ -97,7 +102,7 @@ export class BusConnection {
 
   /** Resolves when calls can be made. @throws {SystemdUnavailableError} */
   ready(): Promise<void> {
-    return this.#limited('Hello', callLimitMs, (resolve) => {
+    return this.#limited('Hello', this.#callLimitMs(), (resolve) => {
       this.#bus.on('connect', resolve);
     });
   }
@@ -114,7 +119,7 @@ export class BusConnection {
     if (isSlow) this.#slowCalls += 1;
     // Send job requests in one write, because systemd orders only jobs that are queued together.
     if (isSlow || this.#pending.size >= unbatchedCalls) this.#batchWrites();
-    const limitMs = isSlow ? slowLimitMs : callLimitMs;
+    const limitMs = Math.max(isSlow ? slowLimitMs : 0, this.#callLimitMs());
     const answer = this.#limited<readonly unknown[]>(described, limitMs, (resolve, reject) => {
       this.#bus.call(toMessage(call)).then(
         (reply) => resolve(reply === null ? [] : plainBody(reply)),
