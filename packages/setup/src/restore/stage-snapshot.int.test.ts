@@ -17,7 +17,7 @@ import {
 } from '@muster/trust';
 import { publicKeyOf } from '@muster/trust';
 import { encodeIdentity } from '../../../registry/src/records/access-codec.ts';
-import { encodeClusterIdRecord, encodePresence } from '../../../registry/src/records/codec.ts';
+import { encodeClusterIdRecord, encodePolicy, encodePresence } from '../../../registry/src/records/codec.ts';
 import { get, prefixRange, singleKeyRange, put } from '../../../registry/src/store/store.ts';
 import { freePort } from '../../../registry/src/testing/etcd.ts';
 import { facts } from '../../../registry/src/testing/fixture.ts';
@@ -76,6 +76,7 @@ async function fill({ store, users, roster }: EtcdAdmin): Promise<void> {
   for (const name of notifyKeys) await write(name, {});
   await write('.ca/token/abc', {});
   await write('/unit/web.service', {});
+  await write('/policy', encodePolicy({ placement: 'spread', etcd: 'large', origin }, 'nonce'));
   for (const holder of Object.values(holders)) {
     await write(`/certificate/${holder.name}`, encodeIdentity(holder, 'nonce'));
     if (holder.role === 'worker') await users.addWorker(etcdUserOf(holder), holder.name);
@@ -196,7 +197,9 @@ test('a snapshot becomes a cluster with one server, which the former machines ca
   const connect = await serveStaged();
   const { store, roster, members } = await connect(holder);
   expect(await members.list()).toMatchObject([{ peerUrl: 'https://127.0.0.1:7452' }]);
-  const { servers, departures } = await roster.read();
+  const { servers, departures, isLarge } = await roster.read();
+  // The first value configures the new server's etcd, and the second one all later servers.
+  expect([staged.isLarge, isLarge]).toEqual([true, true]);
   expect(servers).toMatchObject([{ machine: 'new', address: '127.0.0.1', isEndpoint: true }]);
   expect([...departures]).toEqual([['revoked', 'remove']]);
   const after = await new RestoredEtcdEditor(store, prefix).read();

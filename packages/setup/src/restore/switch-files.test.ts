@@ -46,7 +46,7 @@ async function marked(name: string): Promise<string> {
   await writeBackup(file, { trees: [tree] });
   const unpacked = await unpackBackup({ path: file, identities: [], directory });
   const member = { name: 'm1', address: '10.0.0.1', peers: [], token: 'r1', quotaBytes: 2 ** 33 };
-  const mark: PendingRestore = { file, member, unpacked };
+  const mark: PendingRestore = { file, member: { ...member, isLarge: true }, unpacked };
   await writeFileAtomically(pendingRestorePath(state), JSON.stringify(mark), 0o600);
   return state;
 }
@@ -85,6 +85,9 @@ test('a switch that is killed at any step is completed, and deletes nothing', as
     expect(await listStoredTrees(state)).toEqual([tree.manifest.digest]);
     expect(await new LocalEtcd(state).token()).toBe('r1');
     expect(await new LocalEtcd(state).quotaBytes()).toBe(2 ** 33);
+    expect(readFileSync(join(state, 'etcd/etcd.env'), 'utf8')).toContain(
+      `ETCD_LISTEN_CLIENT_HTTP_URLS=unix://${state}/etcd/http.sock\n`,
+    );
     expect(existsSync(restoreWorkDirectory(state))).toBe(false);
     expect([...new Set(calls)]).toEqual(['stop marked', 'enable marked', 'start free']);
   }
