@@ -12,7 +12,8 @@ import { writeAddresses, writeMoves } from './write-records.ts';
 
 const say = (): void => undefined;
 const surge = { name: 'u0.service', expect: 1, set: null };
-const release = { release: [{ unit: 'a.service', machine: 'm1' }], remove: [], wakeAt: null };
+const ended = { unit: 'a.service', machine: 'm1', origin: { by: 'kim' }, modRevision: 1 };
+const release = { release: [], remove: [ended], wakeAt: null };
 
 const writers: Record<string, (context: TermContext) => Promise<unknown>> = {
   rollouts: (context) => new RolloutController(context).advance(),

@@ -17,7 +17,11 @@ import {
 } from '@muster/trust';
 import { publicKeyOf } from '@muster/trust';
 import { encodeIdentity } from '../../../registry/src/records/access-codec.ts';
-import { encodeClusterIdRecord, encodePolicy, encodePresence } from '../../../registry/src/records/codec.ts';
+import {
+  encodeClusterIdRecord,
+  encodePolicy,
+  encodePresence,
+} from '../../../registry/src/records/codec.ts';
 import { get, prefixRange, singleKeyRange, put } from '../../../registry/src/store/store.ts';
 import { freePort } from '../../../registry/src/testing/etcd.ts';
 import { facts } from '../../../registry/src/testing/fixture.ts';
