@@ -8,10 +8,10 @@ import {
   templateOrName,
   withoutSurgePrefix,
 } from '@muster/core';
-import type { ClusterSnapshot, Unit } from '@muster/core';
+import type { Assignment, ClusterSnapshot, Unit } from '@muster/core';
 import { blueGreenStageIn, isOnStandby } from '../changes/blue-green.ts';
 import { instancesOf } from '../changes/members.ts';
-import { holderOf, reportedState } from '../hosts/unit-status.ts';
+import { holderOf, isRunning, reportedState } from '../hosts/unit-status.ts';
 import type { CopyAddressFields } from '../model/copy-address.ts';
 import type { Model } from '../model/model.ts';
 
@@ -35,12 +35,13 @@ export class StandbyMarker {
     const group = templateOrName(withoutSurgePrefix(unit));
     const serving = this.#serving.get(group) ?? servingVersions(this.#model, group);
     this.#serving.set(group, serving);
-    const hash =
-      reportedState(this.#model, unit, machine)?.hash ??
-      snapshot.assignments.get(unit)?.get(machine)?.hash ??
-      '';
-    const version = isSurgeName(unit) ? surgeSourceHash(snapshot.files.get(hash)) : hash;
-    return serving.has(version ?? '') ? address : { ...address, isStandby: true };
+    const assigned = snapshot.assignments.get(unit)?.get(machine)?.hash;
+    const running = reportedState(this.#model, unit, machine)?.hash ?? assigned ?? '';
+    // The assigned file counts too, or `servingVersions` would take it for one that serves.
+    const serves = [running, assigned ?? running].every((hash) =>
+      serving.has(isSurgeName(unit) ? (surgeSourceHash(snapshot.files.get(hash)) ?? '') : hash),
+    );
+    return serves ? address : { ...address, isStandby: true };
   }
 }
 
@@ -71,9 +72,17 @@ function servingVersions(model: Model, group: string): ReadonlySet<string> {
       .filter(({ hash }) => hash !== target || !stages.has('starting'));
     // An instance that has missed an update, or was rolled back, does not bring its version back.
     const active = copies.filter((copy) => !isOnStandby(snapshot, copy));
-    return (active.length > 0 ? active : copies).map(({ hash }) => hash);
+    return active.length > 0 ? active.map(({ hash }) => hash) : commonestVersion(model, copies);
   });
   return new Set(versions);
+}
+
+/** Returns the one hash that most running copies have, or most copies if none runs. */
+function commonestVersion(model: Model, copies: readonly Assignment[]): string[] {
+  const running = copies.filter(({ unit, machine }) => isRunning(model, unit, machine));
+  const groups = groupBy(running.length > 0 ? running : copies, ({ hash }) => hash);
+  const [largest] = [...groups].sort(([, a], [, b]) => b.length - a.length);
+  return largest === undefined ? [] : [largest[0]];
 }
 
 function isAboutToBePruned(snapshot: ClusterSnapshot, unit: Unit): boolean {

@@ -36,13 +36,12 @@ export function blueGreenStageIn(
   return requests?.find(({ id }) => id === rolling?.id)?.stage;
 }
 
-/** Whether the copy's address keeps requests away from it. A copy without one gets none either. */
-export function isOnStandby(
-  { addresses }: ClusterSnapshot,
-  { unit, machine }: Assignment,
-): boolean {
-  const address = addresses.get(unit)?.get(machine);
-  return address === undefined || address.isStandby === true;
+/**
+ * Whether the instance has no address that is meant to get requests. The addresses on all machines
+ * count, because the holder of a moving instance has none until it is up.
+ */
+export function isOnStandby({ addresses }: ClusterSnapshot, { unit }: Assignment): boolean {
+  return [...(addresses.get(unit)?.values() ?? [])].every(({ isStandby }) => isStandby === true);
 }
 
 /** Returns the record's requests, each with the next stage of its blue-green update. */
