@@ -116,6 +116,7 @@ class View {
         this.#listeners.add(listener);
         return () => this.#listeners.delete(listener);
       },
+      hasMachineChanged: () => false,
       changed: () => {
         const changed = {
           isAll: this.#part === 'all',

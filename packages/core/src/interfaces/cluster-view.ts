@@ -132,6 +132,8 @@ export interface ClusterView {
    * returns `isAll`.
    */
   changed(): ChangedRecords;
+  /** Whether the next call of `changed` will include this machine. */
+  hasMachineChanged(id: string): boolean;
   close(): Promise<void>;
 }
 

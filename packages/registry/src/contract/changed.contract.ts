@@ -54,6 +54,7 @@ export function describeChangedContract(name: string, make: () => Promise<StoreF
       ]);
       await a.units.writeSettings({ machine: 'c', metadata: { zone: 'x' } }, 0);
       await until('everything in the view', () => view.snapshot().settings.has('c'));
+      expect(['a', 'b'].map((id) => view.hasMachineChanged(id))).toEqual([false, true]);
       const there = new Map([['one.service', new Set(['b'])]]);
       expect(view.changed()).toEqual({
         ...nothingChanged,

@@ -19,6 +19,10 @@ export class ChangedKeys {
     return taken;
   }
 
+  hasMachine(id: string): boolean {
+    return this.#changed.isAll || this.#changed.machines.has(id);
+  }
+
   /** Marks all records as changed, because the cluster is being read again from the start. */
   addAll(): void {
     this.#changed = noChanges(true);

@@ -76,6 +76,7 @@ export class SharedClusterView {
         if (collector === null) this.#collectors.add((collector = new ChangedKeys()));
         return collector.take();
       },
+      hasMachineChanged: (id) => collector?.hasMachine(id) ?? true,
       close: () => {
         for (const unsubscribe of subscriptions) unsubscribe();
         if (collector !== null) this.#collectors.delete(collector);

@@ -94,6 +94,7 @@ test('compaction keeps revisions for the configured time, even if that changes',
       refresh: () => Promise.reject(new Error('not asked for')),
       atLeast: () => Promise.reject(new Error('not asked for')),
       onChange: () => () => undefined,
+      hasMachineChanged: () => false,
       changed: () => {
         throw new Error('not asked for');
       },

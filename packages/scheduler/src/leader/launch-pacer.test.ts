@@ -17,7 +17,11 @@ function setUp(machines: number, commitMs = 0) {
     await clock.sleep(commitMs, signal);
     return changes.map(() => 'committed');
   };
-  const view = { snapshot: () => cluster.snapshot(), onChange: () => () => undefined };
+  const changed = new Set<string>();
+  const view = {
+    snapshot: () => cluster.snapshot(),
+    hasMachineChanged: (id: string) => changed.has(id),
+  };
   const leadership = { commit, extendLease: () => Promise.resolve() };
   const pacer = new LaunchPacer({ view, leadership, clock, signal });
   const report = (more: Partial<LivenessReport> = {}): LivenessReport => {
@@ -37,7 +41,7 @@ function setUp(machines: number, commitMs = 0) {
     launch(count);
     return cluster.plan().changes;
   };
-  return { cluster, clock, pacer, report, sentAt, launch, gatheredUntil, changesOf };
+  return { cluster, changed, clock, pacer, report, sentAt, launch, gatheredUntil, changesOf };
 }
 
 test.each([
@@ -84,17 +88,14 @@ test.each([
 });
 
 test('a failover has no pauses, and ends when one of its machines was back', async () => {
-  const { cluster, clock, pacer, report, sentAt, launch } = setUp(2, 500);
+  const { cluster, changed, clock, pacer, report, sentAt, launch } = setUp(2, 500);
   launch(800);
   cluster.applyPlan();
   const { changes } = cluster.lose('m1').plan();
   pacer.planned(report(), { changes, wakeAt: null });
   const results = pacer.commit(changes);
-  clock.after(700, () => {
-    cluster.machine('m1');
-    pacer.notePresence();
-    cluster.lose('m1');
-  });
+  // No snapshot shows the machine, as when its return and its loss arrive in one response.
+  clock.after(700, () => void changed.add('m1'));
   await clock.advance(10_000);
   expect([changes.length, (await results).length, sentAt]).toEqual([400, 240, [0, 500]]);
   expect(await pacer.commit(changes)).toEqual([]);

@@ -5,7 +5,7 @@ import { maxPlanChanges } from '../placement/plan.ts';
 import type { Plan } from '../placement/plan.ts';
 
 interface LaunchContext {
-  readonly view: Pick<ClusterView, 'snapshot' | 'onChange'>;
+  readonly view: Pick<ClusterView, 'snapshot' | 'hasMachineChanged'>;
   readonly leadership: Pick<Leadership, 'commit' | 'extendLease'>;
   readonly clock: Clock;
   readonly signal: AbortSignal;
@@ -46,9 +46,6 @@ export class LaunchPacer {
   /** The number of units in the last plan. Infinity makes no unit count as new. */
   #units = Infinity;
   #present: readonly string[] = [];
-  #absent: readonly string[] = [];
-  /** These absent machines have returned since the plan. A commit cannot detect a second loss. */
-  readonly #back = new Set<string>();
   #commitMs = Infinity;
   #isTrickling = false;
   /** When the units of an absent machine may have to move, in boot-clock ms. */
@@ -66,20 +63,12 @@ export class LaunchPacer {
     this.#units = isFull ? Infinity : snapshot.units.size;
     this.#isTrickling = isFull && max === trickle.changes;
     this.#present = [...snapshot.machines.keys()];
-    this.#absent = [...absent];
-    this.#back.clear();
     // In a later plan, other units could take the room that followers need beside their peers.
     this.#commitMs = changes.some(({ unit }) => affinity.of(unit).length > 0)
       ? Infinity
       : maxCommitMs;
     const at = Math.min(wakeAt ?? Infinity, report.wakeAt ?? Infinity);
     this.#failoverAt = absent.size === 0 ? Infinity : at;
-  }
-
-  /** Call this on each change of the view. */
-  notePresence(): void {
-    const machines = this.#absent.length > 0 ? snapshotOrNull(this.#context.view)?.machines : null;
-    for (const id of this.#absent) if (machines?.has(id) === true) this.#back.add(id);
   }
 
   /**
@@ -106,14 +95,16 @@ export class LaunchPacer {
    * @returns the results of the first changes; the others are left to the next plan
    */
   async commit(changes: readonly PlacementChange[]): Promise<CommitResult[]> {
-    const { leadership, clock, signal } = this.#context;
+    const { view, leadership, clock, signal } = this.#context;
     const end = clock.monotonic() + this.#commitMs;
     const lastUrgent = changes.findLastIndex(({ whileAbsent }) => whileAbsent !== undefined);
     const results: CommitResult[] = [];
     while (!signal.aborted) {
       const sentAt = clock.monotonic();
       const part = changes.slice(results.length, results.length + changesPerCommit);
-      if (part.some(({ whileAbsent }) => whileAbsent?.some((id) => this.#back.has(id)))) break;
+      // A machine may have been back since the plan. If it is absent again, etcd would not notice.
+      const absent = part.flatMap(({ whileAbsent = [] }) => whileAbsent);
+      if (absent.some((id) => view.hasMachineChanged(id))) break;
       results.push(...(await leadership.commit(part)));
       if (results.length >= changes.length) break;
       if (results.length <= lastUrgent) continue;

@@ -60,6 +60,7 @@ async function lead(
         silentSince: () => null,
         onChange: () => () => undefined,
         changed: () => finder.changed(),
+        hasMachineChanged: () => false,
         close: () => Promise.resolve(),
       }),
     contact: { unbrokenSince: () => -60_000, answeredAt: () => clock.monotonic() },

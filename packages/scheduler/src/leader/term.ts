@@ -142,10 +142,7 @@ export class LeaderTerm {
   async run(): Promise<void> {
     const { view, leadership, signal, whileLeading } = this.#context;
     const { compactMs } = this.#shared;
-    const unsubscribe = view.onChange(() => {
-      this.#launches.notePresence();
-      this.#loop.kick();
-    });
+    const unsubscribe = view.onChange(() => this.#loop.kick());
     await Promise.all([
       whileLeading?.({ view, leadership }, signal) ?? Promise.resolve(),
       this.#loop.run(signal),
