@@ -65,3 +65,19 @@ test('new units do not join the groups of a failover', () => {
   );
   expect(new Set(orderChangesForCommit(changes).slice(0, 4))).toEqual(new Set(changes.slice(0, 4)));
 });
+
+test('a failover goes before destroyed units, except those on the machines that it uses', () => {
+  const destroyed = Array.from({ length: 40 }, (_, i) => ({
+    ...change('update', '', i),
+    unitRevision: 0,
+    assign: [],
+    withdraw: [{ machine: `m${i}`, reason: '' }],
+  }));
+  const [failover, launch] = [change('failover', 'm39', 40), change('new', 'm0', 41)];
+  expect(orderChangesForCommit([...destroyed, failover, launch])).toEqual([
+    destroyed[39],
+    failover,
+    ...destroyed.slice(0, 39),
+    launch,
+  ]);
+});

@@ -7,13 +7,14 @@ const unitsInARow = 16;
 
 /**
  * Groups the new units of each machine, so that they arrive in fewer transactions and its agent
- * needs fewer passes. The changes that concern one present machine keep their order, and nothing
- * overtakes a change that does more than give a unit to one machine.
+ * needs fewer passes. The changes that concern one present machine keep their order. Only a
+ * failover overtakes a change that does more than give a unit to one machine.
  */
 export function orderChangesForCommit(
-  changes: readonly PlacementChange[],
+  planned: readonly PlacementChange[],
 ): readonly PlacementChange[] {
-  if (changes.length <= fewChanges) return changes;
+  if (planned.length <= fewChanges) return planned;
+  const changes = withFailoverFirst(planned);
   const groups: PlacementChange[][] = [];
   /** Maps each machine to its latest group. */
   const open = new Map<string, PlacementChange[]>();
@@ -33,6 +34,21 @@ export function orderChangesForCommit(
     else open.set(machine, begun);
   }
   return groups.flat();
+}
+
+/** Moves the changes of destroyed units behind a failover, unless it needs their machines. */
+function withFailoverFirst(changes: readonly PlacementChange[]): readonly PlacementChange[] {
+  const end = changes.findLastIndex(({ whileAbsent }) => whileAbsent !== undefined) + 1;
+  const head = changes.slice(0, end);
+  const machinesOf = ({ assign, withdraw }: PlacementChange): string[] =>
+    [...assign, ...withdraw].map(({ machine }) => machine);
+  const isDestroyed = ({ unitRevision, whileAbsent }: PlacementChange): boolean =>
+    unitRevision === 0 && whileAbsent === undefined;
+  const needed = new Set(head.filter((change) => !isDestroyed(change)).flatMap(machinesOf));
+  const mayWait = (change: PlacementChange): boolean =>
+    isDestroyed(change) && !machinesOf(change).some((machine) => needed.has(machine));
+  const first = head.filter((change) => !mayWait(change));
+  return [...first, ...head.filter(mayWait), ...changes.slice(end)];
 }
 
 /** Returns the machine that newly gets the unit, unless another present machine is affected. */
