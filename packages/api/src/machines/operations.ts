@@ -88,7 +88,7 @@ export const machineOperations = {
       summary: 'Returns what `musterctl move --with-data` has to move, or why it cannot.',
       query: dataMoveQuery,
       responses: { 200: moves.dataMovePlanResponse },
-      errors: ['not-found', 'not-now'],
+      errors: ['not-found', 'not-now', 'older-version'],
     },
   },
   '/v1/homes': {

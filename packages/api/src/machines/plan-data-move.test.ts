@@ -51,6 +51,13 @@ test('the plan has the followers, and the outermost state directories of all tha
   });
 });
 
+test('an older musterd in the cluster prevents the move', async () => {
+  await run(db, 'StateDirectory=db');
+  api.cluster.addMachine('c'.repeat(32), null, { recordVersion: 12 });
+  await client.movesAfter(api.cluster.store.revision - 1);
+  expect(await plan()).toMatchObject({ error: { code: 'older-version' } });
+});
+
 test.each([
   ['StateDirectory=db', '', 'it lacks Sticky=yes'],
   ['', 'Sticky=yes', 'it has no StateDirectory='],

@@ -8,6 +8,7 @@ import {
 import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
 import { noteAgainstHome } from '@muster/core/recovery';
 import type { DataMovePlanBody } from '@muster/protocol';
+import { assertFeatureSupported } from '../http/assert-supported.ts';
 import { HttpError } from '../http/http-error.ts';
 import { jobsRunAgainByMove } from './move-unit.ts';
 
@@ -25,6 +26,7 @@ export function planDataMove(
   const factsOf = (unit: string) =>
     unitFactsIn(snapshot, unit, snapshot.units.get(unit)?.hash ?? '');
   if (!snapshot.units.has(name)) throw new NotFoundError(`unit "${name}" does not exist`);
+  assertFeatureSupported(snapshot, 'dataMoves');
   if (!factsOf(name).isSticky)
     throw refusal('it lacks Sticky=yes; add that, or name the sticky unit that it follows');
   const [holder] = holderAssignmentsOf(snapshot, name);

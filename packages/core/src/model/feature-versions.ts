@@ -27,6 +27,7 @@ const firstVersions = {
   assets: 14,
   routeSettings: 15,
   largeEtcd: 15,
+  dataMoves: 15,
 } as const;
 
 export type VersionedFeature = keyof typeof firstVersions;
