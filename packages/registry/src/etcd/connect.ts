@@ -5,6 +5,7 @@ import { Etcd3, GRPCResourceExhastedError, isRecoverableError } from 'etcd3';
 import type { IOptions } from 'etcd3';
 import { realTimer, withTimeout } from '@muster/core';
 import { isAuthRevisionOutdated, TransportError } from './etcd-errors.ts';
+import { MemberTimeouts } from './member-timeouts.ts';
 import { withRawMessages } from './raw-calls.ts';
 import { disableSniForIps } from './server-names.ts';
 
@@ -17,9 +18,6 @@ export interface EtcdTls {
   readonly serverName?: string;
 }
 
-/** The timeout of a gRPC call that is not a stream. */
-export const callDeadlineMs = 2000;
-
 /**
  * Returns a client of one member. It connects with its first call. With several members, etcd3
  * would send each call to a random one, also to one that is dead.
@@ -30,6 +28,7 @@ export function connectEtcdMember(
   endpoint: string,
   tls: EtcdTls | undefined,
   generation: number,
+  timeouts = new MemberTimeouts(),
 ): Etcd3 {
   const client = new Etcd3({
     hosts: endpoint,
@@ -38,7 +37,8 @@ export function connectEtcdMember(
       'grpc.primary_user_agent': `muster/${generation}`,
       // etcd closes connections that ping more often than every 5 s.
       'grpc.keepalive_time_ms': 6000,
-      'grpc.keepalive_timeout_ms': 2000,
+      // A slow etcd must not lose its connections, because new handshakes would slow it further.
+      'grpc.keepalive_timeout_ms': 5000,
       'grpc.keepalive_permit_without_calls': 0,
       'grpc.initial_reconnect_backoff_ms': 100,
       'grpc.max_reconnect_backoff_ms': 1000,
@@ -54,7 +54,7 @@ export function connectEtcdMember(
       callInvocationTransformer: withRawMessages,
     },
     defaultCallOptions: (context) =>
-      context.isStream ? {} : { deadline: Date.now() + callDeadlineMs },
+      context.isStream ? {} : { deadline: Date.now() + timeouts.callMs },
     faultHandling: {
       // etcd3's default circuit breaker would refuse all calls for 5 s, even if etcd is back.
       host: () => keepConnection,

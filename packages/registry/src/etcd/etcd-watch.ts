@@ -50,7 +50,7 @@ export class EtcdWatch implements Watch {
     this.#options = options;
     const { client, onOpenTimeout, openWithinMs } = options;
     this.#watchdog = setTimeout(() => {
-      this.#fail(new Error(`it was not opened within ${openWithinMs / 1000} s`));
+      this.#fail(new Error(`it was not opened within ${Math.round(openWithinMs / 1000)} s`));
       onOpenTimeout();
     }, openWithinMs);
     client.watch({ interceptors: [requireLeaderMetadata] }).then(

@@ -5,6 +5,9 @@ import type { LeaseRenewal } from '../store/store.ts';
 
 type GrpcStream = Awaited<ReturnType<Etcd3['leaseClient']['leaseKeepAlive']>>;
 
+/** A slow etcd gets each renewal twice, and new streams for that would keep it slow. */
+const maxIdle = 2;
+
 /**
  * Sends lease keepalives to one member of etcd. Opening a stream costs more than a keepalive, so a
  * stream is reused after a response. Each stream carries one keepalive at a time, so none is
@@ -12,7 +15,7 @@ type GrpcStream = Awaited<ReturnType<Etcd3['leaseClient']['leaseKeepAlive']>>;
  */
 export class LeaseKeepaliveStreams {
   readonly #client: Etcd3;
-  #idle: KeepaliveStream | null = null;
+  #idle: KeepaliveStream[] = [];
   #isClosed = false;
 
   constructor(client: Etcd3) {
@@ -20,12 +23,13 @@ export class LeaseKeepaliveStreams {
   }
 
   async renew(lease: string, limitMs: number): Promise<LeaseRenewal> {
+    this.#idle = this.#idle.filter(({ isOpen }) => isOpen);
     const stream =
-      this.#takeIdle() ?? new KeepaliveStream(await this.#client.leaseClient.leaseKeepAlive());
+      this.#idle.pop() ?? new KeepaliveStream(await this.#client.leaseClient.leaseKeepAlive());
     try {
       const { TTL, header } = await rejectAfter(limitMs, stream.send(lease));
-      if (this.#isClosed || this.#idle !== null) stream.close();
-      else this.#idle = stream;
+      if (this.#isClosed || this.#idle.length >= maxIdle) stream.close();
+      else this.#idle.push(stream);
       return {
         ttlSeconds: Number(TTL),
         revision: revisionFromInt64(header.revision),
@@ -38,16 +42,10 @@ export class LeaseKeepaliveStreams {
     }
   }
 
-  /** Closes the idle stream. Keepalives that are in flight continue. */
+  /** Closes the idle streams. Keepalives that are in flight continue. */
   close(): void {
     this.#isClosed = true;
-    this.#takeIdle()?.close();
-  }
-
-  #takeIdle(): KeepaliveStream | null {
-    const idle = this.#idle;
-    this.#idle = null;
-    return idle?.isOpen === true ? idle : null;
+    for (const stream of this.#idle.splice(0)) stream.close();
   }
 }
 

@@ -1,3 +1,4 @@
+import { createConnection } from 'node:net';
 import type { EtcdMember } from '@muster/core';
 import type { Etcd3, IMember } from 'etcd3';
 import type { MemberLocation, EtcdMemberDirectory } from '../store/store.ts';
@@ -151,6 +152,21 @@ export function isRemoteUrl(url: string): boolean {
 export function hostOfEndpoint(url: string): string {
   const [, bracketed, plain] = /^https?:\/\/(?:\[(.+)\]|([^:/]+))/.exec(url) ?? [];
   return bracketed ?? plain ?? 'localhost';
+}
+
+/** Whether the endpoint accepts a connection within a second. gRPC does not report that step. */
+export function acceptsConnections(endpoint: string): Promise<boolean> {
+  if (endpoint.startsWith('unix:')) return Promise.resolve(true);
+  const port = Number(/:(\d+)\/?$/.exec(endpoint)?.[1]);
+  if (!(port > 0 && port < 65_536)) return Promise.resolve(false);
+  return new Promise((resolve) => {
+    const socket = createConnection({ host: hostOfEndpoint(endpoint), port, timeout: 1000 });
+    const end = (isAccepted: boolean) => (): void => {
+      socket.destroy();
+      resolve(isAccepted);
+    };
+    socket.on('connect', end(true)).on('timeout', end(false)).on('error', end(false)).unref();
+  });
 }
 
 /** Formats a member id in hex, as etcdctl does. */

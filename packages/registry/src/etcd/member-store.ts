@@ -1,12 +1,14 @@
 import type { MusterError } from '@muster/core';
 import type { Etcd3 } from 'etcd3';
-import { callDeadlineMs, connectEtcdMember, rejectAfter } from './connect.ts';
+import { connectEtcdMember, rejectAfter } from './connect.ts';
 import type { EtcdTls } from './connect.ts';
 import { isConnectionRefused, translateEtcdError } from './etcd-errors.ts';
 import { rangeRequestBounds } from './etcd-messages.ts';
 import { EtcdWatch } from './etcd-watch.ts';
 import { LeaseKeepaliveStreams } from './keepalive-streams.ts';
 import { readRaftLogPosition } from './log-position.ts';
+import { acceptsConnections } from './member-probe.ts';
+import { maxCallMs, MemberTimeouts } from './member-timeouts.ts';
 import { sendTxn } from './raw-calls.ts';
 import type { MemberConnection } from '../store/member-choice.ts';
 import { CompactedError, MemberUnavailableError } from '../store/store.ts';
@@ -44,14 +46,12 @@ interface Connection {
  * they are times of the wall clock, which can be changed.
  */
 const deadlineSlackMs = 500;
-const watchOpenMs = 5000;
-/** A connection without any response for this long is replaced. */
-const maxSilenceMs = 5000;
 
 /** Talks to one member of a real etcd. It connects with the first call, and never retries. */
 export class SingleMemberStore implements MemberConnection {
   readonly endpoint: string;
   readonly #options: MemberStoreOptions;
+  readonly #timeouts = new MemberTimeouts();
   #connection: Connection | null = null;
   #generation = 0;
   #isClosed = false;
@@ -78,9 +78,9 @@ export class SingleMemberStore implements MemberConnection {
   }
 
   renewLease(lease: string, deadlineMs: number): Promise<LeaseRenewal> {
-    const renew = ({ keepalives }: Connection): Promise<LeaseRenewal> =>
-      keepalives.renew(lease, Math.max(1, Math.ceil(deadlineMs)));
-    return this.#call('renew a lease', renew, deadlineMs);
+    const limitMs = Math.max(1, Math.ceil(deadlineMs), this.#timeouts.minRenewalMs);
+    const renew = ({ keepalives }: Connection) => keepalives.renew(lease, limitMs);
+    return this.#call('renew a lease', renew, limitMs);
   }
 
   async leaseLeft(lease: string): Promise<LeaseTimeToLive | null> {
@@ -118,6 +118,7 @@ export class SingleMemberStore implements MemberConnection {
 
   watch(ranges: readonly WatchRange[], listener: WatchListener): Watch {
     const connection = this.#connect();
+    const began = performance.now();
     return new EtcdWatch({
       client: connection.client.watchClient,
       requests: ranges.map(({ range, from, withBefore = false }) => ({
@@ -127,12 +128,15 @@ export class SingleMemberStore implements MemberConnection {
         // With previous values, the events of many revisions can exceed the size of a message.
         fragment: withBefore,
       })),
-      openWithinMs: watchOpenMs,
+      openWithinMs: this.#timeouts.silenceMs,
       translate: (error) => this.#translate(connection, error, 'keep a watch open'),
       // gRPC does not notice a connection that was accepted but never responds.
-      onOpenTimeout: () => this.#drop(connection),
+      onOpenTimeout: () => {
+        connection.unansweredSince ??= began;
+      },
       onOpenChange: (isOpen) => {
         connection.openWatches += isOpen ? 1 : -1;
+        if (isOpen) connection.unansweredSince = null;
       },
       listener,
     });
@@ -145,18 +149,22 @@ export class SingleMemberStore implements MemberConnection {
   }
 
   /**
-   * Returns the connection, or a new one after a refusal or `maxSilenceMs` without a response. The
+   * Returns the connection, or a new one after a refusal or a long time without a response. The
    * kernel retransmits with backoff, so after an outage of 30 s it could take 30 s more to recover.
    */
   #connect(): Connection {
-    const old = this.#connection;
-    // An open watch shows that the connection works, so reconnecting would not help.
-    if (old?.openWatches === 0) {
+    const [old, timeouts] = [this.#connection, this.#timeouts];
+    if (old !== null) {
       const now = performance.now();
-      if (old.isRefused || now - (old.unansweredSince ?? now) >= maxSilenceMs) this.#drop(old);
+      const isSilent = now - (old.unansweredSince ?? now) >= timeouts.silenceMs;
+      // An open watch shows that the connection works, so reconnecting would not help.
+      if (old.openWatches > 0 || !(old.isRefused || isSilent) || this.#isClosed) return old;
+      disconnect(old);
+      this.#generation += 1;
+      if (old.isRefused) timeouts.reconnected(false);
+      else void acceptsConnections(this.endpoint).then((accepts) => timeouts.reconnected(accepts));
     }
-    if (this.#connection !== null) return this.#connection;
-    const client = connectEtcdMember(this.endpoint, this.#options.tls, this.#generation);
+    const client = connectEtcdMember(this.endpoint, this.#options.tls, this.#generation, timeouts);
     const keepalives = new LeaseKeepaliveStreams(client);
     this.#connection = {
       client,
@@ -169,17 +177,10 @@ export class SingleMemberStore implements MemberConnection {
     return this.#connection;
   }
 
-  #drop(connection: Connection): void {
-    if (this.#connection !== connection) return;
-    disconnect(connection);
-    this.#connection = null;
-    this.#generation += 1;
-  }
-
   async #call<T>(
     doing: string,
     call: (connection: Connection) => Promise<T>,
-    deadlineMs = callDeadlineMs,
+    deadlineMs = this.#timeouts.callMs,
   ): Promise<T> {
     const connection = this.#connect();
     const began = performance.now();
@@ -187,6 +188,8 @@ export class SingleMemberStore implements MemberConnection {
       const answer = await rejectAfter(deadlineMs + deadlineSlackMs, call(connection));
       connection.unansweredSince = null;
       connection.isRefused = false;
+      // A call with a longer deadline of its own, such as a defragmentation, is slow by nature.
+      if (deadlineMs <= maxCallMs) this.#timeouts.answered(performance.now() - began);
       return answer;
     } catch (cause) {
       const error = this.#translate(connection, cause, doing);

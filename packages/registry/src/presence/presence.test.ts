@@ -192,7 +192,7 @@ describe.each(['request', 'answer'] as const)('with the %s of renewals lost', (w
 
 test('the lease term begins when the answered renewal was sent', async () => {
   const clock = new VirtualClock({ turns: 1 });
-  const { store, sent } = behind(clock, { answerMs: 100, lost: { count: 2, what: 'answer' } });
+  const { store, sent } = behind(clock, { answerMs: 40, lost: { count: 2, what: 'answer' } });
   const registry = open(clock, store);
   const terms: number[] = [];
   registry.agent.onLease(({ sentAt }) => terms.push(sentAt));

@@ -16,6 +16,8 @@ import type {
 } from './store.ts';
 
 const maxAttempts = 3;
+/** An attempt that takes this long had the raised timeout of a slow member, and is the last. */
+const longAttemptMs = 3500;
 
 /**
  * Combines the members of etcd into one store. Every call goes to the member that `MemberSelector`
@@ -136,11 +138,14 @@ export class FailoverStore<M extends MemberConnection> implements Store {
   protected async call<T>(act: (member: M) => Promise<T>): Promise<T> {
     for (let attempt = 1; ; attempt += 1) {
       const member = this.choice.current;
+      const sentAt = this.#clock.monotonic();
       try {
         const hasAlternative = this.choice.all.length > 1 && attempt < maxAttempts;
         return await (hasAlternative ? this.#attempt(member, act) : act(member));
       } catch (error) {
-        if (!(await this.#mayRepeat(member, error, attempt))) throw error;
+        const isLast =
+          member === this.choice.current && this.#clock.monotonic() - sentAt > longAttemptMs;
+        if (!(await this.#mayRepeat(member, error, isLast ? maxAttempts : attempt))) throw error;
       }
     }
   }

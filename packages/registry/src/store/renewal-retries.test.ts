@@ -36,6 +36,7 @@ const never = Infinity;
 test.each<[string, Etcd[], number[]]>([
   ['a sudden silence gets all attempts', [5, never, never], [1, 5, 5]],
   ['a slow etcd gets fewer', [900, 900, 900, 1_500], [3, 3, 1, 2]],
+  ['so does one that is beginning to be slow', [150, 150, 900], [1, 1, 1]],
   ['one slow answer changes nothing', [900, never], [3, 5]],
   ['a slow member that dies is still passed over', [900, 900, never], [3, 3, 2]],
   [
@@ -47,3 +48,22 @@ test.each<[string, Etcd[], number[]]>([
 ])('%s', async (_, rounds, expected) => {
   expect(await attemptsWith(rounds)).toEqual(expected);
 });
+
+test.each([
+  [true, 2_020],
+  [false, 7_600],
+])(
+  'the store waits 6 s for a member; an urgent (%s) renewal ends at %i ms',
+  async (isUrgent, ms) => {
+    const [clock, { signal }] = [new VirtualClock(), new AbortController()];
+    const renewLease = async (): Promise<never> => {
+      await clock.sleep(6_000, signal);
+      throw new MemberUnavailableError('no answer');
+    };
+    const direct = new MemoryStore().connect('a');
+    const store = storeWithLeaseRetries(clock, { ...direct, renewLease }, signal, () => isUrgent);
+    const failedAt = store.renewLease('1', 2_000).catch(() => clock.monotonic());
+    await clock.advance(10_000);
+    expect(await failedAt).toBe(ms);
+  },
+);

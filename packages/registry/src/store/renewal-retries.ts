@@ -1,10 +1,16 @@
+import { withTimeout } from '@muster/core';
 import type { Clock } from '@muster/core';
 import { maxSendsPerRenewal } from './renewal-times.ts';
 import { sleepUntilAborted } from './sleep.ts';
+import { MemberUnavailableError } from './store.ts';
 import type { LeaseRenewal, Store } from './store.ts';
 
 /** An outage this long cannot be explained by an etcd election or a failover. */
 const longSilenceMs = 6000;
+/** The store's own error names the member, so it gets this long to arrive. */
+const slackMs = 20;
+/** The response times of a busy etcd vary by about this factor. */
+const tripsPerAttempt = 8;
 
 /**
  * Returns the same store, but an unanswered lease renewal is sent again while earlier attempts
@@ -32,7 +38,7 @@ export function storeWithLeaseRetries(
     const isLongSilent = beganAt - unansweredSince >= longSilenceMs;
     const attemptTimeoutMs = isLongSilent
       ? deadlineMs
-      : Math.min(deadlineMs / 2, 3 * Math.min(...trips));
+      : Math.min(deadlineMs / 2, tripsPerAttempt * Math.min(...trips));
     const sent: Promise<LeaseRenewal>[] = [];
     let dueAt = beganAt;
     let isAnswered = false;
@@ -57,7 +63,13 @@ export function storeWithLeaseRetries(
       if (answer !== null) return answer;
       if (closing.aborted) break;
     }
-    return Promise.any(sent).catch(({ errors }: AggregateError) => Promise.reject(errors[0]));
+    const last = Promise.any(sent).catch(({ errors }: AggregateError) => Promise.reject(errors[0]));
+    if (!isUrgent(lease)) return last;
+    // The store waits longer for a member that was slow, but that one may be lost by now.
+    const leftMs = Math.max(0, beganAt + deadlineMs - clock.monotonic());
+    const answer = await withTimeout(last, leftMs + slackMs, clock);
+    if (answer !== null) return answer;
+    throw new MemberUnavailableError(`etcd did not renew a lease within ${deadlineMs} ms`);
   };
   return {
     renewLease,
