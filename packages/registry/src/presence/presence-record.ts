@@ -8,6 +8,8 @@ import type { PresenceOptions, PresenceSession } from './presence-options.ts';
 export class OwnPresenceStore {
   /** The state of the operating system, which each write includes. Null if none was reported. */
   system: MachineOsStatus | null = null;
+  /** The duration of the quickest `read` in ms, which shows how far away etcd is. */
+  fastestReadMs = Infinity;
   readonly #options: PresenceOptions;
   /** Settles when the last call of `goDown` has its response. */
   #goingDown: Promise<unknown> = Promise.resolve();
@@ -23,9 +25,11 @@ export class OwnPresenceStore {
 
   /** Reads this machine's presence record. Returns null if there is none. */
   async read(): Promise<StoredPresence | null> {
-    const { store, keys, machineId, log } = this.#options;
+    const { store, keys, machineId, clock, log } = this.#options;
     const key = keys.machine(machineId);
+    const askedAt = clock.monotonic();
     const { gets } = await store.txn({ success: [get(singleKeyRange(key))] });
+    this.fastestReadMs = Math.min(this.fastestReadMs, clock.monotonic() - askedAt);
     const stored = gets[0]?.keys[0];
     if (stored === undefined) return null;
     const parsed = parsePresence(machineId, stored);

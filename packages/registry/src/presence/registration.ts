@@ -1,3 +1,4 @@
+import { readWhenPrompt } from './admission.ts';
 import { detectDuplicateMachine } from './duplicate-machine.ts';
 import type { LeaseListeners } from './lease-listeners.ts';
 import type { PresenceOptions, PresenceSession, RegisterOptions } from './presence-options.ts';
@@ -52,8 +53,8 @@ export async function registerOnNewLease(
   const { store, identity, keys, machineId, clock, log } = parts;
   // `resumeLease` has just checked the store, which takes four requests.
   await identity.ensure();
+  const present = await readWhenPrompt(parts, parts.record);
   const facts = parts.facts();
-  const present = await parts.record.read();
   const { bootId } = facts;
   // The machine has counted as absent, so its units may run elsewhere by now. Old copies with
   // `OnPartition=stop` must be stopped before the new lease could keep them running.
