@@ -136,8 +136,8 @@ class LazyWatch {
       ...options,
       contact: {
         onRevision: (listener) =>
-          contact.onRevision((revision) => {
-            if (this.#takeCheck()) listener(revision);
+          contact.onRevision((revision, tookMs) => {
+            if (this.#takeCheck()) listener(revision, tookMs);
           }),
       },
       ranges: this.#ranges,

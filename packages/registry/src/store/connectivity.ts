@@ -27,6 +27,9 @@ export function leaseElectionGraceMs(machineTtlMs: number): number {
   return Math.min(maxGapMs, machineTtlMs - 3000);
 }
 
+/** @param tookMs - how long the response with this revision has taken */
+type RevisionListener = (revision: Revision, tookMs: number) => void;
+
 /** Connectivity that a missed renewal has ended. It resumes if an etcd election was the cause. */
 interface Paused {
   readonly since: number;
@@ -55,7 +58,7 @@ export class ConnectivityTracker implements StoreConnectivity {
   #answeredAt: number | null = null;
   /** The last value passed to `onChange`. Null before the first response or failure. */
   #isUnbroken: boolean | null = null;
-  readonly #onRevision = new Set<(revision: Revision) => void>();
+  readonly #onRevision = new Set<RevisionListener>();
 
   /**
    * @param onChange - called with the first result, and whenever the store starts or stops
@@ -114,7 +117,7 @@ export class ConnectivityTracker implements StoreConnectivity {
   /**
    * Calls the listener with the store's revision after each response that has one, even the same.
    */
-  onRevision(listener: (revision: Revision) => void): Unsubscribe {
+  onRevision(listener: RevisionListener): Unsubscribe {
     this.#onRevision.add(listener);
     return () => this.#onRevision.delete(listener);
   }
@@ -139,9 +142,13 @@ export class ConnectivityTracker implements StoreConnectivity {
   }
 
   /** Like `record`, and passes the revision in the response to the listeners. */
-  async recordRevision<T extends { readonly revision: Revision }>(call: Promise<T>): Promise<T> {
+  async recordRevision<T extends { readonly revision: Revision }>(
+    call: Promise<T>,
+    sentAt = this.#clock.monotonic(),
+  ): Promise<T> {
     const value = await this.record(call);
-    for (const listener of this.#onRevision) listener(value.revision);
+    const tookMs = this.#clock.monotonic() - sentAt;
+    for (const listener of this.#onRevision) listener(value.revision, tookMs);
     return value;
   }
 
@@ -156,13 +163,14 @@ export class ConnectivityTracker implements StoreConnectivity {
   async recordRenewal(call: Promise<LeaseRenewal>): Promise<LeaseRenewal> {
     // Read the term now, as another lease's renewal may report a new one before this one fails.
     const raftTerm = this.#raftTerm;
+    const sentAt = this.#clock.monotonic();
     await call.catch((error: unknown) => {
       if (!(error instanceof MemberUnavailableError) || this.#isGraceOver()) return;
       if (this.#since !== null) this.#paused ??= { since: this.#since, raftTerm };
       this.#since = null;
       throw error;
     });
-    const renewal = await this.recordRevision(call);
+    const renewal = await this.recordRevision(call, sentAt);
     this.#renewed(renewal);
     return renewal;
   }

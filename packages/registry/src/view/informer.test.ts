@@ -103,7 +103,7 @@ test('the check of a silent range is postponed by an event in another, and by a 
     },
   };
   let now = 0;
-  let answer = (_revision: number): void => undefined;
+  let answer = (_revision: number, _tookMs?: number): void => undefined;
   const informer = informerOf(store, {
     ranges: [singleKeyRange(keys.cluster), singleKeyRange(keys.unit('a.service'))],
     apply: () => undefined,
@@ -111,7 +111,7 @@ test('the check of a silent range is postponed by an event in another, and by a 
     clock: { ...clock, monotonic: () => now },
     contact: {
       onRevision: (listener) => {
-        answer = listener;
+        answer = (revision, tookMs = 0) => listener(revision, tookMs);
         return () => undefined;
       },
     },
@@ -140,6 +140,15 @@ test('the check of a silent range is postponed by an event in another, and by a 
     return reads;
   });
   expect(later).toEqual([1, 1, 2]);
+
+  await until('the quick check', () => informer.completeTo === memory.revision);
+  memory.put('/muster/unit/other.service', 'once more');
+  const afterSlowResponses = [40_000, 64_000, 65_000].map((ms) => {
+    now = ms;
+    answer(memory.revision, 1_000);
+    return reads;
+  });
+  expect(afterSlowResponses).toEqual([2, 2, 3]);
   await informer.close();
 });
 
@@ -166,5 +175,37 @@ test('a watch that is behind but delivers causes no full read', async () => {
   }
   await Promise.all([informer.atLeast(memory.revision, 2_000), virtual.advance(2_000)]);
   expect(reads).toBe(1);
+  await informer.close();
+});
+
+test.each([
+  ['one slow response', [2_000], 0],
+  ['an etcd that recovers', [2_000, 2_000], 5_000],
+  ['an etcd that stays slow', [2_000, 2_000], 25_000],
+])('a full read after %s', async (_, responses, waitMs) => {
+  const memory = new MemoryStore();
+  const virtual = new VirtualClock();
+  let answer = (_revision: number, _tookMs: number): void => undefined;
+  const readAt: number[] = [];
+  const informer = informerOf(memory.connect('test'), {
+    ranges: [singleKeyRange(keys.cluster)],
+    apply: () => undefined,
+    backsOffWhenBusy: true,
+    clock: virtual,
+    onRead: () => readAt.push(virtual.monotonic()),
+    contact: {
+      onRevision: (listener) => {
+        answer = listener;
+        return () => undefined;
+      },
+    },
+  });
+  informer.start();
+  await until('it to be current', () => informer.syncedSince !== null);
+  for (const tookMs of responses) answer(memory.revision, tookMs);
+  if (waitMs === 5_000) virtual.after(4_900, () => answer(memory.revision, 5));
+  informer.resync();
+  await virtual.advance(30_000);
+  expect(readAt).toEqual([0, waitMs]);
   await informer.close();
 });

@@ -17,8 +17,8 @@ import type { KeyEvent, KeyRange, RangePage } from '../store/store.ts';
 import {
   newestKeyGetOp,
   isWatchStalled,
+  lagCheckPauseMs,
   matchesCachedRange,
-  nextLagCheckAt,
   updateWatchLag,
 } from './watch-lag.ts';
 import type { WatchLag } from './watch-lag.ts';
@@ -41,7 +41,7 @@ export interface InformerOptions extends Omit<WatchContext, 'keys'> {
    * together. It must not throw.
    */
   readonly apply: (changes: readonly KeyChange[]) => void;
-  /** Makes lag checks rarer while etcd is busy, for informers that every machine runs. */
+  /** Makes lag checks and full reads rarer while etcd is busy, for informers that every machine runs. */
   readonly backsOffWhenBusy?: boolean;
 }
 
@@ -61,6 +61,8 @@ const pageSize = 1000;
 const untrustedRetryMs = 5000;
 /** How long the event of a change may take to arrive after a read has shown the change. */
 const maxDelayMs = 1000;
+/** While responses take `responseMs`, a full read is postponed for up to `waitMs`. */
+const overload = { responseMs: 1000, waitMs: 25_000, pollMs: 250 };
 
 /**
  * Caches some key ranges, like a Kubernetes informer: it lists all keys at one revision and watches
@@ -89,6 +91,8 @@ export class Informer {
   #deliveredAt = -Infinity;
   /** No lag check starts before this monotonic time in ms. Infinity while a check is running. */
   #noCheckUntil = -Infinity;
+  /** The number of slow responses of the store in a row. */
+  #slowResponses = 0;
   #syncedSince: number | null = null;
   #endStream: (() => void) | null = null;
   #running: Promise<void> = Promise.resolve();
@@ -98,8 +102,8 @@ export class Informer {
   }
 
   start(): void {
-    const unsubscribe = this.#options.contact.onRevision((revision) =>
-      this.#onStoreRevision(revision),
+    const unsubscribe = this.#options.contact.onRevision((revision, tookMs) =>
+      this.#onStoreRevision(revision, tookMs),
     );
     this.#running = this.#run(this.#closing.signal).finally(unsubscribe);
   }
@@ -194,6 +198,7 @@ export class Informer {
     let failures = 0;
     while (!signal.aborted) {
       try {
+        if (this.#mustRead && this.#isStoreOverloaded()) await this.#waitWhileOverloaded(signal);
         if (this.#mustRead) await this.#tryRead();
         else await identity.verify();
         await this.#follow(signal);
@@ -216,6 +221,20 @@ export class Informer {
         await clock.sleep(pause, signal);
       }
     }
+  }
+
+  /** One slow response may have waited only for an election. */
+  #isStoreOverloaded(): boolean {
+    return this.#options.backsOffWhenBusy === true && this.#lastRead > 0 && this.#slowResponses > 1;
+  }
+
+  /** Late renewals make every machine read again, which would keep the renewals late. */
+  async #waitWhileOverloaded(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    const end = clock.monotonic() + overload.waitMs;
+    this.#setSynced(false);
+    while (!signal.aborted && this.#isStoreOverloaded() && clock.monotonic() < end)
+      await clock.sleep(overload.pollMs, signal);
   }
 
   #adaptTo(error: unknown): void {
@@ -333,29 +352,34 @@ export class Informer {
   }
 
   /** Checks whether the watch lags behind the revision that the store has just reported. */
-  #onStoreRevision(revision: Revision): void {
+  #onStoreRevision(revision: Revision, tookMs: number): void {
     const { clock, backsOffWhenBusy = false } = this.#options;
     const now = clock.monotonic();
+    this.#slowResponses = tookMs > overload.responseMs ? this.#slowResponses + 1 : 0;
     if (this.#next.length === 0 || this.#noCheckUntil === Infinity) return;
     this.#lag = updateWatchLag(this.#lag, { revision, completeTo: this.completeTo, now });
     if (now < this.#noCheckUntil || !isWatchStalled(this.#lag, now, this.#deliveredAt)) return;
+    if (backsOffWhenBusy && now < (this.#lag?.since ?? 0) + lagCheckPauseMs(tookMs)) return;
     this.#lag = null;
     this.#noCheckUntil = Infinity;
     void this.#checkForMissed().then((isCurrent) => {
-      this.#noCheckUntil =
-        isCurrent && backsOffWhenBusy ? nextLagCheckAt(now, clock.monotonic()) : now;
+      const end = clock.monotonic();
+      this.#noCheckUntil = isCurrent && backsOffWhenBusy ? end + lagCheckPauseMs(end - now) : now;
     });
   }
 
   /** Reads everything again if the watch has missed changes. Returns true if it was up to date. */
   async #checkForMissed(): Promise<boolean> {
     const { store, ranges, clock, log } = this.#options;
+    const askedAt = clock.monotonic();
     try {
       const { gets, revision } = await store.txn({ success: ranges.map(newestKeyGetOp) });
       const late = ranges.flatMap((_, i) => (this.#isCurrent(i, gets[i], revision) ? [] : [i]));
       if (late.length === 0) return true;
       const before = [...this.#next];
-      await clock.sleep(maxDelayMs, this.#closing.signal);
+      // The events of a slow etcd are late too, and a full read would slow it further.
+      const slowMs = lagCheckPauseMs(clock.monotonic() - askedAt) / 4;
+      await clock.sleep(maxDelayMs + slowMs, this.#closing.signal);
       const isWatchStalled = late.some((i) => this.#next[i] === before[i]);
       if (this.#closing.signal.aborted || !isWatchStalled) return false;
       log.warn({ revision }, 'a watch of etcd has missed changes: everything is read again');

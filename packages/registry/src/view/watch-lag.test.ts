@@ -1,4 +1,9 @@
-import { isWatchStalled, matchesCachedRange, nextLagCheckAt, updateWatchLag } from './watch-lag.ts';
+import {
+  isWatchStalled,
+  lagCheckPauseMs,
+  matchesCachedRange,
+  updateWatchLag,
+} from './watch-lag.ts';
 import type { WatchLag } from './watch-lag.ts';
 import { prefixRange } from '../store/store.ts';
 
@@ -60,7 +65,7 @@ test.each([
   [100, 10_000],
   [2_000, 25_000],
 ])('a check that etcd has answered in %d ms postpones the next by %d ms', (tookMs, pauseMs) => {
-  expect(nextLagCheckAt(9_000 - tookMs, 9_000)).toBe(9_000 + pauseMs);
+  expect(lagCheckPauseMs(tookMs)).toBe(pauseMs);
 });
 
 describe('the newest key and the count reveal each difference in a range', () => {

@@ -47,12 +47,11 @@ export function isWatchStalled(lag: WatchLag | null, now: number, deliveredAt: n
 }
 
 /**
- * Returns when to check for lag again after a check that found nothing. Each machine makes these
+ * Returns how long a check for lag waits after a response of this duration. Each machine makes these
  * checks while anything is written, so in a large cluster they must back off when etcd gets slow.
  */
-export function nextLagCheckAt(askedAt: number, answeredAt: number): number {
-  const lateMs = Math.max(0, answeredAt - askedAt - promptMs);
-  return answeredAt + Math.min(maxPauseMs, pausePerLateMs * lateMs);
+export function lagCheckPauseMs(tookMs: number): number {
+  return Math.min(maxPauseMs, pausePerLateMs * Math.max(0, tookMs - promptMs));
 }
 
 export function newestKeyGetOp(range: KeyRange): Get {
