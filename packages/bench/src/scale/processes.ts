@@ -14,7 +14,9 @@ export class SimulatorProcess {
   constructor(profileIn: string | null) {
     const profiling = profileIn === null ? [] : ['--cpu-prof', `--cpu-prof-dir=${profileIn}`];
     const program = join(__dirname, 'main.js');
-    this.#child = fork(program, ['--simulator'], { execArgv: profiling });
+    // With the default young generation, long collections would stop all its machines at once.
+    const execArgv = ['--min-semi-space-size=128', '--max-semi-space-size=128', ...profiling];
+    this.#child = fork(program, ['--simulator'], { execArgv });
   }
 
   get pid(): number {

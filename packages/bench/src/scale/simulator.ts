@@ -138,6 +138,8 @@ async function untilRegistered(machines: readonly SimulatedMachine[]): Promise<v
 /** Serves orders from the parent process until that ends. */
 export function serveSimulator(): void {
   setMaxListeners(0, never);
+  // gRPC records a stack trace for each call, and this process has the calls of hundreds of machines.
+  Error.stackTraceLimit = 0;
   const simulator = new Simulator();
   const answer = (message: Answer): void => void process.send?.(message);
   process.on('message', (order: Order) => {
