@@ -16,6 +16,7 @@ import {
 import type { KeyEvent, KeyRange, RangePage } from '../store/store.ts';
 import {
   newestKeyGetOp,
+  isCheckPostponed,
   isWatchStalled,
   lagCheckPauseMs,
   matchesCachedRange,
@@ -359,7 +360,7 @@ export class Informer {
     if (this.#next.length === 0 || this.#noCheckUntil === Infinity) return;
     this.#lag = updateWatchLag(this.#lag, { revision, completeTo: this.completeTo, now });
     if (now < this.#noCheckUntil || !isWatchStalled(this.#lag, now, this.#deliveredAt)) return;
-    if (backsOffWhenBusy && now < (this.#lag?.since ?? 0) + lagCheckPauseMs(tookMs)) return;
+    if (backsOffWhenBusy && isCheckPostponed(this.#lag, { revision, tookMs, now })) return;
     this.#lag = null;
     this.#noCheckUntil = Infinity;
     void this.#checkForMissed().then((isCurrent) => {

@@ -1,4 +1,5 @@
 import {
+  isCheckPostponed,
   isWatchStalled,
   lagCheckPauseMs,
   matchesCachedRange,
@@ -66,6 +67,15 @@ test.each([
   [2_000, 25_000],
 ])('a check that etcd has answered in %d ms postpones the next by %d ms', (tookMs, pauseMs) => {
   expect(lagCheckPauseMs(tookMs)).toBe(pauseMs);
+});
+
+test.each([
+  ['a few writes', { revision: 500, tookMs: 5, now: 5_000 }, false],
+  ['many writes', { revision: 1_000, tookMs: 5, now: 5_000 }, true],
+  ['a slow response', { revision: 2, tookMs: 200, now: 24_000 }, true],
+  ['25 s of both', { revision: 9_000, tookMs: 2_000, now: 25_000 }, false],
+])('a check is postponed only for a while: %s', (_, response, isPostponed) => {
+  expect(isCheckPostponed({ revision: 1, since: 0 }, response)).toBe(isPostponed);
 });
 
 describe('the newest key and the count reveal each difference in a range', () => {

@@ -26,6 +26,8 @@ const maxLagMs = 15_000;
 const promptMs = 50;
 /** Pause per ms of etcd's delay. The maximum is reached well before lease renewals time out. */
 const pausePerLateMs = 200;
+/** With more than 100 writes a second, the pause grows faster than time passes. */
+const pausePerWriteMs = 10;
 const maxPauseMs = 25_000;
 
 /** Returns the watch's lag after another response of the store, or null if it does not lag. */
@@ -52,6 +54,16 @@ export function isWatchStalled(lag: WatchLag | null, now: number, deliveredAt: n
  */
 export function lagCheckPauseMs(tookMs: number): number {
   return Math.min(maxPauseMs, pausePerLateMs * Math.max(0, tookMs - promptMs));
+}
+
+/** Whether the check of a lagging watch has to wait, because etcd is slow or has many writes. */
+export function isCheckPostponed(
+  lag: WatchLag | null,
+  { revision, tookMs, now }: Pick<WatchProgress, 'revision' | 'now'> & { readonly tookMs: number },
+): boolean {
+  if (lag === null) return false;
+  const forWritesMs = Math.min(maxPauseMs, pausePerWriteMs * (revision - lag.revision));
+  return now - lag.since < Math.max(forWritesMs, lagCheckPauseMs(tookMs));
 }
 
 export function newestKeyGetOp(range: KeyRange): Get {
