@@ -191,13 +191,14 @@ export class EtcdAgentRegistry implements AgentRegistry {
 
   /**
    * Reads everything again after a gap in the lease renewals, because a watch may deliver the
-   * changes from that gap one by one.
+   * changes from that gap one by one. If an overloaded etcd has caused the gap, all machines have
+   * one, and their reads would cause the next.
    */
   #onTerm(term: LeaseTerm): void {
     const before = this.#term;
     this.#term = term;
     if (before !== null && !hasLease(before, term.sentAt))
-      this.#requiredRead = this.#informer.resync();
+      this.#requiredRead = this.#informer.resync({ mayWait: true });
   }
 
   #isBehind(): boolean {

@@ -78,7 +78,7 @@ export class SingleMemberStore implements MemberConnection {
   }
 
   renewLease(lease: string, deadlineMs: number): Promise<LeaseRenewal> {
-    const limitMs = Math.max(1, Math.ceil(deadlineMs), this.#timeouts.minRenewalMs);
+    const limitMs = this.#timeouts.renewalMs(Math.max(1, deadlineMs));
     const renew = ({ keepalives }: Connection) => keepalives.renew(lease, limitMs);
     return this.#call('renew a lease', renew, limitMs);
   }

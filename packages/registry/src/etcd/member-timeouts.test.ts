@@ -22,13 +22,14 @@ test.each([
 });
 
 test.each([
-  [1_500, 2_000],
-  [2_000, 4_000],
-  [9_000, 6_000],
-])('after a response in %i ms, a renewal gets at least %i ms', (tookMs, renewalMs) => {
+  [1_500, 2_000, 2_000],
+  [2_000, 2_000, 4_000],
+  [9_000, 2_000, 6_000],
+  [9_000, 1_000, 3_000],
+])('after a response in %i ms, a renewal of %i ms gets %i ms', (tookMs, usualMs, renewalMs) => {
   const timeouts = new MemberTimeouts();
   timeouts.answered(tookMs);
-  expect(timeouts.minRenewalMs).toBe(renewalMs);
+  expect(timeouts.renewalMs(usualMs)).toBe(renewalMs);
 });
 
 test('each connection that a silent member accepts gets twice the time', () => {

@@ -17,11 +17,12 @@ export class MemberTimeouts {
   }
 
   /**
-   * The shortest timeout of a lease renewal. It grows later than that of a call, because after an
+   * Returns the timeout of a lease renewal. It grows later than that of a call, because after an
    * election the next renewal must not wait long for a member that is lost.
+   * @param usualMs - at most a quarter of the lease's TTL
    */
-  get minRenewalMs(): number {
-    return this.callMs - 2 * usualCallMs;
+  renewalMs(usualMs: number): number {
+    return clamp(this.callMs - 2 * usualCallMs, Math.ceil(usualMs), Math.ceil(3 * usualMs));
   }
 
   /** A connection without any response for this long is replaced. */

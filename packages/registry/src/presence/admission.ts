@@ -5,29 +5,47 @@ import type { Clock } from '@muster/core';
 const lateMs = 500;
 /** That limit grows by this share of the time spent waiting, as etcd may stay slow. */
 const growth = 0.01;
-/** The leader waits for longer than this after each machine that returns. */
+/** When many machines are absent, the leader waits 10 s by default after each one that returns. */
 const maxPauseMs = 8_000;
 
+interface TimedRecord<T> {
+  read(): Promise<T>;
+  /** The durations of the last and of the fastest `read`, in ms. */
+  readonly readMs: { readonly last: number; readonly fastest: number };
+}
+
 /**
- * Repeats a read until etcd answers it promptly, so that machines register in turn after an outage.
- * etcd refuses renewals while it is a second behind with its writes. If all machines registered and
- * wrote their states at once, they would lose their new leases again and again.
+ * Lets machines register in turn after an outage. etcd refuses renewals while it is a second behind
+ * with its writes. If all machines registered and wrote their states at once, they would lose their
+ * new leases again and again.
  */
-export async function readWhenPrompt<T>(
-  { clock, closing }: { readonly clock: Clock; readonly closing: AbortSignal },
-  record: { readonly fastestReadMs: number; read(): Promise<T> },
-): Promise<T> {
-  const beganAt = clock.monotonic();
-  for (let attempt = 1; !closing.aborted; attempt += 1) {
-    const askedAt = clock.monotonic();
-    const result = await record.read();
-    const tookMs = clock.monotonic() - askedAt;
-    if (tookMs <= record.fastestReadMs + lateMs + growth * (askedAt - beganAt)) return result;
-    // The first read may have waited only for an election.
-    if (attempt === 1) continue;
-    // The last digits of the duration differ between machines, and spread their next reads.
-    const spread = 0.5 + (tookMs % 10) / 20;
-    await clock.sleep(spread * Math.min(maxPauseMs, 6 * tookMs), closing);
+export class RegistrationAdmission {
+  readonly #clock: Clock;
+  readonly #closing: AbortSignal;
+  /** When the wait began. A read that fails does not end it. */
+  #since: number | null = null;
+
+  constructor(clock: Clock, closing: AbortSignal) {
+    this.#clock = clock;
+    this.#closing = closing;
   }
-  throw new StoreUnavailableError('the registry was closed while this machine waited to register');
+
+  /** Reads the record again until etcd answers promptly. @param first - the last read's result */
+  async wait<T>(record: TimedRecord<T>, first: T): Promise<T> {
+    const [clock, closing] = [this.#clock, this.#closing];
+    const since = (this.#since ??= clock.monotonic());
+    let result = first;
+    for (let attempt = 1; ; attempt += 1) {
+      const { last, fastest } = record.readMs;
+      if (last <= fastest + lateMs + growth * (clock.monotonic() - since)) break;
+      // The last digits of the duration differ between machines, and spread their next reads.
+      const spread = 0.5 + (last % 10) / 20;
+      // The first read may have waited only for an election.
+      if (attempt > 1) await clock.sleep(spread * Math.min(maxPauseMs, 6 * last), closing);
+      if (closing.aborted) throw new StoreUnavailableError('the registry was closed');
+      result = await record.read();
+    }
+    this.#since = null;
+    return result;
+  }
 }

@@ -8,8 +8,8 @@ import type { PresenceOptions, PresenceSession } from './presence-options.ts';
 export class OwnPresenceStore {
   /** The state of the operating system, which each write includes. Null if none was reported. */
   system: MachineOsStatus | null = null;
-  /** The duration of the quickest `read` in ms, which shows how far away etcd is. */
-  fastestReadMs = Infinity;
+  /** The durations of `read`. The fastest one shows how far away etcd is. */
+  readMs = { last: 0, fastest: Infinity };
   readonly #options: PresenceOptions;
   /** Settles when the last call of `goDown` has its response. */
   #goingDown: Promise<unknown> = Promise.resolve();
@@ -29,7 +29,8 @@ export class OwnPresenceStore {
     const key = keys.machine(machineId);
     const askedAt = clock.monotonic();
     const { gets } = await store.txn({ success: [get(singleKeyRange(key))] });
-    this.fastestReadMs = Math.min(this.fastestReadMs, clock.monotonic() - askedAt);
+    const last = clock.monotonic() - askedAt;
+    this.readMs = { last, fastest: Math.min(this.readMs.fastest, last) };
     const stored = gets[0]?.keys[0];
     if (stored === undefined) return null;
     const parsed = parsePresence(machineId, stored);

@@ -285,3 +285,22 @@ test('a longer outage ends the attempts', async () => {
   expect(await parked).toBeInstanceOf(StoreUnavailableError);
   await close(clock, registry);
 });
+
+test('a machine that has lost its lease registers again when etcd is no longer overloaded', async () => {
+  const clock = new VirtualClock({ turns: 1 });
+  const direct = memory(clock);
+  let txnMs = 0;
+  const txn: Store['txn'] = async (request) => {
+    if (txnMs > 0) await clock.sleep(txnMs, never);
+    return direct.txn(request);
+  };
+  const registry = open(clock, { ...direct, txn });
+  await clock.advance(1_000);
+  txnMs = 1_500;
+  await Promise.all([direct.revokeLease(registry.presence.session() ?? ''), clock.advance(30_000)]);
+  expect(registry.presence.session()).toBeNull();
+  txnMs = 0;
+  await clock.advance(10_000);
+  expect(registry.presence.session()).not.toBeNull();
+  await close(clock, registry);
+});

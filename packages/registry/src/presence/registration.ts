@@ -1,4 +1,4 @@
-import { readWhenPrompt } from './admission.ts';
+import type { RegistrationAdmission } from './admission.ts';
 import { detectDuplicateMachine } from './duplicate-machine.ts';
 import type { LeaseListeners } from './lease-listeners.ts';
 import type { PresenceOptions, PresenceSession, RegisterOptions } from './presence-options.ts';
@@ -10,6 +10,7 @@ import { get, singleKeyRange, put, remove, unchanged } from '../store/store.ts';
 /** The parts of `Presence` that are needed to begin a session. */
 export interface RegistrationContext extends PresenceOptions {
   readonly record: OwnPresenceStore;
+  readonly admission: RegistrationAdmission;
   readonly listeners: LeaseListeners;
   readonly facts: () => PresenceContent;
   readonly closing: AbortSignal;
@@ -53,13 +54,13 @@ export async function registerOnNewLease(
   const { store, identity, keys, machineId, clock, log } = parts;
   // `resumeLease` has just checked the store, which takes four requests.
   await identity.ensure();
-  const present = await readWhenPrompt(parts, parts.record);
-  const facts = parts.facts();
-  const { bootId } = facts;
+  const { bootId } = parts.facts();
+  let present = await parts.record.read();
   // The machine has counted as absent, so its units may run elsewhere by now. Old copies with
   // `OnPartition=stop` must be stopped before the new lease could keep them running.
   if (present?.record?.machine.bootId !== bootId) {
     await parts.listeners.notifyEnd(clock.monotonic(), ttlSeconds * 1000);
+    present = await parts.admission.wait(parts.record, present);
   }
   await detectDuplicateMachine({ ...parts, present, bootId, ttlSeconds });
   const sentAt = clock.monotonic();
@@ -74,7 +75,7 @@ export async function registerOnNewLease(
   // A graceful stop leaves a longer lease, so listeners must learn the new TTL before it applies.
   await parts.listeners.notifyBefore({ sentAt, ttlMs });
   const key = keys.machine(machineId);
-  const record = { ...facts, at: clock.now() };
+  const record = { ...parts.facts(), at: clock.now() };
   const { succeeded, gets, revision } = await store.txn({
     compare: [identity.fence(), unchanged(key, present?.stored.modRevision)],
     success: [

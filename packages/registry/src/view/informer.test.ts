@@ -179,10 +179,11 @@ test('a watch that is behind but delivers causes no full read', async () => {
 });
 
 test.each([
-  ['one slow response', [2_000], 0],
-  ['an etcd that recovers', [2_000, 2_000], 5_000],
-  ['an etcd that stays slow', [2_000, 2_000], 25_000],
-])('a full read after %s', async (_, responses, waitMs) => {
+  ['after one slow response', [2_000], true, 0],
+  ['while etcd recovers', [2_000, 2_000], true, 5_000],
+  ['while etcd stays slow', [2_000, 2_000], true, 25_000],
+  ['that must not wait', [2_000, 2_000], false, 0],
+])('a full read %s', async (_, responses, mayWait, waitMs) => {
   const memory = new MemoryStore();
   const virtual = new VirtualClock();
   let answer = (_revision: number, _tookMs: number): void => undefined;
@@ -190,7 +191,6 @@ test.each([
   const informer = informerOf(memory.connect('test'), {
     ranges: [singleKeyRange(keys.cluster)],
     apply: () => undefined,
-    backsOffWhenBusy: true,
     clock: virtual,
     onRead: () => readAt.push(virtual.monotonic()),
     contact: {
@@ -204,7 +204,7 @@ test.each([
   await until('it to be current', () => informer.syncedSince !== null);
   for (const tookMs of responses) answer(memory.revision, tookMs);
   if (waitMs === 5_000) virtual.after(4_900, () => answer(memory.revision, 5));
-  informer.resync();
+  informer.resync({ mayWait });
   await virtual.advance(30_000);
   expect(readAt).toEqual([0, waitMs]);
   await informer.close();

@@ -42,7 +42,7 @@ export interface InformerOptions extends Omit<WatchContext, 'keys'> {
    * together. It must not throw.
    */
   readonly apply: (changes: readonly KeyChange[]) => void;
-  /** Makes lag checks and full reads rarer while etcd is busy, for informers that every machine runs. */
+  /** Makes lag checks rarer while etcd is busy, for informers that every machine runs. */
   readonly backsOffWhenBusy?: boolean;
 }
 
@@ -81,6 +81,8 @@ export class Informer {
   #next: Revision[] = [];
   #revision: Revision = 0;
   #mustRead = true;
+  /** The pending full read may wait for an overloaded etcd. */
+  #mayWait = false;
   #wasUntrusted = false;
   /** The number of streams in a row that opened and broke at once. */
   #shortLived = 0;
@@ -140,8 +142,12 @@ export class Informer {
     return this.#changed.add(listener);
   }
 
-  /** Schedules a full read, and returns its number for `hasRead`. */
-  resync(): number {
+  /**
+   * Schedules a full read, and returns its number for `hasRead`.
+   * @param mayWait - the read is postponed while etcd is overloaded, and no events arrive until then
+   */
+  resync({ mayWait = false } = {}): number {
+    this.#mayWait = mayWait && (this.#mayWait || !this.#mustRead);
     this.#mustRead = true;
     this.#endStream?.();
     return this.#readsBegun + 1;
@@ -199,7 +205,7 @@ export class Informer {
     let failures = 0;
     while (!signal.aborted) {
       try {
-        if (this.#mustRead && this.#isStoreOverloaded()) await this.#waitWhileOverloaded(signal);
+        if (this.#isReadPostponed()) await this.#waitWhileOverloaded(signal);
         if (this.#mustRead) await this.#tryRead();
         else await identity.verify();
         await this.#follow(signal);
@@ -224,17 +230,15 @@ export class Informer {
     }
   }
 
-  /** One slow response may have waited only for an election. */
-  #isStoreOverloaded(): boolean {
-    return this.#options.backsOffWhenBusy === true && this.#lastRead > 0 && this.#slowResponses > 1;
+  #isReadPostponed(): boolean {
+    return this.#mayWait && this.#slowResponses > 1;
   }
 
-  /** Late renewals make every machine read again, which would keep the renewals late. */
   async #waitWhileOverloaded(signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     const end = clock.monotonic() + overload.waitMs;
     this.#setSynced(false);
-    while (!signal.aborted && this.#isStoreOverloaded() && clock.monotonic() < end)
+    while (!signal.aborted && this.#isReadPostponed() && clock.monotonic() < end)
       await clock.sleep(overload.pollMs, signal);
   }
 
@@ -258,6 +262,7 @@ export class Informer {
   async #read(): Promise<void> {
     const { store, identity, ranges, clusterKey } = this.#options;
     this.#mustRead = false;
+    this.#mayWait = false;
     this.#readsBegun += 1;
     const reading = this.#readsBegun;
     const first = await identity.read(ranges.map((range) => get(range, { limit: this.#pageSize })));

@@ -37,7 +37,7 @@ export class StandbyMarker {
     this.#serving.set(group, serving);
     const assigned = snapshot.assignments.get(unit)?.get(machine)?.hash;
     const running = reportedState(this.#model, unit, machine)?.hash ?? assigned ?? '';
-    // The assigned file counts too, or `servingVersions` would take it for one that serves.
+    // `servingVersions` judges a copy by its assigned file, so that file has to serve as well.
     const serves = [running, assigned ?? running].every((hash) =>
       serving.has(isSurgeName(unit) ? (surgeSourceHash(snapshot.files.get(hash)) ?? '') : hash),
     );
