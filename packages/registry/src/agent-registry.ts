@@ -191,8 +191,8 @@ export class EtcdAgentRegistry implements AgentRegistry {
 
   /**
    * Reads everything again after a gap in the lease renewals, because a watch may deliver the
-   * changes from that gap one by one. If an overloaded etcd has caused the gap, all machines have
-   * one, and their reads would cause the next.
+   * changes from that gap one by one. The read waits while etcd is overloaded, because the reads of
+   * all machines together would delay the next renewals too.
    */
   #onTerm(term: LeaseTerm): void {
     const before = this.#term;

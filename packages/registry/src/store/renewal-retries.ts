@@ -7,7 +7,7 @@ import type { LeaseRenewal, Store } from './store.ts';
 
 /** An outage this long cannot be explained by an etcd election or a failover. */
 const longSilenceMs = 6000;
-/** The store's own error names the member, so it gets this long to arrive. */
+/** An urgent renewal waits this long past its deadline for the store's more specific error. */
 const slackMs = 20;
 /** The response times of a busy etcd vary by about this factor. */
 const tripsPerAttempt = 8;
