@@ -6,6 +6,8 @@ import { encodeClusterIdRecord } from '../records/codec.ts';
 import { createKeyBuilder } from '../records/keys.ts';
 import { encodeRestore } from '../records/restore-codec.ts';
 import { realClock } from '../store/real-clock.ts';
+import { get, singleKeyRange } from '../store/store.ts';
+import type { Store } from '../store/store.ts';
 import { lastActedOnRevision, StoreIdentityCheck } from './store-identity.ts';
 
 const keys = createKeyBuilder('/muster');
@@ -30,6 +32,16 @@ function checkWith(known: EtcdIdentityRecord, objection?: () => Promise<string |
     objection,
     ...common,
   });
+}
+
+/** Returns a check that has trusted the store once. `calls` can be replaced afterwards. */
+async function trustingCheck(): Promise<{ check: StoreIdentityCheck; calls: Store; real: Store }> {
+  const real = store.connect('a');
+  const calls = { ...real };
+  const common = { clock: realClock(), log: silentLog(), newId: () => 'new' };
+  const check = new StoreIdentityCheck({ store: calls, keys, knownStore, ...common });
+  await check.verify();
+  return { check, calls, real };
 }
 
 function writeRestore(id: string, hold: RestoreHoldState): void {
@@ -79,4 +91,41 @@ test('an objection makes the right store untrusted', async () => {
   const check = checkWith({ clusterId: 'c', revision: 0 }, async () => 'it was restored elsewhere');
   await expect(check.verify()).rejects.toThrow('it was restored elsewhere');
   expect(check.revision()).toBeNull();
+});
+
+test('one stale read does not make the store untrusted, and its keys are not used', async () => {
+  const { check, calls, real } = await trustingCheck();
+  const reads = [get(singleKeyRange(keys.leader))];
+  const stale = await real.txn({
+    success: [get(singleKeyRange(keys.cluster)), get(singleKeyRange(keys.restore)), ...reads],
+  });
+  store.put(keys.leader, 'new');
+  await check.verify();
+  calls.txn = async () => {
+    calls.txn = (txn) => real.txn(txn);
+    return stale;
+  };
+  expect((await check.read(reads)).gets[0]?.keys[0]?.value).toBe('new');
+  expect(check.isTrusted()).toBe(true);
+});
+
+test('a log position that is too low counts only if it is confirmed', async () => {
+  const { check, calls, real } = await trustingCheck();
+  const right = await real.logPosition(keys.cluster);
+  const low = { ...right, atLeast: -1000, atMost: -1000 };
+  const positions = [low, right, low, low];
+  calls.logPosition = async () => positions.shift() ?? right;
+  await check.verify();
+  await expect(check.verify()).rejects.toThrow('its log began again');
+});
+
+test('a check that began before the loss of trust does not restore it', async () => {
+  const { check, calls, real } = await trustingCheck();
+  const right = await real.logPosition(keys.cluster);
+  calls.logPosition = async () => {
+    calls.logPosition = async () => ({ ...right, etcdCluster: 'other' });
+    await expect(check.verify()).rejects.toThrow('it is etcd cluster other');
+    return right;
+  };
+  await expect(check.verify()).rejects.toThrow('it is etcd cluster other');
 });

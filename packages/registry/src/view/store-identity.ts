@@ -149,9 +149,12 @@ export class StoreIdentityCheck {
     // The known revision is taken first, as an event may arrive that is newer than the response.
     const floor = this.#known?.revision ?? 0;
     const { store, keys } = this.#options;
-    const { gets, revision } = await store.txn({
-      success: [get(singleKeyRange(keys.cluster)), get(singleKeyRange(keys.restore)), ...reads],
-    });
+    const own = [get(singleKeyRange(keys.cluster)), get(singleKeyRange(keys.restore))];
+    const first = await store.txn({ success: [...own, ...reads] });
+    // etcd can return old data once when its leader changes (etcd issue 20418). That looks like a
+    // restore, which stops this machine until an operator accepts it, so it has to be confirmed.
+    const isBehind = first.revision < floor && floor !== neverTrusted;
+    const { gets, revision } = isBehind ? await store.txn({ success: [...own, ...reads] }) : first;
     const interruptions = this.#countInterruptions();
     await this.#evaluate({ gets, revision }, floor);
     this.#interruptions = interruptions;
@@ -229,7 +232,9 @@ export class StoreIdentityCheck {
     else this.#objection = basic === null ? ((await this.#options.objection?.()) ?? null) : null;
     const problem = basic ?? this.#objection;
     const log = problem === null ? await this.#readLog(restore) : null;
-    this.#setProblem(problem ?? log?.problem ?? null);
+    // A parallel check may have found a restore meanwhile.
+    const lasting = this.#known?.revision === neverTrusted ? foundBefore : null;
+    this.#setProblem(problem ?? log?.problem ?? lasting);
     this.assertTrusted();
     const cluster = stored && recordOrNull(parseClusterIdRecord(stored));
     if (cluster === null) return;
@@ -268,7 +273,10 @@ export class StoreIdentityCheck {
     const floor = isNew ? null : raftLogLowerBound(known);
     // An older musterd may have saved no log position. Then only this record reveals a restore.
     const isMissed = known?.log === null && known.revision < (made?.firstRevision ?? 0);
-    const position = await store.logPosition(keys.cluster);
+    let position = await store.logPosition(keys.cluster);
+    // As in `read`, a single response is no proof.
+    if (floor !== null && raftLogProblem(floor, position) !== null)
+      position = await store.logPosition(keys.cluster);
     if (position.atMost === undefined) this.#warnOfLog();
     if (floor === null) return { position, problem: null };
     const problem = isMissed ? 'it was restored from a backup' : raftLogProblem(floor, position);
