@@ -1,6 +1,7 @@
 import { mayHaveTrees } from '@muster/core/files';
-import type { UnitWriteRequest } from '@muster/protocol';
+import type { UnitWriteRequest, VersionBody } from '@muster/protocol';
 import { ApiError } from './api-error.ts';
+import type { RequestFunctions } from './calls.ts';
 
 /**
  * Sends a request for units, and retries without the key `stop` if musterd may be too old for it.
@@ -39,4 +40,21 @@ export async function sendRequiringFilesSupport<T>(
     if (error instanceof ApiError && error.code === 'invalid-input') await assertKnowsFiles();
     throw error;
   }
+}
+
+/**
+ * Refuses to send access rules to a musterd before 0.3.0. It would only warn of the unknown option,
+ * and open the route to everybody.
+ * @throws {ApiError} `older-version`
+ */
+export async function assertKnowsAccessRules(
+  { json }: Pick<RequestFunctions, 'json'>,
+  units: readonly { readonly name: string; readonly file?: string }[],
+): Promise<void> {
+  const unit = units.find(({ file = '' }) => /^[ \t]*Route(Auth|Allow)[ \t]*=/m.test(file));
+  if (unit === undefined) return;
+  const { version } = await json<VersionBody>('GET', '/v1/version');
+  if (!/^0\.[0-2]\./.test(version)) return;
+  const message = `${unit.name} has RouteAuth= or RouteAllow=, but this musterd has version ${version} and would leave the route open: upgrade it first`;
+  throw new ApiError(409, { error: { code: 'older-version', message } });
 }

@@ -11,6 +11,7 @@ const withFiles = `${plain}[X-Files]\nTree=sha256:${'0'.repeat(64)}:/opt/shop\n`
 const older = createServer((req, res) => {
   const refuse = (status: number, code: string): void =>
     void res.writeHead(status).end(JSON.stringify({ error: { code, message: code } }));
+  if (req.url === '/v1/version') return void res.end('{"version":"0.1.0"}');
   if (req.url?.startsWith('/v1/trees') === true) return refuse(404, 'no-such-path');
   void json(req).then((body) =>
     Object.keys(Object(body)).join() === 'units' ? res.end('{}') : refuse(400, 'invalid-input'),
@@ -29,9 +30,15 @@ const tooOld = { code: 'older-version', message: expect.stringContaining('too ol
 test.each([
   ['units', (file: string) => client.writeUnits(unitsOf(file))],
   ['a project', (file: string) => client.applyProject('shop', { units: unitsOf(file) })],
-])('an older musterd stores %s, unless they bring files', async (_, store) => {
+])('an older musterd stores %s, unless they have files or access rules', async (_, store) => {
   expect(await store(plain)).toEqual({});
   await expect(store(withFiles)).rejects.toMatchObject(tooOld);
+  for (const line of ['RouteAuth=users', '  RouteAllow = 10.0.0.0/8']) {
+    await expect(store(`${plain}[X-Fleet]\n${line}\n`)).rejects.toMatchObject({
+      code: 'older-version',
+      message: expect.stringContaining('would leave the route open'),
+    });
+  }
 });
 
 test('an older musterd does not seem to have no trees', async () => {
