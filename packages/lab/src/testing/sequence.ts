@@ -21,7 +21,9 @@ export function sequenceIn(lab: Lab): (name: string, body: () => Promise<void>) 
 }
 
 async function logsOf(lab: Lab): Promise<string> {
-  const show = 'for u in musterd muster-etcd; do journalctl -qu $u -o cat -n 8; done | cut -c-400';
+  // The error that has caused a failure may be older than the last lines.
+  const show = `{ journalctl -qu musterd -o cat | grep '^{"level":"error"' | tail -n 3
+    for u in musterd muster-etcd; do journalctl -qu $u -o cat -n 8; done; } | cut -c-400`;
   const logs = (await lab.status()).machines.map(
     async ({ machine }) => `machine ${machine}:\n${await lab.sh(machine, show).catch(String)}`,
   );
