@@ -54,6 +54,8 @@ export class EtcdAgentRegistry implements AgentRegistry {
   #term: LeaseTerm | null = null;
   /** The assignments count as current once the informer has completed the read with this number. */
   #requiredRead = 0;
+  /** The number of running calls of `#catchUp`. */
+  #openChecks = 0;
 
   constructor(options: AgentRegistryOptions) {
     this.#options = options;
@@ -80,7 +82,7 @@ export class EtcdAgentRegistry implements AgentRegistry {
     presence.onChange(() => {
       // Assignments may have been withdrawn while this machine was unregistered, so the agent must
       // see the current ones before it acts again.
-      if (this.#isBehind()) this.#informer.resync();
+      if (this.#openChecks === 0 && this.#isBehind()) void this.#catchUp();
       changed();
     });
   }
@@ -168,7 +170,7 @@ export class EtcdAgentRegistry implements AgentRegistry {
   }
 
   lease(): LeaseTerm | null {
-    return this.#isBehind() ? null : this.#options.presence.lease();
+    return this.#openChecks > 0 || this.#isBehind() ? null : this.#options.presence.lease();
   }
 
   onLease(listener: (term: LeaseTerm) => void): Unsubscribe {
@@ -189,16 +191,25 @@ export class EtcdAgentRegistry implements AgentRegistry {
     await this.#states.publish(reports);
   }
 
-  /**
-   * Reads everything again after a gap in the lease renewals, because a watch may deliver the
-   * changes from that gap one by one. The read waits while etcd is overloaded, because the reads of
-   * all machines together would delay the next renewals too.
-   */
+  /** After a gap in the lease renewals, the watch may deliver the changes of that time one by one. */
   #onTerm(term: LeaseTerm): void {
     const before = this.#term;
     this.#term = term;
-    if (before !== null && !hasLease(before, term.sentAt))
+    if (before !== null && !hasLease(before, term.sentAt)) void this.#catchUp();
+  }
+
+  /**
+   * Keeps the agent waiting until the assignments are known to be current. An overloaded etcd causes
+   * gaps on all machines, and their full reads would cause the next gap. So one small request comes
+   * first, and a full read waits while etcd is slow.
+   */
+  async #catchUp(): Promise<void> {
+    this.#openChecks += 1;
+    const isCurrent = await this.#informer.isCurrent();
+    this.#openChecks -= 1;
+    if (!isCurrent || this.#isBehind())
       this.#requiredRead = this.#informer.resync({ mayWait: true });
+    this.#changed.call();
   }
 
   #isBehind(): boolean {

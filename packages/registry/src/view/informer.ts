@@ -132,6 +132,15 @@ export class Informer {
     return (this.#next[index] ?? 0) > revision;
   }
 
+  /** Asks the store whether the cache is current. False if that is unknown, or no watch is open. */
+  async isCurrent(): Promise<boolean> {
+    if (this.#syncedSince === null) return false;
+    const late = await this.#lateRanges().catch(() => null);
+    if (late?.length !== 0) return false;
+    this.#applyChanges([], this.completeTo);
+    return true;
+  }
+
   /** The monotonic time in ms since which the watch has been open. Null if it is not open. */
   get syncedSince(): number | null {
     return this.#syncedSince;
@@ -376,11 +385,10 @@ export class Informer {
 
   /** Reads everything again if the watch has missed changes. Returns true if it was up to date. */
   async #checkForMissed(): Promise<boolean> {
-    const { store, ranges, clock, log } = this.#options;
+    const { clock, log } = this.#options;
     const askedAt = clock.monotonic();
     try {
-      const { gets, revision } = await store.txn({ success: ranges.map(newestKeyGetOp) });
-      const late = ranges.flatMap((_, i) => (this.#isCurrent(i, gets[i], revision) ? [] : [i]));
+      const late = await this.#lateRanges();
       if (late.length === 0) return true;
       const before = [...this.#next];
       // The events of a slow etcd are late too, and a full read would slow it further.
@@ -388,12 +396,22 @@ export class Informer {
       await clock.sleep(maxDelayMs + slowMs, this.#closing.signal);
       const isWatchStalled = late.some((i) => this.#next[i] === before[i]);
       if (this.#closing.signal.aborted || !isWatchStalled) return false;
-      log.warn({ revision }, 'a watch of etcd has missed changes: everything is read again');
+      log.warn(
+        { revision: this.#revision },
+        'a watch of etcd has missed changes: everything is read again',
+      );
       this.resync();
     } catch (error) {
       log.debug({ err: error }, 'could not check whether the watch of etcd has missed changes');
     }
     return false;
+  }
+
+  /** Returns the indexes of the ranges whose cache differs from the store. */
+  async #lateRanges(): Promise<number[]> {
+    const { store, ranges } = this.#options;
+    const { gets, revision } = await store.txn({ success: ranges.map(newestKeyGetOp) });
+    return ranges.flatMap((_, i) => (this.#isCurrent(i, gets[i], revision) ? [] : [i]));
   }
 
   /** Whether the cache of a range is current. If so, it is marked as complete up to `revision`. */
