@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events';
+import { realTimer } from '@muster/core';
 import type { Clock } from '@muster/core';
 import { Random } from '@muster/sim/random';
 import type { Member } from './member-parts.ts';
@@ -40,17 +41,7 @@ const readyMs = 60_000;
 export const clock: Clock = {
   now: () => Date.now(),
   monotonic: () => performance.now(),
-  sleep: (ms, signal) =>
-    new Promise((resolve) => {
-      if (signal.aborted) return resolve();
-      const end = (): void => {
-        clearTimeout(timer);
-        signal.removeEventListener('abort', end);
-        resolve();
-      };
-      const timer = setTimeout(end, ms);
-      signal.addEventListener('abort', end);
-    }),
+  sleep: realTimer.sleep,
 };
 
 const never = new AbortController().signal;

@@ -1,7 +1,7 @@
 import type { Clock } from './clock.ts';
 
-/** setTimeout would fire at once for a delay above these 24 days. */
-const maxDelayMs = 2 ** 31 - 1;
+/** setTimeout would fire at once for a delay above 24 days, and warns of a negative one. */
+const validDelay = (ms: number): number => Math.max(0, Math.min(ms, 2 ** 31 - 1));
 
 /**
  * Returns the result of the work, or null after `ms` or when `signal` aborts. The work is not
@@ -30,7 +30,7 @@ export async function withTimeout<T>(
 /** Avoids an AbortController, which takes 70 µs with Node 20. Each call to etcd comes this way. */
 function withRealTimeout<T>(work: Promise<T>, ms: number): Promise<T | null> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(resolve, Math.min(ms, maxDelayMs), null);
+    const timer = setTimeout(resolve, validDelay(ms), null);
     work.finally(() => clearTimeout(timer)).then(resolve, reject);
   });
 }
@@ -45,7 +45,7 @@ export const realTimer: Pick<Clock, 'sleep'> = {
         signal.removeEventListener('abort', wake);
         resolve();
       };
-      const timer = setTimeout(wake, Math.min(ms, maxDelayMs));
+      const timer = setTimeout(wake, validDelay(ms));
       signal.addEventListener('abort', wake);
     }),
 };
