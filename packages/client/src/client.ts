@@ -29,11 +29,7 @@ import { discoveryClient } from './discovery-client.ts';
 import { UnreachableError } from './endpoint.ts';
 import { clusterListClient } from './list-client.ts';
 import { machineAdminClient } from './maintenance-client.ts';
-import {
-  assertKnowsAccessRules,
-  sendRequiringFilesSupport,
-  sendWithStopKeyFallback,
-} from './older-daemon.ts';
+import { sendRequiringSupport, sendWithStopKeyFallback } from './older-daemon.ts';
 import { projectClient } from './project-client.ts';
 import { eventsQueryString, readEvents } from './read-events.ts';
 import type { EventsQuery } from './read-events.ts';
@@ -193,14 +189,12 @@ function clientOver(
     /** Returns what a write of these units would do, without writing. */
     planUnits: (request: UnitsDryRunRequest) => json<UnitsDryRunBody>('POST', '/v1/plan', request),
     /** Writes all units, or none of them if one is refused. */
-    writeUnits: async (requests: readonly UnitWriteRequest[]) => {
-      await assertKnowsAccessRules(calls, requests);
-      return sendWithStopKeyFallback(requests, (units) => {
+    writeUnits: (requests: readonly UnitWriteRequest[]) =>
+      sendWithStopKeyFallback(requests, (units) => {
         const write = (guard: object) =>
           json<UnitsWrittenBody>('POST', '/v1/units', { units, ...guard });
-        return sendRequiringFilesSupport(units, write, trees.trees);
-      });
-    },
+        return sendRequiringSupport(units, write, calls, trees.trees);
+      }),
     destroyUnits: (names: readonly string[]) =>
       json<UnitsDestroyedBody>('POST', '/v1/units/destroy', { names }),
     /** Yields lines as the server sends them. The last one is `end` or `error`. */

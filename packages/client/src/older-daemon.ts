@@ -25,36 +25,33 @@ export async function sendWithStopKeyFallback<T>(
 
 /**
  * Sends a request that stores unit files. An older musterd would store a file with `[X-Files]`
- * unchecked, so such a request gets the key `bringsFiles`, which an older musterd refuses.
+ * unchecked, and would serve a route without its access rules. Such a request therefore gets a key
+ * that an older musterd refuses.
  * @param assertKnowsFiles - throws a clearer error if musterd's age caused the refusal
  */
-export async function sendRequiringFilesSupport<T>(
+export async function sendRequiringSupport<T>(
   units: readonly { readonly file?: string }[],
-  send: (guard: { readonly bringsFiles?: true }) => Promise<T>,
+  send: (guard: { readonly bringsFiles?: true; readonly hasAccessRules?: true }) => Promise<T>,
+  { json }: Pick<RequestFunctions, 'json'>,
   assertKnowsFiles: () => Promise<unknown>,
 ): Promise<T> {
-  if (!units.some(({ file }) => file !== undefined && mayHaveTrees(file))) return send({});
+  const bringsFiles = units.some(({ file = '' }) => mayHaveTrees(file));
+  const hasAccessRules = units.some(({ file = '' }) => /^[ \t]*Route(Auth|Allow)\s*=/m.test(file));
   try {
-    return await send({ bringsFiles: true });
+    return await send({
+      ...(bringsFiles && { bringsFiles }),
+      ...(hasAccessRules && { hasAccessRules }),
+    });
   } catch (error) {
-    if (error instanceof ApiError && error.code === 'invalid-input') await assertKnowsFiles();
+    if (!(error instanceof ApiError) || error.code !== 'invalid-input') throw error;
+    if (bringsFiles) await assertKnowsFiles();
+    if (hasAccessRules) assertKnowsAccessRules(await json<VersionBody>('GET', '/v1/version'));
     throw error;
   }
 }
 
-/**
- * Refuses to send access rules to a musterd before 0.3.0. It would only warn of the unknown option,
- * and open the route to everybody.
- * @throws {ApiError} `older-version`
- */
-export async function assertKnowsAccessRules(
-  { json }: Pick<RequestFunctions, 'json'>,
-  units: readonly { readonly name: string; readonly file?: string }[],
-): Promise<void> {
-  const unit = units.find(({ file = '' }) => /^[ \t]*Route(Auth|Allow)[ \t]*=/m.test(file));
-  if (unit === undefined) return;
-  const { version } = await json<VersionBody>('GET', '/v1/version');
+function assertKnowsAccessRules({ version }: VersionBody): void {
   if (!/^0\.[0-2]\./.test(version)) return;
-  const message = `${unit.name} has RouteAuth= or RouteAllow=, but this musterd has version ${version} and would leave the route open: upgrade it first`;
+  const message = `this musterd has version ${version}, and would leave a route with RouteAuth= or RouteAllow= open: upgrade it first`;
   throw new ApiError(409, { error: { code: 'older-version', message } });
 }

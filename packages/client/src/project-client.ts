@@ -12,7 +12,7 @@ import type {
   RolloutBody,
 } from '@muster/protocol';
 import type { RequestFunctions } from './calls.ts';
-import { assertKnowsAccessRules, sendRequiringFilesSupport } from './older-daemon.ts';
+import { sendRequiringSupport } from './older-daemon.ts';
 
 /** The part of `ApiClient` that applies directories of unit files. */
 export function projectClient(
@@ -25,15 +25,14 @@ export function projectClient(
     planProject: (project: string, request: ProjectApplyRequest) =>
       json<ProjectPlanBody>('POST', `${path(project)}/plan`, request),
     /** Stores a new revision, unless there is nothing to do. Does not wait for its rollout. */
-    applyProject: async (project: string, request: ProjectApplyRequest) => {
-      await assertKnowsAccessRules({ json }, request.units ?? []);
-      return sendRequiringFilesSupport(
+    applyProject: (project: string, request: ProjectApplyRequest) =>
+      sendRequiringSupport(
         request.units ?? [],
         (guard) =>
           json<ProjectAppliedBody>('POST', `${path(project)}/revisions`, { ...request, ...guard }),
+        { json },
         assertKnowsFiles,
-      );
-    },
+      ),
     projects: () => json<ProjectsBody>('GET', '/v1/projects'),
     /** @param afterRevision - the response is at least as new as this revision of etcd */
     rollout: (project: string, afterRevision = 0) =>

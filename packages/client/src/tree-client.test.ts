@@ -36,7 +36,7 @@ test.each([
   for (const line of ['RouteAuth=users', '  RouteAllow = 10.0.0.0/8']) {
     await expect(store(`${plain}[X-Fleet]\n${line}\n`)).rejects.toMatchObject({
       code: 'older-version',
-      message: expect.stringContaining('would leave the route open'),
+      message: expect.stringContaining('has version 0.1.0, and would leave a route'),
     });
   }
 });

@@ -63,7 +63,7 @@ test('a body with the maximum number of values is read, and text in strings does
   const text = JSON.stringify({ odd: '[{,:"\\'.repeat(200_000) });
   expect(await refusal('POST', '/v1/units', text)).toEqual([
     400,
-    'body has the unknown key "odd"; known are units, bringsFiles',
+    'body has the unknown key "odd"; known are units, bringsFiles, hasAccessRules',
   ]);
 });
 

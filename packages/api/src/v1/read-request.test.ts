@@ -27,7 +27,7 @@ test.each<[string, Read, unknown, string]>([
     'a misspelt field',
     readUnitsRequest,
     { unit: [] },
-    'body has the unknown key "unit"; known are units, bringsFiles',
+    'body has the unknown key "unit"; known are units, bringsFiles, hasAccessRules',
   ],
   [
     'a key in a part',

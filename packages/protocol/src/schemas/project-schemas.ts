@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import { desiredStates, projectNamePattern, rollingRestartOrders } from '@muster/core';
 import { machine, origin, reason, revision, snapshotResponse } from './common-responses.ts';
-import { bringsFiles, unitName } from './requests.ts';
+import { bringsFiles, hasAccessRules, unitName } from './requests.ts';
 import {
   enumOf,
   nullable,
@@ -60,6 +60,7 @@ export const projectApplyRequest = strictObject(
       }),
     ),
     bringsFiles,
+    hasAccessRules,
     prune: optionalBoolean('Destroys units of the project that are not among `units`.'),
     most: optionalUint(
       'How many units `prune` may destroy. The default is half of the project, or 2.',

@@ -91,12 +91,16 @@ export const putUnitRequest = strictObject(
   { title: 'NamedUnitRequest', description: 'The desired state of the unit in the path.' },
 );
 
+export const hasAccessRules = optionalBoolean(
+  'Send `true` with units that have `RouteAuth=` or `RouteAllow=`. It has no effect, but a musterd before 0.3.0 refuses it, instead of ignoring the rules.',
+);
+
 export const bringsFiles = optionalBoolean(
   'Send `true` with units that have file bundles. It has no effect, but a musterd that is too old for bundles refuses it, instead of storing the unit unchecked.',
 );
 
 export const unitsWriteRequest = strictObject(
-  { units: boundedRequestArray(unitWriteRequest), bringsFiles },
+  { units: boundedRequestArray(unitWriteRequest), bringsFiles, hasAccessRules },
   { title: 'UnitsRequest' },
 );
 
