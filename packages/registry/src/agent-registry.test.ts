@@ -64,7 +64,7 @@ async function unitsAfterLateRenewal(): Promise<Set<string>> {
   return seen;
 }
 
-test('after a late renewal, the agent goes on with its watch if nothing has changed', async () => {
+test('after a late renewal, the agent keeps its watch if nothing has changed', async () => {
   const { watches } = network;
   expect(await unitsAfterLateRenewal()).toEqual(new Set(['']));
   expect(network.watches).toBe(watches);
@@ -77,7 +77,7 @@ test('after a late renewal, the agent waits for the assignments that it has not 
   expect(await unitsAfterLateRenewal()).toEqual(new Set(['db.service']));
 });
 
-test('a machine that registers again goes on with its watch too', async () => {
+test('a machine that registers again keeps its watch too', async () => {
   const { watches } = network;
   const lease = registry.presence.session() ?? '';
   await Promise.all([memory.connect('b').revokeLease(lease), clock.advance(10_000)]);

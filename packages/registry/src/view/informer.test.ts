@@ -209,3 +209,16 @@ test.each([
   expect(readAt).toEqual([0, waitMs]);
   await informer.close();
 });
+
+test('the response of an older store does not show that the cache is current', async () => {
+  const memory = new MemoryStore();
+  memory.put('/muster/unit/a.service', 'a');
+  const store = { ...memory.connect('test') };
+  const informer = informerOf(store, { ranges: [keys.all], apply: () => undefined });
+  informer.start();
+  await until('it to be current', () => informer.syncedSince !== null);
+  expect(await informer.isCurrent()).toBe(true);
+  store.txn = (request) => new MemoryStore().connect('test').txn(request);
+  expect(await informer.isCurrent()).toBe(false);
+  await informer.close();
+});

@@ -132,12 +132,14 @@ export class Informer {
     return (this.#next[index] ?? 0) > revision;
   }
 
-  /** Asks the store whether the cache is current. False if that is unknown, or no watch is open. */
+  /** Asks the store whether the cache is current. Returns false if that remains unknown. */
   async isCurrent(): Promise<boolean> {
-    if (this.#syncedSince === null) return false;
-    const late = await this.#lateRanges().catch(() => null);
-    if (late?.length !== 0) return false;
-    this.#applyChanges([], this.completeTo);
+    const [since, known] = [this.#syncedSince, this.#revision];
+    const result = since === null ? null : await this.#compareWithStore().catch(() => null);
+    // If the watch has broken meanwhile, the response may have come from another store.
+    if (result === null || since !== this.#syncedSince) return false;
+    if (result.revision < known || result.late.length > 0) return false;
+    this.#applyChanges([], result.revision);
     return true;
   }
 
@@ -388,7 +390,7 @@ export class Informer {
     const { clock, log } = this.#options;
     const askedAt = clock.monotonic();
     try {
-      const late = await this.#lateRanges();
+      const { late, revision } = await this.#compareWithStore();
       if (late.length === 0) return true;
       const before = [...this.#next];
       // The events of a slow etcd are late too, and a full read would slow it further.
@@ -396,10 +398,7 @@ export class Informer {
       await clock.sleep(maxDelayMs + slowMs, this.#closing.signal);
       const isWatchStalled = late.some((i) => this.#next[i] === before[i]);
       if (this.#closing.signal.aborted || !isWatchStalled) return false;
-      log.warn(
-        { revision: this.#revision },
-        'a watch of etcd has missed changes: everything is read again',
-      );
+      log.warn({ revision }, 'a watch of etcd has missed changes: everything is read again');
       this.resync();
     } catch (error) {
       log.debug({ err: error }, 'could not check whether the watch of etcd has missed changes');
@@ -408,10 +407,11 @@ export class Informer {
   }
 
   /** Returns the indexes of the ranges whose cache differs from the store. */
-  async #lateRanges(): Promise<number[]> {
+  async #compareWithStore(): Promise<{ late: number[]; revision: Revision }> {
     const { store, ranges } = this.#options;
     const { gets, revision } = await store.txn({ success: ranges.map(newestKeyGetOp) });
-    return ranges.flatMap((_, i) => (this.#isCurrent(i, gets[i], revision) ? [] : [i]));
+    const late = ranges.flatMap((_, i) => (this.#isCurrent(i, gets[i], revision) ? [] : [i]));
+    return { late, revision };
   }
 
   /** Whether the cache of a range is current. If so, it is marked as complete up to `revision`. */

@@ -109,11 +109,11 @@ test('one stale read does not make the store untrusted, and its keys are not use
   expect(check.isTrusted()).toBe(true);
 });
 
-test('a log position that is too low counts only if it is confirmed', async () => {
+test('a log position that is too low counts unless a second one corrects it', async () => {
   const { check, calls, real } = await trustingCheck();
   const right = await real.logPosition(keys.cluster);
   const low = { ...right, atLeast: -1000, atMost: -1000 };
-  const positions = [low, right, low, low];
+  const positions = [low, right, low, { etcdCluster: right.etcdCluster }];
   calls.logPosition = async () => positions.shift() ?? right;
   await check.verify();
   await expect(check.verify()).rejects.toThrow('its log began again');

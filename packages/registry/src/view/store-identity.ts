@@ -148,13 +148,17 @@ export class StoreIdentityCheck {
     await this.#load();
     // The known revision is taken first, as an event may arrive that is newer than the response.
     const floor = this.#known?.revision ?? 0;
-    const { store, keys } = this.#options;
+    const { store, keys, log } = this.#options;
     const own = [get(singleKeyRange(keys.cluster)), get(singleKeyRange(keys.restore))];
-    const first = await store.txn({ success: [...own, ...reads] });
-    // etcd can return old data once when its leader changes (etcd issue 20418). That looks like a
-    // restore, which stops this machine until an operator accepts it, so it has to be confirmed.
-    const isBehind = first.revision < floor && floor !== neverTrusted;
-    const { gets, revision } = isBehind ? await store.txn({ success: [...own, ...reads] }) : first;
+    const request = { success: [...own, ...reads] };
+    let response = await store.txn(request);
+    // etcd can briefly return old data when its leader changes (etcd pull request 21375). That looks
+    // like a restore, which stops this machine until an operator accepts it, so it is confirmed.
+    if (response.revision < floor && floor !== neverTrusted) {
+      log.warn({ known: floor, revision: response.revision }, 'etcd has returned an old revision');
+      response = await store.txn(request);
+    }
+    const { gets, revision } = response;
     const interruptions = this.#countInterruptions();
     await this.#evaluate({ gets, revision }, floor);
     this.#interruptions = interruptions;
@@ -265,7 +269,7 @@ export class StoreIdentityCheck {
   async #readLog(
     made: Restore | null,
   ): Promise<{ position: RaftLogPosition; problem: string | null }> {
-    const { store, keys } = this.#options;
+    const { store, keys, log } = this.#options;
     // The known position is taken first, so that the one that is read cannot be older.
     const known = this.#known;
     // A restored store starts a new log, and its `restore` record has already identified it.
@@ -274,9 +278,12 @@ export class StoreIdentityCheck {
     // An older musterd may have saved no log position. Then only this record reveals a restore.
     const isMissed = known?.log === null && known.revision < (made?.firstRevision ?? 0);
     let position = await store.logPosition(keys.cluster);
-    // As in `read`, a single response is no proof.
-    if (floor !== null && raftLogProblem(floor, position) !== null)
-      position = await store.logPosition(keys.cluster);
+    if (floor !== null && raftLogProblem(floor, position) !== null) {
+      // As in `read`, a second request confirms it.
+      log.warn({ known: floor, position }, 'etcd has returned an unexpected position of its log');
+      const second = await store.logPosition(keys.cluster);
+      if (second.atMost !== undefined) position = second;
+    }
     if (position.atMost === undefined) this.#warnOfLog();
     if (floor === null) return { position, problem: null };
     const problem = isMissed ? 'it was restored from a backup' : raftLogProblem(floor, position);
