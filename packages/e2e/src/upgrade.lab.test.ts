@@ -160,9 +160,16 @@ test('the upgrade of a server and a worker restarts no unit and repeats no job',
   expect(await sumOn(newServer)).not.toBe(await sumOn(oldServer));
 });
 
-test('the new client sends no access rule to an old server, which would ignore it', async () => {
+test('an old server refuses an access rule from the new client, instead of ignoring it', async () => {
   const api = await cluster.api(oldServer);
-  const units = [sleeper('admin.service', 'Ports=auto\nRoute=admin.test\nRouteAllow=10.0.0.0/8')];
+  const file = `[Service]
+ExecStart=/bin/sleep infinity
+[X-Fleet]
+Ports=auto
+Route=admin.test
+RouteAllow=10.0.0.0/8
+`;
+  const units = [{ name: 'admin.service', file, desiredState: 'launched' as const }];
   const tooOld = { code: 'older-version', message: expect.stringContaining('version 0.2.0') };
   await expect(api.writeUnits(units)).rejects.toMatchObject(tooOld);
   await expect(api.applyProject('admin', { units })).rejects.toMatchObject(tooOld);
