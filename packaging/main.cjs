@@ -24,7 +24,7 @@ function readSource() {
   const asset = Buffer.from(getRawAsset(program));
   if (program !== 'musterd') return asset;
   // The memory of one large chunk goes back to the system, unlike that of many small ones.
-  return require('node:zlib').inflateSync(asset, { chunkSize: 64 << 20 });
+  return require('node:zlib').brotliDecompressSync(asset, { chunkSize: 64 << 20 });
 }
 
 const cache = Buffer.from(getRawAsset(`${program}.cache`));

@@ -5,6 +5,9 @@
 import { cachedDataVersionTag, setFlagsFromString } from 'node:v8';
 import { Script } from 'node:vm';
 
+/** A longer chunk is mostly a string, such as a packed library, which the cache would only repeat. */
+const maxCachedLength = 50_000;
+
 /** Returns the cache for the text of a program. It fits only the Node.js that runs this. */
 export function createCodeCache(program) {
   const [, buildId] = program.match(/^const buildId = '(\w+)';$/m);
@@ -13,18 +16,18 @@ export function createCodeCache(program) {
   const tag = cachedDataVersionTag();
   setFlagsFromString('--no-lazy');
   const scripts = [...program.matchAll(/^\[(\d+),\(\)=>\{((?:\n\/\/.*)+\n)\}\],$/gm)].map(
-    ([, line, text]) =>
-      new Script(text.replaceAll('\n//', '\n'), {
-        filename: 'musterctl.cjs',
-        lineOffset: Number(line),
-      }),
+    ([, line, text]) => {
+      const options = { filename: 'musterctl.cjs', lineOffset: Number(line) };
+      const script = new Script(text.replaceAll('\n//', '\n'), options);
+      return text.length > maxCachedLength ? null : script;
+    },
   );
   setFlagsFromString('--lazy');
   if (cachedDataVersionTag() !== tag)
     throw new Error(`Node.js ${process.version} would reject the code cache: a flag stays changed`);
   if (scripts.length !== program.match(/^\}\],$/gm)?.length)
     throw new Error('the chunks of musterctl are not in the form that the code cache expects');
-  const parts = scripts.map((script) => script.createCachedData());
+  const parts = scripts.map((script) => script?.createCachedData() ?? Buffer.alloc(0));
   const offsets = [4096];
   for (const { length } of parts) offsets.push(offsets.at(-1) + length);
   const head = JSON.stringify({ key: `${buildId} ${process.version} ${process.arch}`, offsets });
@@ -58,7 +61,10 @@ export function openCodeCache(buildId, embedded) {
     const { key, offsets } = JSON.parse(cache.subarray(0, 4096));
     if (key !== `${buildId} ${process.version} ${process.arch}`) return null;
     if (offsets.at(-1) !== cache.length) return null;
-    return (number) => cache.subarray(offsets[number], offsets[number + 1]);
+    return (number) => {
+      const [from, to] = [offsets[number], offsets[number + 1]];
+      return from < to ? cache.subarray(from, to) : undefined;
+    };
   } catch {
     // It is missing or unreadable.
     return null;

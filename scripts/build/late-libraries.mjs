@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import { gzipSync } from 'node:zlib';
+import { brotliCompressSync } from 'node:zlib';
 import { build } from 'esbuild';
 
 /**
@@ -13,8 +13,8 @@ export function lateLibraries(options, inputs = []) {
     const own = { banner: {}, entryPoints: [path], write: false, metafile: true };
     const { outputFiles, metafile } = await build({ ...options, ...own });
     inputs.push(...Object.keys(metafile.inputs));
-    const packed = gzipSync(outputFiles[0].contents, { level: 9 }).toString('base64');
-    const text = `require('node:zlib').gunzipSync(Buffer.from('${packed}', 'base64')).toString()`;
+    const packed = brotliCompressSync(outputFiles[0].contents).toString('base64');
+    const text = `require('node:zlib').brotliDecompressSync(Buffer.from('${packed}', 'base64')).toString()`;
     return {
       contents: `new Function('module', 'exports', 'require', ${text})(module, exports, require);`,
     };

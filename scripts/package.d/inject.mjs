@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import path from 'node:path';
-import { deflateSync } from 'node:zlib';
+import { brotliCompressSync } from 'node:zlib';
 import { createCodeCache } from '../build/code-cache.mjs';
 
 const [executable, arch, dist, postject] = process.argv.slice(2);
@@ -34,7 +34,7 @@ for (const program of ['musterctl', 'musterd']) {
   const body = readFileSync(`${program}.cjs`, 'utf8').replace(/^#!.*/, '');
   const source = `(function (require, codeCache) {${toAscii(body)}\n})`;
   // Unpacking takes some milliseconds, which only musterd can spare.
-  addAsset(program, program === 'musterd' ? deflateSync(source) : source);
+  addAsset(program, program === 'musterd' ? brotliCompressSync(source) : source);
   // A code cache fits only the architecture that made it. musterd starts too rarely to need one.
   const isCached = program === 'musterctl' && arch === process.arch;
   addAsset(`${program}.cache`, isCached ? createCodeCache(source) : '');

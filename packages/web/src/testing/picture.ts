@@ -34,10 +34,7 @@ async function main(): Promise<void> {
 async function photograph(link: string, cutPower: () => Promise<void>): Promise<void> {
   const browser = await launchBrowser();
   try {
-    const { page } = await openTab(browser, {
-      viewport: { width: 1360, height: 740 },
-      deviceScaleFactor: 1.5,
-    });
+    const { page } = await openTab(browser, { viewport: { width: 1360, height: 740 } });
     const untilUp = (prefix: string, wanted: number): Promise<void> =>
       until(
         `${wanted} of ${prefix}* to be up`,
