@@ -155,7 +155,8 @@ export class StoreIdentityCheck {
     // etcd can briefly return old data when its leader changes (etcd pull request 21375). That looks
     // like a restore, which stops this machine until an operator accepts it, so it is confirmed.
     if (response.revision < floor && floor !== neverTrusted) {
-      log.warn({ known: floor, revision: response.revision }, 'etcd has returned an old revision');
+      const fields = { known: floor, revision: response.revision };
+      if (this.#distrust === null) log.warn(fields, 'etcd has returned an old revision');
       response = await store.txn(request);
     }
     const { gets, revision } = response;
