@@ -222,3 +222,22 @@ test('the response of an older store does not show that the cache is current', a
   expect(await informer.isCurrent()).toBe(false);
   await informer.close();
 });
+
+test('a response that arrives after the watch broke does not show that the cache is current', async () => {
+  const memory = new MemoryStore();
+  const direct = memory.connect('test');
+  const store = { ...direct };
+  const informer = informerOf(store, { ranges: [keys.all], apply: () => undefined });
+  informer.start();
+  await until('it to be current', () => informer.syncedSince !== null);
+  const since = informer.syncedSince;
+  store.txn = async (request) => {
+    store.txn = (each) => direct.txn(each);
+    memory.breakWatches();
+    await until('a new watch', () => ![null, since].includes(informer.syncedSince));
+    return direct.txn(request);
+  };
+  expect(await informer.isCurrent()).toBe(false);
+  expect(await informer.isCurrent()).toBe(true);
+  await informer.close();
+});
