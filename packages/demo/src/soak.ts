@@ -130,6 +130,7 @@ async function playRound(stage: Stage, round: number, title: string): Promise<st
 export function soak(minutes: number): Scene {
   return async function* (stage: Stage, customers: Customers): AsyncGenerator<Row> {
     await stage.type('musterctl updates set settle=5s');
+    await stage.type('musterctl cluster set rebalance=auto');
     const until = performance.now() + minutes * 60_000;
     const usages: Usage[] = [];
     let title = firstTitle;

@@ -122,3 +122,25 @@ test('with rebalance=auto, a rebalance starts a minute after a machine has joine
   expect(Object.values(seen).filter((where) => where.at(-1) === '3')).toHaveLength(1);
   expect(record()).toBeNull();
 });
+
+test('with rebalance=auto, instances that have failed over to one machine are spread again', async () => {
+  cluster = new MemoryCluster(3, { leasesExpire: true });
+  await cluster.start();
+  const policy = { placement: 'spread', rebalance: 'auto', origin: { by: 'kim' } } as const;
+  await cluster.machine(1).registry.units.writePolicy(policy, 0);
+  for (const i of [1, 2, 3]) await cluster.write(`web@${i}.service`, sleeper);
+  await cluster.clock.advance(70_000);
+  const counts = () => Promise.all(cluster.machines.map(async (m) => (await m.up()).length));
+  expect(await counts()).toEqual([1, 1, 1]);
+
+  const lost = [cluster.machine(2), cluster.machine(3)];
+  for (const machine of lost) {
+    await machine.kill(90_000);
+    machine.reboot();
+  }
+  for (const machine of lost) machine.start();
+  await cluster.clock.advance(30_000);
+  expect(await counts()).toEqual([3, 0, 0]);
+  await cluster.clock.advance(60_000);
+  expect(await counts()).toEqual([1, 1, 1]);
+});

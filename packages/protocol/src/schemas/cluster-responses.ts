@@ -50,7 +50,7 @@ export const schedulerPolicyResponse = Type.Object(
         'Which of equally suitable machines gets a unit: the least loaded (`spread`) or the fullest (`pack`).',
     }),
     rebalance: enumOf(['manual', 'auto'], {
-      description: '`auto`: a rebalance starts when a machine has joined.',
+      description: '`auto`: a rebalance starts when a machine has joined or come back.',
     }),
     etcd: enumOf(['default', 'large'], {
       description: '`large`: the servers give their etcd the settings for many machines.',
