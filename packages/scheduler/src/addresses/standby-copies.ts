@@ -1,16 +1,14 @@
 import {
-  currentProjectRevision,
   groupBy,
-  isDroppedByRevision,
   isSurgeName,
   rollingChangeOf,
   surgeSourceHash,
   templateOrName,
   withoutSurgePrefix,
 } from '@muster/core';
-import type { Assignment, ClusterSnapshot, Unit } from '@muster/core';
+import type { Assignment, ClusterSnapshot } from '@muster/core';
 import { blueGreenStageIn, isOnStandby } from '../changes/blue-green.ts';
-import { instancesOf } from '../changes/members.ts';
+import { instancesOf, isAboutToBePruned } from '../changes/members.ts';
 import { holderOf, isRunning, reportedState } from '../hosts/unit-status.ts';
 import type { CopyAddressFields } from '../model/copy-address.ts';
 import type { Model } from '../model/model.ts';
@@ -83,11 +81,4 @@ function commonestVersion(model: Model, copies: readonly Assignment[]): string[]
   const groups = groupBy(running.length > 0 ? running : copies, ({ hash }) => hash);
   const [largest] = [...groups].sort(([, a], [, b]) => b.length - a.length);
   return largest === undefined ? [] : [largest[0]];
-}
-
-function isAboutToBePruned(snapshot: ClusterSnapshot, unit: Unit): boolean {
-  const project = snapshot.projects.get(unit.project?.name ?? '');
-  const revision = project && currentProjectRevision(snapshot, project);
-  if (revision == null || !isDroppedByRevision(revision, unit)) return false;
-  return revision.dropped.get(unit.name) !== 'never';
 }

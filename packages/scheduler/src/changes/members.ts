@@ -1,7 +1,17 @@
-import { hasCurrentCounters, isHolder, parseUnitName, waitsForTurn } from '@muster/core';
-import type { Assignment, Unit } from '@muster/core';
+import {
+  blockingFailure,
+  currentProjectRevision,
+  hasCurrentCounters,
+  isDroppedByRevision,
+  isHolder,
+  parseUnitName,
+  waitsForTurn,
+} from '@muster/core';
+import type { Assignment, ClusterSnapshot, Unit } from '@muster/core';
 import type { Model } from '../model/model.ts';
+import { needsSurgeCopy } from '../model/rolling-units.ts';
 import { isSchedulable } from '../hosts/host.ts';
+import { holderOf } from '../hosts/unit-status.ts';
 
 /** One copy in a rolling change, with the record of its unit. */
 export interface ChangeMember {
@@ -29,7 +39,7 @@ export function changeMembersOf(model: Model, name: string): ChangeMembers {
   const { snapshot } = model;
   const units = instancesOf(model, name)
     .flatMap((each) => snapshot.units.get(each) ?? [])
-    .filter(({ rolling }) => rolling !== undefined);
+    .filter((unit) => unit.rolling !== undefined && !hasLeftBlueGreenUpdate(model, unit));
   const waiting: ChangeMember[] = [];
   const updated: ChangeMember[] = [];
   for (const unit of units.filter(({ desiredState }) => desiredState === 'launched')) {
@@ -38,6 +48,25 @@ export function changeMembersOf(model: Model, name: string): ChangeMembers {
       (waitsForTurn(unit, copy) ? waiting : updated).push({ unit, copy });
   }
   return { units, waiting, updated };
+}
+
+/**
+ * Whether a newer revision prunes an instance that still waits for its surge copy to take over. That
+ * copy may never get requests, and the rollout prunes only after the update, so neither would end.
+ * An instance that is held back by a failure stays in the update, so that the failure is kept.
+ */
+export function hasLeftBlueGreenUpdate(model: Model, unit: Unit): boolean {
+  const { snapshot } = model;
+  if (!isAboutToBePruned(snapshot, unit) || blockingFailure(snapshot, unit) !== null) return false;
+  const copy = holderOf(snapshot, unit.name);
+  return copy !== undefined && needsSurgeCopy(model, copy);
+}
+
+export function isAboutToBePruned(snapshot: ClusterSnapshot, unit: Unit): boolean {
+  const project = snapshot.projects.get(unit.project?.name ?? '');
+  const revision = project && currentProjectRevision(snapshot, project);
+  if (revision == null || !isDroppedByRevision(revision, unit)) return false;
+  return revision.dropped.get(unit.name) !== 'never';
 }
 
 /** Whether the assignment matches the unit's record, so that the copy's state is meaningful. */

@@ -12,7 +12,12 @@ import {
 import type { Origin, Unit, UnitWrite } from '@muster/core';
 import { blueGreenStageIn, surgeVersionOf } from '../changes/blue-green.ts';
 import { requirementsOf } from '../changes/faults.ts';
-import { changeMembersOf, hasRunningAgent, instancesOf } from '../changes/members.ts';
+import {
+  changeMembersOf,
+  hasLeftBlueGreenUpdate,
+  hasRunningAgent,
+  instancesOf,
+} from '../changes/members.ts';
 import { describeMissingResource } from '../constraints/resources.ts';
 import {
   hasFailedOn,
@@ -117,6 +122,7 @@ function standsInForInstance({ model, failed, timer }: SurgeInput, unit: Unit): 
   const { snapshot } = model;
   const copy = holderOf(snapshot, unit.name);
   if (copy === undefined || failed.has(copy.machine)) return false;
+  if (hasLeftBlueGreenUpdate(model, unit)) return false;
   const version = surgeVersionOf(snapshot, unit.name);
   if (version !== copy.hash)
     return version === unit.hash && blockingFailure(snapshot, unit) === null;

@@ -131,6 +131,49 @@ test('a version that never passes gets no request, and no instance is touched', 
     expect([served, versions(), startsOfInstances()]).toEqual([['v1'], ['v1', 'v1'], starts]);
   }));
 
+test.each([
+  { health: 'never', running: ['v1', 'v1'] },
+  { health: 'after-1', running: ['v3'] },
+])('an instance that the next apply removes keeps no surge copy: %o', ({ health, running }) =>
+  play(1, 2, async () => {
+    deploy('v2', { more: 'CanarySec=1min' });
+    await until(() => served.includes('v2'));
+    deploy('v3', { count: 1, health });
+    await pass(90);
+    expect(versions()).toEqual(running);
+    expect(served.join(' ')).toMatch(/^v1 v2 v1( v3)?$/);
+  }),
+);
+
+test('a failed update does not keep the next apply from removing an instance', () =>
+  play(1, 2, async () => {
+    deploy('bad', { health: 'never' });
+    await pass(20);
+    deploy('v3', { count: 1 });
+    await until(isAtRest('v3', 1));
+    expect(served).toEqual(['v1', 'v3']);
+  }));
+
+test('an instance that has left an update joins it again if an apply keeps it', () =>
+  play(1, 2, async () => {
+    deploy('v2', { more: 'CanarySec=10s' });
+    await until(() => served.includes('v2'));
+    deploy('bad', { count: 1, health: 'never' });
+    await pass(20);
+    deploy('v2', { more: 'CanarySec=10s' });
+    await until(isAtRest('v2', 2));
+    expect(served).toEqual(['v1', 'v2', 'v1', 'v2']);
+  }));
+
+test('an update ends if the next apply only removes an instance', () =>
+  play(1, 2, async () => {
+    deploy('v2', { more: 'CanarySec=10s' });
+    await until(() => versions().includes('v2'));
+    deploy('v2', { more: 'CanarySec=10s', count: 1 });
+    await until(isAtRest('v2', 1));
+    expect(served).toEqual(['v1', 'v2']);
+  }));
+
 test('a sidecar that would stop the surge copy fails the update before the switch', () =>
   play(1, 1, async () => {
     const starts = startsOfInstances();
