@@ -5,9 +5,10 @@ import {
   isDroppedByRevision,
   isHolder,
   parseUnitName,
+  templateOrName,
   waitsForTurn,
 } from '@muster/core';
-import type { Assignment, ClusterSnapshot, Unit } from '@muster/core';
+import type { Assignment, ClusterSnapshot, RemovalPolicy, Unit } from '@muster/core';
 import type { Model } from '../model/model.ts';
 import { needsSurgeCopy } from '../model/rolling-units.ts';
 import { isSchedulable } from '../hosts/host.ts';
@@ -51,22 +52,27 @@ export function changeMembersOf(model: Model, name: string): ChangeMembers {
 }
 
 /**
- * Whether a newer revision prunes an instance that still waits for its surge copy to take over. That
- * copy may never get requests, and the rollout prunes only after the update, so neither would end.
- * An instance that is held back by a failure stays in the update, so that the failure is kept.
+ * Whether a newer revision prunes an instance that waits for a version that no remaining instance
+ * gets. Its surge copy would never get requests, and the rollout prunes only after the update, so
+ * neither would end. An instance that a failure holds back stays, so that the failure is kept.
  */
 export function hasLeftBlueGreenUpdate(model: Model, unit: Unit): boolean {
   const { snapshot } = model;
-  if (!isAboutToBePruned(snapshot, unit) || blockingFailure(snapshot, unit) !== null) return false;
+  const stays = (each: Unit): boolean => removalOf(snapshot, each) === 'never';
+  if (stays(unit) || blockingFailure(snapshot, unit) !== null) return false;
   const copy = holderOf(snapshot, unit.name);
-  return copy !== undefined && needsSurgeCopy(model, copy);
+  if (copy === undefined || !needsSurgeCopy(model, copy)) return false;
+  return !instancesOf(model, templateOrName(unit.name))
+    .flatMap((name) => snapshot.units.get(name) ?? [])
+    .some((each) => each.hash === unit.hash && each.desiredState === 'launched' && stays(each));
 }
 
-export function isAboutToBePruned(snapshot: ClusterSnapshot, unit: Unit): boolean {
+/** Returns when the current revision of the unit's project prunes it. */
+export function removalOf(snapshot: ClusterSnapshot, unit: Unit): RemovalPolicy {
   const project = snapshot.projects.get(unit.project?.name ?? '');
   const revision = project && currentProjectRevision(snapshot, project);
-  if (revision == null || !isDroppedByRevision(revision, unit)) return false;
-  return revision.dropped.get(unit.name) !== 'never';
+  if (revision == null || !isDroppedByRevision(revision, unit)) return 'never';
+  return revision.dropped.get(unit.name) ?? 'never';
 }
 
 /** Whether the assignment matches the unit's record, so that the copy's state is meaningful. */

@@ -1,6 +1,7 @@
 import { rollingChangeOf, templateOrName } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { blueGreenStageIn } from '../changes/blue-green.ts';
+import { hasLeftBlueGreenUpdate } from '../changes/members.ts';
 import { hasClients, hasFailedOn } from '../hosts/unit-status.ts';
 import { isDownOn } from '../moves/disruption-budget.ts';
 import { routedCopyStopBlocker } from '../moves/entry-machines.ts';
@@ -14,9 +15,11 @@ export function blueGreenBlocker(
   { model, changeRequests }: TurnDecisionInput,
   { unit: name, machine }: Assignment,
 ): TurnBlocker | null {
+  const unit = model.snapshot.units.get(name);
+  if (unit !== undefined && hasLeftBlueGreenUpdate(model, unit))
+    return { type: 'busy', reason: 'it keeps its old version, because the rollout removes it' };
   const isBroken = isDownOn(model, name, machine) || hasFailedOn(model, name, machine);
   if (isBroken && !hasClients(model, name, machine)) return null;
-  const unit = model.snapshot.units.get(name);
   const requests =
     changeRequests?.get(templateOrName(name)) ?? rollingChangeOf(model.snapshot, name)?.requests;
   const reason =

@@ -1,5 +1,5 @@
-import { isDroppedByRevision, templateOf, currentProjectRevision } from '@muster/core';
-import type { Unit } from '@muster/core';
+import { templateOf } from '@muster/core';
+import { removalOf } from '../changes/members.ts';
 import { addUnit, isSchedulable } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -369,18 +369,12 @@ function spareInstances(model: Model, template: string): string[] {
     .sort()
     .flatMap((name) => snapshot.units.get(name) ?? [])
     .filter(({ desiredState }) => desiredState === 'launched');
-  const removalOf = (unit: Unit): string => {
-    const project = snapshot.projects.get(unit.project?.name ?? '');
-    const revision = project === undefined ? null : currentProjectRevision(snapshot, project);
-    const removal =
-      revision && isDroppedByRevision(revision, unit) ? revision.dropped.get(unit.name) : null;
-    return removal ?? 'never';
-  };
-  const surplus = launched.filter((unit) => removalOf(unit) === 'last');
+  const surplus = launched.filter((unit) => removalOf(snapshot, unit) === 'last');
   if (surplus.length === 0) return [];
   const unplaceable = launched.filter(({ name }) => isUnplaceable(model, name));
   // If no instance remains to be updated, as in a rename, there is no such deadlock.
   const stranded = new Set(unplaceable);
-  if (launched.every((unit) => stranded.has(unit) || removalOf(unit) !== 'never')) return [];
+  if (launched.every((unit) => stranded.has(unit) || removalOf(snapshot, unit) !== 'never'))
+    return [];
   return unplaceable.slice(0, surplus.length).map(({ name }) => name);
 }

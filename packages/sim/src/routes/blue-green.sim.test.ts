@@ -165,11 +165,24 @@ test('an instance that has left an update joins it again if an apply keeps it', 
     expect(served).toEqual(['v1', 'v2', 'v1', 'v2']);
   }));
 
+test('an instance that has left an update does not get its version after a crash', () =>
+  play(1, 2, async () => {
+    deploy('v2', { more: 'CanarySec=1min' });
+    await until(() => served.includes('v2'));
+    deploy('bad', { count: 1, health: 'never' });
+    await pass(20);
+    scene.sites[0]?.machine.systemd.crash('web@2.service');
+    await pass(20);
+    expect(versions()).not.toContain('v2');
+  }));
+
 test('an update ends if the next apply only removes an instance', () =>
   play(1, 2, async () => {
     deploy('v2', { more: 'CanarySec=10s' });
-    await until(() => versions().includes('v2'));
+    await until(() => served.includes('v2'));
     deploy('v2', { more: 'CanarySec=10s', count: 1 });
+    await pass(5);
+    expect(versions().sort()).toEqual(['v1', 'v1', 'v2', 'v2']);
     await until(isAtRest('v2', 1));
     expect(served).toEqual(['v1', 'v2']);
   }));
