@@ -154,6 +154,17 @@ test('a failed update does not keep the next apply from removing an instance', (
     expect(served).toEqual(['v1', 'v3']);
   }));
 
+test('a failure is kept until the instance that it holds back is removed', () =>
+  play(1, 2, async () => {
+    const failures = () => scene.records.fields('change/web@.service').failures;
+    deploy('bad', { health: 'never' });
+    await pass(20);
+    expect(failures()).toHaveLength(1);
+    deploy('worse', { count: 1, health: 'never' });
+    await pass(40);
+    expect(failures()).toHaveLength(2);
+  }));
+
 test('an instance that has left an update joins it again if an apply keeps it', () =>
   play(1, 2, async () => {
     deploy('v2', { more: 'CanarySec=10s' });
