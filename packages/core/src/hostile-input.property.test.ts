@@ -1,3 +1,4 @@
+import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { checkUnitFile } from './lint/check-unit-file.ts';
 import { UnitFileSyntaxError } from './runtime/errors.ts';
@@ -18,8 +19,13 @@ import {
   withDefaultSuffix,
 } from './unit-file/unit-name.ts';
 
-// Code that takes more than linear time exceeds this limit.
-jest.setTimeout(60_000);
+/** Linear code needs about a second for half a megabyte, and quadratic code needs minutes. */
+const readingLimitMs = 30_000;
+
+/** Throws if `work` takes too long. jest's own timeout cannot interrupt synchronous code. */
+function interruptAfter(timeout: number, work: () => unknown): void {
+  runInNewContext('work()', { work }, { timeout });
+}
 
 const machine = { hostname: 'a.example', machineId: '0123456789abcdef0123456789abcdef' };
 
@@ -111,7 +117,13 @@ test.each<[what: string, text: () => string]>([
   ['aliases', () => `[Install]\n${filled((i) => `Alias=${i}.service\n`)}`],
   ['no aliases', () => `[Install]\n${filled((i) => `Alias=${i}%v\nAlso=${i}\n`)}`],
 ])('half a megabyte of %s', (_what, text) => {
-  readAll(text(), 'a@b.service');
+  const input = text();
+  expect(() => interruptAfter(readingLimitMs, () => readAll(input, 'a@b.service'))).not.toThrow();
+});
+
+test('the time limit interrupts a regular expression that takes quadratic time', () => {
+  const input = `${filled(() => ' ')}a`;
+  expect(() => interruptAfter(100, () => input.replace(/\s+$/, ''))).toThrow('timed out');
 });
 
 const bytes = fc.uint8Array({ maxLength: 200 });
