@@ -1,5 +1,3 @@
-// lab: 230 s, busy
-// needs: curl deb root:trixie release:e3ac9b08
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Cluster, sleeper } from '@muster/lab/cluster';
 import type { Running } from '@muster/lab/cluster';
@@ -8,44 +6,46 @@ import { Lab, longLease, untilText } from '@muster/lab/lab';
 import { buildOf, currentBuild, makeLeader } from '@muster/lab/releases';
 import { SharedFile } from '@muster/lab/shared-file';
 import { sequenceIn } from '@muster/lab/testing/sequence';
-import { identity, recipient } from './install/restore-lab.ts';
+import { identity, recipient } from '../install/restore-lab.ts';
 
-// The last release sets up a cluster with files, routes, limits and a job. The machines are then
-// upgraded one after the other. packaging/old-releases.release.test.ts has the earlier releases.
+/**
+ * Declares tests in which a release sets up a cluster with files, routes, limits and a job. The
+ * machines are then upgraded one after the other.
+ * @param release - the commit of the release
+ */
+export function testUpgradeFrom(release: string, { knowsAccessRules = true } = {}): void {
+  const lab = new Lab();
+  const test = sequenceIn(lab);
 
-jest.setTimeout(300_000);
+  /** In the mixed cluster, each rack has an old and a new machine. */
+  const [oldServer, newServer, otherOldServer, newWorker] = [1, 2, 3, 4];
+  const servers = [oldServer, newServer, otherOldServer];
+  const entryMachines = [oldServer, newServer];
+  const services = ['proxy', 'web@1', 'web@2', 'team-app@1', 'team-app@2'].map(
+    (n) => `${n}.service`,
+  );
 
-const lastRelease = 'e3ac9b08';
-const lab = new Lab();
-const test = sequenceIn(lab);
+  const builds = { old: '', new: currentBuild };
+  const current = { version: 1, password: 1 };
+  let cluster: Cluster;
+  /** Has a line for each run of the job. */
+  let jobRuns: SharedFile;
 
-/** In the mixed cluster, each rack has an old and a new machine. */
-const [oldServer, newServer, otherOldServer, newWorker] = [1, 2, 3, 4];
-const servers = [oldServer, newServer, otherOldServer];
-const entryMachines = [oldServer, newServer];
-const services = ['proxy', 'web@1', 'web@2', 'team-app@1', 'team-app@2'].map((n) => `${n}.service`);
+  const musterctl = (machine: number, args: string): Promise<string> =>
+    lab.sh(machine, `musterctl ${args}`);
 
-const builds = { old: '', new: currentBuild };
-const current = { version: 1, password: 1 };
-let cluster: Cluster;
-/** Has a line for each run of the job. */
-let jobRuns: SharedFile;
-
-const musterctl = (machine: number, args: string): Promise<string> =>
-  lab.sh(machine, `musterctl ${args}`);
-
-const webServer = (version: number): string => `const fs = require('node:fs');
+  const webServer = (version: number): string => `const fs = require('node:fs');
 const password = fs.readFileSync(process.env.CREDENTIALS_DIRECTORY + '/password');
 require('node:http').createServer((_, response) => response.end('v${version} ' + password))
   .listen(process.env.PORT);
 `;
 
-/** Writes both projects to a machine: `shop` is an ordinary one, and `team` has limits. */
-function writeProjects(machine: number, teamInstances = 2): Promise<void> {
-  return putFiles(lab, machine, {
-    '/srv/shop/muster.yaml': 'project: shop\nunits:\n  web@: 2\n',
-    '/srv/shop/app/web.cjs': webServer(current.version),
-    '/srv/shop/web@.service': `[Service]
+  /** Writes both projects to a machine: `shop` is an ordinary one, and `team` has limits. */
+  function writeProjects(machine: number, teamInstances = 2): Promise<void> {
+    return putFiles(lab, machine, {
+      '/srv/shop/muster.yaml': 'project: shop\nunits:\n  web@: 2\n',
+      '/srv/shop/app/web.cjs': webServer(current.version),
+      '/srv/shop/web@.service': `[Service]
 ExecStart=node /opt/app/web.cjs
 LoadCredential=password
 [X-Fleet]
@@ -58,16 +58,16 @@ Conflicts=web@*.service
 MinReadySec=0
 DrainSec=0
 `,
-    '/srv/shop/migrate.service': `[Service]
+      '/srv/shop/migrate.service': `[Service]
 Type=oneshot
 ExecStart=sh -c 'echo ran >>${SharedFile.path}'
 [X-Fleet]
 Once=yes
 MachineID=${cluster.at(newWorker).id}
 `,
-    '/srv/team/muster.yaml': `project: team\nunits:\n  team-app@: ${teamInstances}\n`,
-    '/srv/team/data/version': `v${current.version}`,
-    '/srv/team/team-app@.service': `[Service]
+      '/srv/team/muster.yaml': `project: team\nunits:\n  team-app@: ${teamInstances}\n`,
+      '/srv/team/data/version': `v${current.version}`,
+      '/srv/team/team-app@.service': `[Service]
 ExecStart=/bin/sleep infinity
 MemoryMax=64M
 CPUQuota=10%
@@ -76,168 +76,171 @@ Files=data:/srv/team-data
 Conflicts=team-app@*.service
 MinReadySec=0
 `,
-  });
-}
-
-async function deploy(machine: number): Promise<void> {
-  await writeProjects(machine);
-  for (const project of ['shop', 'team']) await musterctl(machine, `apply --yes /srv/${project}`);
-}
-
-function setPassword(machine: number): Promise<string> {
-  return lab.sh(machine, `printf p${current.password} | musterctl credential set password`);
-}
-
-/** Expects the current version in all instances, and that the job has run only once. */
-async function expectCurrentVersion(): Promise<void> {
-  const page = `v${current.version} p${current.password}`;
-  for (const machine of entryMachines) {
-    const resolve = `shop.test:443:${cluster.at(machine).address}`;
-    const curl = ['curl', '-qksS', '--noproxy', '*', '--resolve', resolve, 'https://shop.test/'];
-    // The proxy takes the two instances in turn.
-    await untilText(async () => (await lab.net(...curl)) + (await lab.net(...curl)), page + page);
+    });
   }
-  const confined = await cluster.running(['team-app@1.service', 'team-app@2.service']);
-  expect(confined.map(({ machine }) => machine)).toEqual([oldServer, newServer]);
-  for (const { machine, mainPid } of confined) {
-    const seen = await lab.sh(
-      machine,
-      `cd /proc/${mainPid}; cat cgroup root/srv/team-data/version`,
-    );
-    expect(seen).toContain('/confined-team.slice/');
-    expect(seen).toMatch(new RegExp(`^v${current.version}$`, 'm'));
+
+  async function deploy(machine: number): Promise<void> {
+    await writeProjects(machine);
+    for (const project of ['shop', 'team']) await musterctl(machine, `apply --yes /srv/${project}`);
   }
-  expect(await jobRuns.lines()).toEqual(['ran']);
-}
 
-/** Returns the processes of all services, after each of these agents has looked at all its units. */
-async function processes(...machines: readonly number[]): Promise<readonly Running[]> {
-  for (const machine of machines) {
-    await cluster.launch([sleeper('probe.service', `MachineID=${cluster.at(machine).id}`)]);
-    await cluster.destroy(['probe.service']);
+  function setPassword(machine: number): Promise<string> {
+    return lab.sh(machine, `printf p${current.password} | musterctl credential set password`);
   }
-  return cluster.running(services);
-}
 
-/** Installs a version on machines, and expects that only their musterd is restarted. */
-async function install(version: 'old' | 'new', ...machines: readonly number[]): Promise<void> {
-  const before = await processes();
-  expect(before).toHaveLength(services.length + entryMachines.length - 1);
-  for (const machine of machines) {
-    const musterd = (): Promise<string> => lab.sh(machine, 'systemctl show -P MainPID musterd');
-    const earlier = await musterd();
-    await lab.sh(machine, `dpkg --install ${builds[version]}/muster.deb`);
-    await cluster.settled();
-    expect(await musterd()).not.toBe(earlier);
+  /** Expects the current version in all instances, and that the job has run only once. */
+  async function expectCurrentVersion(): Promise<void> {
+    const page = `v${current.version} p${current.password}`;
+    for (const machine of entryMachines) {
+      const resolve = `shop.test:443:${cluster.at(machine).address}`;
+      const curl = ['curl', '-qksS', '--noproxy', '*', '--resolve', resolve, 'https://shop.test/'];
+      // The proxy takes the two instances in turn.
+      await untilText(async () => (await lab.net(...curl)) + (await lab.net(...curl)), page + page);
+    }
+    const confined = await cluster.running(['team-app@1.service', 'team-app@2.service']);
+    expect(confined.map(({ machine }) => machine)).toEqual([oldServer, newServer]);
+    for (const { machine, mainPid } of confined) {
+      const seen = await lab.sh(
+        machine,
+        `cd /proc/${mainPid}; cat cgroup root/srv/team-data/version`,
+      );
+      expect(seen).toContain('/confined-team.slice/');
+      expect(seen).toMatch(new RegExp(`^v${current.version}$`, 'm'));
+    }
+    expect(await jobRuns.lines()).toEqual(['ran']);
   }
-  expect(await processes(...machines)).toEqual(before);
-  await expectCurrentVersion();
-}
 
-afterAll(() => lab.down());
+  /** Returns the processes of all services, after each of these agents has looked at all its units. */
+  async function processes(...machines: readonly number[]): Promise<readonly Running[]> {
+    for (const machine of machines) {
+      await cluster.launch([sleeper('probe.service', `MachineID=${cluster.at(machine).id}`)]);
+      await cluster.destroy(['probe.service']);
+    }
+    return cluster.running(services);
+  }
 
-test('the last release runs a shop behind a route, a job, and a project with limits', async () => {
-  builds.old = await buildOf(lastRelease, '--deb');
-  await lab.package();
-  const options = { servers: 3, dist: builds.old, binds: Object.values(builds), ...longLease };
-  cluster = await Cluster.up(4, { ...options, system: 'trixie' }, lab);
-  jobRuns = await SharedFile.create(lab);
-  await lab.sh(
-    oldServer,
-    `cd /srv; sed 's/^Global=true/&\\nMachineMetadata=rack=r1/' /usr/share/muster/proxy.service >proxy.service
+  /** Installs a version on machines, and expects that only their musterd is restarted. */
+  async function install(version: 'old' | 'new', ...machines: readonly number[]): Promise<void> {
+    const before = await processes();
+    expect(before).toHaveLength(services.length + entryMachines.length - 1);
+    for (const machine of machines) {
+      const musterd = (): Promise<string> => lab.sh(machine, 'systemctl show -P MainPID musterd');
+      const earlier = await musterd();
+      await lab.sh(machine, `dpkg --install ${builds[version]}/muster.deb`);
+      await cluster.settled();
+      expect(await musterd()).not.toBe(earlier);
+    }
+    expect(await processes(...machines)).toEqual(before);
+    await expectCurrentVersion();
+  }
+
+  afterAll(() => lab.down());
+
+  test('the release runs a shop behind a route, a job, and a project with limits', async () => {
+    builds.old = await buildOf(release, '--deb');
+    await lab.package();
+    const options = { servers: 3, dist: builds.old, binds: Object.values(builds), ...longLease };
+    cluster = await Cluster.up(4, { ...options, system: 'trixie' }, lab);
+    jobRuns = await SharedFile.create(lab);
+    await lab.sh(
+      oldServer,
+      `cd /srv; sed 's/^Global=true/&\\nMachineMetadata=rack=r1/' /usr/share/muster/proxy.service >proxy.service
     musterctl start proxy.service`,
-  );
-  await musterctl(oldServer, 'limits set team --memory 1G --cpus 1 --units 2 --machines rack=r1');
-  await setPassword(oldServer);
-  await deploy(oldServer);
-  await expectCurrentVersion();
-});
+    );
+    await musterctl(oldServer, 'limits set team --memory 1G --cpus 1 --units 2 --machines rack=r1');
+    await setPassword(oldServer);
+    await deploy(oldServer);
+    await expectCurrentVersion();
+  });
 
-test('the upgrade of a server and a worker restarts no unit and repeats no job', async () => {
-  await install('new', newServer, newWorker);
-  const sumOn = (machine: number): Promise<string> => lab.sh(machine, 'cksum </usr/bin/musterd');
-  expect(await sumOn(newWorker)).toBe(await sumOn(newServer));
-  expect(await sumOn(newServer)).not.toBe(await sumOn(oldServer));
-});
+  test('the upgrade of a server and a worker restarts no unit and repeats no job', async () => {
+    await install('new', newServer, newWorker);
+    const sumOn = (machine: number): Promise<string> => lab.sh(machine, 'cksum </usr/bin/musterd');
+    expect(await sumOn(newWorker)).toBe(await sumOn(newServer));
+    expect(await sumOn(newServer)).not.toBe(await sumOn(oldServer));
+  });
 
-test('an old server refuses an access rule from the new client, instead of ignoring it', async () => {
-  const api = await cluster.api(oldServer);
-  const file = `[Service]
+  if (!knowsAccessRules) {
+    test('an old server refuses an access rule from the new client, instead of ignoring it', async () => {
+      const api = await cluster.api(oldServer);
+      const file = `[Service]
 ExecStart=/bin/sleep infinity
 [X-Fleet]
 Ports=auto
 Route=admin.test
 RouteAllow=10.0.0.0/8
 `;
-  const units = [{ name: 'admin.service', file, desiredState: 'launched' as const }];
-  const tooOld = { code: 'older-version', message: expect.stringContaining('version 0.2.0') };
-  await expect(api.writeUnits(units)).rejects.toMatchObject(tooOld);
-  await expect(api.applyProject('admin', { units })).rejects.toMatchObject(tooOld);
-  expect(await api.unit('admin.service')).toBeNull();
-});
+      const units = [{ name: 'admin.service', file, desiredState: 'launched' as const }];
+      const tooOld = { code: 'older-version', message: expect.stringContaining('version 0.2.0') };
+      await expect(api.writeUnits(units)).rejects.toMatchObject(tooOld);
+      await expect(api.applyProject('admin', { units })).rejects.toMatchObject(tooOld);
+      expect(await api.unit('admin.service')).toBeNull();
+    });
+  }
 
-for (const [leads, leader, asked] of [
-  ['old', oldServer, newServer],
-  ['new', newServer, oldServer],
-] as const) {
-  test(`while the ${leads} version leads, the other one deploys files and a credential, and enforces the quota`, async () => {
-    await makeLeader(cluster, leader, servers);
-    current.version += 1;
-    await deploy(asked);
+  for (const [leads, leader, asked] of [
+    ['old', oldServer, newServer],
+    ['new', newServer, oldServer],
+  ] as const) {
+    test(`while the ${leads} version leads, the other one deploys files and a credential, and enforces the quota`, async () => {
+      await makeLeader(cluster, leader, servers);
+      current.version += 1;
+      await deploy(asked);
+      await expectCurrentVersion();
+      current.password += 1;
+      await setPassword(asked);
+      await expectCurrentVersion();
+      await writeProjects(asked, 3);
+      const refused = await lab.try(asked, 'musterctl apply --yes /srv/team');
+      expect(refused).toMatchObject({ status: 1, stderr: expect.stringContaining('quota') });
+    });
+  }
+
+  test('each version can read a backup of the other', async () => {
+    for (const [from, to] of [
+      [oldServer, newServer],
+      [newServer, oldServer],
+    ] as const) {
+      await musterctl(from, 'backup /var/lib/muster/own.backup');
+      await lab.net('cp', `${lab.stateOf(from)}/own.backup`, `${lab.stateOf(to)}/other.backup`);
+      const listed = await musterctl(to, 'restore /var/lib/muster/other.backup --dry-run');
+      expect(listed).toMatch(/Files: [1-9]\d* trees/);
+    }
+    // An encrypted backup is a plain one inside age, so its restore below covers both kinds.
+    await musterctl(oldServer, `backup /var/lib/muster/own.age --recipient ${recipient}`);
+    await lab.net('cp', `${lab.stateOf(oldServer)}/own.age`, `${lab.stateOf(newServer)}/other.age`);
+    await lab.sh(newServer, `echo ${identity} >/root/key.txt`);
+  });
+
+  test('the upgrade of the other servers, and the way back, restart no unit and repeat no job', async () => {
+    await install('new', otherOldServer, oldServer);
+    await install('old', oldServer);
+    expect(await (await cluster.api(oldServer)).cluster()).toMatchObject({ corrupt: [] });
+  });
+
+  test('the new version restores an encrypted backup of the old one, whole and without a restart', async () => {
+    const stored = (): Promise<string> =>
+      lab.sh(
+        newServer,
+        `set -e; musterctl list-unit-files --fields=unit,hash,dstate,target; musterctl limits
+      musterctl credential list --fields=name,bytes; musterctl rollout history shop -o json`,
+      );
+    const before = { stored: await stored(), processes: await processes() };
+    await musterctl(
+      newServer,
+      'restore /var/lib/muster/other.age --identity /root/key.txt --force --yes',
+    );
+    for (const machine of [oldServer, otherOldServer]) {
+      await untilText(
+        () => lab.sh(machine, 'systemctl show -P StatusText musterd'),
+        /musterctl join/,
+      );
+      await musterctl(machine, `join ${cluster.at(newServer).address}`);
+    }
+    await musterctl(newServer, 'accept --yes');
+    await cluster.settled();
+    const after = { processes: await processes(...servers, newWorker), stored: await stored() };
+    expect(after).toEqual(before);
     await expectCurrentVersion();
-    current.password += 1;
-    await setPassword(asked);
-    await expectCurrentVersion();
-    await writeProjects(asked, 3);
-    const refused = await lab.try(asked, 'musterctl apply --yes /srv/team');
-    expect(refused).toMatchObject({ status: 1, stderr: expect.stringContaining('quota') });
   });
 }
-
-test('each version can read a backup of the other', async () => {
-  for (const [from, to] of [
-    [oldServer, newServer],
-    [newServer, oldServer],
-  ] as const) {
-    await musterctl(from, 'backup /var/lib/muster/own.backup');
-    await lab.net('cp', `${lab.stateOf(from)}/own.backup`, `${lab.stateOf(to)}/other.backup`);
-    const listed = await musterctl(to, 'restore /var/lib/muster/other.backup --dry-run');
-    expect(listed).toMatch(/Files: [1-9]\d* trees/);
-  }
-  // An encrypted backup is a plain one inside age, so its restore below covers both kinds.
-  await musterctl(oldServer, `backup /var/lib/muster/own.age --recipient ${recipient}`);
-  await lab.net('cp', `${lab.stateOf(oldServer)}/own.age`, `${lab.stateOf(newServer)}/other.age`);
-  await lab.sh(newServer, `echo ${identity} >/root/key.txt`);
-});
-
-test('the upgrade of the other servers, and the way back, restart no unit and repeat no job', async () => {
-  await install('new', otherOldServer, oldServer);
-  await install('old', oldServer);
-  expect(await (await cluster.api(oldServer)).cluster()).toMatchObject({ corrupt: [] });
-});
-
-test('the new version restores an encrypted backup of the old one, whole and without a restart', async () => {
-  const stored = (): Promise<string> =>
-    lab.sh(
-      newServer,
-      `set -e; musterctl list-unit-files --fields=unit,hash,dstate,target; musterctl limits
-      musterctl credential list --fields=name,bytes; musterctl rollout history shop -o json`,
-    );
-  const before = { stored: await stored(), processes: await processes() };
-  await musterctl(
-    newServer,
-    'restore /var/lib/muster/other.age --identity /root/key.txt --force --yes',
-  );
-  for (const machine of [oldServer, otherOldServer]) {
-    await untilText(
-      () => lab.sh(machine, 'systemctl show -P StatusText musterd'),
-      /musterctl join/,
-    );
-    await musterctl(machine, `join ${cluster.at(newServer).address}`);
-  }
-  await musterctl(newServer, 'accept --yes');
-  await cluster.settled();
-  const after = { processes: await processes(...servers, newWorker), stored: await stored() };
-  expect(after).toEqual(before);
-  await expectCurrentVersion();
-});

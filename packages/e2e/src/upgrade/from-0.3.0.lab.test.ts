@@ -1,0 +1,7 @@
+// lab: 230 s, busy
+// needs: curl deb root:trixie release:3bfc87dc
+import { testUpgradeFrom } from './upgrade-tests.ts';
+
+jest.setTimeout(300_000);
+
+testUpgradeFrom('3bfc87dc');
