@@ -18,6 +18,9 @@ jobs:
   test:
     uses: ./.github/workflows/test.yml
 
+  nightly:
+    uses: ./.github/workflows/nightly.yml
+
   build:
     runs-on: ubuntu-24.04
     # The build takes etcd from the Debian mirror that apt uses.
@@ -48,7 +51,7 @@ jobs:
 
   # Only this job has the key and may write. It installs and runs no npm package.
   release:
-    needs: [test, build]
+    needs: [test, nightly, build]
     runs-on: ubuntu-24.04
     environment: release
     timeout-minutes: 20
