@@ -19,9 +19,11 @@ if (slowest.length > 1) {
   }
 }
 
+const isLabSuite = path.basename(file) === 'lab.json';
 const skipped = result.testResults.flatMap(({ name, assertionResults }) =>
   assertionResults
     .filter((test) => test.status !== 'passed' && test.status !== 'failed')
+    .filter((test) => !(isLabSuite && test.fullName.includes('[nightly]')))
     .map(({ fullName }) => `${path.relative('', name)}: ${fullName}`),
 );
 const leftOut = [...leftOutFiles, ...skipped];

@@ -1,5 +1,6 @@
 // lab: alone
 // needs: root:bare-trixie deb
+// suite: nightly
 import { Lab, testLabName } from '@muster/lab/lab';
 import { countsOf } from './counts.ts';
 import type { TimedFault } from './faults/fault.ts';

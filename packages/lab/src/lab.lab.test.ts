@@ -1,4 +1,5 @@
 // lab: 120 s
+// suite: nightly
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, fstatSync, openSync } from 'node:fs';

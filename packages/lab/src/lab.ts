@@ -19,7 +19,7 @@ export type LabSystem = (typeof knownSystems)[number];
 /**
  * For `describe.each(labSystems)('… on %s', (system) => …)`. Tests that depend on systemd run with
  * the version of this system and with that of Debian 13, so their files need `root:trixie`.
- * TEST_LAB_SYSTEMS names other systems.
+ * TEST_LAB_SYSTEMS names other systems, and `npm run test:lab` sets it to Debian 13 alone.
  */
 export const labSystems: readonly LabSystem[] = (
   process.env['TEST_LAB_SYSTEMS'] ?? 'host trixie'

@@ -18,7 +18,7 @@ test.each(Array.from({ length: 16 }, (_, i) => i + 1))('seed %i violates nothing
   expect({ violation, trace }).toEqual({ violation: null, trace: [] });
 });
 
-test('sticky units change their machine by move and by forget, and in no other way', async () => {
+test('sticky units change their machine by move and by forget, and in no other way [nightly]', async () => {
   const seen = new Set<string>();
   for (let seed = 1; seed <= 12; seed += 1) {
     const { violation, trace, counts } = await simulate({
@@ -34,7 +34,7 @@ test('sticky units change their machine by move and by forget, and in no other w
   expect([...seen]).toEqual(expect.arrayContaining(['new homes by move', 'new homes by forget']));
 });
 
-describe('jobs with Once=yes', () => {
+describe('jobs with Once=yes [nightly]', () => {
   const seeds = [1, 2, 3, 4];
   const options = { minutes: 3, scenario: 'once', without: new Set<never>(), print: null } as const;
 
@@ -79,7 +79,7 @@ describe('projects, checks and reboots', () => {
     expect((await simulate({ ...options, minutes: 0.75, seed })).violation).toBeNull();
   });
 
-  test('violate nothing, although changes fail and copies are rolled back', async () => {
+  test('violate nothing, although changes fail and copies are rolled back [nightly]', async () => {
     const seen = new Set<string>();
     for (const seed of seeds) {
       const { violation, trace, counts } = await simulate({ ...options, seed });
@@ -100,7 +100,7 @@ describe('projects, checks and reboots', () => {
     );
   });
 
-  test('violate nothing beside all other units', async () => {
+  test('violate nothing beside all other units [nightly]', async () => {
     const { violation, trace } = await simulate({
       ...options,
       scenario: 'projects',
@@ -111,7 +111,7 @@ describe('projects, checks and reboots', () => {
   });
 });
 
-test('servers are lost with their members of etcd, and L1 is checked for them', async () => {
+test('servers are lost with their members of etcd, and L1 is checked for them [nightly]', async () => {
   const seen = new Set<string>();
   for (let seed = 1; seed <= 4; seed += 1) {
     const { violation, trace, counts } = await loseServers(seed);
@@ -127,7 +127,7 @@ test('servers are lost with their members of etcd, and L1 is checked for them', 
   );
 });
 
-test('the same seed gives the same elections', async () => {
+test('the same seed gives the same elections [nightly]', async () => {
   expect(await loseServers(1)).toEqual(await loseServers(1));
 });
 

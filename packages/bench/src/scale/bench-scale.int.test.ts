@@ -1,4 +1,5 @@
 // needs: compiled etcd
+// suite: nightly
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';

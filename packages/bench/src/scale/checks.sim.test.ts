@@ -1,3 +1,4 @@
+// suite: nightly
 import { flapRow, restRow } from './checks.ts';
 
 jest.setTimeout(120_000);

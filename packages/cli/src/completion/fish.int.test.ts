@@ -1,4 +1,5 @@
 // needs: fish
+// suite: nightly
 import { readdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { ProgramName } from '../args/program-name.ts';

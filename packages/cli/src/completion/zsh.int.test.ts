@@ -1,4 +1,5 @@
 // needs: zsh
+// suite: nightly
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { readdirSync } from 'node:fs';
 import path from 'node:path';

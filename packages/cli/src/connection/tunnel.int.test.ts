@@ -1,4 +1,5 @@
 // needs: sshd
+// suite: nightly
 import { execFileSync, spawn } from 'node:child_process';
 import type { ChildProcessByStdio } from 'node:child_process';
 import { once } from 'node:events';

@@ -143,7 +143,7 @@ describe.each(labSystems)('network isolation on %s', (system) => {
     );
   });
 
-  test('changes, a flush and the end of the owner open nothing, and cut or restart nothing', async () => {
+  test('changes, a flush and the end of the owner open nothing, and cut or restart nothing [nightly]', async () => {
     const before = await pids();
     await admin('limits set db --connect none');
     await expectVerdicts('db-main', { [`tcp/::1/${own}`]: 'refused' });
@@ -159,7 +159,7 @@ describe.each(labSystems)('network isolation on %s', (system) => {
     expect([await watched(), await pids()]).toEqual(['refused', before]);
   });
 
-  test('leave removes the tables, and a boot without etcd loads them before the units', async () => {
+  test('leave removes the tables, and a boot without etcd loads them before the units [nightly]', async () => {
     await lab.sh(2, 'musterctl leave');
     expect(await tables(2)).toBe('other');
     await lab.sh(1, 'ln -sf /dev/null /etc/systemd/system/muster-etcd.service');

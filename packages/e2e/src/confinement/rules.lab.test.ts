@@ -1,4 +1,5 @@
 // needs: root:trixie
+// suite: nightly
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseUnitName } from '@muster/core';

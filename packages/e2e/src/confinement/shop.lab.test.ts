@@ -1,5 +1,6 @@
 // lab: 140 s, busy
 // needs: postgresql haproxy root:trixie packaged-etcd
+// suite: nightly
 import { execSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { projectUserName } from '@muster/core/confinement';

@@ -91,7 +91,7 @@ test('a template with a volume and a network starts without a daemon-reload', as
   expect(await ctl('list-units --no-legend --fields=active web@1')).toBe('inactive');
 });
 
-test('a wrong key, a missing tag and a missing registry stop nothing', async () => {
+test('a wrong key, a missing tag and a missing registry stop nothing [nightly]', async () => {
   const replace = async (tag: string, line = ''): Promise<string> => {
     await put({ 'app.container': container(tag, 'PublishPort=8080:80', line, onSecond) });
     return ctl('start --replace app.container');
@@ -114,7 +114,7 @@ test('a wrong key, a missing tag and a missing registry stop nothing', async () 
   expect(await countReloads(lab, 2)).toBe(1);
 });
 
-test('a long pull is shown, outlives musterd, and ends with its unit', async () => {
+test('a long pull is shown, outlives musterd, and ends with its unit [nightly]', async () => {
   await pushImage(lab, '3');
   await put({
     'slow.container': container('3', 'PublishPort=8080:80', onSecond),
@@ -143,7 +143,7 @@ test('a long pull is shown, outlives musterd, and ends with its unit', async () 
   await answers(2, 8080, '3');
 });
 
-test('a directory with a pod and drop-ins is applied and changed', async () => {
+test('a directory with a pod and drop-ins is applied and changed [nightly]', async () => {
   await put({
     'shop/muster.yaml': 'project: shop\n',
     'shop/shop.pod': `[Pod]\nPublishPort=8080:80\nNetwork=pod.network\n${onSecond}\nMinReadySec=2\n`,
@@ -168,7 +168,7 @@ test('a directory with a pod and drop-ins is applied and changed', async () => {
   await ctl('destroy --yes --project shop');
 });
 
-test('a command runs in a second container, and leaves the first one alone', async () => {
+test('a command runs in a second container, and leaves the first one alone [nightly]', async () => {
   await put({
     'app@.container': container(
       '1',
@@ -214,7 +214,7 @@ test('a command runs in a second container, and leaves the first one alone', asy
   expect(await cluster.running(['app@1.service'])).toEqual(before);
 });
 
-test('a container ends with SIGKILL for its unit, and with the lease', async () => {
+test('a container ends with SIGKILL for its unit, and with the lease [nightly]', async () => {
   await put({ 'one.container': container('1', onSecond, 'OnPartition=stop') });
   await ctl('start one');
   expect(await lab.sh(2, 'podman exec systemd-one busybox env')).toMatch(/^MUSTER_EPOCH=[1-9]/m);
@@ -230,7 +230,7 @@ test('a container ends with SIGKILL for its unit, and with the lease', async () 
   expect(await lab.sh(2, 'podman ps -a --format {{.Names}}')).toBe('systemd-one');
 });
 
-test('a stop-first move stops the old copy only when the next machine has the image', async () => {
+test('a stop-first move stops the old copy only when the next machine has the image [nightly]', async () => {
   await pushImage(lab, '6');
   await put({
     'db.container': container(
@@ -251,7 +251,7 @@ test('a stop-first move stops the old copy only when the next machine has the im
   await answers(next.machine, 8080, '6');
 });
 
-test('no connection from a container to a name fails during a drain', async () => {
+test('no connection from a container to a name fails during a drain [nightly]', async () => {
   const web = new NamedService(cluster);
   await web.launch();
   try {
@@ -276,7 +276,7 @@ test('a container gets a credential as its environment, and is restarted for a n
   expect(await key()).toBe('KEY=new');
 });
 
-test("Secret= gives a container's user a credential, unless podman has that secret", async () => {
+test("Secret= gives a container's user a credential, unless podman has that secret [nightly]", async () => {
   const secrets = ['pw', 'pw,target=/pw,uid=1000,gid=5,mode=0400', 'pw,type=env,target=PW', 'own'];
   await put({
     'vault@.container': container(
@@ -312,7 +312,7 @@ test("Secret= gives a container's user a credential, unless podman has that secr
   );
 });
 
-test('with a global image, failover and a reboot need no registry', async () => {
+test('with a global image, failover and a reboot need no registry [nightly]', async () => {
   await pushImage(lab, '5');
   const web = '[Container]\nImage=web.image\nRunInit=true\n';
   await put({

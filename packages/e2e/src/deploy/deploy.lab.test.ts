@@ -1,4 +1,5 @@
 // lab: 150 s
+// suite: nightly
 import { openNamedShop } from '@muster/lab/fixtures/named-shop';
 import { machines } from '@muster/lab/fixtures/shop';
 import type { Observation, Shop } from '@muster/lab/fixtures/shop';

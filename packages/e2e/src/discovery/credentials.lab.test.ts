@@ -108,7 +108,7 @@ describe.each(labSystems)('credentials and an instance that leads on %s', (syste
     expect(order.toSorted()).toEqual(instances);
   });
 
-  test('a wrong value takes down one instance, and an undo brings it back', async () => {
+  test('a wrong value takes down one instance, and an undo brings it back [nightly]', async () => {
     expect(await set('wrong')).toMatchObject({ status: 1 });
     expect(await cluster.running(instances)).toHaveLength(5);
     const [down, ...more] = new Set(await lines());
@@ -120,7 +120,7 @@ describe.each(labSystems)('credentials and an instance that leads on %s', (syste
     await untilLines(/(?:up \S+ second.*){6}/s);
   });
 
-  test('a machine that boots without etcd starts its units with their credentials', async () => {
+  test('a machine that boots without etcd starts its units with their credentials [nightly]', async () => {
     const { id } = cluster.at(2);
     const own = (await cluster.states()).filter(({ machine }) => machine === id);
     expect(own).not.toEqual([]);

@@ -40,7 +40,7 @@ test('no connection fails during a drain, with glibc, Go, Caddy and nginx', asyn
   expect(failuresOf(await web.drain())).toEqual([]);
 });
 
-test('the local entry follows the database, and a name ends with its unit', async () => {
+test('the local entry follows the database, and a name ends with its unit [nightly]', async () => {
   const ask = 'timeout 2 bash -c "cat </dev/tcp/127.0.0.1/15432"';
   const serve = `node -e "require('net').createServer((s) => s.end('%H')).listen(5432)"`;
   for (const machine of [4, 5]) {
@@ -54,7 +54,7 @@ test('the local entry follows the database, and a name ends with its unit', asyn
   }
 });
 
-test('no lookup fails and no file is written while musterd and etcd stop and start', async () => {
+test('no lookup fails and no file is written while musterd and etcd stop and start [nightly]', async () => {
   const files = (): Promise<string[]> =>
     Promise.all(web.machines.map((machine) => lab.sh(machine, 'stat -c "%i %y" /etc/hosts')));
   const machine = await web.untilReached();
@@ -63,11 +63,11 @@ test('no lookup fails and no file is written while musterd and etcd stop and sta
   expect(await files()).toEqual(before);
 });
 
-test("the operator's lines stay the same bytes when musterd is killed while it writes", async () => {
+test("the operator's lines stay the same bytes when musterd is killed while it writes [nightly]", async () => {
   expect((await interruptWrites(lab, 5, 3)).faults).toEqual([]);
 });
 
-test('after a power cut all clients find the new copy, and a sticky unit waits for its data', async () => {
+test('after a power cut all clients find the new copy, and a sticky unit waits for its data [nightly]', async () => {
   const { id, name, address } = cluster.at(await web.untilReached());
   await (await cluster.api()).patchMetadata(id, { data: 'yes' });
   await cluster.launch([sleeper('db.service', 'Sticky=yes\nPorts=5432\nPreferMetadata=data=yes')]);

@@ -161,7 +161,7 @@ describe('units keep running while musterd', () => {
     await expectUntouched();
   });
 
-  test('is stopped for longer than its lease, and started again', async () => {
+  test('is stopped for longer than its lease, and started again [nightly]', async () => {
     await cluster.lab.sh(2, 'systemctl stop musterd');
     await pause(beyondTtlMs);
     await expectUntouched();
@@ -172,7 +172,7 @@ describe('units keep running while musterd', () => {
     await expectUntouched();
   });
 
-  test('cannot reach etcd for longer than a lease, on all machines', async () => {
+  test('cannot reach etcd for longer than a lease, on all machines [nightly]', async () => {
     await cluster.lab.etcd('kill');
     await pause(beyondTtlMs);
     await expectUntouched();

@@ -1,4 +1,5 @@
 // lab: 110 s
+// suite: nightly
 import { checkRequests, preparationUser } from '@muster/chaos/checks/check-requests';
 import { checkAnswers, checkFence } from '@muster/chaos/checks/check-store';
 import { sendRequests } from '@muster/chaos/client';

@@ -1,4 +1,5 @@
 // lab: alone
+// suite: nightly
 import { Cluster, sleeper } from '@muster/lab/cluster';
 import { waitFor } from '@muster/lab/lab';
 

@@ -1,4 +1,5 @@
 // lab: 130 s
+// suite: nightly
 import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster, sleeper } from '@muster/lab/cluster';
 import type { Running } from '@muster/lab/cluster';

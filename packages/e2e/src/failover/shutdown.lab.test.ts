@@ -1,5 +1,6 @@
 // lab: 140 s
 // needs: root:trixie
+// suite: nightly
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { Cluster } from '@muster/lab/cluster';

@@ -113,7 +113,7 @@ test('--atomic takes the web server back when the worker fails, unless it has Ro
   await lab.sh(4, 'musterctl destroy --yes --project site');
 });
 
-test('a bad program stops at the first instance, and the undo needs neither source nor URL', async () => {
+test('a bad program stops at the first instance, and the undo needs neither source nor URL [nightly]', async () => {
   const serve = `https.createServer({ key: fs.readFileSync('/srv/key'), cert: fs.readFileSync('/srv/cert') },
     (_, answer) => answer.end(fs.readFileSync('/srv/data.tgz'))).listen(8443, '127.0.0.1')`;
   await putFiles(lab, 1, { '/srv/data/value': 'downloaded', '/srv/serve.js': serve });
@@ -154,7 +154,7 @@ test('a bad program stops at the first instance, and the undo needs neither sour
   expect(await seen()).toBe(thrice('first downloaded'));
 });
 
-test('with all stores emptied, status names the units, and the same apply repairs them', async () => {
+test('with all stores emptied, status names the units, and the same apply repairs them [nightly]', async () => {
   await putFiles(lab, 1, {
     '/srv/shop/data/value': 'local',
     '/srv/shop/dist/run': program('second'),
@@ -183,7 +183,7 @@ test('with all stores emptied, status names the units, and the same apply repair
   expect(await seen()).toBe(thrice('second local'));
 });
 
-test('a keeper is destroyed right after an apply: its units move, and the copies are made anew', async () => {
+test('a keeper is destroyed right after an apply: its units move, and the copies are made anew [nightly]', async () => {
   const { keepers } = await (await cluster.api()).trees();
   const numbers = keepers.map(({ machine }) => cluster.numbers.get(machine));
   const lost = (await cluster.running(apps)).find(({ machine }) => numbers.includes(machine));

@@ -1,4 +1,5 @@
 // lab: 70 s
+// suite: nightly
 import { setTimeout as delay } from 'node:timers/promises';
 import { randomFor, whole } from '@muster/chaos/draw';
 import { Cluster } from '@muster/lab/cluster';

@@ -1,5 +1,6 @@
 // lab: 120 s
 // needs: root:podman
+// suite: nightly
 import { parseUnitFile, serializeUnitFile } from '@muster/core';
 import { mountLayoutOf, pathExpander, addTreeMounts } from '@muster/core/files';
 import { Cluster } from '@muster/lab/cluster';

@@ -1,5 +1,6 @@
 // lab: 360 s, busy
 // needs: etcdctl root:trixie
+// suite: nightly
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { X509Certificate } from 'node:crypto';
 import { askExampleWeb, putExampleWeb } from '@muster/lab/fixtures/example-web';

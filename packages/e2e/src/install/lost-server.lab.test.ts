@@ -83,7 +83,7 @@ test('while the leading server is off, all commands work and the others are unha
   expect(brokenPromises(found)).toEqual([]);
 });
 
-test("etcd's leader hangs and continues, and the others are unharmed", async () => {
+test("etcd's leader hangs and continues, and the others are unharmed [nightly]", async () => {
   const found = await loss.round({ fault: 'hang', victim: 'etcd', units: 5 });
   expect(brokenPromises(found)).toEqual([]);
 });
@@ -119,7 +119,7 @@ test('a lost majority and its return are sent to the webhook, and a login still 
   await untilText(told, 'Began: etcd has no majority\nEnded: etcd has no majority');
 });
 
-test('after a boot without a majority, a reader still sees the servers', async () => {
+test('after a boot without a majority, a reader still sees the servers [nightly]', async () => {
   const first = await lab.machine(1);
   const invitation = await lab.sh(1, 'musterctl token create reader board');
   await lab.sh(worker, /musterctl login .*/.exec(invitation)?.[0] ?? 'false');

@@ -1,5 +1,6 @@
 // lab: 130 s
 // needs: root:bare-trixie deb
+// suite: nightly
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Cluster, sleeper } from '@muster/lab/cluster';
 import type { Running } from '@muster/lab/cluster';

@@ -1,5 +1,6 @@
 // lab: 380 s, busy
 // needs: etcdctl root:bare-trixie deb
+// suite: nightly
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { copyFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,5 +1,6 @@
 // lab: 110 s
 // needs: etcdctl root:bare-trixie deb
+// suite: nightly
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Lab, untilText } from '@muster/lab/lab';
 import { sequenceIn } from '@muster/lab/testing/sequence';

@@ -1,5 +1,6 @@
 // lab: 200 s
 // needs: etcdctl root:trixie
+// suite: nightly
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';

@@ -1,3 +1,4 @@
+// suite: nightly
 import { readFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { resolve } from 'node:path';

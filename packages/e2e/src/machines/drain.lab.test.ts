@@ -76,7 +76,7 @@ async function signs(): Promise<readonly Sign[]> {
 /** How long it can take until the leader knows that a unit is down. */
 const unseenSeconds = 2;
 
-test('no unit is stopped while as many as MaxUnavailable= are down, also after one was killed', async () => {
+test('no unit is stopped while as many as MaxUnavailable= are down, also after one was killed [nightly]', async () => {
   const say = (what: string): string =>
     `echo "${what} %n $$(cut -d" " -f1 /proc/uptime)" >> /run/muster-api/journal`;
   const file = `[Service]

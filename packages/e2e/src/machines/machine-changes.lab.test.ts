@@ -1,4 +1,5 @@
 // lab: 70 s
+// suite: nightly
 import { Cluster, sleeper } from '@muster/lab/cluster';
 import { longLease, untilText, waitFor } from '@muster/lab/lab';
 import { SharedFile } from '@muster/lab/shared-file';

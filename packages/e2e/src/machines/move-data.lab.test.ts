@@ -134,16 +134,19 @@ test.each([
   ['old data', `mkdir ${data}; echo only >${data}/a`, `rm ${data}/a`, `${data} already has data`],
   ['no rsync', 'mv /usr/bin/rsync /srv', 'mv /srv/rsync /usr/bin', 'rsync is missing'],
   ['a small disk', 'mount -o remount,size=1M /var/lib/private', 'true', 'make room'],
-])('a target with %s is refused before anything stops', async (_, prepare, undo, text) => {
-  const before = await mainPid();
-  await lab.sh(other(), prepare);
-  expect(await move()).toEqual(ended(1, text));
-  await lab.sh(other(), undo);
-  expect(await mainPid()).toBe(before);
-  await expectWhole();
-});
+])(
+  'a target with %s is refused before anything stops [nightly]',
+  async (_, prepare, undo, text) => {
+    const before = await mainPid();
+    await lab.sh(other(), prepare);
+    expect(await move()).toEqual(ended(1, text));
+    await lab.sh(other(), undo);
+    expect(await mainPid()).toBe(before);
+    await expectWhole();
+  },
+);
 
-test('if the disk fills during the last copy, the unit starts at its old home', async () => {
+test('if the disk fills during the last copy, the unit starts at its old home [nightly]', async () => {
   await lab.sh(
     other(),
     `mount -o remount,size=${Math.ceil(megabytes * 1.1) + 4}M /var/lib/private`,
@@ -156,12 +159,12 @@ test('if the disk fills during the last copy, the unit starts at its old home', 
   await lab.sh(other(), 'mount -o remount,size=50% /var/lib/private');
 });
 
-test('after Ctrl-C the unit starts at its old home', async () => {
+test('after Ctrl-C the unit starts at its old home [nightly]', async () => {
   expect(await move('Stopping', (child) => child.kill('SIGINT'))).toEqual(ended(130, 'again'));
   await expectWhole();
 });
 
-test('the move gives up if somebody starts the unit meanwhile', async () => {
+test('the move gives up if somebody starts the unit meanwhile [nightly]', async () => {
   const start = async (child: ChildProcess): Promise<void> => {
     child.kill('SIGSTOP');
     await lab.musterctl(['start', 'db@1']);
@@ -171,7 +174,7 @@ test('the move gives up if somebody starts the unit meanwhile', async () => {
   await expectWhole();
 });
 
-test('a move that is killed at each step in turn is finished by the same command', async () => {
+test('a move that is killed at each step in turn is finished by the same command [nightly]', async () => {
   const kill = (child: ChildProcess) => child.kill('SIGKILL');
   for (const step of ['Copying /', 'Stopping', 'Copying the last', 'Verifying'])
     await move(step, kill);
@@ -183,7 +186,7 @@ test('a move that is killed at each step in turn is finished by the same command
   await expectMoved();
 });
 
-test('a change that keeps the size and time of a file is copied too, also after a hangup', async () => {
+test('a change that keeps the size and time of a file is copied too, also after a hangup [nightly]', async () => {
   const change = `cd ${data}; touch -r file /srv/time; echo other >file; touch -r /srv/time file`;
   await lab.sh(home, `echo '${change}; cksum blob link sparse >sums' >/srv/on-stop`);
   const hangUp = (child: ChildProcess) => child.kill('SIGHUP');

@@ -1,3 +1,4 @@
+// suite: nightly
 import { Cluster } from '@muster/lab/cluster';
 import { waitFor } from '@muster/lab/lab';
 

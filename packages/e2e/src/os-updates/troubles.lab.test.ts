@@ -1,5 +1,6 @@
 // lab: 180 s
 // needs: root:trixie
+// suite: nightly
 import { downtimesOf, stageUpdate } from '@muster/lab/fixtures/fake-os';
 import { server, UpdateLab } from '@muster/lab/fixtures/update-lab';
 import type { Row } from '@muster/lab/fixtures/update-lab';

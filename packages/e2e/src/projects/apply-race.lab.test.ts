@@ -1,5 +1,6 @@
 // lab: 80 s
 // needs: git
+// suite: nightly
 import { Cluster } from '@muster/lab/cluster';
 import { UnitRepository } from '@muster/lab/fixtures/unit-repository';
 import { longLease, waitFor } from '@muster/lab/lab';

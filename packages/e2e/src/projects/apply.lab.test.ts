@@ -169,7 +169,7 @@ MinReadySec=300ms
 
   const noGap = '[Unit]\nDescription=Always there\n[X-Fleet]\nMaxUnavailable=0\n';
 
-  test('another Description= and [X-Fleet] reach systemd, and restart nothing', async () => {
+  test('another Description= and [X-Fleet] reach systemd, and restart nothing [nightly]', async () => {
     const before = await runs('web@');
     expectSuccess(await apply('no more gaps', shop('v2', noGap)));
     const shown = await everywhere("systemctl show -P Description 'web@*'");
@@ -178,7 +178,7 @@ MinReadySec=300ms
     expect(await takeStarts()).toEqual([]);
   });
 
-  test('with MaxUnavailable=0 each instance is started once, and none is ever down', async () => {
+  test('with MaxUnavailable=0 each instance is started once, and none is ever down [nightly]', async () => {
     const polled = await pollDuring(() => apply('the third version', shop('v3', noGap)));
     expect(roundsMissedByMore(polled, 0)).toEqual([]);
     expectVersion(await runs('web@'), instances, 'v3');
@@ -196,7 +196,7 @@ MinReadySec=300ms
     expect(await takeStarts()).toEqual(instances);
   });
 
-  test('in a stuck rollout an instance fails over with its old content, and undo ends it', async () => {
+  test('in a stuck rollout an instance fails over with its old content, and undo ends it [nightly]', async () => {
     const before = await runs('web@');
     const others = await applyBroken();
     // Machine 1 has the API that the test uses.
@@ -222,7 +222,7 @@ MinReadySec=300ms
   });
 });
 
-describe('an apply of 300 units ends wholly old or wholly new', () => {
+describe('an apply of 300 units ends wholly old or wholly new [nightly]', () => {
   const random = new Random(Number(process.env['SEED'] ?? 1));
 
   /** From one version to the next, 20 units go, 20 are new and all others change. */

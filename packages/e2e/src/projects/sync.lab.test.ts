@@ -33,7 +33,7 @@ test.each([
   ['git rm -rq units', /units: .*no such directory/],
   ['git rm -rq units/*.*[!l]', /there is no unit file/],
 ])(
-  'after `%s` the unit fails and nothing changes, until the next commit',
+  'after `%s` the unit fails and nothing changes, until the next commit [nightly]',
   async (command, message) => {
     const [before, running] = [
       await synced.rollout(),
@@ -58,7 +58,7 @@ test.each([
   },
 );
 
-test('a unit that was destroyed by hand is named, and --reset brings it back', async () => {
+test('a unit that was destroyed by hand is named, and --reset brings it back [nightly]', async () => {
   const { lab } = synced.cluster;
   const sync = 'musterctl sync --branch main --path units /srv/shop.git';
   await lab.sh(1, 'musterctl destroy app.service');
@@ -67,7 +67,7 @@ test('a unit that was destroyed by hand is named, and --reset brings it back', a
   await synced.cluster.running(['app.service']);
 });
 
-test('an undone commit does not come back in 10 runs', async () => {
+test('an undone commit does not come back in 10 runs [nightly]', async () => {
   const before = await synced.version();
   await synced.untilAt(await synced.push(edit('undone')));
   expect(await synced.cluster.lab.musterctl(['rollout', 'undo', 'shop'])).toMatchObject({
@@ -77,7 +77,7 @@ test('an undone commit does not come back in 10 runs', async () => {
   expect(await synced.version()).toBe(before);
 });
 
-test('a migration that fails keeps what comes after it untouched', async () => {
+test('a migration that fails keeps what comes after it untouched [nightly]', async () => {
   const running = await synced.cluster.running(['app.service']);
   const migration = String.raw`printf '[Service]\nType=oneshot\nExecStart=/bin/false\n' >units/migrate.service`;
   await synced.untilAt(await synced.push(`${migration} && ${edit('migrated')}`), 'stuck');
@@ -87,7 +87,7 @@ test('a migration that fails keeps what comes after it untouched', async () => {
   expect(await synced.version()).toBe('migrated');
 });
 
-test('a push changes a program and a config file on all machines', async () => {
+test('a push changes a program and a config file on all machines [nightly]', async () => {
   const { lab } = synced.cluster;
   await putFiles(lab, 1, {
     '/srv/work/units/everywhere.service': `[Service]\nExecStart=/opt/tool/run\n[X-Fleet]\nGlobal=yes\nMinReadySec=0\nFiles=../tool:/opt/tool\nFiles=tool.conf:/etc/tool.conf\n`,
@@ -103,7 +103,7 @@ test('a push changes a program and a config file on all machines', async () => {
   await synced.untilAt(await synced.push('git rm -q units/everywhere.service'));
 });
 
-test('the machine loses power while it fetches, and another one applies the commit', async () => {
+test('the machine loses power while it fetches, and another one applies the commit [nightly]', async () => {
   const { lab } = synced.cluster;
   const machine = await synced.machine();
   // The server holds back its answer to the next fetch.

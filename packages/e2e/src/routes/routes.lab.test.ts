@@ -97,7 +97,7 @@ test('no request fails in a deploy, or when an entry machine reboots with its in
   expectNoFailure(await site.reboot([2]));
 });
 
-test('a power cut fails no request that is sent after it', async () => {
+test('a power cut fails no request that is sent after it [nightly]', async () => {
   const copies = await shop.cluster.running([1, 2, 3].map((i) => `web@${i}.service`));
   expect(copies.map(({ machine }) => machine)).toContain(3);
   await lab.kill(3);
@@ -107,12 +107,12 @@ test('a power cut fails no request that is sent after it', async () => {
   expect(later.filter(({ error }) => error !== null)).toEqual([]);
 });
 
-test('no request fails in a scale-down, and the WebSocket of another unit is still open', async () => {
+test('no request fails in a scale-down, and the WebSocket of another unit is still open [nightly]', async () => {
   expectNoFailure(await shop.scale(1));
   expect(await site.isChatOpen()).toBe(true);
 });
 
-test('routes answer without musterd and etcd, after a restart of HAProxy and after a boot', async () => {
+test('routes answer without musterd and etcd, after a restart of HAProxy and after a boot [nightly]', async () => {
   site.visitors.stop();
   // A machine saves its assignments only every few seconds.
   if ((await shop.machineOfFirst()) === 2)

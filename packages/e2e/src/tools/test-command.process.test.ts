@@ -33,12 +33,36 @@ function runTests(args: readonly string[], CI = '') {
   return { status: ran.status, total, output: ran.stdout + ran.stderr };
 }
 
-test('each file belongs to one of the two commands, and a path selects from both', () => {
-  write({ 'a.test.ts': passing, 'b.int.test.ts': passing.repeat(2) });
-  expect(runTests([])).toMatchObject({ status: 0, total: '1 passed, 0 failed' });
-  write({ 'c.test.ts': `// suite: lab\n${passing.repeat(4)}` });
-  expect(runTests(['--lab'])).toMatchObject({ status: 0, total: '6 passed, 0 failed' });
-  expect(runTests(['packages/a'])).toMatchObject({ status: 0, total: '7 passed, 0 failed' });
+test('each test belongs to a tier, and a path selects from all tiers', () => {
+  // In two parts, so that scripts/test does not take this file for one with such a test.
+  const variation = passing.replace('passes', ['passes [night', 'ly]'].join(''));
+  write({
+    'a.test.ts': passing,
+    'b.int.test.ts': passing.repeat(2),
+    'c.test.ts': `// suite: lab\n${passing.repeat(4)}${variation.repeat(8)}`,
+    'd.int.test.ts': `// suite: nightly\n${passing.repeat(16)}`,
+  });
+  expect(runTests([], 'true')).toMatchObject({ status: 0, total: '1 passed, 0 failed' });
+  expect(runTests(['--lab'], 'true')).toMatchObject({ status: 0, total: '6 passed, 0 failed' });
+  expect(runTests(['--nightly'], 'true')).toMatchObject({
+    status: 0,
+    total: '28 passed, 0 failed',
+  });
+  expect(runTests(['packages/a'])).toMatchObject({ status: 0, total: '31 passed, 0 failed' });
+});
+
+test('a misspelt suite is refused, because no tier would run its file', () => {
+  write({ 'a.test.ts': passing, 'b.test.ts': `// suite: nighty\n${passing}` });
+  const output = expect.stringContaining("b.test.ts has the unknown suite 'nighty'");
+  expect(runTests([])).toMatchObject({ status: 1, output });
+});
+
+test('--needs prints the needs of one tier', () => {
+  write({
+    'a.int.test.ts': `// needs: root:trixie\n${passing}`,
+    'b.int.test.ts': `// needs: root:sid\n// suite: nightly\n${passing}`,
+  });
+  expect(runTests(['--lab', '--needs'])).toMatchObject({ status: 0, output: 'root:trixie\n' });
 });
 
 test('a file that cannot run and a skipped test are named, and fail the run in CI', () => {

@@ -1,4 +1,5 @@
 // lab: 50 s
+// suite: nightly
 import { lstatSync, readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseUnitFile, parseUnitName, serializeUnitFile, unitTypes } from '@muster/core';

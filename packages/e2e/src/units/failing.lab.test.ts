@@ -1,4 +1,5 @@
 // lab: 80 s
+// suite: nightly
 import { sleeper } from '@muster/lab/cluster';
 import type { Cluster } from '@muster/lab/cluster';
 import { waitFor } from '@muster/lab/lab';

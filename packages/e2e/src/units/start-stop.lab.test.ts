@@ -1,5 +1,6 @@
 // lab: 110 s
 // needs: root:trixie
+// suite: nightly
 import { Cluster } from '@muster/lab/cluster';
 import { labSystems, longLease, waitFor } from '@muster/lab/lab';
 import type { Ran } from '@muster/lab/lab';

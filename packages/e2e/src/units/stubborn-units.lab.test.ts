@@ -1,5 +1,6 @@
 // lab: 100 s
 // needs: root:trixie
+// suite: nightly
 import { createHash } from 'node:crypto';
 import { Cluster, sleeper } from '@muster/lab/cluster';
 import { labSystems, waitFor } from '@muster/lab/lab';

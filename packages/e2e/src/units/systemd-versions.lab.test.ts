@@ -1,5 +1,6 @@
 // lab: 240 s
 // needs: root:trixie
+// suite: nightly
 import { resolve } from 'node:path';
 import { Cluster, sleeper } from '@muster/lab/cluster';
 import { labSystems, waitFor } from '@muster/lab/lab';

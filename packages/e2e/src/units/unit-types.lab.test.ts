@@ -1,3 +1,4 @@
+// suite: nightly
 import { readFileSync } from 'node:fs';
 import { sleeper } from '@muster/lab/cluster';
 import type { Cluster } from '@muster/lab/cluster';

@@ -1,3 +1,4 @@
+// suite: nightly
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, readdirSync, watch } from 'node:fs';

@@ -1,4 +1,5 @@
 // needs: strace
+// suite: nightly
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as fs from 'node:fs';

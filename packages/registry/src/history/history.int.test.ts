@@ -1,4 +1,5 @@
 // needs: etcd
+// suite: nightly
 import type { ChangeBatch, Revision } from '@muster/core';
 import { EtcdStore } from '../etcd/etcd-store.ts';
 import { encodeUnit } from '../records/codec.ts';

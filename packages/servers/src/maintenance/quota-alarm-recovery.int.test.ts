@@ -1,4 +1,5 @@
 // needs: etcd packaged-etcd
+// suite: nightly
 import { StoreFullError } from '@muster/core';
 import type { Assignment, ClusterView } from '@muster/core';
 import { EtcdMaintenance } from '../../../registry/src/members/etcd-maintenance.ts';

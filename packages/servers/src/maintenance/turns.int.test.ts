@@ -1,4 +1,5 @@
 // needs: etcd packaged-etcd
+// suite: nightly
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { get } from 'node:http';

@@ -1,4 +1,5 @@
 // needs: unshare packaged-etcd
+// suite: nightly
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createApiClient } from '@muster/client';

@@ -1,3 +1,4 @@
+// suite: nightly
 import { simulate } from '../simulation.ts';
 
 // A run takes a fraction of a second, but much longer if the machine is busy.

@@ -238,7 +238,7 @@ test('the surge copy serves until an instance that fails its second start is rol
     expect(served).toEqual(['v1', 'v2', 'v1']);
   }));
 
-describe.each([0.5, 2.5, 4, 5, 6.5])('%d s into an update', (seconds) => {
+describe.each([0.5, 2.5, 4, 5, 6.5])('%d s into an update [nightly]', (seconds) => {
   const leader = () => scene.sites.find(({ id }) => id === scene.records.fields('leader').machine);
   const begin = async (): Promise<void> => {
     deploy('v2', { count: 3 });
@@ -307,7 +307,7 @@ describe.each([0.5, 2.5, 4, 5, 6.5])('%d s into an update', (seconds) => {
     }));
 });
 
-test('random requests and faults violate nothing', async () => {
+test('random requests and faults violate nothing [nightly]', async () => {
   let steps = 0;
   // Seed 14 ends with an unhealthy surge copy beside an unhealthy instance.
   for (const seed of [1, 2, 14]) {

@@ -1,3 +1,4 @@
+// suite: nightly
 import type { LeaderCampaign } from '@muster/core';
 import { withDefect } from '../faults/planted.ts';
 import type { Defect } from '../faults/planted.ts';
