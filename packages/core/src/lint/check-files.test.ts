@@ -6,7 +6,7 @@ import { checkUnitFile } from './check-unit-file.ts';
 const fleet = '[X-Fleet]\nSticky=no\nFiles=dist:/opt/shop\n';
 const service = (lines: string, more = ''): string =>
   `[Service]\nExecStart=/opt/shop/web\n${lines}\n${fleet}${more}`;
-const container = (lines: string): string => `[Container]\nImage=web:1\n${lines}\n${fleet}`;
+const container = (lines: string): string => `[Container]\nImage=r.test/web:1\n${lines}\n${fleet}`;
 const check = (text: string, name = 'web@.service') => checkUnitFile(parseUnitFile(text), name);
 
 test.each([

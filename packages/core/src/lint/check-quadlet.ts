@@ -24,6 +24,7 @@ import type { UnitFileFindings } from '../unit-file/findings.ts';
 import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
+import { mangledValueWarnings } from './mangled-values.ts';
 
 /**
  * Checks the rules that muster adds for Quadlet files. The keys themselves depend on podman's
@@ -51,6 +52,7 @@ export function checkQuadlet(
   const warnings = [
     ...imageWarnings(file, section),
     ...containerWarnings(file, name),
+    ...mangledValueWarnings(file),
     ...timeoutWarnings(file),
     ...unreadableCredentials(file),
   ];
@@ -134,9 +136,25 @@ function imageWarnings(file: UnitFile, section: string): string[] {
     ];
   }
   const isFixed = /[:@]|%i|^[0-9a-f]{64}$/.test(image.slice(image.lastIndexOf('/') + 1));
-  if (isFixed && !image.endsWith(':latest')) return [];
+  const isPulled = lastOptionUnquoted(file, section, 'Pull') !== 'never';
+  const shortName = isPulled ? shortNameWarnings(image) : [];
+  if (isFixed && !image.endsWith(':latest')) return shortName;
   return [
+    ...shortName,
     `Image=${image} may be another image on the next machine: write a version, or what "podman image inspect --format '{{index .RepoDigests 0}}' ${image}" prints`,
+  ];
+}
+
+/** Matches an image's ID, and a name that begins with a registry or with one of podman's transports. */
+const qualifiedImage =
+  /^(?:(?:sha256:)?[0-9a-f]{64}$|localhost\/|[^/]*[.:%][^/]*\/|(?:oci|dir|(?:oci|docker)-archive|docker-daemon|containers-storage):)/;
+
+/** Unlike Docker, podman has no default registry, and Debian configures none. */
+function shortNameWarnings(image: string): string[] {
+  if (qualifiedImage.test(image)) return [];
+  const full = `docker.io/${image.includes('/') ? '' : 'library/'}${image}`;
+  return [
+    `Image=${image} names no registry, so podman may not find it: for Docker Hub, write ${full}`,
   ];
 }
 
@@ -146,6 +164,12 @@ function containerWarnings(file: UnitFile, name: string): string[] {
   if (container !== null && parseUnitName(name).isTemplate && !/%[iInN]/.test(container)) {
     warnings.push(
       `with ContainerName=${container} each instance removes the one before it on its machine: write ${container}-%i`,
+    );
+  }
+  const root = lastOptionUnquoted(file, 'Container', 'Rootfs');
+  if (/^[^/%$]/.test(root) && lastOption(file, 'Service', 'WorkingDirectory') === null) {
+    warnings.push(
+      `Rootfs=${root} is a relative path, and is not sent: write the full path that it has on the machines, or use Image=oci:./FOLDER`,
     );
   }
   if (lastOption(file, 'Container', 'AutoUpdate') !== null) {
