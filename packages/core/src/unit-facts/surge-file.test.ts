@@ -47,6 +47,15 @@ RuntimeDirectory=web
   expect(text).not.toContain('BindPaths');
 });
 
+test.each([
+  ['NetworkAlias=web', 'NetworkAlias=muster-surge.web'],
+  ['Network=a.network:alias=web,mtu=1400', 'Network=a.network:alias=muster-surge.web,mtu=1400'],
+  ['PodmanArgs=--network-alias web --init', 'PodmanArgs=--network-alias muster-surge.web --init'],
+  ['PodmanArgs=--network-alias="web"', 'PodmanArgs=--network-alias="muster-surge.web"'],
+])('the clients of %s do not reach the copy', (line, renamed) => {
+  expect(derive(`[Container]\nImage=web\n${line}\n`)).toContain(`\n${renamed}\n`);
+});
+
 test('a copy may run beside its instance, and displaces nothing', () => {
   const fleet = 'Ports=auto\nRoute=a.test\nStrategy=blue-green\nConflicts=%p@*.service db.service';
   const text = derive(`[Service]\nExecStart=/bin/web\n[X-Fleet]\n${fleet}\n`, true);

@@ -17,6 +17,9 @@ const omittedOptions: Readonly<Record<string, RegExp>> = {
 
 const runtimePath = /(?<![\w.])(\/var\/run|\/run|%t)\/([^\s"':;,]+)/g;
 
+/** Matches the text before a network alias in `Network=` or `PodmanArgs=`. */
+const beforeAlias = /(?:--network-alias(?:=|\s+)|[:,]alias=)["']?/g;
+
 /** A unit and the version of its file that its surge copy is to run. */
 interface SurgeSource {
   readonly name: string;
@@ -28,7 +31,7 @@ interface SurgeSource {
 
 /**
  * Derives the file of a surge copy. It has the user, the credentials and the specifiers of the unit
- * itself, but its own runtime directories and container name. Pure.
+ * itself, but its own runtime directories, container name and network aliases. Pure.
  */
 export function deriveSurgeFile({ name, hash, file, hasFollowers }: SurgeSource): UnitFile {
   const expanded = file.options.map((option) =>
@@ -71,7 +74,10 @@ function surgeValue(
   isContainer: boolean,
 ): string {
   if (value === '') return value;
-  if (name === 'ContainerName') return surgePrefix + unquote(value);
+  // podman resolves an alias from the container's start, so its clients would not wait for a check.
+  if (name === 'ContainerName' || name === 'NetworkAlias') return surgePrefix + unquote(value);
+  if (name === 'Network' || name === 'PodmanArgs')
+    return value.replace(beforeAlias, (before) => before + surgePrefix);
   if (name === 'RuntimeDirectory')
     return splitWords(value)
       .map((word) => surgePrefix + word.replace(/:.*/, ''))
