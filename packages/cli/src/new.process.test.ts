@@ -55,6 +55,16 @@ test.each(['static', 'node', 'django', 'php', 'binary'])('%s can be confined', a
   expect(await lint('--confined units')).toMatchObject(passed);
 });
 
+test.each([
+  [{ 'package.json': '{}', 'server.js': '' }, true],
+  [{ 'package.json': '{ "main": "server.js" }', 'server.js': '' }, false],
+  [{ 'index.js': '' }, false],
+])('with %j, node asks for ExecStart=: %s', async (files, asks) => {
+  writeFiles(cli().dir, files);
+  const { out } = await run('new node --project shop');
+  expect(out.includes('Set ExecStart= in units/shop-web@.service')).toBe(asks);
+});
+
 test('nothing is overwritten', async () => {
   writeFiles(cli().dir, { '.musterignore': 'mine\n' });
   expect((await run('new node --project shop')).out).toContain('Your .musterignore was kept');

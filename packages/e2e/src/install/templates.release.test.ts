@@ -98,6 +98,8 @@ const applications = {
         for (const path of ['/data/pages/notes.txt', '//data/pages/notes.txt', '/conf/local.php'])
           expect(await get(path, '--path-as-is')).toBe('403');
         expect(await get('/.musterignore')).toBe('403');
+        expect(await get('/.well-known/webfinger')).not.toBe('403');
+        expect(await get('/.well-known/.env')).toBe('403');
         expect(await get('/units/muster.yaml')).not.toContain('project:');
       };
     },

@@ -1,4 +1,5 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { basename, dirname } from 'node:path';
 import { Argument } from 'commander';
 import type { Command } from 'commander';
@@ -27,6 +28,11 @@ export function addNewCommand(program: Command, { terminal }: CommandContext): v
       const { project, host } = chooseNames(options);
       const template = fillStackTemplate(stack, project, host);
       const { written, steps } = writeTemplate(template);
+      if (stack === 'node' && !hasNodeEntryPoint()) {
+        steps.push(
+          `"node ." finds neither "main" of package.json nor index.js here. Set ExecStart= in units/${project}-web@.service.`,
+        );
+      }
       terminal.print(
         [
           `Wrote the project ${project} for https://${host}/:`,
@@ -58,6 +64,16 @@ function chooseNames(options: NewOptions): Required<NewOptions> {
   const problem = routeHostProblem(host);
   if (problem !== null) throw new UsageError(`--host ${host} ${problem}`);
   return { project, host };
+}
+
+function hasNodeEntryPoint(): boolean {
+  const folder = `${process.cwd()}/`;
+  try {
+    createRequire(folder).resolve(folder);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** Writes all files or none, and replaces none. Returns their paths, and what is left to do. */

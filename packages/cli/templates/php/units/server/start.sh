@@ -10,11 +10,11 @@ rm -rf "$app" "$CACHE_DIRECTORY/php.sock"
 cp -R --preserve=timestamps /srv/my-app "$app"
 chmod -R u+w "$app"
 
-export DOCUMENT_ROOT=$app PRIVATE_PATHS='*/.*'
+export DOCUMENT_ROOT=$app PRIVATE_PATHS='/composer.*'
 if [[ -e $app/public/index.php ]]; then
   DOCUMENT_ROOT=$app/public
 else
-  PRIVATE_PATHS+=' /vendor/* /composer.*'
+  PRIVATE_PATHS+=' /vendor/*'
 fi
 
 mkdir -p "$STATE_DIRECTORY"/{sessions,copied}
