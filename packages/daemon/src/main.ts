@@ -1,4 +1,4 @@
-import { mkdir } from 'node:fs/promises';
+import { mkdir, readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { messageOf, MusterError, version } from '@muster/core';
 import {
@@ -91,6 +91,7 @@ async function run(flags: DaemonFlags): Promise<void> {
   const log = createLog(config.log.level);
   if (misread !== null) log.warn({ reason: misread }, 'a value of the configuration is misread');
   const hasAgent = config.agent.enabled || (await hasUnitsLeft(config, log));
+  if (hasAgent && config.agent.manager === 'user') await warnOfRestrictedNamespaces(log);
   const unitsLock = hasAgent ? await lockUnits(config) : null;
   const knownStore = new EtcdIdentityFile(config.state);
   if (acceptStore) await knownStore.forget();
@@ -139,6 +140,13 @@ async function run(flags: DaemonFlags): Promise<void> {
     unitsLock?.release();
     lock.release();
   }
+}
+
+/** A user's systemd needs a user namespace to mount `Files=`, and Ubuntu 24.04 restricts those. */
+async function warnOfRestrictedNamespaces(log: RootLog): Promise<void> {
+  const setting = '/proc/sys/kernel/apparmor_restrict_unprivileged_userns';
+  if ((await readFile(setting, 'utf8').catch(() => '')).trim() !== '1') return;
+  log.warn({ setting }, 'AppArmor restricts user namespaces, so units with Files= may not start');
 }
 
 /**
