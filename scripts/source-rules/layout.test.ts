@@ -7,7 +7,7 @@ import { productSources } from './sources.ts';
  */
 const order: Readonly<Record<string, string>> = {
   core: 'runtime text model unit-file quadlet files recovery interfaces options confinement lint unit-facts routes status names projects acceptance updates',
-  registry: 'store etcd memory records view history presence discovery leader members',
+  registry: 'store etcd memory records view history presence features leader members',
   systemd: 'programs dbus files lease-guard commands fake manager podman host runs analyze',
   agent: 'decide credentials prepare act checks report outages',
   scheduler:

@@ -43,9 +43,9 @@ import {
   parseUnit,
 } from './records/codec.ts';
 import { encodeAudit } from './records/audit-codec.ts';
-import { EtcdCredentialRegistry } from './discovery/credential-registry.ts';
-import { createAlertRegistry } from './discovery/notify-registry.ts';
-import { EtcdTreeRegistry } from './discovery/tree-registry.ts';
+import { EtcdCredentialRegistry } from './features/credential-registry.ts';
+import { createAlertRegistry } from './features/notify-registry.ts';
+import { EtcdTreeRegistry } from './features/tree-registry.ts';
 import { parseRouteCa } from './records/route-codec.ts';
 import { parseUnitState } from './records/state-codec.ts';
 import { encodeMaintenance } from './records/maintenance-codec.ts';

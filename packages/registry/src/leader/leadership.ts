@@ -22,7 +22,7 @@ import type { Digest } from '@muster/core/files';
 import type { KeptCopyRelease, KeptReleaseWrite, Restore } from '@muster/core/recovery';
 import { proxyCredentialPrefixes } from '@muster/core/routes';
 import type { RouteHost } from '@muster/core/routes';
-import { leaderCredentialRegistry } from '../discovery/credential-registry.ts';
+import { leaderCredentialRegistry } from '../features/credential-registry.ts';
 import {
   etcdTxnLimits,
   recordWrite,

@@ -13,7 +13,7 @@ import { parseKeepers } from '../records/tree-codec.ts';
 import { inChunks, singleKeyRange, put, remove, unchanged } from '../store/store.ts';
 import type { Compare, KeyRange, StoredKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
-import type { SharedRecordsView } from './discovery-view.ts';
+import type { SharedRecordsView } from '../view/shared-records-view.ts';
 import { readUnlessStoreWiped } from '../view/store-context.ts';
 import { recordOrNull } from '../records/kind.ts';
 

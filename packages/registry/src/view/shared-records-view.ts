@@ -18,9 +18,9 @@ import { parseAcmeAccount, parseRouteHost } from '../records/route-codec.ts';
 import { parseKeepers, parseTree } from '../records/tree-codec.ts';
 import { singleKeyRange } from '../store/store.ts';
 import type { KeyRange } from '../store/store.ts';
-import type { KeyChange } from '../view/diff.ts';
-import { Informer } from '../view/informer.ts';
-import type { InformerOptions, WatchContext } from '../view/informer.ts';
+import type { KeyChange } from './diff.ts';
+import { Informer } from './informer.ts';
+import type { InformerOptions, WatchContext } from './informer.ts';
 
 /**
  * Checking for missed events makes etcd sort all addresses, and every machine checks. So each
