@@ -71,7 +71,7 @@ export interface Registry {
   readonly presence: PresenceHeartbeat;
   readonly members: EtcdMemberProber &
     Pick<EtcdMemberDirectory, 'locate'> & {
-      /** See `EtcdMemberDirectory.hostInUse`. Returns null if the store has no members. */
+      /** The host of the etcd member that gets the calls. Null if the store has no members. */
       readonly hostInUse: () => string | null;
     };
   /**

@@ -306,7 +306,8 @@ function isSameCheckpoint(a: UnitCheckpoint | null, b: UnitCheckpoint): boolean 
 
 /**
  * Returns the progress of a restart whose outcome the agent has not saved. It is `queued` if
- * systemd has a job that will start a new run, and `due` again in any doubt.
+ * systemd has a job that will start a new run. If it is unclear whether the restart has happened,
+ * the result is `due`, so that the agent requests it again.
  *
  * It is `done` if a run has begun after the checkpoint, whoever started it: the unit file and the
  * credentials were in place by then.

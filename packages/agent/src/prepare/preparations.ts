@@ -67,7 +67,10 @@ export class PrerequisiteFetcher {
     return failed.length > 0;
   }
 
-  /** Starts the preparations that tasks need, and sorts the tasks. Ready ones get their text. */
+  /**
+   * Starts the preparations that the tasks need, and divides the tasks into ready, waiting and
+   * failed. A ready task comes with the text of its unit file, if it needs one.
+   */
   async sort(
     tasks: readonly UnitTask[],
     allInputs: readonly UnitInput[],

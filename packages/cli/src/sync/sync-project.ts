@@ -128,7 +128,8 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
   try {
     const read = await readUnitDirectories(paths, tree);
     const directory = selectDeployment(read, options, paths, tree);
-    // Detect a commit that an older version synced without files, so that its undo is not reverted.
+    // An older musterctl synced this commit without uploading files. With files it would look like a
+    // new commit, and be applied again even if a user has undone it since.
     const isUnchanged = isKnown({
       project: directory.project ?? '',
       hash: hashJson(requestedUnits(directory.units)),

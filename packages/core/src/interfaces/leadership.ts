@@ -70,7 +70,10 @@ export interface UnitAddressesWrite {
 
 /** A step of a reboot. It is written only if the records that it was based on are unchanged. */
 export interface RebootTaskWrite {
-  /** The new record, with the expected mod revision. Without cordon and task, it is deleted. */
+  /**
+   * The new record, with the expected mod revision. If it has neither a cordon nor a task, the
+   * stored record is deleted instead.
+   */
   readonly record: Maintenance;
   /** Mod revision of `machine/<id>`, which changes when the machine says that it goes down. */
   readonly machineRevision: Revision;

@@ -10,8 +10,9 @@ export interface KeyChange {
 export type KeyRevisions = Pick<StoredKey, 'createRevision' | 'modRevision'>;
 
 /**
- * Returns the changes that turn `before` into `after`. A key that has the same revisions in
- * `trusted` is unchanged and left out.
+ * Returns the changes that turn `before` into `after`. A key counts as unchanged if `trusted`
+ * has it with the same create and mod revision. `trusted` is normally `before`. It is empty after
+ * etcd was replaced, because equal revisions then do not mean equal values.
  */
 export function diffKeys(
   trusted: ReadonlyMap<string, KeyRevisions>,

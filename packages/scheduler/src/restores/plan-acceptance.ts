@@ -108,8 +108,9 @@ function caughtUp(
 }
 
 /**
- * Reverts the assigned file of a copy that does not run the undone one, and would otherwise start
- * with it, here or after a failover. The first plan after the hold launches the copy.
+ * Applies an undo that was requested during the hold to a copy that does not run the reverted file.
+ * The assignment gets the file that the undo returns to. Otherwise the copy would start with the
+ * reverted file, here or after a failover. The first plan after the hold launches the copy.
  */
 function undone(
   snapshot: ClusterSnapshot,
