@@ -68,6 +68,12 @@ const meanings: Readonly<Record<CauseCode, string>> = {
   'job-failed':
     "The last run of a started timer's job failed or has an unknown result, and no problem above shows it.",
   'unit-pending': `No machine can take a unit, or the unit waits for another one to end. ${fix('a-unit-is-pending')}`,
+  'volume-not-kept':
+    "A container's image declares a `VOLUME` that the unit does not mount, so the next stop [deletes its data](../../guides/containers.md#networks-volumes-and-pods).",
+  'images-differ':
+    'One tag stands for [different images](../../guides/containers.md#upgrading-an-image) within a project, a template or a global unit.',
+  'podman-too-old':
+    'A container is on a machine whose podman ignores or refuses [one of its keys](../../../packages/systemd/podman.md#older-versions-of-podman).',
   'move-unfinished':
     'A [move with data](../../guides/storage.md#move-a-unit-with-its-data) has stopped units, and has not started them again yet.',
   'credential-rolled-back':

@@ -208,7 +208,13 @@ export type {
   ClusterSnapshot,
   ClusterView,
 } from './interfaces/cluster-view.ts';
-export type { ContainerRuntime, QuadletSource } from './interfaces/containers.ts';
+export type {
+  ContainerRuntime,
+  PulledImage,
+  PulledImageStore,
+  QuadletSource,
+} from './interfaces/containers.ts';
+export type { RunningContainer } from './model/unit-state.ts';
 export type {
   CredentialRegistry,
   CredentialWrite,
@@ -362,7 +368,7 @@ export {
 export { neededImages, splitArguments } from './quadlet/images.ts';
 export type { NeededImage } from './quadlet/images.ts';
 export { dockerRunWritableMounts, writableQuadletMounts } from './quadlet/mounts.ts';
-export { noQuadletReason, podmanMismatch } from './quadlet/podman-version.ts';
+export { noQuadletReason, podmanMismatch, unsupportedKeyReason } from './quadlet/podman-version.ts';
 export {
   embeddedQuadletOptions,
   embeddedSectionPrefix,

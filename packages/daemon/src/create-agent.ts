@@ -4,7 +4,7 @@ import { Agent, AddressRecordWatcher } from '@muster/agent';
 import { linkSignals } from '@muster/core';
 import type { Log } from '@muster/core';
 import type { Config } from '@muster/host';
-import { AutoPortsFile } from '@muster/host';
+import { AutoPortsFile, PulledImagesFile } from '@muster/host';
 import { createProxyController } from '@muster/ingress';
 import {
   createCredentialController,
@@ -85,7 +85,8 @@ function assembleAgent(
   const openView = () => registry.units.cluster();
   const retirement = new DisabledAgentEvictor({ ...shared, openView, systemd, checkpoints });
   const local = { manager: config.agent.manager, env, directory: config.runtime };
-  const containers = new Podman(local);
+  const cleanup = { store: new PulledImagesFile(config.state, log), openView, clock, log };
+  const containers = new Podman({ ...local, cleanup });
   const address = (): string | null => running.machine.address;
   const prober = new UnitHealthProber({ ...local, address, clock, log });
   const { offlineStart, keptFiles } = offline;
@@ -171,6 +172,8 @@ async function runAgent(
     offline.assignmentCache.run(loops.signal),
     updates?.run(linkSignals([signal, loops.signal]).signal),
   ]);
+  // A stop of musterd does not wait for this.
+  void parts.containers.removeUnusedImages(loops.signal);
   await Promise.race([work, retirement.run(signal)]);
 
   runner.hangUp();

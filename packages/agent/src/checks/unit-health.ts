@@ -30,10 +30,13 @@ import {
   resumeProbeTally,
 } from './probe-tally.ts';
 import type { ProbeTally } from './probe-tally.ts';
+import { ContainerInspector } from './running-containers.ts';
+import type { ContainerInspectorOptions } from './running-containers.ts';
 import { podmanHealthCheckKey, ServiceFileCache } from './service-files.ts';
 import type { RunningServiceFile, ServiceHealthCheck } from './service-files.ts';
 
-export interface HealthMonitorOptions extends ProbeLoopsOptions, TreeMountOptions {
+export interface HealthMonitorOptions
+  extends ProbeLoopsOptions, TreeMountOptions, ContainerInspectorOptions {
   readonly systemd: Pick<Systemd, 'runTimes' | 'pastRun' | 'fenced' | 'isStopping'>;
 }
 
@@ -60,6 +63,7 @@ export class UnitHealthMonitor {
   readonly #files: ServiceFileCache;
   readonly #loops: ProbeLoops;
   readonly #mounted: LostMountDetector;
+  readonly #containers: ContainerInspector;
   readonly #probed = new Map<string, ProbedServiceRun & { readonly invocationId: string }>();
   readonly #requestedAt = new Map<string, number>();
   readonly #askedAgain = new WeakSet<Crash>();
@@ -71,6 +75,7 @@ export class UnitHealthMonitor {
     this.#files = new ServiceFileCache(options.log);
     this.#loops = new ProbeLoops(options, onChange);
     this.#mounted = new LostMountDetector(options, onChange);
+    this.#containers = new ContainerInspector(options, onChange);
   }
 
   /** Reads the unit files of the services. Call this before `observe`. */
@@ -112,6 +117,7 @@ export class UnitHealthMonitor {
     this.#probed.delete(unit);
     this.#requestedAt.delete(unit);
     this.#files.forget(unit);
+    this.#containers.forget(unit);
   }
 
   /** Ends all probes. */
@@ -165,7 +171,10 @@ export class UnitHealthMonitor {
     const { check: noted, crash } = note;
     const check =
       noted?.key === podmanHealthCheckKey ? podmanCheckState(noted.state) : noted?.state;
+    const active = isActive(loaded) ? note.active?.invocationId : undefined;
+    const container = active && file?.text && this.#containers.of(unit, active, file.text);
     return {
+      ...(container && { container }),
       ...(check === undefined ? {} : { check }),
       ...(crash === undefined || checkpoint?.desiredState !== 'launched' ? {} : { crash }),
     };

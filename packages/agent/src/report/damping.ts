@@ -38,6 +38,10 @@ export function rateLimitStateWrite(
   report: StateReport,
   { now, unchangedSince }: { readonly now: number; readonly unchangedSince: number },
 ): RateLimitedUnitState | null {
+  // podman's answer follows each start once. It must not delay the result of the first check.
+  const isSameRun = published?.report.invocationId === report.invocationId;
+  if (isSameRun && published.report.container === undefined && report.container !== undefined)
+    return { report, credit: published.credit };
   const { short: shortCredit, long: longCredit } = creditAt(published, now);
   const isExempt = published === undefined || isAwaited(published.report, report);
   const isWithinLongLimit = isExempt || longCredit >= 1 || now - unchangedSince >= lastingMs;

@@ -9,9 +9,10 @@ import {
   misspeltOptionWarnings,
   parseUnitName,
   templateOf,
+  templateOrName,
   tryParseUnitFile,
 } from '@muster/core';
-import type { PlacementPreview } from '@muster/core';
+import type { PlacementPreview, Unit } from '@muster/core';
 import { confineUnit, allProjectLimits } from '@muster/core/confinement';
 import { olderVersionProblem, unsupportedOptionProblem } from '../http/assert-supported.ts';
 import { decideRouteHostClaim } from '../routes/decide-claim.ts';
@@ -19,6 +20,7 @@ import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
 import type { RevisionDraft } from './draft.ts';
 import { isClaimedByProject } from './next-revision.ts';
 import type { RolloutForecast } from './placements.ts';
+import { containerRefusals } from '../units/container-refusals.ts';
 import { onceOptionProblem } from '../units/once-files.ts';
 import { homeMachineName } from '../units/sticky-files.ts';
 import { unitFilesInUse, withLastGoodFiles } from '../limits/live-files.ts';
@@ -42,6 +44,7 @@ export function reasonsToRefuseApply(
     ...firstFewSentences(strandedHeirs(draft, preview), (each) => each),
     ...firstFewSentences(foreignUnits(draft), (each) => each),
     ...firstFewSentences(newTypos(draft), (each) => each),
+    ...unsafeContainers(draft),
     ...(draft.next.isNeeded
       ? decideRouteHostClaim(draft.snapshot, routeCheckInputOfRevision(draft)).refusals
       : []),
@@ -74,6 +77,17 @@ function newTypos({ snapshot, due, wanted, request }: RevisionDraft): string[] {
       .filter((typo) => !known.includes(typo))
       .map((typo) => `${name}: ${typo}: correct it, or say --force`);
   });
+}
+
+function unsafeContainers(draft: RevisionDraft): string[] {
+  const { snapshot, project, due, wanted, next, request } = draft;
+  if (request.force === true || !next.isNeeded) return [];
+  const written = due
+    .filter(({ current, hash }) => current?.hash !== hash)
+    .map(({ name, hash, desiredState }) => {
+      return { name, desiredState, project: project.name, text: wanted.files.get(hash) ?? '' };
+    });
+  return containerRefusals(snapshot, written, next.units);
 }
 
 function typosIn(text: string | undefined): string[] {
@@ -114,8 +128,14 @@ function brokenOnce({ snapshot, due, wanted, destroyed }: RevisionDraft): string
 
 function foreignUnits(draft: RevisionDraft): string[] {
   const { snapshot, project, last, next, request, due, blocked } = draft;
+  const adviceOn = (owned: Unit | undefined, name: string, what: string): string =>
+    owned?.project === undefined
+      ? `--adopt takes ${what}`
+      : `choose another name, such as ${project.name}-${templateOrName(name)} (--adopt takes the unit and its data away from ${owned.project.name})`;
   const sentences = [...blocked].map(([name, why]) => {
-    return `${name} ${why}: ${snapshot.units.has(name) ? '--adopt takes it over' : 'remove that with etcdctl'}`;
+    const unit = snapshot.units.get(name);
+    if (unit === undefined) return `${name} ${why}: remove that with etcdctl`;
+    return `${name} ${why}: ${adviceOn(unit, name, 'it over')}`;
   });
   if (request.adopt === true) return sentences;
   for (const unit of snapshot.units.values()) {
@@ -124,7 +144,7 @@ function foreignUnits(draft: RevisionDraft): string[] {
       continue;
     if (!isClaimedByProject(snapshot, project.name, next.units, unit)) continue;
     sentences.push(
-      `${unit.name} ${describeUnitOwner(unit)}: --adopt takes it over with its template`,
+      `${unit.name} ${describeUnitOwner(unit)}: ${adviceOn(unit, unit.name, 'it over with its template')}`,
     );
   }
   for (const { name, current } of due) {

@@ -2,6 +2,7 @@ import { unitFactsOf, mayRequestCredentials } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
 import type { UnitWriteResultBody } from '@muster/protocol';
 import { unitCredentialWarnings } from '../credentials/credential-uses.ts';
+import { containerRefusals, needsContainerCheck } from './container-refusals.ts';
 import type { StoredUnit, UnitWriteDecision } from './decide-unit-write.ts';
 import { checkSourcesHaveTrees, unitFilesOfWrites } from '../files/check-texts.ts';
 import { assertOptionsSupported } from '../http/assert-supported.ts';
@@ -22,8 +23,8 @@ export type WarningsByUnit = ReadonlyMap<string, readonly string[]>;
 /**
  * Validates writes against the rest of the cluster, which is read only if a file requires it.
  * @returns warnings. A warning about a credential is given only for the first unit that names it.
- * @throws {HttpError} 409 when a musterd would ignore an option, `Once=` would not work, or a route
- *   or a proxy is refused
+ * @throws {HttpError} 409 when a musterd would ignore an option, `Once=` would not work, or a route,
+ *   a proxy or a container is refused
  */
 export async function validateWritesInCluster(
   registry: UnitRegistry,
@@ -36,6 +37,7 @@ export async function validateWritesInCluster(
   await checkSourcesHaveTrees(registry, unitFilesOfWrites(fresh));
   await assertOptionsSupported(registry, fresh);
   await assertOnceWorks(registry, writing);
+  await assertContainersAreSafe(registry, writing);
   const launched = writing
     .filter(({ wasLoaded }) => wasLoaded === true)
     .map(({ write }) => ({ name: write.name, text: write.set.file }));
@@ -70,6 +72,18 @@ async function assertOnceWorks(registry: UnitRegistry, writing: Writing): Promis
   if (![...files].some(([name, text]) => mayHaveOnceOption(name, text))) return;
   const problem = onceOptionProblem((await registry.cluster()).snapshot(), files);
   if (problem !== null) throw new HttpError(409, 'refused', problem);
+}
+
+async function assertContainersAreSafe(registry: UnitRegistry, writing: Writing): Promise<void> {
+  const written = writing
+    .filter(({ isNewContent, isForced }) => isNewContent && isForced !== true)
+    .map(({ write: { name, set } }) => {
+      const { file: text, desiredState } = set;
+      return { name, text, desiredState, project: set.project?.name ?? null };
+    });
+  if (!written.some(needsContainerCheck)) return;
+  const refusals = containerRefusals((await registry.cluster()).snapshot(), written);
+  if (refusals.length > 0) throw new HttpError(409, 'refused', refusals.join('\n'));
 }
 
 /** Warns of unset credentials, a dropped `Sticky=yes`, and a `MachineOf=` that matches nothing. */

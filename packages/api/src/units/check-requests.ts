@@ -120,6 +120,7 @@ export function precheckUnitRequests(
       stop: stop ?? false,
       replace: replace ?? false,
       rolling: rolling ?? false,
+      ...(request.force === true && { force: true }),
     });
   }
   return { checked, problems };

@@ -53,6 +53,8 @@ export interface CheckedUnitRequest {
   readonly replace: boolean;
   /** The change reaches the machines one after the other. */
   readonly rolling: boolean;
+  /** Skips the checks of `containerRefusals`. */
+  readonly force?: true;
 }
 
 /** Whether the decision depends on where the unit runs now. */
@@ -90,6 +92,7 @@ export type UnitWriteDecision =
       readonly isNewContent: boolean;
       /** The write launches a unit that was only loaded, as the service of a timer is. */
       readonly wasLoaded?: true;
+      readonly isForced?: true;
     }
   | { readonly type: 'nothing'; readonly stored: StoredUnit }
   | { readonly type: 'refused'; readonly problem: UnitRefusal };
@@ -133,6 +136,7 @@ export function decideUnitWrite(
     type: 'write',
     isNewContent: content.hash !== current?.unit.hash,
     ...(isLaunchedFromLoaded ? { wasLoaded: true } : {}),
+    ...(request.force && { isForced: true }),
     write: {
       name: request.name,
       expect: current?.unit.modRevision ?? 0,

@@ -39,7 +39,7 @@ export function withPlanOptions(command: Command): Command {
     .option('--most <n>', 'let --prune destroy n units (default: half of all, or 2)', parseCount)
     .option('--adopt', 'take over units that belong to no project, or to another one')
     .option('--reset', 'also undo what was changed by hand')
-    .option('--force', 'accept options of [X-Fleet] that look misspelt')
+    .option('--force', 'accept likely mistakes, such as a misspelt option')
     .option('-l, --full', 'show each unit of the plan, and whole values')
     .option('--no-diff', 'show no values of options and no lines of files, as for a public log')
     .addOption(textFormatOption());
@@ -54,7 +54,9 @@ export function withApplyOptions(command: Command): Command {
 
 /** Returns the part of a request that the options stand for. @throws {UsageError} */
 export function projectRequestFlags(options: PlanOptions): ProjectApplyRequest {
-  const { prune = false, adopt = false, reset = false, force, most } = options;
+  const { prune = false, adopt = false, reset = false, most } = options;
+  // musterd would refuse a volume or container of production, which --share has asked for.
+  const force = options.share?.some((name) => /^(?:volume|container):/.test(name)) || options.force;
   if (most !== undefined && !prune) throw new UsageError('--most has an effect with --prune only');
   return { prune, adopt, reset, ...(force && { force }), ...(most === undefined ? {} : { most }) };
 }

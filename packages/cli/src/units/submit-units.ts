@@ -49,6 +49,7 @@ export interface LoadOrStartOptions extends UnitWaitOptions {
 interface UnitSubmission {
   readonly args: readonly string[];
   readonly replace?: boolean;
+  readonly force?: boolean;
   /** Whether running instances are restarted with the new file one at a time (a rolling update). */
   readonly rolling?: boolean;
   /** If null, new units become inactive, and existing ones keep their state. */
@@ -122,7 +123,7 @@ export async function sendUnits<
   T extends { readonly units: readonly Pick<UnitWriteResultBody, 'name' | 'warnings'>[] },
 >(
   context: CommandContext,
-  { args, replace = false, rolling = false, desiredState }: UnitSubmission,
+  { args, replace = false, rolling = false, force = false, desiredState }: UnitSubmission,
   send: (requests: readonly UnitWriteRequest[], trees: LocalTrees) => Promise<T>,
 ): Promise<SendUnitsResult<T>> {
   const client = context.connect();
@@ -140,6 +141,7 @@ export async function sendUnits<
     requestFor(source, texts.get(source), {
       replace,
       rolling,
+      force,
       desiredState: loadedOnly.has(source.name) ? 'loaded' : desiredState,
     }),
   );
@@ -254,7 +256,7 @@ async function readTexts(
 function requestFor(
   { name, isStoredOnly }: UnitArgumentSource,
   file: string | undefined,
-  { replace, rolling, desiredState }: Pick<UnitSubmission, 'replace' | 'rolling' | 'desiredState'>,
+  { replace, rolling, force, desiredState }: Omit<UnitSubmission, 'args'>,
 ): UnitWriteRequest {
   return {
     name,
@@ -262,6 +264,7 @@ function requestFor(
     ...(desiredState === null || isStoredOnly ? {} : { desiredState }),
     ...(desiredState === 'launched' && !isStoredOnly ? { startFailed: true } : {}),
     ...(replace ? { replace } : {}),
+    ...(force ? { force } : {}),
     ...(rolling === true && !isStoredOnly ? { rolling } : {}),
   };
 }

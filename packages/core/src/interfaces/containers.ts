@@ -1,5 +1,6 @@
 import type { ImageInTree } from '../files/tree-mounts.ts';
 import type { Digest } from '../model/tree.ts';
+import type { RunningContainer } from '../model/unit-state.ts';
 
 /** The text of a Quadlet unit, with its `Files=` paths pointing into the local tree store. */
 export interface QuadletSource {
@@ -27,4 +28,19 @@ export interface ContainerRuntime {
     onPull: (image: string) => void,
     signal: AbortSignal,
   ): Promise<void>;
+  /** Returns undefined if the unit has no running container. */
+  inspect(source: Pick<QuadletSource, 'unit' | 'text'>): Promise<RunningContainer | undefined>;
+}
+
+/** An image that was not on the machine before musterd pulled it. */
+export interface PulledImage {
+  readonly name: string;
+  readonly id: string;
+  /** Since when no unit file names it, in ms since the epoch. */
+  readonly unusedSince?: number;
+}
+
+export interface PulledImageStore {
+  load(): Promise<readonly PulledImage[]>;
+  save(images: readonly PulledImage[]): Promise<void>;
 }

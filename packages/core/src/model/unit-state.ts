@@ -55,6 +55,8 @@ export interface UnitState {
   readonly timer?: TimerState;
   /** Present if the copy is kept from before a restore. It may then have no assignment here. */
   readonly kept?: KeptUnitInfo;
+  /** Only while a Quadlet container is active, once podman has answered. Older agents never set it. */
+  readonly container?: RunningContainer;
   /** The image that has to be pulled before the agent carries out the assignment. */
   readonly pulling?: string;
   /**
@@ -84,6 +86,15 @@ export interface UnitState {
    */
   readonly answers: Revision;
   readonly modRevision: Revision;
+}
+
+/** What podman says about the running container of a unit. */
+export interface RunningContainer {
+  /** The full name under which the image was started. */
+  readonly image: string;
+  readonly imageId: string;
+  /** The paths that the image declares as `VOLUME` and the unit does not mount. */
+  readonly unkeptVolumes: readonly string[];
 }
 
 /**

@@ -1,7 +1,7 @@
 import { readBundleRequirements } from '../files/file-needs.ts';
 import type { BundleArchitectures } from '../files/file-needs.ts';
 import type { OnPartition } from '../model/assignment.ts';
-import { newestQuadletTypeUsed } from '../quadlet/podman-version.ts';
+import { laterQuadletFeatures } from '../quadlet/podman-version.ts';
 import type { PodmanRequirements } from '../quadlet/podman-version.ts';
 import { joinedPodAndNetworkUnits, quadletTypeIn } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
@@ -118,7 +118,6 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   const partition = readOnPartition(lastFleetValue(file, name, 'OnPartition'), name);
   const isFixed = isGlobal || machineId !== null;
   const needsQuadlet = name.endsWith('.service') && quadletTypeIn(file) !== null;
-  const laterType = needsQuadlet ? newestQuadletTypeUsed(file) : undefined;
   const machineOf = unique([
     ...readUnitListOption(file, name, fleetSection, ['X-ConditionMachineOf', 'MachineOf']),
     ...(needsQuadlet && !isFixed ? joinedPodAndNetworkUnits(file) : []),
@@ -173,7 +172,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
     ...(given.has('Tree') ? readBundleRequirements(file) : {}),
     ...routing,
     needsQuadlet,
-    ...(laterType === undefined ? {} : { laterQuadletType: laterType }),
+    ...(needsQuadlet && laterQuadletFeatures(file)),
   };
   return {
     requirements,

@@ -1,5 +1,6 @@
+import { optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
-import { followQuadletRefs, quadletTypeIn, splitEmbedded } from './stored-text.ts';
+import { followQuadletRefs, quadletTypeIn, splitEmbedded, unquote } from './stored-text.ts';
 
 export const noQuadletReason = 'has no Quadlet (podman 4.4 or later)';
 
@@ -11,16 +12,41 @@ const laterTypes = [
 
 type LaterQuadletType = (typeof laterTypes)[number]['type'];
 
+/** Keys that an earlier podman misreads without an error (the first two), or refuses. */
+const laterKeys = [
+  { key: 'Network=NAME.container', value: /\.container$/, major: 5, minor: 3 },
+  { key: 'Notify=healthy', value: /^healthy$/i, major: 5, minor: 0 },
+  { key: 'NetworkAlias=', value: /./, major: 5, minor: 2 },
+  { key: 'Secret=', value: /./, major: 4, minor: 5 },
+  { key: 'HealthCmd=', value: /./, major: 4, minor: 5 },
+] as const;
+
 /** The requirements that a unit places on its machine's podman. */
 export interface PodmanRequirements {
   /** The unit was written as a Quadlet file, so its machine needs podman's generator. */
   readonly needsQuadlet: boolean;
   /** The newest Quadlet file type that the unit uses. Absent if all versions support its types. */
   readonly laterQuadletType?: LaterQuadletType;
+  /** The keys that not every podman supports. Machines with an older one are a last resort. */
+  readonly laterQuadletKeys?: readonly string[];
+}
+
+/** Returns what a Quadlet file needs beyond the first version of Quadlet. */
+export function laterQuadletFeatures(file: UnitFile): Omit<PodmanRequirements, 'needsQuadlet'> {
+  const type = newestQuadletTypeUsed(file);
+  const keys = laterKeys.flatMap(({ key, value }) => {
+    const all = optionValues(file, 'Container', key.replace(/=.*/, '')).map(unquote);
+    const effective = all.slice(key.startsWith('Notify=') ? -1 : all.lastIndexOf('') + 1);
+    return effective.some((each) => value.test(each)) ? key : [];
+  });
+  return {
+    ...(type !== undefined && { laterQuadletType: type }),
+    ...(keys.length > 0 && { laterQuadletKeys: keys }),
+  };
 }
 
 /** Returns the newest type among a Quadlet file and the files that it names. */
-export function newestQuadletTypeUsed(file: UnitFile): LaterQuadletType | undefined {
+function newestQuadletTypeUsed(file: UnitFile): LaterQuadletType | undefined {
   const { own, embedded } = splitEmbedded(file);
   const names = [...followQuadletRefs(own, (name) => embedded.get(name)).keys()];
   return laterTypes.find(
@@ -39,9 +65,29 @@ export function podmanMismatch(
   if (!needs.needsQuadlet) return null;
   if (podman === undefined) return noQuadletReason;
   const first = laterTypes.find(({ type }) => type === needs.laterQuadletType);
+  return first === undefined ? null : tooOld(podman, first, `.${first.type} files need`);
+}
+
+/** Explains which of these `laterQuadletKeys` a podman does not support. Null if it has them all. */
+export function unsupportedKeyReason(
+  keys: readonly string[] | undefined,
+  podman: string | undefined,
+): string | null {
+  const reasons = laterKeys
+    .filter(({ key }) => keys?.includes(key))
+    .flatMap((first) => tooOld(podman ?? '', first, `${first.key} needs`) ?? []);
+  return reasons[0] ?? null;
+}
+
+function tooOld(
+  podman: string,
+  { major, minor }: { readonly major: number; readonly minor: number },
+  whatNeeds: string,
+): string | null {
   const version = /^(\d+)\.(\d+)/.exec(podman);
-  if (first === undefined || version === null) return null;
-  const ahead = Number(version[1]) - first.major || Number(version[2]) - first.minor;
-  if (ahead >= 0) return null;
-  return `has podman ${version[0]}, and .${first.type} files need ${first.major}.${first.minor} or later`;
+  if (version === null) return null;
+  const ahead = Number(version[1]) - major || Number(version[2]) - minor;
+  return ahead >= 0
+    ? null
+    : `has podman ${version[0]}, and ${whatNeeds} ${major}.${minor} or later`;
 }

@@ -2,6 +2,7 @@ import { knowsFeature } from '../model/feature-versions.ts';
 import { isRestorePending } from '../recovery/restore.ts';
 import { shortList } from '../text/first-few.ts';
 import { findFailedChanges } from './change-causes.ts';
+import { findDifferingImages, findUnkeptVolumes, findUnsupportedKeys } from './container-causes.ts';
 import { findLostTrees, findUnderReplicatedTrees } from './file-causes.ts';
 import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
 import {
@@ -170,6 +171,10 @@ const finders = {
         why: why ?? '',
         causedBy: stuckAt?.unit ?? null,
       })),
+  // These come last, so that no stuck rollout is taken for their consequence.
+  'volume-not-kept': findUnkeptVolumes,
+  'images-differ': findDifferingImages,
+  'podman-too-old': findUnsupportedKeys,
 } satisfies Record<string, CauseFinder>;
 
 export type CauseCode = keyof typeof finders;

@@ -104,9 +104,14 @@ export class UnitFacts {
     return this.#read().data;
   }
 
-  /** Like `data`, unless the file has `Sticky=no`, which says that the data may be lost. */
+  /** Whether the file has `Sticky=no`, which says that its data may be lost. */
+  get mayLoseData(): boolean {
+    return this.#source.text.includes('\nSticky=') && !this.isSticky;
+  }
+
+  /** Like `data`, unless `mayLoseData`. */
   get dataToKeep(): readonly string[] {
-    return this.#source.text.includes('\nSticky=') && !this.isSticky ? [] : this.data;
+    return this.mayLoseData ? [] : this.data;
   }
 
   /** Whether the unit is a non-global oneshot without `Once=`, which a move would run again. */

@@ -67,7 +67,9 @@ export const projectApplyRequest = strictObject(
     ),
     adopt: optionalBoolean('Takes over units that belong to no project, or to another one.'),
     reset: optionalBoolean('Also undoes what was changed by hand.'),
-    force: optionalBoolean('Accepts options of `[X-Fleet]` that look misspelt.'),
+    force: optionalBoolean(
+      'Accepts options of `[X-Fleet]` that look misspelt, a volume or container name of another project, and keys that podman is too old for.',
+    ),
     base: optionalUint(
       'Fails with `stale-plan` unless the project is at this revision. 0: it is new.',
     ),

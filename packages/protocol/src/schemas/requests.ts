@@ -68,6 +68,9 @@ const unitFields = {
   rolling: optionalBoolean(
     'Applies the new file, or the restart, as a rolling update (see `MaxUnavailable=`), which stops at the first failure.',
   ),
+  force: optionalBoolean(
+    'Accepts a volume or container name of another project, and keys that podman is too old for.',
+  ),
 };
 
 export const unitWriteRequest = strictObject(

@@ -24,6 +24,9 @@ const addOptionalFields = field.tableReader<Pick<UnitState, OptionalName>>({
   ),
   check: field.optional(field.objectWith(parseCheckState)),
   crash: field.optional(field.objectWith(parseCrashRecord)),
+  container: field.optional(
+    field.object({ image: field.text, imageId: field.text, unkeptVolumes: field.texts }),
+  ),
   cutsRequests: field.trueOrAbsent,
   port: field.optional(field.count),
   mark: field.optional(field.object({ run: field.count, stage: field.oneOf(jobRunStages) })),
@@ -79,6 +82,7 @@ export function encodeUnitState(s: StateReport): string {
     fetching: s.fetching,
     check: s.check,
     crash: s.crash,
+    container: s.container,
     cutsRequests: s.cutsRequests,
     port: s.port,
     mark: s.mark,

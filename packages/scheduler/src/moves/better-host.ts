@@ -170,12 +170,13 @@ function groupScorer(state: RebalanceSimulation, group: MoveGroup): HostScorer {
   };
 }
 
-type Costs = Pick<HostScore, 'disk' | 'preference' | 'avoidedUnits' | 'spread'>;
+type Costs = Pick<HostScore, 'disk' | 'podman' | 'preference' | 'avoidedUnits' | 'spread'>;
 
 function sum(costs: readonly Costs[]): HostScorer['optimum'] {
-  const total = { disk: 0, preference: 0, avoidedUnits: 0, spread: 0 };
-  for (const { disk, preference, avoidedUnits, spread } of costs) {
+  const total = { disk: 0, podman: 0, preference: 0, avoidedUnits: 0, spread: 0 };
+  for (const { disk, podman, preference, avoidedUnits, spread } of costs) {
     total.disk += disk;
+    total.podman += podman;
     total.preference += preference;
     total.avoidedUnits += avoidedUnits;
     total.spread += spread;
@@ -185,11 +186,12 @@ function sum(costs: readonly Costs[]): HostScorer['optimum'] {
 }
 
 function together(
-  { disk, preference, avoidedUnits, spread }: HostScorer['optimum'],
+  { disk, podman, preference, avoidedUnits, spread }: HostScorer['optimum'],
   others: ReturnType<ReversePreferences['cost']>,
 ): Costs {
   return {
     disk,
+    podman,
     preference,
     avoidedUnits: avoidedUnits + others.avoidedUnits,
     spread: Math.min(spread, infiniteSpread) + others.spread,
@@ -234,6 +236,7 @@ function loadWith(state: RebalanceSimulation, group: MoveGroup, host: Host): num
 /** Tells users why the new machine is better. */
 function gainReason(state: RebalanceSimulation, group: MoveGroup, { here, there }: Scores): string {
   if (there.disk !== here.disk) return 'a disk is full or read-only there';
+  if (there.podman !== here.podman) return 'podman is too old there';
   if (there.preference !== here.preference) {
     return `preferences that are not met: ${here.preference} there, ${there.preference} here`;
   }

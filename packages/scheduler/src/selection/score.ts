@@ -6,6 +6,7 @@ import {
   templateOf,
   currentProjectRevision,
   isSurgeName,
+  unsupportedKeyReason,
   withoutSurgePrefix,
 } from '@muster/core';
 import { newerHomeNotes } from '@muster/core/recovery';
@@ -31,6 +32,8 @@ export interface HostScore {
   readonly followers: number;
   /** 1 if musterd cannot write to a disk there, so that the unit probably cannot either. */
   readonly disk: number;
+  /** 1 if its podman is too old for a key of the unit, or of a unit that follows it. */
+  readonly podman: number;
   /** 1 if a rollout has planned the unit for another machine. */
   readonly unplanned: number;
   /** The number of unmet `PreferMetadata=` and met `AvoidMetadata=` conditions. */
@@ -81,7 +84,7 @@ interface ScoreTerm {
 }
 
 export function scorerFor(
-  model: Pick<Model, 'groupCounts' | 'index' | 'hosts' | 'snapshot' | 'affinity'>,
+  model: Pick<Model, 'groupCounts' | 'index' | 'hosts' | 'snapshot' | 'affinity' | 'specs'>,
   unit: Scored,
 ): HostScorer {
   const terms = termsFor(model, unit);
@@ -96,6 +99,7 @@ export function scorerFor(
     unplanned: 0,
     followers: 0,
     disk: 0,
+    podman: 0,
     preference: 0,
     avoidedUnits: 0,
     spread: 0,
@@ -120,7 +124,7 @@ export function scorerFor(
 }
 
 function termsFor(
-  model: Pick<Model, 'groupCounts' | 'index' | 'hosts' | 'snapshot' | 'affinity'>,
+  model: Pick<Model, 'groupCounts' | 'index' | 'hosts' | 'snapshot' | 'affinity' | 'specs'>,
   { unit, failedOn = [], existingCopyOn, minExistingCopy = 2, planned }: Scored,
 ): ScoreTerm[] {
   const { groupCounts, index, hosts } = model;
@@ -138,6 +142,14 @@ function termsFor(
     terms.push({ name: 'followers', on, optimum: () => -Math.max(...followers.values()) });
   }
   terms.push({ name: 'disk', on: (host) => (host.hasDiskProblem ? 1 : 0), optimum: () => 0 });
+  const keys = [unit.name, ...(model.affinity.followers.get(unit.name) ?? [])].flatMap(
+    (name) =>
+      (name === unit.name ? unit : model.specs.get(name))?.requirements.laterQuadletKeys ?? [],
+  );
+  if (keys.length > 0) {
+    const on = ({ podman }: Host): number => (unsupportedKeyReason(keys, podman) === null ? 0 : 1);
+    terms.push({ name: 'podman', on, optimum: () => 0 });
+  }
   if (planned !== undefined) {
     terms.push({ name: 'unplanned', on: ({ id }) => (id === planned ? 0 : 1), optimum: () => 0 });
   }
@@ -184,6 +196,7 @@ export function compareIgnoringLoad(a: HostScorer['optimum'], b: HostScorer['opt
     a.existingCopy - b.existingCopy ||
     a.followers - b.followers ||
     a.disk - b.disk ||
+    a.podman - b.podman ||
     a.unplanned - b.unplanned ||
     a.preference - b.preference ||
     a.avoidedUnits - b.avoidedUnits ||

@@ -15,6 +15,7 @@ const clusterFiles = [
   'assignments.json',
   'kept.json',
   'ports.json',
+  'images.json',
   'isolation.json',
   'lease.json',
   'known-store.json',

@@ -42,7 +42,7 @@ export interface MusterdParts {
   readonly systemd: Systemd;
   readonly prober: Prober;
   /** Absent: the machine has no podman. */
-  readonly containers?: ContainerRuntime | undefined;
+  readonly containers?: (ContainerRuntime & { readonly version: string }) | undefined;
   /** Absent: units with files are not started. */
   readonly trees?: TreeProvider | undefined;
   readonly proxy?: ProxyConfigUpdater;
@@ -240,7 +240,7 @@ export function factsOf({ machine, containers, facts }: MusterdParts): MachineSe
     metadata: machine.metadata,
     capacity: { cpus: 1, memoryBytes: 2 ** 30 },
     version: 'test',
-    ...(containers === undefined ? {} : { podman: 'test' }),
+    ...(containers === undefined ? {} : { podman: containers.version }),
     ...facts,
   };
 }

@@ -1,5 +1,5 @@
 import { neededImages, parseUnitFile } from '@muster/core';
-import type { Clock, ContainerRuntime, QuadletSource } from '@muster/core';
+import type { Clock, ContainerRuntime, QuadletSource, RunningContainer } from '@muster/core';
 
 /** A podman in memory. Its containers run until they are stopped. */
 export class FakeContainers implements ContainerRuntime {
@@ -9,6 +9,9 @@ export class FakeContainers implements ContainerRuntime {
   readonly registry = new Map<string, number>();
   /** The generator refuses files with these keys. */
   readonly unknownKeys = new Set<string>();
+  /** What `inspect` answers, by unit. */
+  readonly running = new Map<string, RunningContainer | Error>();
+  version = 'test';
   generated = 0;
   pulls = 0;
   readonly #clock: Clock;
@@ -22,6 +25,12 @@ export class FakeContainers implements ContainerRuntime {
     const wrong = parseUnitFile(text).options.find(({ name }) => this.unknownKeys.has(name));
     if (wrong === undefined) return `${text}\n[Service]\nExecStart=/bin/sleep infinity\n`;
     throw new Error(`unsupported key '${wrong.name}' in group '${wrong.section}'`);
+  }
+
+  async inspect({ unit }: Pick<QuadletSource, 'unit'>): Promise<RunningContainer | undefined> {
+    const found = this.running.get(unit);
+    if (found instanceof Error) throw found;
+    return found;
   }
 
   async provideImages(

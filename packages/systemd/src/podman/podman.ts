@@ -1,14 +1,17 @@
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import { Mutex, neededImages, parseUnitFile, quadletGeneratorPaths } from '@muster/core';
-import type { ContainerRuntime, NeededImage, QuadletSource } from '@muster/core';
+import type { ContainerRuntime, NeededImage, QuadletSource, RunningContainer } from '@muster/core';
 import { treeImageRepository } from '@muster/core/files';
 import { pathSpecifierValues } from '../files/locations.ts';
 import type { ManagerContext } from '../files/locations.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
 import { runQuadletGenerator } from './generator.ts';
 import { ImagePuller, pullFailureReason } from './image-pulls.ts';
+import { inspectContainer } from './inspect-container.ts';
 import { PodmanError } from './podman-error.ts';
+import { PulledImages } from './pulled-images.ts';
+import type { PulledImagesOptions } from './pulled-images.ts';
 import type { ProgramOptions, ProgramResult } from '../programs/run-program.ts';
 
 interface PodmanOptions extends ManagerContext {
@@ -16,6 +19,8 @@ interface PodmanOptions extends ManagerContext {
   readonly directory: string;
   /** Where to look for podman's generator. The default is systemd's generator directories. */
   readonly generatorPaths?: readonly string[];
+  /** Without this, pulled images are neither recorded nor removed. */
+  readonly cleanup?: PulledImagesOptions;
 }
 
 /** The podman of this machine. It need not be installed. */
@@ -24,7 +29,10 @@ export class Podman implements ContainerRuntime {
   readonly #closed = new AbortController();
   /** Short commands run one after the other, so that many new units do not crowd out musterd. */
   readonly #turns = new Mutex();
+  /** Inspections have their own queue, so that they delay no start of a unit with an image. */
+  readonly #queries = new Mutex();
   readonly #pulls: ImagePuller;
+  readonly #pulled: PulledImages | undefined;
   readonly #stored: BundledImageLoader;
   /** The running `podman image exists` calls, whose result all units with that image share. */
   readonly #questions = new Map<string, Promise<boolean>>();
@@ -37,6 +45,8 @@ export class Podman implements ContainerRuntime {
     this.#stored = new BundledImageLoader({ env: options.env, timeoutMs: Infinity, signal });
     const directory = join(options.directory, 'pulls');
     this.#pulls = new ImagePuller({ ...options, directory, signal });
+    this.#pulled =
+      options.cleanup && new PulledImages(options.cleanup, (...args) => this.#run(args));
   }
 
   generate(source: QuadletSource): Promise<string> {
@@ -70,16 +80,36 @@ export class Podman implements ContainerRuntime {
       }
       onPull(source);
       try {
-        await this.#pulls.pull(image, signal);
+        const pull = (): Promise<void> => this.#pulls.pull(image, signal);
+        // Global arguments may name another storage, which is left alone.
+        const pulled = image.globalArgs.length === 0 ? this.#pulled : undefined;
+        await (pulled?.track(source, pull) ?? pull());
       } catch (error) {
         if (policy === 'always' || !(await this.#has(image))) throw error;
       }
     }
   }
 
+  inspect(source: Pick<QuadletSource, 'unit' | 'text'>): Promise<RunningContainer | undefined> {
+    return inspectContainer(source, (...args) => this.#run(args));
+  }
+
+  /** Removes the pulled images that no unit names any more, until the signal aborts. */
+  async removeUnusedImages(signal: AbortSignal): Promise<void> {
+    await this.#pulled?.run(signal);
+  }
+
   /** Ends the child processes. Pulls go on. */
   close(): void {
     this.#closed.abort();
+  }
+
+  async #run(args: readonly string[]): Promise<string> {
+    const { signal } = this.#closed;
+    const options = { env: this.#options.env, timeoutMs: commandTimeoutMs, signal };
+    const ran = await this.#queries.run(() => runProgram(['podman', ...args], options));
+    if (ran.status === 0) return ran.stdout;
+    throw new PodmanError(`podman ${args.join(' ')}: ${pullFailureReason(ran.errorText)}`);
   }
 
   /** Returns whether podman has the image. False on an error, which the next pull then reports. */

@@ -9,6 +9,7 @@ export function addLoadCommand(program: Command, context: CommandContext): void 
     .description('give units to machines without starting them')
     .argument('<unit...>', 'unit files, directories of them, or names of units')
     .option('--replace', 'replace a different file of the same name in the cluster')
+    .option('--force', "accept likely mistakes, such as another project's volume")
     .action((args: string[], options: LoadOrStartOptions) =>
       loadOrStartUnits(context, { args, desiredState: 'loaded', options }),
     );

@@ -10,6 +10,7 @@ export function addStartCommand(program: Command, context: CommandContext): void
     .description('run units in the cluster')
     .argument('<unit...>', 'unit files, directories of them, or names of units')
     .option('--replace', 'replace a different file of the same name in the cluster')
+    .option('--force', "accept likely mistakes, such as another project's volume")
     .option('--rolling', 'with --replace: restart instances as a rolling update')
     .option('--dry-run', 'only show where the units would go')
     .action((args: string[], options: LoadOrStartOptions & { readonly dryRun?: boolean }) => {

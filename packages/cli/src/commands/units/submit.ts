@@ -14,6 +14,7 @@ export function addSubmitCommand(program: Command, context: CommandContext): voi
     .description('store unit files in the cluster without starting them')
     .argument('<unit...>', 'unit files, or directories of them')
     .option('--replace', 'replace a different file of the same name in the cluster')
+    .option('--force', "accept likely mistakes, such as another project's volume")
     .option('--rolling', 'with --replace: restart instances as a rolling update')
     .action(async (args: string[], options: Options) => {
       const reporter = await createUnitReporter(context, options);

@@ -1,0 +1,155 @@
+import { findCauses } from '@muster/api';
+import { createExplainer } from '@muster/scheduler';
+import { FakeContainers } from '@muster/systemd';
+import { ProjectCluster } from '../projects/project-cluster.ts';
+import type { Units } from '../projects/project-cluster.ts';
+
+let cluster: ProjectCluster;
+let podmans: FakeContainers[];
+async function begin(...versions: string[]): Promise<void> {
+  cluster = new ProjectCluster(versions.length);
+  podmans = cluster.machines.map((machine, i) => {
+    machine.containers = new FakeContainers(cluster.clock);
+    machine.containers.version = versions[i] ?? '';
+    machine.containers.registry.set('web:1', 10);
+    return machine.containers;
+  });
+  await cluster.start();
+}
+afterEach(() => cluster.stop());
+
+const has = (text: string): unknown => expect.stringContaining(text);
+const unit = (name: string, lines = '', fleet = ''): Units[number] => ({
+  name: `${name}.service`,
+  file: `[Container]\nImage=web:1\n${lines}\n[X-Fleet]\nMinReadySec=0\n${fleet}\n`,
+  desiredState: 'launched',
+});
+const refusals = async (project: string, ...units: Units) =>
+  (await cluster.plan({ units }, project)).refusals;
+async function causes(): Promise<ReturnType<typeof findCauses>> {
+  const known = { snapshot: await cluster.snapshot(), now: cluster.clock.now(), silentSince: null };
+  return findCauses(known, createExplainer());
+}
+
+describe("another project's name", () => {
+  const data = 'Volume=data:/data';
+  beforeEach(async () => {
+    await begin('5.4.2');
+    await cluster.apply({ units: [unit('db', `${data}\nContainerName=db`)] }, 'one');
+  });
+
+  test.each([
+    [data, 'volume data'],
+    ['Mount=type=volume,source=data,dst=/x', 'volume data'],
+    ['Volume=a.volume:/x\n[X-File a.volume Volume]\nVolumeName=data', 'volume data'],
+    ['ContainerName=db', 'container name db'],
+    ['PodmanArgs=--name db', 'container name db'],
+  ])('is refused unless it is forced: %j', async (lines, what) => {
+    const units = [unit('two-db', lines)];
+    const refusal = `two-db.service has the ${what}, like db.service of project one`;
+    await expect(cluster.begin({ units }, 'two')).rejects.toThrow(refusal);
+    await expect(cluster.byHand(unit('two-db', lines))).rejects.toThrow(refusal);
+    await cluster.byHand({ ...unit('by-hand', lines), force: true });
+    await cluster.apply({ units, force: true }, 'two');
+  });
+
+  test('is refused while its unit is stopped, or not written yet', async () => {
+    await cluster.byHand({ name: 'db.service', desiredState: 'inactive' });
+    expect(await refusals('two', unit('a', data))).toEqual([has('volume data')]);
+    await cluster.begin({ units: [unit('b', 'Volume=new:/x')] }, 'three');
+    expect(await refusals('two', unit('a', 'Volume=new:/x'))).toEqual([has('project three')]);
+  });
+
+  test('blocks no later change of two projects that share it already', async () => {
+    await cluster.apply({ units: [unit('a', data)], force: true }, 'two');
+    expect(await refusals('two', unit('a', `${data}\nUser=1`), unit('b', data))).toEqual([]);
+    expect(await refusals('one', unit('db', `${data}\nUser=1`))).toEqual([]);
+  });
+
+  test('may be read, or used by a unit that follows its owner or adopts it', async () => {
+    const follower = unit('b', data, 'MachineOf=db.service');
+    expect(await refusals('two', unit('a', `${data}:ro`), follower)).toEqual([]);
+    const units = [unit('db', data), unit('a', data)];
+    expect((await cluster.plan({ units, adopt: true }, 'two')).refusals).toEqual([]);
+  });
+
+  test('for a unit brings the advice to rename it', async () => {
+    expect(await refusals('two', unit('db'))).toEqual([
+      'db.service belongs to project one: choose another name, such as two-db.service (--adopt takes the unit and its data away from one)',
+    ]);
+  });
+});
+
+describe('status reports', () => {
+  const running = (imageId: string, ...unkeptVolumes: string[]) => {
+    return { image: 'web:1', imageId, unkeptVolumes };
+  };
+  beforeEach(() => begin('5.4.2', '5.4.2'));
+
+  test('a VOLUME without a mount, also if podman answers late, until Sticky=no', async () => {
+    for (const podman of podmans) podman.running.set('db.service', new Error('timeout'));
+    await cluster.apply({ units: [unit('db', '', 'Sticky=yes')] });
+    expect(await causes()).toEqual([]);
+    for (const podman of podmans) podman.running.set('db.service', running('a', '/var/db'));
+    await cluster.clock.advance(65_000);
+    expect(await causes()).toMatchObject([{ code: 'volume-not-kept', title: has('/var/db') }]);
+    await cluster.apply({ units: [unit('db', '', 'Sticky=no')] });
+    expect(await causes()).toEqual([]);
+  });
+
+  test('a tag with two images within a project, until a restart evens them out', async () => {
+    for (const [i, podman] of podmans.entries())
+      podman.running.set('web.service', running(`id${i}`)).set('other.service', running('id9'));
+    await cluster.apply({ units: [unit('other')] }, 'other');
+    await cluster.apply({ units: [unit('web', '', 'Global=true')] });
+    await cluster.clock.advance(1_000);
+    expect(await causes()).toMatchObject([
+      {
+        code: 'images-differ',
+        title: 'shop runs different images as web:1',
+        why: 'id0: web.service on m1\nid1: web.service on m2',
+      },
+    ]);
+    for (const podman of podmans) podman.running.set('web.service', running('id2'));
+    await cluster.byHand({ name: 'web.service', restart: true, rolling: true });
+    for (let i = 0; i < 40; i++) {
+      expect(await causes()).toEqual([]);
+      await cluster.clock.advance(250);
+    }
+  });
+});
+
+describe('a key that an old podman ignores', () => {
+  const notify = 'Notify=healthy';
+
+  test('keeps a unit and its peer off that machine, except in a failover', async () => {
+    await begin('4.9.3', '5.4.2');
+    const units = [unit('a', notify), unit('db'), unit('web', notify, 'MachineOf=db.service')];
+    await cluster.apply({ units });
+    for (const { name } of units) expect(await cluster.where(name)).toEqual([2]);
+    expect(await causes()).toEqual([]);
+    await cluster.machine(2).kill();
+    cluster.store.expireLease('m2');
+    await cluster.clock.advance(120_000);
+    expect(await cluster.machine(1).up()).toContain('a.service');
+    expect(await causes()).toContainEqual(
+      expect.objectContaining({
+        key: 'podman-too-old a.service',
+        why: 'm1 has podman 4.9, and Notify=healthy needs 5.0 or later.',
+      }),
+    );
+  });
+
+  test('is refused where the machine cannot be avoided, unless the unit had it', async () => {
+    await begin('4.9.3', '5.4.2');
+    const refused = [has('which has podman 4.9, and Notify=healthy needs 5.0')];
+    await cluster.apply({ units: [unit('a')] });
+    expect(await cluster.where('a.service')).toEqual([1]);
+    expect(await refusals('shop', unit('a', notify))).toEqual(refused);
+    expect(await refusals('b', unit('b', notify, 'Global=true'))).toEqual(refused);
+    expect(await refusals('b', unit('b', notify, 'MachineOf=a.service'))).toEqual(refused);
+    expect(await refusals('b', unit('b', `${notify}\nNotify=no`, 'Global=true'))).toEqual([]);
+    await cluster.apply({ units: [unit('a', notify)], force: true });
+    expect(await refusals('shop', unit('a', `${notify}\nUser=1`))).toEqual([]);
+  });
+});

@@ -1,0 +1,142 @@
+import { Mutex, neededImages, tryParseUnitFile } from '@muster/core';
+import type {
+  ClockAndLog,
+  ClusterSnapshot,
+  ClusterView,
+  PulledImage,
+  PulledImageStore,
+} from '@muster/core';
+import { isRestorePending } from '@muster/core/recovery';
+import type { RunPodman } from './inspect-container.ts';
+
+export interface PulledImagesOptions extends ClockAndLog {
+  readonly store: PulledImageStore;
+  readonly openView: () => Promise<Pick<ClusterView, 'snapshot' | 'silentSince' | 'close'>>;
+}
+
+const firstPassMs = 60_000;
+const passEveryMs = 6 * 3600_000;
+/** An unused image stays this long, so that a destroyed unit can come back without a registry. */
+const graceMs = 24 * 3600_000;
+
+/**
+ * Records the images that musterd has brought to this machine, and removes those that no stored
+ * unit file names any more. If a record is lost, its image stays.
+ */
+export class PulledImages {
+  readonly #options: PulledImagesOptions;
+  readonly #podman: RunPodman;
+  readonly #turns = new Mutex();
+
+  constructor(options: PulledImagesOptions, podman: RunPodman) {
+    this.#options = options;
+    this.#podman = podman;
+  }
+
+  /** Runs a pull, and records its image unless the machine had that before, under any name. */
+  async track(name: string, pull: () => Promise<void>): Promise<void> {
+    const { store, log } = this.#options;
+    const before = await this.#ids().catch(() => null);
+    await pull();
+    const record = async (): Promise<void> => {
+      const [id, images] = [await this.#inspect(name, '{{.Id}}'), await store.load()];
+      const isOwn = before?.includes(id) === false || images.some((each) => each.id === id);
+      const others = images.filter((each) => each.id !== id || each.name !== name);
+      if (isOwn) await store.save([...others, { name, id }]);
+    };
+    await this.#turns.run(record).catch((err: unknown) => {
+      log.warn({ err, image: name }, 'cannot record a pulled image, so it will not be removed');
+    });
+  }
+
+  /** Removes unused images from time to time, until the signal aborts. Never rejects. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#options;
+    await clock.sleep(firstPassMs, signal);
+    while (!signal.aborted) {
+      await this.#turns
+        .run(() => this.#removeUnused())
+        .catch((err: unknown) => log.warn({ err }, 'cannot remove unused images now'));
+      await clock.sleep(passEveryMs, signal);
+    }
+  }
+
+  async #removeUnused(): Promise<void> {
+    const { store, clock } = this.#options;
+    const images = await store.load();
+    const isNamed = images.length === 0 ? null : await this.#readNames();
+    if (isNamed === null) return;
+    const present = await this.#ids();
+    const kept: PulledImage[] = [];
+    for (const { name, id, unusedSince = clock.now() } of images) {
+      if (!present.includes(id)) continue;
+      // `Pull=newer` moves a name to a new image, and leaves the old one without any.
+      const hasNoName =
+        !name.includes('@') && (await this.#inspect(id, '{{len .RepoTags}}')) === '0';
+      if (isNamed(id.slice(0, 12)) || (isNamed(name) && !hasNoName)) kept.push({ name, id });
+      else if (
+        clock.now() - unusedSince < graceMs ||
+        !(await this.#remove(hasNoName ? id : name, id))
+      )
+        kept.push({ name, id, unusedSince });
+    }
+    await store.save(kept);
+  }
+
+  /** Returns false if podman refuses, as it does for an image that a container uses. */
+  async #remove(reference: string, id: string): Promise<boolean> {
+    const { log } = this.#options;
+    try {
+      // Someone else may have given the name to another image.
+      if ((await this.#inspect(reference, '{{.Id}}')) !== id) return true;
+      await this.#podman('image', 'rm', '--no-prune', '--', reference);
+      log.info({ image: reference }, 'removed an image that no unit names');
+      return true;
+    } catch (err) {
+      log.debug({ err, image: reference }, 'cannot remove an image now');
+      return false;
+    }
+  }
+
+  /** Returns null while the stored unit files may be incomplete or stale. */
+  async #readNames(): Promise<((image: string) => boolean) | null> {
+    const view = await this.#options.openView();
+    try {
+      const snapshot = view.snapshot();
+      const isComplete = snapshot.corrupt.length === 0 && !isRestorePending(snapshot.restore);
+      return isComplete && view.silentSince() === null ? imageNameFinder(snapshot) : null;
+    } finally {
+      await view.close();
+    }
+  }
+
+  async #ids(): Promise<string[]> {
+    const listed = await this.#podman('image', 'list', '--all', '--quiet', '--no-trunc');
+    return listed.replaceAll('sha256:', '').split('\n');
+  }
+
+  async #inspect(image: string, format: string): Promise<string> {
+    return (await this.#podman('image', 'inspect', `--format=${format}`, '--', image)).trim();
+  }
+}
+
+/**
+ * Returns whether a file of a unit or of a kept revision mentions an image. It errs towards yes: it
+ * ignores the registry, since short names omit it, and searches all lines, as for `podman run`.
+ */
+function imageNameFinder(snapshot: ClusterSnapshot): (image: string) => boolean {
+  const texts = [...snapshot.files.values()];
+  const revisions = [...snapshot.projectRevisions.values()].flatMap((all) => [...all.values()]);
+  for (const [unit, { hash }] of [snapshot, ...revisions].flatMap(({ units }) => [...units])) {
+    const text = snapshot.files.get(hash) ?? '';
+    const file = /^Image=.*%/m.test(text) ? tryParseUnitFile(text) : null;
+    if (file !== null) texts.push(...neededImages(file, unit).map(({ source }) => source));
+  }
+  return (image) => {
+    const short = image.slice(image.lastIndexOf('/') + 1).replace(/:latest$/, '');
+    const escaped = short.replace(/\W/g, '\\$&');
+    const end = /^[0-9a-f]{12}$/.test(short) ? '' : '(?::latest)?(?![\\w.:@-])';
+    const pattern = new RegExp(`(?<![\\w.-])${escaped}${end}`);
+    return texts.some((text) => pattern.test(text));
+  };
+}
