@@ -157,6 +157,11 @@ test('a login with dead addresses gives up, and gets a new one without a token',
   expect(await run('--cluster m1 list-machines')).toMatchObject({ status: 0, err: '' });
 }, 60_000);
 
+test('login warns that it does not use a tunnel', async () => {
+  const { status, err } = await run(`--tunnel localhost ${await invite('admin kim')}`);
+  expect([status, err]).toEqual([0, expect.stringContaining('login does not use --tunnel')]);
+});
+
 test('a person who is newer than the restored backup is told to get a token', async () => {
   await run(await invite('admin kim'));
   await cluster.placed.store

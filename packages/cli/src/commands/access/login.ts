@@ -49,6 +49,8 @@ export function addLoginCommand(program: Command, context: CommandContext): void
       new Option('--directory <dir>', 'write the files there, for a program').conflicts('name'),
     )
     .action(async (address: string, word: string | undefined, _: unknown, command: Command) => {
+      if (command.optsWithGlobals()['tunnel'] !== undefined)
+        context.terminal.printError('warning: login does not use --tunnel, and connects directly');
       const token = word === undefined ? null : await readTokenArgument(word);
       const addresses = address.split(',');
       try {
