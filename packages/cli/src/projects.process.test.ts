@@ -126,6 +126,7 @@ test.each([
   ['rollout und', 1, 'project und'],
   ['destroy', 2, 'missing required argument'],
   ['destroy --project shop web', 2, 'not both'],
+  ['destroy --forget-runs web', 2, 'with --project only'],
 ])('%s is refused', async (line, status, text) => {
   expect(await run(line)).toMatchObject(ending(status, text));
 });

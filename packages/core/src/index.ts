@@ -416,6 +416,7 @@ export { resourceKinds } from './options/resources.ts';
 export type { ResourceNeed, ResourceKind, UnitResources } from './options/resources.ts';
 export { isInactiveWhenDone, mayEndNormally } from './options/service-type.ts';
 export { checkUnitFile } from './lint/check-unit-file.ts';
+export { withCanonicalSpelling } from './options/spelling.ts';
 export { blueGreenObstacle } from './options/strategy.ts';
 export { deriveSurgeFile, surgeSourceHash } from './unit-facts/surge-file.ts';
 export { jobRunContentHash } from './unit-facts/run-content.ts';
@@ -488,6 +489,8 @@ export {
   homesOfRenamedUnits,
   previousDataOwners,
 } from './projects/renamed-units.ts';
+export { environmentVariables, isFileOfEnvironment } from './projects/environment-variables.ts';
+export { jobRunsOfProject } from './projects/recorded-jobs.ts';
 export { findRolloutBlockers } from './projects/rollout-blockers.ts';
 export { unitsWaitingForOrder } from './projects/rollout-order.ts';
 export { rolloutScope } from './projects/rollout-scope.ts';

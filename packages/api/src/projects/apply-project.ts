@@ -271,6 +271,7 @@ function switchOf(
       units,
       dropped,
       adopted,
+      ...(draft.next.forgetsRuns && { forgetsRuns: true }),
       needRoom,
       ...(handovers.length === 0 ? {} : { handovers }),
       planned: plannedMachineByUnit(preview),

@@ -13,6 +13,7 @@ import type { MergedAssetTrees } from '../files/merge-assets.ts';
 import { HttpError } from '../http/http-error.ts';
 import { projectLimitsOf } from '../limits/decide-limits.ts';
 import type { CachingUnitFileParser } from '../units/check-requests.ts';
+import { isEnvironmentWithoutData } from './destroy-effects.ts';
 import { withKeptAssets } from './kept-assets.ts';
 import type { ContentWithAssets } from './kept-assets.ts';
 import { isDestroyedInHold, nextRevision } from './next-revision.ts';
@@ -62,7 +63,12 @@ export function draftRevision(
   const wanted = withKeptAssets(snapshot, project, given, merged);
   const { adopt = false, reset = false } = request;
   const prune = request.prune === true || request.destroy === true;
-  const next = nextRevision(snapshot, project, wanted.units, { prune, adopt, reset });
+  const forgetRuns =
+    request.destroy === true &&
+    (request.forgetRuns === true ||
+      last?.forgetsRuns === true ||
+      isEnvironmentWithoutData(snapshot, name));
+  const next = nextRevision(snapshot, project, wanted.units, { prune, adopt, reset, forgetRuns });
   const withFiles = { ...snapshot, files: wanted.files };
   const due = dueUnitWrites(withFiles, { ...project, revision: next.number }, next);
   // Without a new revision, the removals of the current one still apply.

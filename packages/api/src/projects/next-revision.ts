@@ -21,7 +21,7 @@ import { isRestorePending, keptCopiesOf } from '@muster/core/recovery';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import type { WantedProjectContent } from './wanted-units.ts';
 
-type RevisionOptions = Pick<ProjectApplyRequest, 'prune' | 'adopt' | 'reset'>;
+type RevisionOptions = Pick<ProjectApplyRequest, 'prune' | 'adopt' | 'reset' | 'forgetRuns'>;
 
 /** The facts that a revision is decided from. */
 interface Basis extends RevisionOptions {
@@ -95,7 +95,12 @@ export function nextRevision(
       since: staysDestroyed ? Math.min(since, project.written) : since,
     });
   }
-  const content = { units, dropped, adopted };
+  const content = {
+    units,
+    dropped,
+    adopted,
+    ...(options.forgetRuns === true && { forgetsRuns: true as const }),
+  };
   return { ...content, number, isNeeded: differs(basis, content) };
 }
 
@@ -233,9 +238,9 @@ function droppedUnits(basis: Basis, recounted: ReadonlySet<string>): Map<string,
 
 function differs(
   { snapshot, project, last }: Basis,
-  { units, dropped, adopted }: RevisionContent,
+  { units, dropped, adopted, forgetsRuns }: RevisionContent,
 ): boolean {
-  if (last?.units.size !== units.size) return true;
+  if (last?.units.size !== units.size || forgetsRuns !== last.forgetsRuns) return true;
   const hasChanged = [...units].some(([name, unit]) => {
     const before = last.units.get(name);
     return (

@@ -7,6 +7,7 @@ import { lostRouteWarnings, routeWarnings } from '../routes/route-warnings.ts';
 import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
 import { destroyedDataWarning, stickyRemovedWarnings } from '../units/sticky-files.ts';
 import { unmatchedMachineOfWarnings } from '../units/unmatched-peers.ts';
+import { destroyedProjectWarner } from './destroy-effects.ts';
 import type { RevisionDraft } from './draft.ts';
 import { sharedDataDirWarner } from './shared-data.ts';
 
@@ -54,8 +55,10 @@ export function planWarningFinder(
     draft.limits === null
       ? []
       : confinementWarnings(given.get(unit) ?? given.get(templateOrName(unit)));
+  const ofDestroy = destroyedProjectWarner(draft);
   return (change) => [
     ...ofData(change),
+    ...ofDestroy(change.unit),
     ...(hashes.has(change.unit) ? ofSharedData(change.unit) : []),
     ...(peers.get(change.unit) ?? []),
     ...ofPlace(change),

@@ -18,6 +18,7 @@ import { withOwnTrees } from '@muster/core/files';
 import { keptCopiesOf } from '@muster/core/recovery';
 import type { PlannedUnitChangeBody } from '@muster/protocol';
 import type { RevisionDraft } from './draft.ts';
+import { unappliedQuadletWarnings, withRestartedDependents } from './restart-effects.ts';
 import { unitCredentialWarnings } from '../credentials/credential-uses.ts';
 
 const nothing = {
@@ -59,7 +60,8 @@ export function describeUnitChanges(draft: RevisionDraft): PlannedUnitChangeBody
     else if (next.dropped.has(unit)) changes.set(unit, { ...common, action: 'leave' });
     else if (byHand !== null) changes.set(unit, { ...common, action: 'keep', byHand });
   }
-  return withOnceNotes(draft, [...changes.values()]).sort((a, b) => (a.unit < b.unit ? -1 : 1));
+  const noted = withOnceNotes(draft, [...changes.values()]);
+  return withRestartedDependents(snapshot, noted).sort((a, b) => (a.unit < b.unit ? -1 : 1));
 }
 
 /** Hashes the actions of a plan, so that an apply can detect a change. Placement is left out. */
@@ -97,6 +99,9 @@ function written(
   const isAdopted = next.adopted.has(name);
   // A hand-added instance stays, so it is reported only if it loses a file of its own.
   const byHand = isAdopted ? null : changeByHand(draft, name, hash);
+  const after = fileOf(draft, hash);
+  const isChanged = current !== null && current.hash !== hash;
+  const unapplied = isChanged ? unappliedQuadletWarnings(fileOf(draft, current.hash), after) : [];
   const common = {
     unit: name,
     ...nothing,
@@ -104,11 +109,11 @@ function written(
     to: desiredState,
     isAdopted,
     isGlobal,
+    ...(next.dropped.has(name) && { isLeft: true as const }),
     byHand: byHand === addedByHand ? null : byHand,
-    warnings: current?.hash === hash ? unset : [...warnings, ...unset],
+    warnings: current?.hash === hash ? unset : [...warnings, ...unset, ...unapplied],
   };
   if (current === null) return { ...common, action: 'create' };
-  const after = fileOf(draft, hash);
   const older = hashesInUse(draft, current)
     .filter((each) => each !== hash)
     .map((each) => fileOf(draft, each));
@@ -208,7 +213,13 @@ function withOnceNotes(
     if (run !== undefined && run.outcome !== 'open') {
       const how = isOnceJobDone(run.outcome) ? 'has run before' : 'has failed before';
       const warning = `this content ${how}, and with Once=yes only \`musterctl restart ${unit}\` runs it again`;
-      return { ...change, isRestarted: false, atOnce: null, warnings: [...warnings, warning] };
+      return {
+        ...change,
+        isRestarted: false,
+        skipsRun: true,
+        atOnce: null,
+        warnings: [...warnings, warning],
+      };
     }
     const former =
       facts.isOnce && run === undefined ? formerName(draft, unit, facts.jobContent) : null;

@@ -40,12 +40,14 @@ const maxSubjectLength = 200;
 export function wantedProjectContent(
   snapshot: ClusterSnapshot,
   project: Project,
-  { units, undo, destroy, commit }: ProjectApplyRequest,
+  { units, undo, destroy, forgetRuns, commit }: ProjectApplyRequest,
   reading: Reading,
 ): WantedProjectContent {
   if ([units !== undefined, undo !== undefined, destroy === true].filter(Boolean).length !== 1) {
     throw new InvalidInputError('body must have exactly one of units, undo and destroy');
   }
+  if (forgetRuns === true && destroy !== true)
+    throw new InvalidInputError('forgetRuns needs destroy');
   if (units !== undefined) {
     const read = readUnits(snapshot, units, reading);
     if (commit === undefined) return read;

@@ -7,6 +7,7 @@ import {
   serializeUnitFile,
   templateOf,
   UnitFileSyntaxError,
+  withCanonicalSpelling,
 } from '@muster/core';
 import type { UnitFile } from '@muster/core';
 import type { UnitWriteRequest } from '@muster/protocol';
@@ -87,8 +88,9 @@ function likenessOf(name: string, parsed: Parsed | UnitFileSyntaxError): string 
 }
 
 function parse(text: string): Parsed | UnitFileSyntaxError {
-  const file = parseUnitFileOrError(text);
-  if (file instanceof UnitFileSyntaxError) return file;
+  const written = parseUnitFileOrError(text);
+  if (written instanceof UnitFileSyntaxError) return written;
+  const file = { options: withCanonicalSpelling(written.options) };
   return { file, content: { hash: hashUnitFile(file), text: serializeUnitFile(file) } };
 }
 

@@ -1,5 +1,11 @@
-import { join } from 'node:path';
-import { isUnitType, quadletTypeOf, templateOf, unsupportedQuadletReason } from '@muster/core';
+import { basename, join } from 'node:path';
+import {
+  isUnitType,
+  manualPage,
+  quadletTypeOf,
+  templateOf,
+  unsupportedQuadletReason,
+} from '@muster/core';
 import { describeFsError } from '../args/file-problem.ts';
 import { maxFileBytes } from '../args/read-file.ts';
 import {
@@ -51,6 +57,9 @@ export interface DirectoryReadContext {
 
 type Entry = DirectoryEntry & { readonly path: string };
 
+const composeFileName = /compose.*\.ya?ml$/;
+const composeAdvice = `muster does not read Compose files: to convert one, see ${manualPage('docs/guides/containers.md')}`;
+
 /** Finds the unit files, drop-ins and muster.yaml of a directory. Other files are ignored. */
 export function listDirectoryLayer(
   directory: string,
@@ -96,7 +105,10 @@ export function listDirectoryLayer(
   }
   const hasDropIns = [...dropIns.values()].some(({ files }) => files.size > 0);
   if (entries !== null && units.size === 0 && !hasDropIns && settings === null) {
-    const message = `it has no unit file, drop-in or ${musterYamlFileName}${subdirectoryHint([directory], reading.tree)}`;
+    const hint =
+      subdirectoryHint([directory], reading.tree) +
+      (entries.some(({ name }) => composeFileName.test(name)) ? `; ${composeAdvice}` : '');
+    const message = `it has no unit file, drop-in or ${musterYamlFileName}${hint}`;
     reading.report({ kind: 'empty', path: directory, line: null, message });
   }
   return { path: directory, units, dropIns, settings };
@@ -216,7 +228,9 @@ function list(directory: string, { tree, report }: DirectoryReadContext): Entry[
       .sort((a, b) => compareByCodeUnit(a.name, b.name));
   } catch (cause) {
     const problem = unreadableFileProblem(directory, cause);
-    const advice = 'name the directory of the project, or run a single file with "musterctl start"';
+    const advice = composeFileName.test(basename(directory))
+      ? composeAdvice
+      : 'name the directory of the project, or run a single file with "musterctl start"';
     const isFile = describeFsError(cause).code === 'ENOTDIR';
     report(isFile ? { ...problem, message: `${problem.message}: ${advice}` } : problem);
     return null;

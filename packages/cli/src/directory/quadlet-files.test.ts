@@ -89,3 +89,16 @@ test('names of files select units, also as patterns', () => {
   const units = [{ name: 'web@1.service' }, { name: 'shop-pod.service' }];
   expect(selectUnits(['web@*.container', 'shop.pod'], units).units).toEqual(units);
 });
+
+test('a file gets the canonical spelling alone and in its directory, and keeps its lines', async () => {
+  const textOf = (a: string, b: string): string =>
+    `[X-Fleet]\nPorts=auto\n# Hosts\nRoute=${a}\nRouteRedirectFrom=c.example \\\n# Old\n  ${b}\n`;
+  const units = await read({ 'a.service': textOf('A.example', 'B.example') });
+  expect(readUnitFile(path.join(root, 'a.service'))).toBe(textOf('a.example', 'b.example'));
+  expect(units['a.service']).toBe(readAlone('a.service'));
+});
+
+test.each(['app', 'app/compose.yaml'])('%s leads to the guide for Compose files', async (name) => {
+  writeFiles(root, { 'app/compose.yaml': 'services: {}\n' });
+  await expect(readUnitDirectories([path.join(root, name)])).rejects.toThrow('containers.md');
+});

@@ -14,6 +14,7 @@ import {
   serializeUnitFile,
   templateOf,
   UnitFileSyntaxError,
+  withCanonicalSpelling,
 } from '@muster/core';
 import type { DesiredState, UnitFile, UnitOption } from '@muster/core';
 import { diskFileReader } from './disk-tree.ts';
@@ -138,7 +139,8 @@ function readUnits(units: readonly LayeredUnit[], reading: DirectoryReadContext)
     if (!files.every((file) => file !== null)) return [];
     // Reuse merged options, because the instances of a template share one array of drop-ins.
     const known = merged.get(unit.dropIns);
-    const options = known?.path === unit.path ? known.options : mergeDropInOptions(files);
+    const options =
+      known?.path === unit.path ? known.options : withCanonicalSpelling(mergeDropInOptions(files));
     merged.set(unit.dropIns, { path: unit.path, options });
     count(total, unit.path, options);
     return { ...unit, options };

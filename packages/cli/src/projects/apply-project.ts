@@ -263,7 +263,7 @@ async function printResult(
 
 const eventsTimeoutMs = 5_000;
 
-/** Returns a warning if stopping any of these units cut off requests since an etcd revision. */
+/** Returns a warning if any of these units was stopped with open requests since an etcd revision. */
 async function droppedRequestsWarning(
   client: Pick<ApiClient, 'events'>,
   units: ReadonlySet<string>,
@@ -278,5 +278,5 @@ async function droppedRequestsWarning(
     // The warning is optional, and an older musterd does not know this event type.
   }
   if (cut.size === 0) return null;
-  return `warning: ${shortNameList([...cut])}: open requests were cut off by the stop; a longer DrainSec= counts from the next deploy on`;
+  return `warning: ${shortNameList([...cut])}: requests were still open at the stop, and failed unless the program finished them; a longer DrainSec= counts from the next deploy on`;
 }

@@ -80,6 +80,8 @@ function summaryLine(plan: PlanWithLocations, sections: readonly PlanSection[]):
   const counts = sections
     .filter(({ kind }) => kind !== 'kept' && kind !== 'left')
     .map(({ kind, changes }) => `${changes.length} ${kind}`);
+  const dependents = dependentsOf(plan.changes).length;
+  if (dependents > 0) counts.push(`${pluralize(dependents, 'dependent')} restarted`);
   const otherwise = plan.refusals.length > 0 ? 'refused' : 'a new revision that changes no unit';
   return `Plan ${plan.id}: ${counts.join(', ') || otherwise}${toSend}`;
 }
@@ -117,6 +119,7 @@ function signatureOf(change: UnitChangeWithPath): string {
     phrasesOf(change),
     change.byHand,
     change.inheritsFrom === undefined,
+    change.dependents === undefined,
     change.options.map((option) => ({ ...option, ...unknownLocation })),
     change.trees,
     isUnplaced(change) ? change.placement?.reason : change.placement === null,
@@ -145,6 +148,7 @@ function entryLines(entry: Entry, style: Style, namesAll: boolean): string[] {
     ...(more === 0 ? [] : [`… and ${pluralize(more, 'more option')}`]),
     ...treeLines(first, style),
     ...heirLines(entry, style),
+    ...dependentLines(entry, style),
     ...placementLines(entry, style),
     ...(byHand === null || isUntouched(first) ? [] : [`a change by hand is lost: ${byHand}`]),
   ];
@@ -194,6 +198,7 @@ function phrasesOf(change: UnitChangeWithPath): string[] {
     action === 'create' && to === 'inactive' ? 'only stored' : null,
     action === 'create' && to === 'loaded' ? 'loaded, not started' : null,
     action === 'update' && from !== to ? `${from} -> ${to}` : null,
+    change.skipsRun === true ? 'not run again' : null,
     change.isRestarted ? paceText(change) : null,
     change.isFirst ? 'early, as a new unit needs the place' : null,
   ].filter((phrase) => phrase !== null);
@@ -223,6 +228,17 @@ function heirLines(entry: Entry, { isWhole }: Style): string[] {
       ? `takes over the data of ${names}, which ${end} to end first`
       : `take over the data of ${names}, each after the old unit has ended`,
   ];
+}
+
+function dependentsOf(changes: readonly UnitChangeWithPath[]): string[] {
+  return [...new Set(changes.flatMap(({ dependents = [] }) => dependents))];
+}
+
+function dependentLines(entry: Entry, { isWhole }: Style): string[] {
+  const units = dependentsOf(entry);
+  if (units.length === 0) return [];
+  const names = shortNameList(units, isWhole ? Infinity : undefined);
+  return [`systemd also restarts ${names}, because of Requires= or a similar option`];
 }
 
 function placementLines(entry: Entry, { machineOf, isFull }: PlanStyle): string[] {
@@ -292,13 +308,21 @@ function planSections(changes: readonly UnitChangeWithPath[]): PlanSection[] {
     parseUnitName(change.unit).isTemplate &&
     change.byHand === null &&
     ofInstances.has(keyOf(change.unit, change));
-  const shown = changes.filter((change) => !isImplied(change));
+  const shown = changes
+    .filter((change) => !isImplied(change))
+    .flatMap((change) => (change.isLeft === true ? [change, asLeft(change)] : [change]));
   return kinds
     .map((each) => ({
       ...each,
       changes: shown.filter((change) => sectionKindOf(change) === each.kind),
     }))
     .filter((section) => section.changes.length > 0);
+}
+
+/** An instance that is left and also gets a new file is shown in both sections. */
+function asLeft(change: UnitChangeWithPath): UnitChangeWithPath {
+  const { dependents: _, ...rest } = change;
+  return { ...rest, action: 'leave', options: [], trees: [], byHand: null, placement: null };
 }
 
 const kindByAction = { create: 'new', destroy: 'destroyed', leave: 'left', keep: 'kept' } as const;

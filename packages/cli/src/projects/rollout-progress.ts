@@ -120,6 +120,7 @@ export class RolloutProgressPrinter {
     const change = this.#changes.get(unit);
     // A unit missing from the plan was written by an unfinished earlier revision, and is not rerun.
     if (change === undefined && this.#changes.size > 0) return 'is unchanged';
+    if (change?.skipsRun === true) return 'was not run again';
     if (change?.action !== 'update' || change.from !== change.to) return null;
     return sectionKindOf(change) === 'restarted' ? 'restarted' : 'updated';
   }

@@ -4,11 +4,14 @@ import {
   decodeText,
   embeddedQuadletOptions,
   mayBeQuadlet,
+  optionsWithLineNumbers,
   parseUnitFileOrError,
   quadletTypeOf,
   serializeUnitFile,
   TextEncodingError,
+  tryOrNull,
   UnitFileSyntaxError,
+  withCanonicalSpelling,
 } from '@muster/core';
 import type { UnitFile } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
@@ -22,7 +25,7 @@ import { quadletPlaceholderOptions } from '../directory/quadlet-files.ts';
  * @throws {UsageError} if the file is not readable text; its cause may be a TextEncodingError
  */
 export function readUnitFile(file: string): string {
-  const text = readText(file);
+  const text = respell(readText(file));
   if (quadletTypeOf(file) === null && !mayBeQuadlet(text)) return text;
   const own = parseUnitFileOrError(text);
   // A syntax error is reported later, when the text is validated.
@@ -32,6 +35,23 @@ export function readUnitFile(file: string): string {
     ...embeddedQuadletOptions(own, (name) => readNamed(path.join(path.dirname(file), name))),
   ];
   return `${text}\n\n${serializeUnitFile({ options })}`;
+}
+
+/** Applies `withCanonicalSpelling` to a text. All lines keep their numbers. */
+function respell(text: string): string {
+  // A syntax error is reported later, when the text is validated.
+  const written = tryOrNull(() => [...optionsWithLineNumbers(text)]) ?? [];
+  const changed = withCanonicalSpelling(written).filter((option, i) => option !== written[i]);
+  if (changed.length === 0) return text;
+  const lines = text.split('\n');
+  for (const { name, value, line } of changed) {
+    let at = line - 1;
+    for (const part of `${name}=${value}`.split('\n')) {
+      while (/^[ \t]*[#;]/.test(lines[at] ?? '')) at += 1;
+      lines[at++] = part;
+    }
+  }
+  return lines.join('\n');
 }
 
 function readNamed(file: string): UnitFile | undefined {

@@ -35,7 +35,7 @@ async function readUndoPlan(client: ApiClient, project: string, undo: number) {
   const style = { machineOf: await hostNamer(client), hasColour: false, isFull: false };
   const { id, base, hasChanges, refusals } = plan;
   const lines = [...planLines(plan, style), ...planWarningLines(plan)];
-  if (plan.changes.some(({ action }) => action === 'leave'))
+  if (plan.changes.some(({ action, isLeft }) => action === 'leave' || isLeft === true))
     lines.push(
       `To remove the units that are left, use: musterctl rollout undo --prune ${project} ${undo}`,
     );

@@ -86,6 +86,8 @@ export interface RebootTaskWrite {
 export type RolloutWrite = { readonly project: Project } & (
   | { readonly type: 'units'; readonly writes: readonly UnitWrite[] }
   | { readonly type: 'homes'; readonly writes: readonly StickyHomeWrite[] }
+  /** Removes these run records, unless they have changed or their unit exists. */
+  | { readonly type: 'forget-runs'; readonly records: readonly JobRuns[] }
   /** Stores the rollout's progress in the project record. */
   | { readonly type: 'progress' }
   /** Removes the project with these revisions. */

@@ -27,6 +27,7 @@ export interface JobRun {
 /**
  * The runs of a job with `Once=yes`, stored under `runs/<unit>`. Only the leader writes the record.
  * It outlives the unit, so that a unit of the same name and content does not run again.
+ * Only a destroy with `RevisionContent.forgetsRuns` removes it.
  */
 export interface JobRuns {
   readonly unit: string;

@@ -79,6 +79,8 @@ export interface RevisionContent {
   readonly dropped: ReadonlyMap<string, RemovalPolicy>;
   /** The existing units that the project takes over from other owners, with their incarnations. */
   readonly adopted: ReadonlyMap<string, Revision>;
+  /** For a destroy: the runs of the project's jobs are removed too. An older leader keeps them. */
+  readonly forgetsRuns?: true;
 }
 
 /** An immutable snapshot of a project's directory, stored under `revision/<project>/<number>`. */

@@ -163,10 +163,12 @@ function copyProgress(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
 
 /** Describes what a machine is doing that has not carried out an assignment yet. */
 function workPhrase(state: UnitState | undefined): string {
-  const isDraining = state?.subState === drainingSubState;
-  return (
-    describeDownload(state) ?? (isDraining ? 'its clients are leaving' : 'its machine is at work')
-  );
+  const download = describeDownload(state);
+  if (download !== null) return download;
+  if (state?.subState === drainingSubState) return 'its clients are leaving';
+  return state?.activeState === 'deactivating'
+    ? 'it was told to stop, and has not ended yet'
+    : 'its machine is at work';
 }
 
 function progress(

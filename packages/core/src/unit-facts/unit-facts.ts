@@ -220,6 +220,12 @@ export class UnitFacts {
     return this.#read();
   }
 
+  /** The units whose restart systemd propagates to this one. */
+  get restartedBy(): readonly string[] {
+    const mayHave = /^(?:Requires|Requisite|BindsTo|PartOf)=/m.test(this.#source.text);
+    return mayHave ? this.#read().restartedBy : [];
+  }
+
   #read(name = this.#name): Reading {
     const { text, hash, cache } = this.#source;
     const key = `${hash} ${name}`;
@@ -232,7 +238,7 @@ export class UnitFacts {
   }
 }
 
-const bindings = ['Requires', 'Requisite', 'BindsTo', 'PartOf', 'StopPropagatedFrom'];
+const bindings = ['Requires', 'Requisite', 'BindsTo', 'PartOf'];
 
 function read(name: string, text: string) {
   const file = tryParseUnitFile(text) ?? { options: [] };
@@ -256,7 +262,8 @@ function read(name: string, text: string) {
     after: unitsIn('After'),
     before: unitsIn('Before'),
     triggered: triggeredCompanion(file, name)?.unit ?? null,
-    stoppedBy: readUnitListOption(file, name, 'Unit', bindings),
+    restartedBy: readUnitListOption(file, name, 'Unit', bindings),
+    stoppedBy: readUnitListOption(file, name, 'Unit', [...bindings, 'StopPropagatedFrom']),
     stops: readUnitListOption(file, name, 'Unit', ['PropagatesStopTo']),
     boundTo: readUnitListOption(file, name, 'Unit', ['BindsTo']),
     isDelay: oneShotTimerOptions.some(isInTimer) && !repeatingTimerOptions.some(isInTimer),

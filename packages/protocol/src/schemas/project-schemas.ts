@@ -50,6 +50,9 @@ export const projectApplyRequest = strictObject(
       'Rolls back to this revision. 0: to the last completed one before the current one.',
     ),
     destroy: optionalBoolean('Destroys all units of the project, and its history.'),
+    forgetRuns: optionalBoolean(
+      'With `destroy`: forgets which jobs with `Once=yes` have run. An environment without data always does.',
+    ),
     commit: Type.Optional(
       strictObject({
         id: Type.String({
@@ -113,6 +116,13 @@ const unitChange = Type.Object(
     to: nullable(enumOf(desiredStates), { description: 'Its desired state after the rollout.' }),
     isAdopted: Type.Boolean({ description: 'Whether the project adopts it.' }),
     isRestarted: Type.Boolean(),
+    dependents: optionalStringList(
+      'Other running units that systemd restarts with it, as for `Requires=`.',
+    ),
+    skipsRun: optionalTrue('It has `Once=yes`, and this version is not run again.'),
+    isLeft: optionalTrue(
+      "It is no longer wanted, but stays without `prune` and gets its template's new file.",
+    ),
     isGlobal: Type.Boolean(),
     atOnce: nullableUint(
       'For a restart: how many instances may be down at once. 0: it starts on another machine first.',

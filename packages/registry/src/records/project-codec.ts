@@ -26,7 +26,7 @@ export function encodeProjectRevision(
   revision: Omit<ProjectRevision, 'createRevision'>,
   nonce: string,
 ): string {
-  const { origin, subject, restores, needRoom, handovers } = revision;
+  const { origin, subject, restores, needRoom, handovers, forgetsRuns } = revision;
   const units = objectOf(revision.units, ({ desiredState, ...rest }) =>
     desiredState === 'launched' ? rest : { ...rest, desiredState },
   );
@@ -40,6 +40,7 @@ export function encodeProjectRevision(
     units,
     dropped,
     adopted,
+    forgetsRuns,
     needRoom,
     handovers: handovers && { all: handovers },
     planned,
@@ -60,6 +61,7 @@ export function parseProjectRevision(
     units: f.map('units', readUnit),
     dropped: f.map('dropped', (each) => each.oneOf('removal', removalPolicies)),
     adopted: f.map('adopted', (each) => each.count('incarnation')),
+    ...f.marks('forgetsRuns'),
     needRoom: f.listOfTexts('needRoom'),
     ...f.optionalPart('handovers', (each) => each.objects('all').map(readHandover)),
     ...f.optionalPart('planned', readPlanned),

@@ -89,6 +89,12 @@ export function rolloutWrites(keys: EtcdKeyBuilder, step: RolloutWrite): Conditi
         const ops = [putOrRemoveHome(keys.home(unit), home, nonce)];
         return { expect: new Map([[keys.home(unit), revision], ...expect]), ops, nonce };
       });
+    case 'forget-runs':
+      return step.records.map(({ unit, modRevision }) => ({
+        expect: new Map([[keys.runs(unit), modRevision], [keys.unit(unit), 0], ...expect]),
+        ops: [remove(keys.runs(unit))],
+        nonce: null,
+      }));
     case 'progress':
       return [projectChange(keys, project)];
     case 'end': {

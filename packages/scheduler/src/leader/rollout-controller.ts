@@ -95,10 +95,17 @@ export class RolloutController {
 }
 
 /** Whether the snapshot shows this step's writes, or the writes that conflicted with them. */
-function isOutdated(step: RolloutWrite, { projects, units, homes }: ClusterSnapshot): boolean {
+function isOutdated(
+  step: RolloutWrite,
+  { projects, units, homes, runs }: ClusterSnapshot,
+): boolean {
   if (projects.get(step.project.name)?.modRevision !== step.project.modRevision) return true;
   if (step.type === 'homes')
     return step.writes.every(({ unit, expect }) => (homes.get(unit)?.modRevision ?? 0) !== expect);
+  if (step.type === 'forget-runs')
+    return step.records.every(
+      ({ unit, modRevision }) => runs.get(unit)?.modRevision !== modRevision || units.has(unit),
+    );
   if (step.type !== 'units') return false;
   return step.writes.every(({ name, expect }) => (units.get(name)?.modRevision ?? 0) !== expect);
 }

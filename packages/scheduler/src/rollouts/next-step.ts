@@ -18,6 +18,7 @@ import {
   changeFailureOfFile,
   blockingFailure,
   isServing,
+  jobRunsOfProject,
   carryOverRerun,
   templateOf,
 } from '@muster/core';
@@ -107,12 +108,22 @@ export function nextRolloutStep(
     toDestroy.length === 0 &&
     destroyed.every((name) => removalProgress(snapshot, name).state === 'done');
   if (!isOver) return { ...readiness, step: null };
-  if (revision.units.size === 0) {
-    const revisions = [...(snapshot.projectRevisions.get(project.name)?.keys() ?? [])];
-    return { ...readiness, step: { type: 'end', project, revisions } };
-  }
+  if (revision.units.size === 0)
+    return { ...readiness, step: endingStep(snapshot, project, revision) };
   const done = { ...project, done: [...project.done, revision.number], doneAt: options.at };
   return { ...readiness, step: { type: 'progress', project: done } };
+}
+
+/** Runs are forgotten only when all units have ended, or the end of a run would be stored again. */
+function endingStep(
+  snapshot: ClusterSnapshot,
+  project: Project,
+  { forgetsRuns }: ProjectRevision,
+): RolloutWrite {
+  const records = forgetsRuns === true ? jobRunsOfProject(snapshot, project.name) : [];
+  if (records.length > 0) return { type: 'forget-runs', project, records };
+  const revisions = [...(snapshot.projectRevisions.get(project.name)?.keys() ?? [])];
+  return { type: 'end', project, revisions };
 }
 
 function writingStep(

@@ -25,6 +25,7 @@ import { waitForUnits } from '../../units/wait-for-units.ts';
 
 interface Options extends UnitWaitOptions, ConfirmOptions {
   readonly project?: string;
+  readonly forgetRuns?: boolean;
 }
 
 export function addDestroyCommand(program: Command, context: CommandContext): void {
@@ -36,23 +37,30 @@ export function addDestroyCommand(program: Command, context: CommandContext): vo
       'destroy all units of this project and its history; asks first',
       parseProjectName,
     )
+    .option(
+      '--forget-runs',
+      'with --project: let its jobs with Once=yes run again if it is created again',
+    )
     .addOption(yesOption())
     .action((args: string[], options: Options) => {
       if (options.project !== undefined) {
         if (args.length > 0) throw new UsageError('name either units or --project, not both');
         return destroyProject(context, options.project, options);
       }
+      if (options.forgetRuns === true)
+        throw new UsageError('--forget-runs has an effect with --project only');
       if (args.length > 0) return destroyUnits(context, args, options);
       throw new UsageError("missing required argument 'unit'");
     });
 }
 
 function destroyProject(context: CommandContext, project: string, options: Options): Promise<void> {
-  const { output } = options;
+  const { output, forgetRuns } = options;
   if (output === 'name') throw new UsageError('with --project, -o must be text, json or yaml');
   const limitMs = waitTimeoutMs(options);
   const limit = limitMs === null ? {} : { timeout: limitMs / 1000 };
-  const change = { project, request: { destroy: true }, locator: nullLineMapper };
+  const request = { destroy: true, ...(forgetRuns === true && { forgetRuns }) };
+  const change = { project, request, locator: nullLineMapper };
   return applyProject(context, change, { ...options, ...limit, output });
 }
 
