@@ -181,9 +181,7 @@ async function treeFindings(
     const text = entry.type === 'link' ? entry.target : await readCode(tree, entry);
     for (const mention of findProductionMentions(text, environment, ports)) {
       const line = entry.type === 'link' ? null : text.slice(0, mention.index).split('\n').length;
-      // Production does not have the variable, and `set -u` would end a script there.
-      const inScript = mention.remedy.replace(variable, '${MUSTER_PREFIX-}');
-      const remedy = `in a script ${inScript}, or ship another file in a layer`;
+      const remedy = `${remedyInFile(entry.path, mention.remedy)}, or ship another file in a layer`;
       findings.push([
         { path: displayPath(top, entry.path), line },
         describeMention({ ...mention, remedy }),
@@ -194,6 +192,17 @@ async function treeFindings(
   return findings;
 }
 
+const hasBlockComments = /\.(?:php|[cm]?[jt]sx?|s?css|java|kt|go|rs|cs|c|cpp|h|sql)$/;
+const isOtherSource = /\.(?:py|rb|pl|exs?|lua)$/;
+
+function remedyInFile(path: string, remedy: string): string {
+  // Production does not have the variable, and `set -u` would end a script there.
+  if (!hasBlockComments.test(path) && !isOtherSource.test(path))
+    return `in a script ${remedy.replace(variable, '${MUSTER_PREFIX-}')}`;
+  if (!remedy.includes(variable)) return remedy;
+  return 'put the value of the environment variable MUSTER_PREFIX before the name';
+}
+
 /** Returns a file's text with its comment lines emptied, or '' for a binary or very large file. */
 async function readCode(tree: LocalTree, file: Parameters<LocalTree['read']>[0]): Promise<string> {
   if (file.size > maxScannedBytes) return '';
@@ -202,5 +211,9 @@ async function readCode(tree: LocalTree, file: Parameters<LocalTree['read']>[0])
     if (piece.includes(0)) return '';
     text += Buffer.from(piece).toString('latin1');
   }
-  return text.replace(/^[ \t]*(?:#|\/\/).*/gm, '');
+  // Only a comment that begins its line counts, because strings often have "/*" or "//" in them.
+  const comment = hasBlockComments.test(file.path)
+    ? /^[ \t]*(?:(?:#|\/\/).*|\/\*[^]*?(?:\*\/|(?![^])))/gm
+    : /^[ \t]*(?:#|\/\/).*/gm;
+  return text.replace(comment, (found) => found.replace(/[^\n]+/g, ''));
 }

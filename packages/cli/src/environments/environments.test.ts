@@ -275,3 +275,37 @@ test('an environment needs limits and proxy directives if production has them', 
   await check(['shop', 'staging-shop'], [host, `staging.${host}`]);
   await check([], [host], [`credential:route-haproxy.${host}`]);
 });
+
+test.each([
+  ['ContainerName=db\nNetwork=a', 'staging-a:alias=db'],
+  ['ContainerName=%p-1\nNetwork="a:ip=10.1.1.1"', 'staging-a:ip=10.1.1.1,alias=x-1'],
+  ['ContainerName=db\nNetwork=a:alias=db', 'staging-a:alias=db'],
+  ['Environment=PEER=systemd-x:80\nNetwork=a', 'staging-a:alias=systemd-x'],
+  ['Network=a', 'staging-a'],
+  ['ContainerName=db\nNetwork=shared', 'shared'],
+  ['ContainerName=db\nNetwork=host', 'host'],
+  ['ContainerName=db\nNetwork=container:y', 'container:staging-y'],
+  ['ContainerName=db\nNetwork=a\n[Service]\nType=oneshot', 'staging-a'],
+])("a container keeps its name only in the environment's networks: %j", async (lines, network) => {
+  const files = { 'units/x.container': `[Container]\nImage=app\n${lines}\n` };
+  const { text, problems } = await staging(files, { share: ['network:shared'] });
+  expect(text('x.service')).toContain(`\nNetwork=${network}\n`);
+  expect(problems).toEqual([]);
+});
+
+test('a pod keeps its name in its network', async () => {
+  const { text } = await staging({ 'units/all.pod': '[Pod]\nPodName=all\nNetwork=a\n' });
+  expect(text('all-pod.service')).toContain('\nNetwork=staging-a:alias=all\n');
+});
+
+test('block comments are skipped in languages that have them, and the remedy fits the language', async () => {
+  const { problems } = await staging({
+    'units/x.service': '[X-Fleet]\nFiles=app:/srv/app\n',
+    'units/app/a.php': "<?php\n/**\n * mysql://localhost:5432/\n */ $host = 'db.muster';\n",
+    'units/app/b.sh': 'case $1 in\n/*) psql -h db.muster ;;\n*/) ;;\nesac\n',
+  });
+  expect(problems).toEqual([
+    expect.stringMatching(/a.php:4: db.muster .*: put the value of the environment variable /),
+    expect.stringMatching(/b.sh:2: db.muster .*: in a script write /),
+  ]);
+});

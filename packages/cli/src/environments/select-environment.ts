@@ -1,5 +1,6 @@
 import {
   compileGlob,
+  environmentVariables,
   parseRequirements,
   parseUnitName,
   projectNamePattern,
@@ -17,6 +18,7 @@ import { mergeDropInOptions } from '../directory/merge-options.ts';
 import { inspectUnitDirectories } from '../directory/read-directory.ts';
 import type { DirectoryUnit, ParsedUnitDirectory } from '../directory/read-directory.ts';
 import type { Environment, EnvironmentOptions } from './environment.ts';
+import { networkAliasFinder, withNetworkAlias } from './network-aliases.ts';
 import { readProduction } from './read-production.ts';
 import { qualifiedName, renameOption } from './rename-option.ts';
 import type { NameKind, Renamer } from './rename-option.ts';
@@ -61,7 +63,8 @@ export function selectDeployment(
   const production = readProduction(project, stages[last]?.units ?? [], all);
   const environment = { name, prefix, shared: new Set(options.share), production };
   assertDistinctNames(environment);
-  const units = directory.units.map((unit) => renameUnit(unit, environment));
+  const aliasOf = networkAliasFinder(directory.units);
+  const units = directory.units.map((unit) => renameUnit(unit, environment, aliasOf(unit)));
   assertNoFollowers(directory.units, units);
   return { project: project && prefix + project, units, environment };
 }
@@ -93,7 +96,11 @@ function assertNoFollowers(own: readonly DirectoryUnit[], renamed: readonly Dire
   }
 }
 
-function renameUnit(unit: DirectoryUnit, environment: Environment): DirectoryUnit {
+function renameUnit(
+  unit: DirectoryUnit,
+  environment: Environment,
+  alias: string | null,
+): DirectoryUnit {
   const { name, prefix } = environment;
   // An instance without a text of its own gets that of its template, so both are renamed alike.
   const renamer = renamerFor(templateOrName(unit.name), environment);
@@ -101,9 +108,9 @@ function renameUnit(unit: DirectoryUnit, environment: Environment): DirectoryUni
     ...(unit.name.endsWith('.service') ? ['Service'] : []),
     ...(quadletTypeIn(unit) === 'container' ? ['Container'] : []),
   ];
-  const value = `MUSTER_ENV=${name} MUSTER_PREFIX=${prefix}`;
+  const value = environmentVariables(name);
   const options = mergeDropInOptions([
-    unit.options.map((option) => renameOption(option, renamer)),
+    unit.options.map((option) => withNetworkAlias(option, renameOption(option, renamer), alias)),
     sections.map((section) => ({ section, name: 'Environment', value, path: unit.path, line: 1 })),
   ]);
   const text = unit.text === null ? null : serializeUnitFile({ options });
