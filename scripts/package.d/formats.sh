@@ -21,6 +21,8 @@ make_deb() {
   local root=$WORK/deb-$ARCH version=${VERSION/-/'~'} compression=(-Zxz) kib
   if ((FAST)); then compression=(-Zzstd -z1); fi
   make_tree "$root"
+  put "$root/etc/needrestart/conf.d/muster-units.conf" <packaging/needrestart.conf
+  (cd "$root" && find etc -type f -printf '/%p\n') | put "$root/DEBIAN/conffiles"
   add_changelogs "$root/usr/share/doc/muster" "$version"
   kib=$(find "$root" -type f -printf '%s\n' | awk '{ sum += $1 } END { printf "%d", sum / 1024 }')
   sed "s/@VERSION@/$version/; s/@ARCH@/$DEBIAN_ARCH/; s/@SIZE@/$kib/" packaging/debian/control |
