@@ -1,6 +1,6 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { isTriggerUnit, messageOf } from '@muster/core';
+import { isTriggerUnit, messageOf, optionValues } from '@muster/core';
 import type { DataMovePlanBody } from '@muster/protocol';
 import { CommandFailedError, InterruptedError } from '../args/errors.ts';
 import { throwUpgradeHint } from '../connection/api-errors.ts';
@@ -29,6 +29,7 @@ interface DataMoveRequest {
 type Machines = Readonly<Record<'source' | 'target', DataMoveStepRunner>>;
 
 const helperLoadSeconds = 60;
+const notableHolesKib = 64 * 1024;
 const changedDirectoriesText = 'the state directories have changed meanwhile: try again';
 
 /**
@@ -71,6 +72,18 @@ function unfinishedText(name: string, record: DataMoveRecord, nameOf: (id: strin
   ]
     .map(escapeControls)
     .join('\n  ');
+}
+
+/** Returns a text such as `LogsDirectory=db of db.service` for each such line of these units. */
+async function logsDirectoriesOf(client: ApiClient, names: readonly string[]): Promise<string[]> {
+  const units = await Promise.all(names.map((name) => client.unit(name)));
+  return units
+    .filter((unit) => unit !== null)
+    .flatMap((unit) =>
+      optionValues(unit, 'Service', 'LogsDirectory').map(
+        (value) => `LogsDirectory=${value} of ${unit.name}`,
+      ),
+    );
 }
 
 class DataMove {
@@ -173,7 +186,7 @@ class DataMove {
   async #copyWhileRunning(machines: Machines, signal: AbortSignal): Promise<DataMovePlanBody> {
     const { source, target } = machines;
     const plan = await this.#plan();
-    const { paths, kib } = await source.locate(plan.directories);
+    const { paths, kib, apparentKib } = await source.locate(plan.directories);
     if (paths.length === 0) {
       const missing = `${source.hostname} has no ${plan.directories.join(' or ')}`;
       throw new CommandFailedError(`${missing}: without data, leave out --with-data`);
@@ -183,7 +196,16 @@ class DataMove {
     await target.run('assert-vacant', plan.directories, signal);
     for (const job of plan.runAgain)
       this.#say(`warning: ${job} has finished, and will run again; Once=yes prevents that`);
-    this.#say(`Copying ${paths.join(', ')} (${formatByteSize(kib * 1024)}) to ${target.hostname}`);
+    for (const logs of await logsDirectoriesOf(this.#client, plan.units))
+      this.#say(`warning: ${logs} is not copied, and stays on ${source.hostname}`);
+    const size = formatByteSize(kib * 1024);
+    this.#say(`Copying ${paths.join(', ')} (${size}) to ${target.hostname}`);
+    if (apparentKib - kib > notableHolesKib) {
+      const apparent = formatByteSize(apparentKib * 1024);
+      this.#say(
+        `The files have ${apparent} with their holes, all read while the units are stopped`,
+      );
+    }
     await this.#copy(machines, { isLive: true, comparesContent: false, signal });
     await target.run('sync', paths, signal);
     return plan;
@@ -222,11 +244,12 @@ class DataMove {
     )
       throw new CommandFailedError(changedDirectoriesText);
     await source.run('remember', paths, signal);
-    // The second round finds changes that left a file's size and time alone.
+    // The second round finds changes that left a file's size and time alone, and broken hard links.
     for (const comparesContent of [false, true]) {
       this.#say(
         comparesContent ? 'Comparing the content of all files' : 'Copying the last changes',
       );
+      if (comparesContent) await target.run('unlink-staged', paths, signal);
       await this.#copy(machines, { isLive: false, comparesContent, signal });
       this.#say('Verifying the copy');
       const [original, copy] = await allOrThrow([

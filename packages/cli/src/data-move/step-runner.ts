@@ -5,8 +5,17 @@ import type { ExecTargetBody } from '@muster/protocol';
 import { CommandFailedError } from '../args/errors.ts';
 import { dataMoveScript } from './step-script.ts';
 
-/** With the last option, rsync compares times in nanoseconds and not in seconds. */
-const rsyncOptions = ['-aHAXS', '--numeric-ids', '--delete', '--inplace', '--modify-window=-1'];
+const rsyncOptions = [
+  '-aHAXS',
+  '--numeric-ids',
+  '--delete',
+  '--inplace',
+  // This compares times in nanoseconds and not in seconds.
+  '--modify-window=-1',
+  // rsync sends the holes of sparse files as zeros, which the fastest compression removes.
+  '--compress',
+  '--compress-level=1',
+];
 /** rsync ends with these if files change or vanish while it reads them. */
 const changedFilesStatuses = [23, 24];
 const maxErrorLength = 1000;
@@ -42,13 +51,20 @@ export class DataMoveStepRunner {
     return Buffer.concat(pieces).toString();
   }
 
-  /** Returns the real paths of those state directories that exist here, and their total size. */
-  async locate(directories: readonly string[]): Promise<{ paths: string[]; kib: number }> {
-    const found = [...(await this.run('locate', directories)).matchAll(/(\d+)\t(.+)/g)];
+  /**
+   * Returns the real paths of those state directories that exist here, and their total size: on
+   * disk, and with the holes of sparse files.
+   */
+  async locate(
+    directories: readonly string[],
+  ): Promise<{ paths: string[]; kib: number; apparentKib: number }> {
+    const found = [...(await this.run('locate', directories)).matchAll(/(\d+)\t(\d+)\t(.+)/g)];
+    const total = (column: number): number =>
+      found.reduce((sum, row) => sum + Number(row[column]), 0);
     const paths = found
-      .map(([, , path = '']) => path)
+      .map(([, , , path = '']) => path)
       .filter((path) => directories.includes(path.replace(/^\/var\/lib\/private\//, '/var/lib/')));
-    return { paths, kib: found.reduce((sum, [, size]) => sum + Number(size), 0) };
+    return { paths, kib: total(1), apparentKib: total(2) };
   }
 
   /** Takes the machine's lock, which ends with the connection. @returns a function that frees it */

@@ -12,6 +12,7 @@ work() { echo "$(dirname "$1")/.muster-move-$(basename "$1")"; }
 public() { echo "$1" | sed 's,^/var/lib/private/,/var/lib/,'; }
 private() { public "$1" | sed 's,^/var/lib/,/var/lib/private/,'; }
 digest() { tar -c --format=gnu --sort=name --numeric-owner -C "$1" . | b2sum; }
+kib() { du -sk "$@" 2>/dev/null | cut -f1; }
 listing() { find "$@" -printf '%p %s %C@\0' | LC_ALL=C sort -z | b2sum; }
 assert_plain() {
   p=$(private "$1")
@@ -39,7 +40,7 @@ case $step in
       assert_plain "$d"; p=$(private "$d")
       [[ ! -d $d || ! -d $p || $d -ef $p ]] || fail "both $d and $p exist: remove the unused one"
       if [[ -d $p ]]; then d=$p; elif [[ ! -d $d ]]; then continue; fi
-      printf '%s\t%s\n' "0$(du -sk "$d" 2>/dev/null | cut -f1)" "$d"
+      printf '0%s\t0%s\t%s\n' "$(kib "$d")" "$(kib --apparent-size "$d")" "$d"
     done ;;
   stage)
     command -v rsync >/dev/null || fail 'rsync is missing: install it'
@@ -64,6 +65,8 @@ case $step in
     exec 3<&0 4>&1 >&2
     exec rsync -e "sh -c 'echo \$* >&4; exec 5<&0; cat <&5 >&4 & exec cat <&3' -" --blocking-io "$@" x:. ;;
   receive) d=$1; shift; exec rsync --server "$@" . "$(work "$d")/data/" ;;
+  # rsync never separates hard links at the target, and writes through them.
+  unlink-staged) for d; do find "$(work "$d")/data" ! -type d -links +1 -delete; done ;;
   sync) for d; do sync -f "$(work "$d")"; done ;;
   remember) listing "$@" >"$state" ;;
   digest) for d; do digest "$d"; done ;;

@@ -41,6 +41,7 @@ MinReadySec=0
 Type=oneshot
 ExecStart=/bin/sh -c 'echo ran >>/var/lib/job/log'
 StateDirectory=job
+LogsDirectory=job
 User=daemon
 [X-Fleet]
 MachineOf=db@1.service
@@ -193,4 +194,17 @@ test('a change that keeps the size and time of a file is copied too, also after 
   expect(await move('Stopping', hangUp)).toEqual(ended(0, 'Comparing the content'));
   await expectMoved();
   expect(await lab.sh(home, `cat ${data}/file`)).toBe('other');
+});
+
+test('holes are not sent, a hard link may be replaced, and the logs that stay are named', async () => {
+  await lab.sh(home, `cd ${data}; truncate -s 100M image; echo old >a; ln a b`);
+  await lab.sh(home, `echo 'cd ${data}; rm b; echo newer >b' >/srv/on-stop`);
+  const counter = `awk '$1 == "eth0:" { print $2 }' /proc/net/dev`;
+  const before = Number(await lab.sh(other(), counter));
+  const { status, output } = await move();
+  expect({ status, output }).toEqual(ended(0, 'LogsDirectory=job of job.service is not copied'));
+  expect(output).toContain('with their holes');
+  expect(Number(await lab.sh(other(), counter)) - before).toBeLessThan((megabytes + 20) * 1e6);
+  await expectMoved();
+  expect(await lab.sh(home, `cat ${data}/a ${data}/b`)).toBe('old\nnewer');
 });
