@@ -15,6 +15,8 @@ bootstrap:
     retry_timeout: 9
     synchronous_mode: true
     synchronous_mode_strict: true
+    # Only the synchronous replica can take over. It has all confirmed writes, however far it lags.
+    maximum_lag_on_failover: 1000000000000000
     failsafe_mode: true
     # A replica takes over if PostgreSQL crashes and has not recovered after this time.
     primary_start_timeout: 20
