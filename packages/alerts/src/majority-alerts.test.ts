@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
-import type { AlertEvent, ExecResult, NotifySettings } from '@muster/core';
+import type { AlertEvent, ExecResult, NotifySettings, OngoingAlert } from '@muster/core';
 import type { ServerSurvey } from '@muster/core/recovery';
 import { seenServer, silentMember } from '../../core/src/testing/servers.ts';
 import { MajorityAlerts } from './majority-alerts.ts';
@@ -24,12 +24,14 @@ let running: number[] = [];
 /** The servers that run an older musterd. */
 let older: number[] = [];
 let settings: NotifySettings | null = null;
+let inEtcd: { restore: string | null; open: OngoingAlert[] };
 const runUnit = jest.fn<Promise<ExecResult>, [{ input: string }]>();
 
 beforeEach(async () => {
   state = mkdtempSync(join(tmpdir(), 'muster-majority-'));
   [status, got, elapsedMs, running] = [200, [], 0, [1, 2, 3, 4, 5]];
   older = [];
+  inEtcd = { restore: null, open: [] };
   const targets = { hasWebhook: true, unit: null, hasHeartbeat: false };
   settings = { ...targets, format: 'json', afterMs: 60_000, origin: { by: 'kim' }, modRevision: 1 };
   receiver = createServer((request, response) => {
@@ -71,6 +73,7 @@ async function start(n: number, directory = state): Promise<MajorityAlerts> {
     state: directory,
     registry: {
       read: () => fromEtcd(settings && { settings, urls: { webhook, heartbeat: null } }),
+      readOpen: () => fromEtcd(inEtcd),
     },
     clusterName: () => fromEtcd('shop'),
     runUnit,
@@ -192,4 +195,17 @@ test('a server does not leave the alert to an older musterd', async () => {
   [running, older] = [[2, 4], [2]];
   await pass(100, server);
   expect(texts()).toEqual([`Began: ${title(4)}`]);
+});
+
+test("the leader's alerts that a recovery has dropped are ended once, and no others", async () => {
+  const all = ['a', 'b', 'c'].map((key) => ({ key, code: 'x', title: key }));
+  inEtcd = { restore: null, open: all };
+  const server = await start(2);
+  inEtcd = { restore: null, open: all.slice(1) };
+  await pass(10, server);
+  expect(got).toEqual([]);
+  inEtcd = { restore: 'r1', open: all.slice(2) };
+  await pass(60, await start(2));
+  await pass(60, await start(2));
+  expect(got).toMatchObject([{ text: 'Ended: b', changes: [{ id: 'r1.b', key: 'b' }] }]);
 });

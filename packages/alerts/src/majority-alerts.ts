@@ -10,6 +10,7 @@ import { createAlertSender } from './sender.ts';
 import type { AlertSenderOptions } from './sender.ts';
 
 interface MajorityAlertOptions extends AlertSenderOptions, ClockAndLog {
+  readonly registry: Pick<AlertSettingsRegistry, 'read' | 'readOpen'>;
   /** The id of this server. */
   readonly machine: string;
   readonly state: string;
@@ -23,9 +24,17 @@ interface SavedAlerts {
   readonly target: Awaited<ReturnType<AlertSettingsRegistry['read']>>;
   readonly open: readonly OngoingAlert[];
   readonly unsent: readonly AlertEvent[];
+  /** A copy of the leader's open alerts. Absent in the file of an older musterd. */
+  readonly ofLeader?: Awaited<ReturnType<AlertSettingsRegistry['readOpen']>> | undefined;
 }
 
-const alertsOff: SavedAlerts = { cluster: '', target: null, open: [], unsent: [] };
+const alertsOff: SavedAlerts = {
+  cluster: '',
+  target: null,
+  open: [],
+  unsent: [],
+  ofLeader: undefined,
+};
 const passMs = 5000;
 /** A change has to last this long, so that an election or a restart of etcd is not reported. */
 const settleMs = 20_000;
@@ -35,6 +44,7 @@ const maxUnsent = 20;
 /**
  * Alerts when etcd has lost its majority, and when it is back. The leader cannot do so, because
  * there is none without etcd. So every server runs this, with a copy of the settings on its disk.
+ * It also ends the leader's alerts that a restore or recovery has dropped from etcd.
  */
 export class MajorityAlerts {
   readonly #options: MajorityAlertOptions;
@@ -67,7 +77,10 @@ export class MajorityAlerts {
     if (survey === null) return;
     await this.#queueChange(survey);
     await this.#send(signal);
-    if (quorumStatusOf(survey).hasLeader) await this.#copySettings();
+    if (quorumStatusOf(survey).hasLeader) {
+      await this.#copySettings();
+      await this.#copyOpenAlerts();
+    }
     await this.#file.catchUp();
   }
 
@@ -122,6 +135,23 @@ export class MajorityAlerts {
     await this.#save(target === null ? alertsOff : { target, cluster: await clusterName() });
   }
 
+  /** Several servers may send the same end, and so give it the same id. */
+  async #copyOpenAlerts(): Promise<void> {
+    const { registry, clock } = this.#options;
+    const { target, ofLeader: before, unsent } = this.#saved;
+    if (target === null) return;
+    const ofLeader = await registry.readOpen();
+    if (isDeepStrictEqual(ofLeader, before)) return;
+    const { restore, open } = ofLeader;
+    const kept = new Set(open.map(({ key }) => key));
+    const dropped = before?.restore === restore ? [] : (before?.open ?? []);
+    const end = { state: 'ended', why: '', at: Math.round(clock.now()) } as const;
+    const ends = dropped
+      .filter(({ key }) => !kept.has(key))
+      .map((alert) => ({ id: `${restore}.${alert.key}`, ...end, ...alert }));
+    await this.#save({ ofLeader, unsent: [...unsent, ...ends] });
+  }
+
   /** A full disk must not stop the alert, so a failed write is only retried at the end of a pass. */
   async #save(changes: Partial<SavedAlerts>): Promise<void> {
     this.#saved = { ...this.#saved, ...changes };
@@ -139,7 +169,8 @@ function lostMajorityAlert({ servers }: ServerSurvey, machine: string): OngoingA
 
 function isSavedAlerts(value: unknown): value is SavedAlerts {
   if (!isJsonObject(value)) return false;
-  const { target, open, unsent } = value;
+  const { target, open, unsent, ofLeader = { open: [] } } = value;
+  if (!isJsonObject(ofLeader) || !Array.isArray(ofLeader['open'])) return false;
   const hasTarget =
     isJsonObject(target) && [target['settings'], target['urls']].every(isJsonObject);
   return (target === null || hasTarget) && Array.isArray(open) && Array.isArray(unsent);

@@ -3,7 +3,8 @@ import type { AlertSettingsRegistry, Revision, UnitWriteResult } from '@muster/c
 import { recordWrite, unconditionalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import type { EtcdKeyBuilder } from '../records/keys.ts';
-import { encodeNotify, parseNotify } from '../records/notify-codec.ts';
+import { encodeNotify, parseNotified, parseNotify } from '../records/notify-codec.ts';
+import { parseRestore } from '../records/restore-codec.ts';
 import { get, singleKeyRange, put, remove } from '../store/store.ts';
 import type { StoreIdentityCheck } from '../view/store-identity.ts';
 
@@ -34,6 +35,16 @@ export function createAlertRegistry(
       throw new ConflictError(
         'the settings of notifications are damaged in etcd: run "musterctl notify off", and set them again',
       );
+    },
+    readOpen: async () => {
+      const { gets } = await identity.read(
+        [keys.notified, keys.restore].map((key) => get(singleKeyRange(key))),
+      );
+      const [state, restore] = gets.map((page) => page.keys[0]);
+      const [alerts, last] = [state && parseNotified(state), restore && parseRestore(restore)];
+      if ((alerts && alerts.type !== 'parsed') || (last && last.type !== 'parsed'))
+        throw new ConflictError('the record of alerts or of the last restore is damaged in etcd');
+      return { restore: last?.record.id ?? null, open: alerts?.record.open ?? [] };
     },
     write: (settings, urls) => {
       const change = recordWrite(keys.notify, settings.modRevision, settings, encodeNotify);
