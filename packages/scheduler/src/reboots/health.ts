@@ -54,6 +54,8 @@ function unitProblem(model: Model, { id, task }: Reboot): string | null {
   const names = unitsOn(model, id).filter((name) => task.failedBefore?.includes(name) !== true);
   const failed = names.find((name) => isFailing(model, name, id));
   if (failed !== undefined) {
+    if (conditionOn(model, failed, id) === 'flapping')
+      return `${failed} is flapping there, which ends at most 10 min after its last restart`;
     const isUnhealthy = healthStatusOn(model, failed, id) === 'failing';
     return `${failed} ${isUnhealthy ? 'is unhealthy' : 'has failed'} there`;
   }

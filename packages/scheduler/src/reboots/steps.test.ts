@@ -290,6 +290,10 @@ describe('after the reboot', () => {
     ],
     ['a.service has failed there', () => s.cluster.state('a.service', 'm1', 'failed')],
     ['a.service is unhealthy there', () => s.cluster.state('a.service', 'm1', 'active', unhealthy)],
+    [
+      'a.service is flapping there, which ends at most 10 min after its last restart',
+      () => s.cluster.state('a.service', 'm1', 'active', { flapping: 5 }),
+    ],
     ['a.service is not up yet', () => s.cluster.states.clear()],
     ['its member e1 of etcd does not answer', () => s.etcd(false, true, true)],
   ])('"%s" becomes a problem after 10 minutes', (why, arrange) => {
