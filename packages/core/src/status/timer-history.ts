@@ -33,11 +33,23 @@ export function mergeTimerHistory(
     return times.length === 0 ? undefined : Math.max(...times);
   };
   const [stamp, last] = [latest('stamp'), latest('last')];
-  const run = latestRun(before?.run, states, limit);
+  const isLost = hasLostItsData(snapshot, name, before?.run);
+  const run = latestRun(isLost ? undefined : before?.run, states, limit);
   return (stamp ?? last ?? run) === undefined ? null : { incarnation, stamp, last, run };
 }
 
 type Run = TimerHistory['run'];
+
+/**
+ * Whether a sticky job has got a new home after the machine of this successful run has gone. The job
+ * then starts empty, and the run would suggest that its output, such as a dump, still exists.
+ */
+function hasLostItsData(snapshot: ClusterSnapshot, timer: string, run: Run): boolean {
+  if (run?.result !== 'success' || snapshot.machines.has(run.machine)) return false;
+  const { triggered } = unitFactsIn(snapshot, timer, snapshot.units.get(timer)?.hash ?? '');
+  const home = snapshot.homes.get(triggered ?? '');
+  return home !== undefined && home.machine !== run.machine;
+}
 
 function latestRun(known: Run, states: readonly UnitState[], limit: number): Run {
   let run = known;

@@ -55,6 +55,20 @@ test('the next leader hands the stamp on, and a run that was under way is unknow
   expect(stored()?.run).toMatchObject({ result: 'unknown', machine: 'm1' });
 });
 
+test('a sticky job that begins without its data has no last run', async () => {
+  const { cluster, clock, pass, report, stored } = scene();
+  const home = { unit: 'job.service', machine: 'm1', modRevision: 1 };
+  cluster.homes.set(home.unit, home);
+  await report(fired(5));
+  cluster.lose('m1');
+  await pass();
+  expect(stored()?.run).toMatchObject({ result: 'success' });
+  cluster.homes.set(home.unit, { ...home, machine: 'm2' });
+  await clock.advance(60_000);
+  await pass();
+  expect(stored()).toMatchObject({ stamp: 5, run: undefined });
+});
+
 test('a timer that has to leave waits for its last report', async () => {
   const { cluster, pass, report } = scene();
   await report(fired(5));
