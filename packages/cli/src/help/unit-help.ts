@@ -64,7 +64,7 @@ export const unitChangeHelp = {
     ],
   },
   destroy: {
-    details: `On a terminal it asks first if a pattern matches several units. ${naming} ${waiting}`,
+    details: `On a terminal it asks first if a pattern matches several units, or a sticky unit is running. ${naming} ${waiting}`,
     examples: [
       ["destroy 'web@*'", 'removes all instances, and the template'],
       ['destroy --block-attempts 5 web@1', 'waits for 10 seconds at most'],

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { nullOnErrorCode } from '@muster/client';
 import { alreadyReportedError, UsageError } from '../../args/errors.ts';
 import { parseProjectName } from '../../args/option-values.ts';
 import type { CommandContext } from '../../connection/context.ts';
@@ -21,6 +22,7 @@ import {
   throwOnConflicts,
 } from '../../units/change-units.ts';
 import { printLeftoverDataNotice, printManualChangeNotice } from '../../units/notices.ts';
+import type { SelectableUnit } from '../../units/select-units.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
 
 interface Options extends UnitWaitOptions, ConfirmOptions {
@@ -64,6 +66,25 @@ function destroyProject(context: CommandContext, project: string, options: Optio
   return applyProject(context, change, { ...options, ...limit, output });
 }
 
+/** Returns a question if a pattern selects several units or a sticky one runs, and otherwise null. */
+async function questionBeforeDestroy(
+  { connect, programName }: CommandContext,
+  units: readonly SelectableUnit[],
+  hasPattern: boolean,
+): Promise<string | null> {
+  const question = `Destroy ${shortNameList(units.map(({ name }) => name))}?`;
+  const launched = units.filter(({ desiredState }) => desiredState === 'launched');
+  const mayBeSticky = launched.length > 0 && programName === 'musterctl';
+  const homes = mayBeSticky ? await connect().homes().catch(nullOnErrorCode('no-such-path')) : null;
+  const withData = new Set(homes?.map(({ unit }) => unit));
+  const sticky = launched.map(({ name }) => name).filter((name) => withData.has(name));
+  if (sticky.length > 0) {
+    const verb = sticky.length === 1 ? 'is' : 'are';
+    return `${shortNameList(sticky)} ${verb} running with data, which will stay on disk. ${question}`;
+  }
+  return hasPattern && units.length > 1 ? question : null;
+}
+
 async function destroyUnits(
   context: CommandContext,
   args: string[],
@@ -74,9 +95,11 @@ async function destroyUnits(
   const reporter = await createUnitReporter(context, options);
   const { units, problems } = await resolveUnitArguments(context, reporter, args, 'destroy');
   const names = units.map(({ name }) => name);
-  // Ask before a pattern destroys several units, but only on a terminal, so scripts still work.
-  if (terminal.canPrompt && units.length > 1 && args.some(isUnitGlob))
-    await confirm(terminal, options, `Destroy ${shortNameList(names)}?`);
+  // Ask only on a terminal, so that scripts still work.
+  if (terminal.canPrompt && options.yes !== true) {
+    const question = await questionBeforeDestroy(context, units, args.some(isUnitGlob));
+    if (question !== null) await confirm(terminal, options, question);
+  }
   const destroyed = names.length === 0 ? null : await client.destroyUnits(names);
   const { revision = 0, units: results = [], isHeld } = destroyed ?? {};
   printManualChangeNotice(context, results);
