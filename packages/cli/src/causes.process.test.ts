@@ -29,13 +29,13 @@ test('status names a crash loop and a sticky unit without its machine, with what
   const ended = await status();
   expect(ended).toMatchObject({ status: 0, err: '' });
   expect(causeLines(ended)).toEqual([
-    `    ${idOf(1).slice(0, 8)}... is absent`,
+    '    dub-01 is absent',
     '      it has the data of db.service',
     `      Bring it back, or give it up for good: musterctl machine forget ${idOf(1)}`,
     '      Sticky units then begin elsewhere, without their data.',
     expect.stringMatching(/copy them from \S+ first, and run: musterctl move UNIT MACHINE$/),
     '      If it returns, this does both: musterctl move --with-data UNIT MACHINE',
-    '    web.service is flapping on aaaaaaaa...',
+    '    web.service is flapping on ams-01',
     '      flapping, 6 restarts in 10 min',
     '      Read its log: musterctl journal --machine aaaaaaaa web.service',
   ]);
@@ -51,7 +51,7 @@ test('a stuck rollout is one cause with its failed unit, and a drain is none', a
   const ended = await status();
   expect(ended.out).toContain('  Rollout of shop, revision 1: stuck: shop.service: ');
   expect(causeLines(ended)).toEqual([
-    '    shop.service has failed on aaaaaaaa...',
+    '    shop.service has failed on ams-01',
     '      203/EXEC: its program cannot be run',
     '      The rollout of shop is stuck at revision 1.',
     '      Read its log: musterctl journal --machine aaaaaaaa shop.service',
@@ -68,7 +68,7 @@ test('while etcd is silent, status shows the causes that were known last and end
     return answer.out.includes('etcd does not answer') && answer;
   });
   expect(ended.status).toBe(3);
-  expect(causeLines(ended)).toContain('    web.service has ended on aaaaaaaa...');
+  expect(causeLines(ended)).toContain('    web.service has ended on ams-01');
 });
 
 test('the status of a service says that it has ended', async () => {

@@ -41,7 +41,7 @@ test('an unhealthy copy, and one that waits for its check, show the question and
   made.api.cluster.store.put(`/muster/address/${webs[0]}/${idOf(0)}`, JSON.stringify(address));
   const { out } = await run('status');
   expect(out).toContain('  Failing: 1 unhealthy\n');
-  expect(out).toContain(`    web@1.service is unhealthy on aaaaaaaa...\n      ${unhealthy}\n`);
+  expect(out).toContain(`    web@1.service is unhealthy on ams-01\n      ${unhealthy}\n`);
   expect(out).not.toContain('web@2');
   expect(await run('status web@1')).toMatchObject(shown(3, `Muster: ${unhealthy}\n`));
   expect(await run('status web@2')).toMatchObject(shown(3, `Muster: ${waits}\n`));
@@ -106,7 +106,7 @@ test('a stored failure is a cause while all copies are up, and has events until 
   write();
   write(failure);
   write({ ...failure, rolledBack: [copy] });
-  const why = `web@1.service failed on aaaaaaaa...: ${question}: 500`;
+  const why = `web@1.service failed on ams-01: ${question}: 500`;
   expect((await run('status')).out.split('  What is wrong:\n')[1]?.split('\n')).toEqual([
     '    The rolling change of web@.service has failed',
     `      ${why}`,

@@ -8,7 +8,7 @@ import { UsageError } from '../args/errors.ts';
 import type { ConnectOptions, CommandContext } from './context.ts';
 import { chooseEndpoint, localApiSocket, readTlsFiles } from './endpoint-option.ts';
 import type { EndpointOptions } from './endpoint-option.ts';
-import { hostNameRefresher, shouldShowHostNames } from './host-names.ts';
+import { hostNameRefresher, hostNameUse } from './host-names.ts';
 import { apiTargetOfLogin, readLogin, selectedCluster } from './logins.ts';
 import type { SshOptions } from './ssh-arguments.ts';
 import { openTunnel } from './tunnel.ts';
@@ -34,15 +34,15 @@ export function createCommandContext(
 ): CommandContext {
   const tunnels: Tunnel[] = [];
   let connected: ApiClient | null = null;
-  let showsHostNames = false;
+  let nameUse: ReturnType<typeof hostNameUse> = null;
   program.hook('preAction', (_, verb) => {
     const isGiven = (name: string): boolean => verb.getOptionValueSource(name) === 'cli';
-    showsHostNames = shouldShowHostNames(given, Object.keys(verb.opts()).filter(isGiven));
+    nameUse = hostNameUse(given, verb.name(), Object.keys(verb.opts()).filter(isGiven));
   });
   const open = (options: GlobalOptions): ApiClient => {
     // Host names are fetched after the first response, so that an outage costs only one timeout.
     const readNames =
-      showsHostNames && options.isUnattended !== true ? hostNameRefresher() : undefined;
+      nameUse !== null && options.isUnattended !== true ? hostNameRefresher(nameUse) : undefined;
     if (options.tunnel === undefined)
       return createApiClient(clientOptions(options, given), readNames);
     const tunnel = openTunnel(options.tunnel, options);

@@ -35,7 +35,7 @@ export function clusterStatusLines(cluster: ClusterBody, votes?: QuorumStatus): 
   if (problems.length > 0) {
     lines.push('  Units that could not be dealt with:');
     for (const { unit, machine, problem } of problems) {
-      lines.push(`    ${unit} on ${machine.slice(0, 8)}...: ${problem}`);
+      lines.push(`    ${unit} on ${machineLabel(machine, null, false)}: ${problem}`);
     }
   }
   if (corrupt.length > 0) {

@@ -1,10 +1,20 @@
 import { escapeControls } from './plain-text.ts';
 
+/** With `sentences`, the columns of tables keep their ids. */
+export type HostNameUse = 'everywhere' | 'sentences';
+
 let hostNames: ReadonlyMap<string, string> = new Map();
+let hostNameUse: HostNameUse = 'everywhere';
 
 /** Sets the host names that `machineLabel` shows instead of short ids, for the whole process. */
-export function setMachineHostNames(names: ReadonlyMap<string, string>): void {
+export function setMachineHostNames(names: ReadonlyMap<string, string>, use: HostNameUse): void {
   hostNames = names;
+  hostNameUse = use;
+}
+
+/** Formats a machine for a table of a verb that also prints sentences. */
+export function machineCell(id: string): string {
+  return hostNameUse === 'everywhere' ? machineLabel(id, null, false) : shortId(id);
 }
 
 /** Formats a machine as its host name or short id (the whole id if `full`), and its address. */

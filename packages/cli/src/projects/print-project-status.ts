@@ -1,6 +1,6 @@
 import type { CommandContext } from '../connection/context.ts';
 import { clusterProblemLines } from '../output/cause-lines.ts';
-import { machineLabeler } from '../output/machine-label.ts';
+import { machineCell, machineLabeler } from '../output/machine-label.ts';
 import { escapeControls, pluralize } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
 import { ageText } from '../output/time-text.ts';
@@ -29,7 +29,6 @@ export async function printProjectStatus(
 
 function projectStatusLines(status: ProjectStatus, style: RolloutFormatOptions): string[] {
   const { project, rollout, urls, units, timers, causes, otherCauses } = status;
-  const machineOf = machineLabeler([], false);
   // A healthy timer needs no row, because the row of its job has the next run.
   const shown = units
     .filter(({ name, isHealthy }) => !isHealthy || !timers.some(({ unit }) => unit === name))
@@ -39,7 +38,7 @@ function projectStatusLines(status: ProjectStatus, style: RolloutFormatOptions):
     const text = escapeControls(stateText(group, timer, style.now));
     return [
       escapeControls(group.name),
-      machineNameOrCount(group.machines, machineOf) ?? '-',
+      machineNameOrCount(group.machines, machineCell) ?? '-',
       group.isHealthy ? text : ({ text, colour: 'red' } as const),
     ];
   });

@@ -279,7 +279,7 @@ function hostFinder({ environment, connect }: CommandContext): (id: string) => P
   return async (id) => {
     if (environment['MUSTER_HOSTNAMES'] === 'no') return shortId(id);
     if (!seen.has(id) && machineLabel(id, null, false) === shortId(id))
-      await hostNameRefresher()(connect());
+      await hostNameRefresher('everywhere')(connect());
     seen.add(id);
     return machineLabel(id, null, false);
   };
