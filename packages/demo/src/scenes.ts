@@ -50,12 +50,41 @@ async function* drain(stage: Stage, customers: Customers): AsyncGenerator<Row> {
   yield end(customers, 'drain');
 }
 
+/** Asks the machines in turn, once a second, for the problems that `musterctl status` shows. */
+async function problemsDuring(
+  { cluster, machines }: Stage,
+  work: () => Promise<void>,
+): Promise<{ answers: number; problems: string[] }> {
+  const problems = new Map<string, string>();
+  const done = new AbortController();
+  let answers = 0;
+  const watch = async (): Promise<void> => {
+    for (let turn = 0; !done.signal.aborted; turn++) {
+      const asked = cluster.api(machines[turn % machines.length]?.machine);
+      // A machine that reboots does not answer, or has only what it knew before.
+      const body = await asked.then((api) => api.causes()).catch(() => null);
+      if (body !== null && body.silentSince === undefined) {
+        answers += 1;
+        for (const { key, title, why } of body.causes) problems.set(key, `${title}: ${why}`);
+      }
+      await pause(1000);
+    }
+  };
+  await Promise.all([work().finally(() => done.abort()), watch()]);
+  return { answers, problems: [...problems.values()] };
+}
+
 async function* reboot(stage: Stage, customers: Customers): AsyncGenerator<Row> {
   say(
     '\n# Rolling reboot: the address and the primary move. Each proxy waits 80 s for idle clients.',
   );
   await stage.type('musterctl updates set settle=5s');
-  await stage.type(`musterctl reboot ${stage.machines.map(({ name }) => name).join(' ')}`);
+  const { answers, problems } = await problemsDuring(stage, () =>
+    stage.type(`musterctl reboot ${stage.machines.map(({ name }) => name).join(' ')}`),
+  );
+  say(`Problems in ${answers} answers of status during the reboot: ${problems.length}`);
+  if (answers === 0) throw new Error('no machine has answered during the reboot');
+  if (problems.length > 0) throw new Error(`a healthy cluster has shown:\n${problems.join('\n')}`);
   yield end(customers, 'rolling reboot');
 }
 
