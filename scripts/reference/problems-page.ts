@@ -20,7 +20,7 @@ const meanings: Readonly<Record<CauseCode, string>> = {
   'compaction-refused': 'etcd does not allow the leader to compact it, and will fill up.',
   'database-full': `A server's database has reached 80% of its quota. ${fix('etcd-is-full')}`,
   'disk-low':
-    'A machine with an agent has less free disk space than `machine.reserve.disk`, or a server less than a backup needs: four times its database plus 128 MiB.',
+    'A machine with an agent has less free disk space than `machine.reserve.disk`, or a server less than a backup needs: four times its database plus 128 MiB. Or a file system with the directories or volumes of units has less than 10% and 5 GiB free, or few inodes.',
   'certificate-expiring': `A server's certificate expires within 30 days, which means that its renewal has failed. ${fix('certificates-and-clocks')}`,
   'backup-failing': 'The last automatic backup of a server failed.',
   'notify-failing': 'The last [alert](../../guides/monitoring.md#alerts) could not be delivered.',
@@ -61,6 +61,8 @@ const meanings: Readonly<Record<CauseCode, string>> = {
   'unit-refused': 'muster cannot run a unit on the machine to which it is assigned.',
   'unit-flapping': 'A unit was restarted at least 5 times in 10 minutes.',
   'unit-unhealthy': `A unit is active, but fails its health check. ${fix('a-unit-is-unhealthy')}`,
+  'unit-stalled':
+    'A service that was up before has been starting for 2 minutes, whatever `CheckStartSec=` or `TimeoutStartSec=` allow. A first start is not reported, nor one that a planned reboot, a move or an update waits for.',
   'unit-restarting': 'A unit has failed, and systemd is waiting to restart it.',
   'unit-ended': 'A service that should stay up has exited without an error.',
   'unit-unknown': 'A unit ended while musterd was not running, so its result is unknown.',
@@ -74,6 +76,8 @@ const meanings: Readonly<Record<CauseCode, string>> = {
     'One tag stands for [different images](../../guides/containers.md#upgrading-an-image) within a project, a template or a global unit.',
   'podman-too-old':
     'A container is on a machine whose podman ignores or refuses [one of its keys](../../../packages/systemd/podman.md#older-versions-of-podman).',
+  'instances-missing':
+    'A project has fewer instances than its directory wants, because some were destroyed by hand. Stopped instances and jobs are not reported.',
   'move-unfinished':
     'A [move with data](../../guides/storage.md#move-a-unit-with-its-data) has stopped units, and has not started them again yet.',
   'credential-rolled-back':

@@ -28,6 +28,7 @@ import {
 import type { PassInputs } from './act/pass-inputs.ts';
 import { TaskPlanner } from './act/task-planner.ts';
 import { UnitHealthMonitor } from './checks/unit-health.ts';
+import type { UpHistoryOptions } from './checks/up-history.ts';
 import { AgentRestartPolicy } from './decide/healing.ts';
 import { isStartRequested, isRunningOrChanging } from './decide/predicates.ts';
 import { planUnitTask } from './decide/plan.ts';
@@ -52,7 +53,12 @@ const filesEveryMs = 30_000;
 
 const maxRestMs = 50;
 
-export interface AgentOptions extends AutoPortOptions, ProviderOptions, ClientDrainOptions {
+export interface AgentOptions
+  extends
+    AutoPortOptions,
+    ProviderOptions,
+    ClientDrainOptions,
+    Pick<UpHistoryOptions, 'upHistoryStore'> {
   readonly registry: AgentRegistry;
   readonly systemd: Systemd;
   readonly prober: Prober;
@@ -248,6 +254,11 @@ export class Agent {
   /** Returns the units of the last pass, also those that are kept or being removed. */
   unitNames(): readonly string[] {
     return [...this.#states.states.keys()];
+  }
+
+  /** Returns the directories and volumes in which each service of this machine keeps data. */
+  unitData(): ReadonlyMap<string, readonly string[]> {
+    return this.#health.unitData();
   }
 
   /** Returns the units that were flapping in the last pass. */

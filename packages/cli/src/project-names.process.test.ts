@@ -1,6 +1,6 @@
 import { RoutedCluster } from '../../api/src/testing/routed-cluster.ts';
 import { createKeyBuilder } from '../../registry/src/records/keys.ts';
-import { MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
+import { idOf, MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
 import { ApiProxy } from './testing/api-proxy.ts';
 import { useCliCluster } from './testing/cli-cluster.ts';
 import type { Ended } from './testing/cli-cluster.ts';
@@ -46,6 +46,41 @@ beforeEach(async () => {
 afterEach(() => made.api.close());
 
 const instances = ['shop@0.service', 'shop@1.service', 'shop@2.service'];
+
+test('status counts an instance that was destroyed by hand as missing', async () => {
+  await made.api.request('DELETE', '/v1/units/db.service');
+  const { out, status } = await run('status store --exit-code');
+  expect(out).toMatch(/^db\.service +- +0\/1 healthy, 1 missing$/m);
+  expect(out).toContain('The project store lacks db.service');
+  expect(status).toBe(4);
+});
+
+test('on a terminal, status shows the project of a unit that has its name', async () => {
+  await made.rollOut('mail', 'mail.service');
+  const environment = { MUSTER_ENDPOINT: made.endpoint };
+  const shown = await cli().onTerminal('musterctl', ['status', 'mail'], environment);
+  expect(shown).toMatch(/Active: active.*Project mail, revision 1/s);
+  expect((await run('status mail')).out).not.toContain('Project mail');
+});
+
+test('on a terminal, destroy asks about a running sticky unit, and only about that', async () => {
+  const { store } = made.api.cluster;
+  for (const name of ['a.service', 'b.service']) {
+    made.addUnit(name, 1, { fleet: 'Sticky=yes' });
+    store.put(keys.home(name), JSON.stringify({ machine: idOf(1) }));
+  }
+  const destroy = (name: string, typed: string): Promise<string> => {
+    const environment = { MUSTER_ENDPOINT: made.endpoint };
+    return cli().onTerminal('musterctl', ['destroy', '--no-block', name], environment, typed);
+  };
+  expect(await destroy('a', 'n\n')).toContain('will stay on disk. Destroy a.service? [y/N]');
+  expect(store.value(keys.unit('a.service'))).not.toBeNull();
+  await destroy('a', 'y\n');
+  expect(await destroy('other', '')).not.toContain('[y/N]');
+  await run('destroy --no-block b');
+  const records = ['a', 'b', 'other'].map((name) => store.value(keys.unit(`${name}.service`)));
+  expect(records).toEqual([null, null, null]);
+});
 
 test('status shows a project with its URL, instances and finished jobs', async () => {
   const ended = await run('status store');

@@ -135,6 +135,7 @@ export type {
   OperatorMetadata,
   Metadata,
 } from './model/machine.ts';
+export type { LowDataDisk } from './model/machine.ts';
 export { machineDisplayNames } from './model/machine-names.ts';
 export {
   drainStates,
@@ -464,6 +465,7 @@ export {
   failureStatusText,
   describeFlapping,
 } from './status/failure-phrases.ts';
+export { stalledStartMs } from './status/service-causes.ts';
 export { mergeTimerHistory } from './status/timer-history.ts';
 export { hostsFileLines } from './names/hosts-lines.ts';
 export { buildHostNameTable } from './names/name-table.ts';

@@ -4,7 +4,7 @@ import { Agent, AddressRecordWatcher } from '@muster/agent';
 import { linkSignals } from '@muster/core';
 import type { Log } from '@muster/core';
 import type { Config } from '@muster/host';
-import { AutoPortsFile, PulledImagesFile } from '@muster/host';
+import { PulledImagesFile, UnitNumbersFile } from '@muster/host';
 import { createProxyController } from '@muster/ingress';
 import {
   createCredentialController,
@@ -95,7 +95,8 @@ function assembleAgent(
     unitHost: openTreeMountHost(context),
     hostClash: createConfinementCheck(context, isolation),
     prober,
-    portStore: new AutoPortsFile(config.state, log),
+    portStore: new UnitNumbersFile(join(config.state, 'ports.json'), log),
+    upHistoryStore: new UnitNumbersFile(join(config.state, 'up.json'), log),
     trees: files.trees,
     proxy: createProxyController(context, credentialFetcher(config, registry)),
     credentials: createCredentialController(context, { kept: keptFiles, runs: runner, log }),

@@ -1,3 +1,4 @@
+import type { Agent } from '@muster/agent';
 import { fetchServerTime } from '@muster/client';
 import { untilAborted } from '@muster/core';
 import {
@@ -10,6 +11,7 @@ import type { MachineRecordUpdater } from '@muster/host';
 import type { MachineSelfReport } from '@muster/registry';
 import { fallbackAddress, watchForAddressLoss } from '@muster/setup';
 import { watchClockSkew } from './presence/clock-watch.ts';
+import { watchDataDisks } from './presence/data-disk-watch.ts';
 import { hasLessFreeSpace, watchDiskWritable } from './presence/disk-watch.ts';
 import { watchSystemChanges } from './presence/facts-watch.ts';
 import type { ApiComponents } from './create-api.ts';
@@ -76,6 +78,23 @@ export async function watchMachineProblems(
   }
   // A hanging disk or etcd must not delay musterd's stop.
   await Promise.race([...watches, untilAborted(signal)]);
+}
+
+/** Publishes nearly full file systems under the data of units, until the signal aborts. */
+export function watchUnitData(
+  { clock, log }: DaemonContext,
+  agent: Pick<Agent, 'unitData'>,
+  updateMachine: MachineRecordUpdater,
+  signal: AbortSignal,
+): Promise<unknown> {
+  const unitData = () => agent.unitData();
+  const onChange = (lowDataDisks: MachineSelfReport['lowDataDisks']) =>
+    updateMachine({ lowDataDisks });
+  // A hanging disk must not delay musterd's stop.
+  return Promise.race([
+    watchDataDisks({ unitData, onChange, clock, log }, signal),
+    untilAborted(signal),
+  ]);
 }
 
 /** Publishes changes of this machine's address, host name and programs, until the signal aborts. */

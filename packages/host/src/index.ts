@@ -72,6 +72,6 @@ export { MachineLeaseFile } from './state-files/lease-file.ts';
 export { writeMembership } from './state-files/membership-file.ts';
 export { isDiskFullError } from './state-files/disk-full.ts';
 export { PulledImagesFile } from './state-files/pulled-images-file.ts';
-export { AutoPortsFile } from './state-files/auto-ports-file.ts';
+export { UnitNumbersFile } from './state-files/unit-numbers-file.ts';
 export { isJsonObject, StateFile, StateFileDamagedError } from './state-files/state-file.ts';
 export { EtcdIdentityFile } from './state-files/store-identity-file.ts';

@@ -33,6 +33,7 @@ export interface RunningServiceFile {
 export class ServiceFileCache {
   readonly #log: Pick<Log, 'debug'>;
   readonly #files = new Map<string, RunningServiceFile>();
+  readonly #data = new WeakMap<RunningServiceFile, readonly string[]>();
 
   constructor(log: Pick<Log, 'debug'>) {
     this.#log = log;
@@ -42,6 +43,17 @@ export class ServiceFileCache {
   get(input: UnitInput): RunningServiceFile | null {
     const file = this.#files.get(input.unit);
     return file?.hash === hashOf(input) ? file : null;
+  }
+
+  /** Returns `UnitFacts.data` of each service. A file is parsed for it only on the first call. */
+  unitData(): ReadonlyMap<string, readonly string[]> {
+    return new Map(
+      [...this.#files].map(([unit, file]) => {
+        const data = this.#data.get(file) ?? unitFactsOf(unit, file.text).data;
+        this.#data.set(file, data);
+        return [unit, data];
+      }),
+    );
   }
 
   forget(unit: string): void {

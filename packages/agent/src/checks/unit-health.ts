@@ -34,9 +34,15 @@ import { ContainerInspector } from './running-containers.ts';
 import type { ContainerInspectorOptions } from './running-containers.ts';
 import { podmanHealthCheckKey, ServiceFileCache } from './service-files.ts';
 import type { RunningServiceFile, ServiceHealthCheck } from './service-files.ts';
+import { UpHistory } from './up-history.ts';
+import type { UpHistoryOptions } from './up-history.ts';
 
 export interface HealthMonitorOptions
-  extends ProbeLoopsOptions, TreeMountOptions, ContainerInspectorOptions {
+  extends
+    ProbeLoopsOptions,
+    TreeMountOptions,
+    ContainerInspectorOptions,
+    Pick<UpHistoryOptions, 'upHistoryStore'> {
   readonly systemd: Pick<Systemd, 'runTimes' | 'pastRun' | 'fenced' | 'isStopping'>;
 }
 
@@ -64,6 +70,7 @@ export class UnitHealthMonitor {
   readonly #loops: ProbeLoops;
   readonly #mounted: LostMountDetector;
   readonly #containers: ContainerInspector;
+  readonly #history: UpHistory;
   readonly #probed = new Map<string, ProbedServiceRun & { readonly invocationId: string }>();
   readonly #requestedAt = new Map<string, number>();
   readonly #askedAgain = new WeakSet<Crash>();
@@ -76,6 +83,7 @@ export class UnitHealthMonitor {
     this.#loops = new ProbeLoops(options, onChange);
     this.#mounted = new LostMountDetector(options, onChange);
     this.#containers = new ContainerInspector(options, onChange);
+    this.#history = new UpHistory(options);
   }
 
   /** Reads the unit files of the services. Call this before `observe`. */
@@ -91,6 +99,10 @@ export class UnitHealthMonitor {
   /** Returns the file that a service runs with. Null if unknown, or if the unit is no service. */
   textOf(input: UnitInput): string | null {
     return this.#files.get(input)?.text ?? null;
+  }
+
+  unitData(): ReadonlyMap<string, readonly string[]> {
+    return this.#files.unitData();
   }
 
   hasCheck(input: UnitInput): boolean {
@@ -173,7 +185,9 @@ export class UnitHealthMonitor {
       noted?.key === podmanHealthCheckKey ? podmanCheckState(noted.state) : noted?.state;
     const active = isActive(loaded) ? note.active?.invocationId : undefined;
     const container = active && file?.text && this.#containers.of(unit, active, file.text);
+    const wasUp = await this.#history.observe(input, file, check);
     return {
+      ...(wasUp && { wasUp }),
       ...(container && { container }),
       ...(check === undefined ? {} : { check }),
       ...(crash === undefined || checkpoint?.desiredState !== 'launched' ? {} : { crash }),

@@ -217,11 +217,12 @@ export function isSameDownload(a: PendingDownload, b: PendingDownload): boolean 
 }
 
 /** The fields of a unit's state that come from its health check, its crashes and podman. */
-export type HealthStateFields = Pick<StateReport, 'check' | 'crash' | 'container'>;
+export type HealthStateFields = Pick<StateReport, 'check' | 'crash' | 'container' | 'wasUp'>;
 
 export function isSameHealth(a: HealthStateFields, b: HealthStateFields): boolean {
   return (
     a.container === b.container &&
+    a.wasUp === b.wasUp &&
     a.check?.status === b.check?.status &&
     a.check?.isOutdated === b.check?.isOutdated &&
     a.check?.isAdvisory === b.check?.isAdvisory &&

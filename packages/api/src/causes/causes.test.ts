@@ -44,6 +44,14 @@ describe('machines', () => {
     expect(await causes()).toMatchObject([{ code: 'disk-low', machines: [idOf(1)] }]);
   });
 
+  test('a nearly full disk under the data of a unit names the unit', async () => {
+    const units = ['db.service'];
+    made.setMachine(1, { lowDataDisks: [{ path: '/var/lib/db', lacks: 'space', units }] });
+    expect(await causes()).toMatchObject([
+      { code: 'disk-low', why: expect.stringContaining('/var/lib/db'), units, machines: [idOf(1)] },
+    ]);
+  });
+
   test("a clock that differs from the leader's is named, or the leader's if most differ", async () => {
     const clockSkew = { leader: idOf(0), ms: 200 * 24 * 3_600_000 + 900, isBehind: true } as const;
     made.setMachine(1, { clockSkew });
@@ -117,6 +125,24 @@ describe('machines', () => {
 });
 
 describe('units', () => {
+  test('a start becomes stalled by time alone', async () => {
+    const check = { status: 'pending', hasPassed: false } as const;
+    made.report('db.service', { check, wasUp: true, since: Date.now() - 118_000 });
+    await causes();
+    const stalled = [`db.service does not come up again on ${idOf(1)}`];
+    await until('a cause', async () => (await titles()).length > 0);
+    expect(await titles()).toEqual(stalled);
+  });
+
+  test('a stalled start is no cause during a planned reboot, until that has a problem', async () => {
+    const starting = { activeState: 'activating', subState: 'start', since: 1 };
+    made.report('db.service', { ...starting, wasUp: true });
+    made.reboot(1, 'checking');
+    expect(await causes()).toEqual([]);
+    made.reboot(1, 'checking', 'not well');
+    expect(await causes()).toMatchObject([{ code: 'update-stopped' }, { code: 'unit-stalled' }]);
+  });
+
   test('a unit is named while a move with data keeps it stopped', async () => {
     const moves = async () => (await causes()).filter(({ code }) => code === 'move-unfinished');
     const helper = `${file}[X-Fleet]\nGlobal=true\n[X-Move]\nLaunched=db.service\n`;

@@ -1,3 +1,4 @@
+import { conditionOf } from '@muster/core';
 import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
 import { quorumStatusOf, rebootsAsPlanned } from '@muster/core/recovery';
 import type { ServerSurvey } from '@muster/core/recovery';
@@ -19,7 +20,7 @@ const maxWhyLength = 2000;
 /** Finding stuck rolling changes is expensive, so a larger cluster caches the result for longer. */
 const judgedMsPerThousandUnits = 500;
 
-/** The lifetime of a cached response. Causes about files and routes can arise from time alone. */
+/** The lifetime of a cached response. Some causes arise from time alone. */
 const keptMs = 1000;
 
 /** The timeout for a first survey of the servers. A rebooting server would not respond anyway. */
@@ -64,8 +65,7 @@ export function causeHandlers(context: ApiContext): HandlersOf<typeof causeOpera
       kept.silentSince === silentSince &&
       kept.judged === judged &&
       kept.survey === survey;
-    const isTimeless = snapshot.trees.size + snapshot.routes.size + snapshot.proxies.size === 0;
-    if (isSame && (isTimeless || Math.abs(now - kept.now) < keptMs)) return kept.text;
+    if (isSame && (Math.abs(now - kept.now) < keptMs || isTimeless(snapshot))) return kept.text;
     const input = { snapshot, now, silentSince, survey, judged };
     const text = toJsonBuffer(renderCauses(input, explainer));
     byView.set(snapshot.units, { ...input, text });
@@ -86,6 +86,15 @@ export function causeHandlers(context: ApiContext): HandlersOf<typeof causeOpera
       },
     },
   };
+}
+
+/** Whether the causes stay the same while the snapshot does. */
+function isTimeless({ trees, routes, proxies, states }: ClusterSnapshot): boolean {
+  if (trees.size + routes.size + proxies.size > 0) return false;
+  for (const copies of states.values()) {
+    for (const state of copies.values()) if (conditionOf(state, null) === 'starting') return false;
+  }
+  return true;
 }
 
 function renderCauses(

@@ -1,7 +1,7 @@
 import { nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { conditionOf, copyConditions, groupBy, parseUnitName, templateOrName } from '@muster/core';
-import type { UnitBody, UnitStatesBody } from '@muster/protocol';
+import type { ClusterProblemsBody, UnitBody, UnitStatesBody } from '@muster/protocol';
 import { projectUrls } from './project-urls.ts';
 
 /** The data of `status PROJECT`, which `-o json` prints. */
@@ -10,7 +10,7 @@ export type ProjectStatus = Awaited<ReturnType<typeof fetchProjectStatus>>;
 /** A unit, or all instances of a template. */
 export interface UnitGroupStatus {
   readonly name: string;
-  /** Counts the instances by condition, which can also be `pending` or `inactive`. */
+  /** Counts the instances by condition, which can also be `pending`, `inactive` or `missing`. */
   readonly conditions: Readonly<Record<string, number>>;
   /** Whether all instances are up, have finished, or are not meant to run. */
   readonly isHealthy: boolean;
@@ -43,7 +43,7 @@ export async function fetchProjectStatus(client: ApiClient, project: string) {
       // The problems of proxies name no units, but affect all projects that have routes.
       (urls.length > 0 && cause.code.startsWith('proxy-')),
   );
-  const groups = unitGroupStatuses(units, states);
+  const groups = withMissingInstances(unitGroupStatuses(units, states), causes);
   const isDown = groups.some(({ isHealthy }) => !isHealthy);
   return {
     project,
@@ -63,6 +63,21 @@ export async function areUnitsHealthy(client: ApiClient, names: readonly string[
   const chosen = new Set(names);
   const units = all.filter(({ name }) => chosen.has(name) || chosen.has(templateOrName(name)));
   return unitGroupStatuses(units, states).every(({ isHealthy }) => isHealthy);
+}
+
+/** Counts the instances that the project wants and lacks, so that it shows `2/3 healthy`. */
+function withMissingInstances(
+  groups: readonly UnitGroupStatus[],
+  causes: ClusterProblemsBody['causes'],
+): UnitGroupStatus[] {
+  const byName = new Map(groups.map((group) => [group.name, group]));
+  for (const { code, units, unitCount: missing } of causes) {
+    if (code !== 'instances-missing') continue;
+    const name = templateOrName(units[0] ?? '');
+    const group = byName.get(name) ?? { name, conditions: {}, machines: [], since: null };
+    byName.set(name, { ...group, conditions: { ...group.conditions, missing }, isHealthy: false });
+  }
+  return [...byName.values()];
 }
 
 function unitGroupStatuses(

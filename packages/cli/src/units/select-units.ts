@@ -89,7 +89,8 @@ export async function fetchUnitsForArguments(
 export type SelectableUnit = Pick<
   UnitBody,
   'name' | 'desiredState' | 'isGlobal' | 'machines' | 'keptOn'
->;
+> &
+  Partial<Pick<UnitBody, 'project'>>;
 
 /** Like `fetchUnitsForArguments`, but adds units that were kept at a restore without a record. */
 export async function fetchUnitsIncludingKept(

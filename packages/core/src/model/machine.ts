@@ -88,6 +88,8 @@ export interface Machine {
   readonly diskProblem?: string | undefined;
   /** The disk of the state directory has less free space than `machine.reserve.disk`. */
   readonly isBelowDiskReserve?: true | undefined;
+  /** Absent if no file system with the data of units is nearly full. */
+  readonly lowDataDisks?: readonly LowDataDisk[] | undefined;
   /**
    * The IP address with which the machine joined, if it has lost that address. The machine keeps
    * its units but gets no new ones, and `address` is then one that it does have.
@@ -167,4 +169,13 @@ export interface MachineLoss {
   readonly hasShutDown?: true;
   readonly origin: Origin;
   readonly modRevision: Revision;
+}
+
+/** A nearly full file system on which units keep data. */
+export interface LowDataDisk {
+  /** One of the units' directories on it. */
+  readonly path: string;
+  /** `space` or `inodes`. */
+  readonly lacks: string;
+  readonly units: readonly string[];
 }

@@ -45,6 +45,11 @@ export interface UnitState {
    * set it.
    */
   readonly crash?: Crash;
+  /**
+   * The copy is not up, but has been up on this machine, perhaps in an earlier boot. Set only for a
+   * service whose time limits allow a start of more than `stalledStartMs`, and not by older agents.
+   */
+  readonly wasUp?: true;
   /** Set while the copy stops, if a proxy was still using it when the drain timeout expired. */
   readonly cutsRequests?: true;
   /** The port that the machine has given the copy for `Ports=auto`. */

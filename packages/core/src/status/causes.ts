@@ -39,6 +39,7 @@ import {
   findLowDisks,
   findStuckEtcdMaintenance,
 } from './server-causes.ts';
+import { findLowDataDisks, findMissingInstances, findStalledStarts } from './service-causes.ts';
 import {
   conditionCauseFinder,
   findFailedTimerJobs,
@@ -94,7 +95,7 @@ const finders = {
     return { title: 'etcd refuses to be compacted', why, remedy: compactionRemedy };
   },
   'database-full': findFullDatabases,
-  'disk-low': findLowDisks,
+  'disk-low': (evidence) => [findLowDisks(evidence), findLowDataDisks(evidence)].flat(),
   'certificate-expiring': findExpiringServerCerts,
   'backup-failing': findFailingBackups,
   'notify-failing': ({ snapshot: { notified } }) => {
@@ -126,12 +127,14 @@ const finders = {
   'unit-refused': conditionCauseFinder('failed', { isRefused: true }),
   'unit-flapping': conditionCauseFinder('flapping'),
   'unit-unhealthy': conditionCauseFinder('unhealthy'),
+  'unit-stalled': findStalledStarts,
   'unit-restarting': conditionCauseFinder('restarting'),
   'unit-ended': conditionCauseFinder('ended'),
   'unit-unknown': conditionCauseFinder('unknown'),
   'unit-skipped': findNewlySkippedUnits,
   'job-failed': findFailedTimerJobs,
   'unit-pending': findUnplacedUnits,
+  'instances-missing': findMissingInstances,
   'move-unfinished': findUnfinishedDataMoves,
   'credential-rolled-back': ({ snapshot: { credentials } }) =>
     [...credentials.values()].flatMap(({ name, rollback, origin }) => {
@@ -196,6 +199,7 @@ export const hiddenInHold: ReadonlySet<string> = new Set<CauseCode>([
   'credential-kept',
   'job-failed',
   'unit-pending',
+  'instances-missing',
   'rebalance-failed',
   'rollout-stuck',
   'change-failed',

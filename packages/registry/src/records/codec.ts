@@ -14,6 +14,7 @@ import type {
   Capacity,
   JsonFields,
   MachineLoss,
+  LowDataDisk,
   Machine,
   MachineRestartCounters,
   OperatorMetadata,
@@ -237,6 +238,9 @@ const machineFields: field.FieldReaderTable<Omit<Machine, 'id' | 'modRevision'>>
   hostsProblem: field.optional(field.text),
   diskProblem: field.optional(field.text),
   isBelowDiskReserve: field.trueOrAbsent,
+  lowDataDisks: field.optional(
+    field.objects<LowDataDisk>({ path: field.text, lacks: field.text, units: field.texts }),
+  ),
   lostAddress: field.optional(field.text),
   clockSkew: field.optional(
     field.object({ leader: field.text, ms: field.count, isBehind: field.trueOrAbsent }),

@@ -27,6 +27,7 @@ const addOptionalFields = field.tableReader<Pick<UnitState, OptionalName>>({
   container: field.optional(
     field.object({ image: field.text, imageId: field.text, unkeptVolumes: field.texts }),
   ),
+  wasUp: field.trueOrAbsent,
   cutsRequests: field.trueOrAbsent,
   port: field.optional(field.count),
   mark: field.optional(field.object({ run: field.count, stage: field.oneOf(jobRunStages) })),
@@ -83,6 +84,7 @@ export function encodeUnitState(s: StateReport): string {
     check: s.check,
     crash: s.crash,
     container: s.container,
+    wasUp: s.wasUp,
     cutsRequests: s.cutsRequests,
     port: s.port,
     mark: s.mark,

@@ -16,6 +16,7 @@ const clusterFiles = [
   'kept.json',
   'ports.json',
   'images.json',
+  'up.json',
   'isolation.json',
   'lease.json',
   'known-store.json',

@@ -44,6 +44,7 @@ export class MemoryMachine {
   readonly #cluster: MemoryCluster;
   readonly #knownStore = new MemoryIdentityStore();
   readonly #portStore = new MemoryPortStore();
+  readonly #upHistoryStore = new MemoryPortStore();
   readonly #leaseStore = new MemoryLeaseStore();
   /** The cached assignments on the disk. */
   readonly cachedAssignments = new MemoryAssignmentStore();
@@ -99,6 +100,7 @@ export class MemoryMachine {
         credentialFiles: this.credentials,
         checkpoints: this.#checkpoints,
         portStore: this.#portStore,
+        upHistoryStore: this.#upHistoryStore,
         leaseStore: this.#leaseStore,
         assignments: this.cachedAssignments,
         keptFiles: this.keptFiles,

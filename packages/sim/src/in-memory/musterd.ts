@@ -52,6 +52,7 @@ export interface MusterdParts {
   readonly checkpoints: CheckpointStore;
   /** Absent: ports are chosen anew after a boot. */
   readonly portStore?: LastAutoPortStore;
+  readonly upHistoryStore?: LastAutoPortStore;
   readonly leaseStore: LeaseDiskStore;
   readonly assignments: AssignmentDiskStore;
   /** Absent: the files of kept units do not outlive this musterd. */
@@ -112,6 +113,7 @@ export async function runMusterd(
     systemd,
     prober: parts.prober,
     portStore: parts.portStore,
+    upHistoryStore: parts.upHistoryStore,
     containers: parts.containers,
     proxy: parts.proxy,
     trees: parts.trees,

@@ -68,6 +68,8 @@ function summaryOf({ answers, copies, machines }: Cluster): string {
 /** The icon for each cause code. All other causes get the `failed` icon. */
 const marks: Readonly<Record<string, DisplayStatus>> = {
   'unit-unhealthy': 'unhealthy',
+  'unit-stalled': 'unhealthy',
+  'instances-missing': 'pending',
   'unit-flapping': 'flapping',
   'unit-ended': 'ended',
   'unit-unknown': 'ended',

@@ -150,6 +150,7 @@ async function showUnits(context: CommandContext, args: string[], options: Optio
     statuses = selection.missing.map(() => unknownStatus(context));
     if (output === 'text') statuses.push(...(await showStatus(context, selection, options)));
     else await showData(context, selection, output);
+    if (output === 'text' && machine === undefined) await showNamesakes(context, args, selection);
     if (exitCode) {
       // systemctl also calls a finished job or a stopped unit not active, so the cluster decides.
       statuses = statuses.filter((status) => status !== notActive);
@@ -162,6 +163,20 @@ async function showUnits(context: CommandContext, args: string[], options: Optio
   }
   const worst = Math.max(0, ...statuses);
   if (worst !== 0) throw new ExitStatusError(exitCode ? exitStatus.needsAttention : worst);
+}
+
+/** On a terminal, `status proxy` also shows the project proxy if proxy.service belongs to it. */
+async function showNamesakes(context: CommandContext, args: string[], { units }: Selection) {
+  const { terminal, programName } = context;
+  if (terminal.isForPeople !== true || programName !== 'musterctl') return;
+  for (const word of args) {
+    if (!units.some(({ name, project }) => project === word && name === `${word}.service`))
+      continue;
+    const { fetchProjectStatus } = await import('../../projects/project-status.ts');
+    const { printProjectStatus } = await import('../../projects/print-project-status.ts');
+    terminal.print('');
+    await printProjectStatus(context, await fetchProjectStatus(context.connect(), word));
+  }
 }
 
 async function hasProblems(client: ApiClient, { units, projects }: Selection): Promise<boolean> {

@@ -1,0 +1,67 @@
+import { isActive, stalledStartMs } from '@muster/core';
+import type { HealthCheckState, Log } from '@muster/core';
+import type { UnitInput } from '../decide/unit-task.ts';
+import type { RunningServiceFile } from './service-files.ts';
+
+export interface UpHistoryOptions {
+  /** Stores the incarnation in which each unit was up. Without it, a restart forgets them. */
+  readonly upHistoryStore?:
+    | {
+        load(): Promise<ReadonlyMap<string, number>>;
+        save(incarnations: ReadonlyMap<string, number>): Promise<void>;
+      }
+    | undefined;
+  readonly log: Pick<Log, 'warn'>;
+}
+
+/** Units stay in the history when they leave, since they may return. The oldest ones are dropped. */
+const maxUnits = 2000;
+
+/**
+ * Remembers, across boots, which services have been up on this machine. It covers only those whose
+ * time limits allow a start to stall, because all others fail by themselves.
+ */
+export class UpHistory {
+  readonly #options: UpHistoryOptions;
+  #incarnations: Map<string, number> | undefined;
+
+  constructor(options: UpHistoryOptions) {
+    this.#options = options;
+  }
+
+  /** Records a service that is up. Returns whether it is not up now, but was before. */
+  async observe(
+    { unit, assignment, loaded }: UnitInput,
+    file: RunningServiceFile | null,
+    check: HealthCheckState | undefined,
+  ): Promise<boolean> {
+    if (assignment === null || file === null || !mayStall(file)) return false;
+    const known = (this.#incarnations ??= new Map(await this.#load()));
+    const wasUp = known.get(unit) === assignment.incarnation;
+    if (!isActive(loaded) || (check !== undefined && check.status !== 'passing')) return wasUp;
+    if (wasUp) return false;
+    known.delete(unit);
+    known.set(unit, assignment.incarnation);
+    for (const oldest of [...known.keys()].slice(0, -maxUnits)) known.delete(oldest);
+    // A slow or full disk must not delay the report that the unit is up.
+    void this.#options.upHistoryStore?.save(known).catch((err: unknown) => this.#warn(err));
+    return false;
+  }
+
+  async #load(): Promise<ReadonlyMap<string, number> | undefined> {
+    return this.#options.upHistoryStore?.load().catch((err: unknown) => {
+      this.#warn(err);
+      return undefined;
+    });
+  }
+
+  #warn(err: unknown): void {
+    this.#options.log.warn({ err }, 'cannot keep the record of which units have been up');
+  }
+}
+
+function mayStall({ checked, text }: RunningServiceFile): boolean {
+  return (
+    (checked?.check.startMs ?? 0) > stalledStartMs || /^Timeout(?:Start)?Sec=/m.test(text ?? '')
+  );
+}

@@ -1,0 +1,84 @@
+import type { StatsFs } from 'node:fs';
+import { stat, statfs } from 'node:fs/promises';
+import { isDeepStrictEqual } from 'node:util';
+import { groupBy } from '@muster/core';
+import type { ClockAndLog, LowDataDisk } from '@muster/core';
+
+type Usage = Pick<StatsFs, 'bsize' | 'blocks' | 'bfree' | 'bavail' | 'files' | 'ffree'>;
+
+interface DataDiskWatchOptions extends ClockAndLog {
+  /** Returns the directories and volumes of each unit on this machine, as in `UnitFacts.data`. */
+  readonly unitData: () => ReadonlyMap<string, readonly string[]>;
+  /** Called when `Machine.lowDataDisks` changes. */
+  readonly onChange: (disks: readonly LowDataDisk[] | undefined) => void;
+  readonly measure?: (path: string) => Promise<Usage & { readonly device: number }>;
+}
+
+const everyMs = 15_000;
+/** A file system is low with less than this share free. The amounts spare large ones the warning. */
+const low = { share: 0.1, bytes: 5 * 2 ** 30, inodes: 100_000 };
+/** These limits keep the machine's record small. */
+const most = { disks: 10, units: 20 };
+const volumeDirectories = ['/var/lib/containers/storage/volumes', '/var/lib/docker/volumes'];
+
+/** Reports nearly full file systems under units' data. Ends with the signal and never rejects. */
+export async function watchDataDisks(
+  options: DataDiskWatchOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const { clock, log, onChange } = options;
+  let reported: readonly LowDataDisk[] = [];
+  while (!signal.aborted) {
+    const disks = await findLowDisks(options);
+    if (!isDeepStrictEqual(disks, reported) && !signal.aborted) {
+      if (disks.length > 0) log.warn({ disks }, 'a disk with the data of units is nearly full');
+      onChange(disks.length === 0 ? undefined : disks);
+      reported = disks;
+    }
+    await clock.sleep(everyMs, signal);
+  }
+}
+
+async function findLowDisks({
+  unitData,
+  measure = measureDisk,
+}: DataDiskWatchOptions): Promise<LowDataDisk[]> {
+  const uses = [...unitData()].flatMap(([unit, sources]) =>
+    sources.flatMap(pathsOf).map((path) => ({ unit, path })),
+  );
+  const found = [];
+  // One path is measured at a time, so that a hanging mount blocks only one of Node's threads.
+  for (const [path, users] of [...groupBy(uses, (use) => use.path)].sort(byKey)) {
+    // A directory does not exist before its unit's first start.
+    const usage = await measure(path).catch(() => null);
+    const lacks = usage && shortageOf(usage);
+    if (usage && lacks) found.push({ device: usage.device, path, lacks, users });
+  }
+  return [...groupBy(found, ({ device }) => device).values()].slice(0, most.disks).map((all) => {
+    const units = new Set(all.flatMap(({ users }) => users.map(({ unit }) => unit)));
+    return {
+      path: all[0].path,
+      lacks: all[0].lacks,
+      units: [...units].sort().slice(0, most.units),
+    };
+  });
+}
+
+const byKey = ([a]: [string, unknown], [b]: [string, unknown]): number => (a < b ? -1 : 1);
+
+function pathsOf(source: string): string[] {
+  if (source.startsWith('/')) return [source];
+  return volumeDirectories.map((directory) => `${directory}/${source}/_data`);
+}
+
+async function measureDisk(path: string): Promise<Usage & { device: number }> {
+  return Object.assign(await statfs(path), { device: (await stat(path)).dev });
+}
+
+/** File systems that do not count blocks or inodes report 0 of them, and so are never low. */
+function shortageOf({ bsize, blocks, bfree, bavail, files, ffree }: Usage): string | null {
+  // Like df(1), this leaves out the blocks that are reserved for root.
+  const usable = blocks - bfree + bavail;
+  if (bavail < usable * low.share && bavail * bsize < low.bytes) return 'space';
+  return ffree < Math.min(files * low.share, low.inodes) ? 'inodes' : null;
+}
