@@ -150,6 +150,18 @@ test('a challenge that an earlier attempt has begun is only waited for', async (
   expect([count('/authz'), count('/challenge')]).toEqual([2, 0]);
 });
 
+test('a challenge whose answer was lost is waited for, although the CA refuses the repeat', async () => {
+  const challenges = [{ type: 'http-01', status: 'pending', url: `${base}/challenge` }];
+  const pending = { body: { status: 'pending', challenges } };
+  await order({
+    '/new': [orderIs('pending')],
+    '/authz': [pending, pending],
+    '/challenge': ['cut', problem(409, 'conflict')],
+    '/order': [orderIs('ready')],
+  });
+  expect([count('/authz'), count('/challenge'), count('/cert')]).toEqual([3, 2, 1]);
+});
+
 test('a CA that is busy for a moment does not cost the attempt', async () => {
   const busy = problem(503, 'rateLimited', { 'retry-after': '9' });
   const challenges = [{ type: 'http-01', status: 'pending', url: `${base}/challenge` }];

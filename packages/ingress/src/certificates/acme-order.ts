@@ -65,7 +65,12 @@ async function authorize(requests: AcmeOrderClient, url: string): Promise<void> 
   if (statusOf(response) === 'pending') {
     const offered = challenge((f) => ({ url: f.text('url'), status: f.text('status') }));
     if (offered === undefined) throw new AcmeError('the CA does not offer the challenge http-01');
-    if (offered.status === 'pending') response = await requests.ask(offered.url, {});
+    if (offered.status === 'pending')
+      response = await requests.ask(offered.url, {}).catch((error: unknown) => {
+        // If only the first response was lost, the CA is validating already, and refuses the repeat.
+        if (error instanceof AcmeError && error.facts.isConflict) return response;
+        throw error;
+      });
     let polls = 0;
     do {
       polls += 1;

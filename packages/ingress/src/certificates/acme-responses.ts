@@ -47,6 +47,7 @@ export function errorFromResponse(answer: HttpResponse, now: number): AcmeError 
     retryAfterMs: askedMs ?? (isLimit ? 0 : undefined),
     isTransient: status >= 500,
     isNotFound: status === 404,
+    isConflict: status === 409,
   });
 }
 

@@ -32,6 +32,7 @@ interface AcmeErrorFacts {
   /** The CA has not responded, or had a server error. It may have carried out the request. */
   readonly isTransient?: boolean;
   readonly isNotFound?: boolean;
+  readonly isConflict?: boolean;
 }
 
 export class AcmeError extends Error {
