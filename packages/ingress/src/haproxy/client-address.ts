@@ -39,6 +39,8 @@ export function forwardedHeaderLines(): string[] {
   const scheme = 'req.hdr(x-forwarded-proto,-1),lower';
   return [
     `http-request set-var(txn.scheme) ${scheme} if trusted !relayed { ${scheme} -m str http https }`,
+    // `req.hdr_ip` reads `IPv4:port`, but not `[IPv6]:port`.
+    "http-request replace-value x-forwarded-for '^[[]([0-9A-Fa-f:.]+)[]](:[0-9]+)?$' '\\1' if trusted !relayed",
     ...walk,
   ];
 }

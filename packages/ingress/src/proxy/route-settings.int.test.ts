@@ -98,6 +98,22 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
     expect(JSON.stringify(records.report) + entry.log).not.toContain('sesame');
   });
 
+  test('the program gets the Authorization header, unless a directive removes it', async () => {
+    records.configure('a.test', { auth: ['users'] });
+    records.set('users', ann);
+    await entry.start();
+    await entry.loaded();
+    const headerFor = async (method: string): Promise<string | undefined> => {
+      expect(await entry.ask(a, { method, auth: 'ann:secret' })).toBe('first');
+      return first.requests.at(-1)?.headers.authorization;
+    };
+    expect(await headerFor('GET')).toBe(`Basic ${btoa('ann:secret')}`);
+    records.set('route-haproxy.a.test', 'http-request del-header Authorization');
+    await entry.loaded();
+    await entry.until(async () => (await headerFor('GET')) === undefined);
+    expect([await headerFor('POST'), await entry.ask(a)]).toEqual([undefined, 401]);
+  });
+
   test('a copy gets no request before the proxy has loaded its access rules', async () => {
     await entry.start();
     const guarded = await entry.program('guarded');
@@ -130,6 +146,13 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
       [balancer, '192.0.2.1', '192.0.2.1'],
       [balancer, [], 403],
       [balancer, '2001:db8::1', '2001:db8::1'],
+      [balancer, '192.0.2.1:4711', '192.0.2.1'],
+      [balancer, '[2001:db8::1]:4711', '2001:db8::1'],
+      [balancer, '[2001:db8::1], 10.1.1.1:80', '2001:db8::1'],
+      [balancer, '[2001:db8::1]:1, [2001:db9::1]:2', 403],
+      [balancer, '[2001:db8::1]:1 ", 203.0.113.9', 403],
+      [balancer, '[2001:db8::1, 203.0.113.9', 403],
+      [balancer, '192.0.2.1, [unknown]:1', 403],
       [balancer, '203.0.113.9, 192.0.2.7, 10.1.1.1', '192.0.2.7'],
       [balancer, '192.0.2.1, 203.0.113.9', 403],
       [balancer, '192.0.2.1, 10.1.1.1, 203.0.113.9', 403],
