@@ -29,6 +29,7 @@ export {
   receivesProxyRequests,
   routeKey,
   activeBackends,
+  fallbackBackend,
 } from './routes/backends.ts';
 export type { RouteBackend } from './routes/backends.ts';
 export { routeHostRefs, routeHostRefsOf } from './routes/host-references.ts';

@@ -2,6 +2,7 @@ import type { Address } from '../model/address.ts';
 import { autoPort } from '../model/route.ts';
 import type { Route, RouteAccessRules } from '../model/route.ts';
 import { isIpAddress } from '../options/ports.ts';
+import { isSurgeName, withoutSurgePrefix } from '../unit-file/surge-name.ts';
 import { strictestAccessRules } from './route-settings.ts';
 
 export interface RouteBackend extends Pick<
@@ -44,14 +45,30 @@ export function backendsByRoute(
  * these, copies on standby are used only if there are no others.
  */
 export function activeBackends(copies: readonly RouteBackend[]): RouteBackend[] {
-  // Machines report these values themselves, and they go into HAProxy's configuration file.
-  const usable = copies.filter(
-    ({ ip, port }) => isIpAddress(ip) && port !== autoPort && port <= 65_535,
-  );
+  const usable = copies.filter(hasValidAddress);
   const up = usable.filter(({ isUp }) => isUp);
   const best = up.length > 0 ? up : usable.filter(({ isFailing }) => isFailing);
   const preferred = best.filter(({ isStandby }) => isStandby !== true);
   return preferred.length > 0 ? preferred : best;
+}
+
+/**
+ * Returns the instance that gets a route's requests if its surge copies all refuse connections. It
+ * need not be up: it keeps its port when it restarts, so a proxy that gets no more updates still
+ * finds it after the surge copies have ended.
+ */
+export function fallbackBackend(copies: readonly RouteBackend[]): RouteBackend | undefined {
+  const surges = activeBackends(copies).filter(({ unit }) => isSurgeName(unit));
+  const names = new Set(surges.map(({ unit }) => withoutSurgePrefix(unit)));
+  const instances = copies
+    .filter((copy) => names.has(copy.unit) && hasValidAddress(copy))
+    .sort((a, b) => (`${a.unit} ${a.machine}` < `${b.unit} ${b.machine}` ? -1 : 1));
+  return instances.find(({ isUp }) => isUp) ?? instances[0];
+}
+
+/** Machines report these values themselves, and they go into HAProxy's configuration file. */
+function hasValidAddress({ ip, port }: RouteBackend): boolean {
+  return isIpAddress(ip) && port !== autoPort && port <= 65_535;
 }
 
 /** Whether proxies send requests to a copy. The scheduler asks this before it stops one. */

@@ -54,3 +54,10 @@ test('an undo returns to a version with rules only while they are loaded', () =>
   expect(served({}, old, onStandby(next))).toEqual([]);
   expect(served(guarded, old, onStandby(next))).toEqual([web]);
 });
+
+test('an instance is the fallback of its surge copy only while its rules are loaded', () => {
+  const copies = [onStandby(copyOf(web, guarded)), copyOf(surge, {})];
+  const fallback = (): string | undefined => tables[`host:${host}`]?.fallback?.unit;
+  expect([served(guarded, ...copies), fallback()]).toEqual([[surge], web]);
+  expect([served({}, ...copies), fallback()]).toEqual([[surge], undefined]);
+});

@@ -24,21 +24,24 @@ export function withoutUnguardedServers(
   before: BackendTables,
   versions: readonly Hosts[],
 ): BackendTables {
-  if (!Object.values(tables).some(({ servers }) => servers.some(({ rules }) => rules)))
-    return tables;
+  const hasRules = ({ servers, fallback }: BackendTable): boolean =>
+    [...servers, fallback].some((server) => server?.rules);
+  if (!Object.values(tables).some(hasRules)) return tables;
   const known = versions.map(rulesByBackend);
   const guard = (backend: string, table: BackendTable): BackendTable => {
     const loaded = known.flatMap((rules) => rules.get(backend) ?? []);
     const present = new Set(before[backend]?.servers.map(identityOf));
+    const isGuarded = ({ rules }: BackendServer): boolean =>
+      rules === undefined ||
+      (loaded.length > 0 && loaded.every((each) => enforcesAccessRules(each, rules)));
     const servers = table.servers.filter(
-      ({ rules, ...server }) =>
-        rules === undefined ||
-        present.has(identityOf(server)) ||
-        (loaded.length > 0 && loaded.every((each) => enforcesAccessRules(each, rules))),
+      (each) => present.has(identityOf(each)) || isGuarded(each),
     );
-    if (servers.length === table.servers.length) return table;
+    const { fallback, ...withoutFallback } = table;
+    if (servers.length === table.servers.length)
+      return fallback === undefined || isGuarded(fallback) ? table : withoutFallback;
     // Requests must not wait for these copies, because waiting requests delay the reload.
-    return { ...table, servers, holds: servers.length > 0 };
+    return { ...withoutFallback, servers, holds: servers.length > 0 };
   };
   return Object.fromEntries(
     Object.entries(tables).map(([backend, table]) => [backend, guard(backend, table)]),

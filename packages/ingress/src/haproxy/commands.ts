@@ -1,5 +1,12 @@
-import { dummyServerName, enabledServerNames, serverArguments, serverIdOf } from './tables.ts';
-import type { BackendTables } from './tables.ts';
+import {
+  backendServerName,
+  dummyServerName,
+  enabledServerNames,
+  refusingAddress,
+  serverArguments,
+  serverIdOf,
+} from './tables.ts';
+import type { BackendServer, BackendTables } from './tables.ts';
 
 /** The state that HAProxy's newest worker reports. */
 export interface HaproxyRuntimeState {
@@ -9,6 +16,8 @@ export interface HaproxyRuntimeState {
   readonly isLeaving: boolean;
   /** Maps backend and server name to whether it is enabled. Omits servers added by directives. */
   readonly backends: ReadonlyMap<string, ReadonlyMap<string, boolean>>;
+  /** Maps each backend to the `IP:PORT` of its backup server. */
+  readonly backupAddresses: ReadonlyMap<string, string>;
 }
 
 /** HAProxy 2.6 applies these pool defaults to servers in its file, but not after `add server`. */
@@ -20,6 +29,13 @@ export type HaproxyCommand =
       readonly type: 'add' | 'enable' | 'disable';
       readonly backend: string;
       readonly server: string;
+      /** Whether an added server gets no connection check. */
+      readonly isUnobserved?: true;
+    }
+  | {
+      readonly type: 'point-backup';
+      readonly backend: string;
+      readonly to: Pick<BackendServer, 'ip' | 'port'>;
     }
   | { readonly type: 'leave' }
   | { readonly type: 'stay' };
@@ -28,19 +44,26 @@ export type HaproxyCommand =
  * Returns the next commands that make HAProxy's servers match the tables. Old servers of a backend
  * are disabled only once all new ones are seen to be enabled, so a change takes two rounds. With
  * `switchesAtOnce`, the first round only adds servers, and the second enables and disables them.
+ * @param unobserved - the result of `unobservedBackends`
  */
 export function commandsToSyncServers(
   tables: BackendTables,
-  { backends }: HaproxyRuntimeState,
+  { backends, backupAddresses }: HaproxyRuntimeState,
+  unobserved: ReadonlySet<string>,
 ): HaproxyCommand[] {
-  return [...backends].flatMap(([backend, servers]): HaproxyCommand[] => {
+  const backups = [...backupAddresses].flatMap(([backend, address]): HaproxyCommand[] => {
+    const to = tables[backend]?.fallback ?? refusingAddress;
+    return address === backendServerName(to) ? [] : [{ type: 'point-backup', backend, to }];
+  });
+  const changes = [...backends].flatMap(([backend, servers]): HaproxyCommand[] => {
     const wanted = enabledServerNames(tables[backend]);
     const missing = [...wanted].filter((server) => servers.get(server) !== true);
     const surplus = [...servers].flatMap(([server, isEnabled]) =>
       isEnabled && !wanted.has(server) ? server : [],
     );
+    const options = unobserved.has(backend) && { isUnobserved: true as const };
     const commands = (type: 'add' | 'enable' | 'disable', names: readonly string[]) =>
-      names.map((server) => ({ type, backend, server }));
+      names.map((server) => ({ type, backend, server, ...options }));
     if (tables[backend]?.switchesAtOnce === true) {
       const unknown = missing.filter((server) => !servers.has(server));
       if (unknown.length > 0) return commands('add', unknown);
@@ -52,17 +75,23 @@ export function commandsToSyncServers(
       ...commands('enable', [server]),
     ]);
   });
+  return [...backups, ...changes];
 }
 
 export function formatHaproxyCommand(command: HaproxyCommand): string {
   if (command.type === 'leave') return 'add acl #1 yes';
   if (command.type === 'stay') return 'del acl #1 yes';
-  const { type, backend, server } = command;
+  if (command.type === 'point-backup') {
+    const { backend, to } = command;
+    return `set server ${backend}/${dummyServerName} addr ${to.ip} port ${to.port}`;
+  }
+  const { type, backend, server, isUnobserved } = command;
   if (type !== 'add') return `${type} server ${backend}/${server}`;
-  const add = `add server ${backend}/${server} ${serverArguments(server, poolDefaults)}`;
+  const add = `add server ${backend}/${server} ${serverArguments(server, !isUnobserved, poolDefaults)}`;
+  const check = isUnobserved ? '' : `;enable health ${backend}/${server}`;
   // The second command has an effect only if another server has that id. With sticky sessions,
   // HAProxy 2.6 gives a new server its cookie only after the third.
-  return `${add} id ${serverIdOf(server)};${add};enable dynamic-cookie backend ${backend}`;
+  return `${add} id ${serverIdOf(server)};${add};enable dynamic-cookie backend ${backend}${check}`;
 }
 
 /** Queries HAProxy's state. The hash comes last, so a response that contains it is complete. */
@@ -73,12 +102,17 @@ export function parseHaproxyState(answer: string): HaproxyRuntimeState | null {
   const hash = /^description: (\w+)\n/im.exec(answer)?.[1];
   if (hash === undefined) return null;
   const backends = new Map<string, Map<string, boolean>>();
-  const rows = answer.matchAll(/^\d+ ((?:host|path):\S+) \d+ (\S+) \S+ \d+ (\d+) /gm);
-  for (const [, backend = '', server = '', adminState] of rows) {
+  const backupAddresses = new Map<string, string>();
+  const rows = answer.matchAll(
+    /^\d+ ((?:host|path):\S+) \d+ (\S+) (\S+) \d+ (\d+) (?:\S+ ){11}(\d+) /gm,
+  );
+  for (const [, backend = '', server = '', ip = '', adminState, port] of rows) {
+    if (server === dummyServerName)
+      backupAddresses.set(backend, backendServerName({ ip, port: Number(port) }));
     if (server !== dummyServerName && !/^(?:h2c-)?[\da-f:.]+:\d+$/.test(server)) continue;
     const servers = backends.get(backend) ?? new Map<string, boolean>();
     // The lowest bit of srv_admin_state stands for maintenance.
     backends.set(backend, servers.set(server, Number(adminState) % 2 === 0));
   }
-  return { hash, isLeaving: /^0x[\da-f]+ yes$/m.test(answer), backends };
+  return { hash, isLeaving: /^0x[\da-f]+ yes$/m.test(answer), backends, backupAddresses };
 }

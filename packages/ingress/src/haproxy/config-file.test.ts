@@ -2,10 +2,11 @@ import fc from 'fast-check';
 import type { Address } from '../../../core/src/model/address.ts';
 import { commandsToSyncServers, formatHaproxyCommand } from './commands.ts';
 import { renderHaproxyConfig, renderCrtList } from './config-file.ts';
-import { backendNameOf, planBackendTables, serverIdOf } from './tables.ts';
+import { backendNameOf, planBackendTables, serverArguments, serverIdOf } from './tables.ts';
 
 const site = { certificates: '/c', runtime: '/r', addresses: ['::'], httpPort: 80, httpsPort: 443 };
 const usual = { host: 'a.test', path: '/api', ip: '10.0.0.1', port: 81, thumbprint: 'print' };
+const running = { hash: '', isLeaving: false, backupAddresses: new Map<string, string>() };
 
 function tablesOf({ host, path, ip, port }: typeof usual) {
   const routes = [{ host, path, port, isPlain: false }];
@@ -61,14 +62,16 @@ test('an old server is disabled only once the new one is enabled', () => {
     const backends = new Map([
       [backend, new Map(Object.entries({ hold: true, old: true, ...servers }))],
     ]);
-    return commandsToSyncServers(tablesOf(usual), { hash: '', isLeaving: false, backends }).map(
+    return commandsToSyncServers(tablesOf(usual), { ...running, backends }, new Set()).map(
       formatHaproxyCommand,
     );
   };
   const server = `server ${backend}/10.0.0.1:81`;
-  const add = `add ${server} 10.0.0.1:81 pool-max-conn -1 pool-purge-delay 5s`;
+  const options = serverArguments('10.0.0.1:81', true);
+  expect(options).toMatch(/^10.0.0.1:81 weight 100 check /);
+  const add = `add ${server} ${options} pool-max-conn -1 pool-purge-delay 5s`;
   expect(commandsFor({})).toEqual([
-    `${add} id ${serverIdOf('10.0.0.1:81')};${add};enable dynamic-cookie backend ${backend}`,
+    `${add} id ${serverIdOf('10.0.0.1:81')};${add};enable dynamic-cookie backend ${backend};enable health ${backend}/10.0.0.1:81`,
     `enable ${server}`,
   ]);
   expect(commandsFor({ '10.0.0.1:81': false })).toEqual([`enable ${server}`]);
@@ -93,8 +96,9 @@ test('in a blue-green update, one batch of commands enables and disables the ser
       [backend, new Map(Object.entries({ hold: true, old: true, ...servers }))],
     ]);
     const tables = { [backend]: { ...table, switchesAtOnce: true as const } };
-    const running = { hash: '', isLeaving: false, backends };
-    return commandsToSyncServers(tables, running).map(({ type }) => type);
+    return commandsToSyncServers(tables, { ...running, backends }, new Set()).map(
+      ({ type }) => type,
+    );
   };
   expect(typesFor({})).toEqual(['add']);
   expect(typesFor({ '10.0.0.1:81': false })).toEqual(['enable', 'disable']);

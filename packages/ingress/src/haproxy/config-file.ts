@@ -11,13 +11,16 @@ import type { RoutePath, TrustedProxies } from '@muster/core/routes';
 import { forwardedHeaderLines, networkAclLines, trustedConnectionLines } from './client-address.ts';
 import {
   backendNameOf,
+  backendServerName,
   dummyServerName,
   enabledServerNames,
   h2cServerOptions,
+  refusingAddress,
   serverArguments,
   serverIdOf,
+  serverWeight,
 } from './tables.ts';
-import type { BackendTables } from './tables.ts';
+import type { BackendTable, BackendTables } from './tables.ts';
 
 /** One revision of a credential that the proxy uses: a certificate, or HAProxy directives. */
 export interface ProxyCredential {
@@ -104,6 +107,21 @@ export function renderCrtList(structure: StaticProxyConfig): { file: string; tex
     .join('');
   return { file: `${digest(text)}.list`, text };
 }
+
+/**
+ * Returns the backends whose directives define a health check. Their instances get no connection
+ * check, because HAProxy would run the operator's check in its place, which they may never pass.
+ */
+export function unobservedBackends({ hosts, directives }: StaticProxyConfig): string[] {
+  const names = new Set(
+    directives.filter(({ text = '' }) => ownCheck.test(text)).map(({ name }) => name),
+  );
+  return hosts
+    .filter(({ host }) => names.has(proxyCredentialPrefixes.directives + host))
+    .flatMap(({ host, paths }) => paths.map(({ path }) => backendNameOf(routeKey({ host, path }))));
+}
+
+const ownCheck = /^[ \t]*option[ \t]+\S*(?:chk|check)(?:\s|$)/m;
 
 function digest(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 24);
@@ -375,11 +393,12 @@ function backends(served: ProxyVirtualHost, context: BackendContext, directives 
     certificate === null
       ? answer(503, 'This host has no certificate yet.')
       : 'http-request redirect scheme https code 308';
+  const isObserved = !ownCheck.test(directives);
   return paths.map((route) => {
     const { path, wasPlain = false, redirectTo = '', timeoutMs } = route;
     const isPlain = route.isPlain || (wasPlain && certificate === null);
     const name = backendNameOf(routeKey({ host, path }));
-    const enabled = enabledServerNames(context.tables[name]);
+    const table = context.tables[name];
     // A host without directives must not serve the pages of a target that has some.
     const mustRedirect = directives === '' && context.guarded.has(redirectTo);
     const isRedirected = mustRedirect || context.targets.has(redirectTo);
@@ -391,8 +410,12 @@ function backends(served: ProxyVirtualHost, context: BackendContext, directives 
       ...accessLines(route, context.passwords),
       timeoutMs !== undefined && `timeout server ${timeoutMs}ms`,
       ...(route.hasAffinity && !ownCookie.test(directives) ? affinity(name, isPlain) : []),
-      ...serverLines([...enabled].filter((server) => server !== dummyServerName)),
-      `server ${dummyServerName} 127.0.0.1:1 backup${enabled.has(dummyServerName) ? '' : ' disabled'}`,
+      // Without this, a check of a dead machine would hang for a whole interval.
+      isObserved && 'timeout check 1s',
+      ...serverLines(table, isObserved),
+      backupLine(table, route.hasAffinity === true || ownCookie.test(directives)),
+      // A server in the directives gets the same share as an instance.
+      directives && `default-server ${serverWeight}`,
       directives && withDynamicCookie(directives, host),
     ]);
   });
@@ -412,13 +435,23 @@ function fairShare(limit: number): string[] {
   ];
 }
 
-function serverLines(names: readonly string[]): string[] {
+function serverLines(table: BackendTable | undefined, isObserved: boolean): string[] {
+  const names = [...enabledServerNames(table)].filter((name) => name !== dummyServerName);
   const ids = new Set<number>();
   return names.map((name) => {
     // HAProxy refuses a file in which an id repeats.
     const id = ids.size < ids.add(serverIdOf(name)).size ? ` id ${serverIdOf(name)}` : '';
-    return `server ${name} ${serverArguments(name)}${id}`;
+    return `server ${name} ${serverArguments(name, isObserved)}${id}`;
   });
+}
+
+function backupLine(table: BackendTable | undefined, hasCookies: boolean): string {
+  const address = backendServerName(table?.fallback ?? refusingAddress);
+  // No visitor may stick to the fallback. Clients drop the space, so this cookie never matches.
+  const cookie = hasCookies ? " cookie 'none '" : '';
+  const state = table?.holds === true ? '' : ' disabled';
+  // The address changes at run time, so no connection may be pooled.
+  return `server ${dummyServerName} ${address} backup pool-max-conn 0${cookie}${state}`;
 }
 
 function redirect(host: string, isPlain: boolean): string[] {

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { Address, RecordCacheSnapshot } from '@muster/core';
 import type { RouteBackend } from '@muster/core/routes';
-import { backendsByRoute, activeBackends } from '@muster/core/routes';
+import { backendsByRoute, activeBackends, fallbackBackend } from '@muster/core/routes';
 
 export type BackendServer = Pick<
   RouteBackend,
@@ -16,6 +16,8 @@ export interface BackendTable {
   readonly awaited?: readonly string[];
   /** Set during a blue-green update, in which old and new servers must not overlap. */
   readonly switchesAtOnce?: true;
+  /** The instance that the backup server points at while surge copies get the requests. */
+  readonly fallback?: BackendServer | undefined;
 }
 
 /** The tables by backend name. A route without a table has no copy, and responds with 503. */
@@ -24,8 +26,13 @@ export type BackendTables = Readonly<Record<string, BackendTable>>;
 /** How long HAProxy makes a request wait while its route has no backend server. */
 export const noBackendTimeoutMs = 60_000;
 
-/** A dummy backup server that refuses connections, so that HAProxy retries and requests wait. */
+/**
+ * The backup server of each backend. Unless it points at a fallback, it refuses connections, so
+ * that HAProxy retries and requests wait.
+ */
 export const dummyServerName = 'hold';
+
+export const refusingAddress = { ip: '127.0.0.1', port: 1 };
 
 /** Names HAProxy's backend for a `routeKey`. The name does not depend on any other route. */
 export function backendNameOf(key: string): string {
@@ -58,10 +65,22 @@ export function serverIdOf(name: string): number {
 /** An HTTP/2 connection must close with its last stream, or it would count as an open request. */
 export const h2cServerOptions = 'proto h2 pool-max-conn 0';
 
+/** With the default of 1, the hash ring of `balance source` is too coarse to spread clients evenly. */
+export const serverWeight = 'weight 100';
+
+/**
+ * Makes HAProxy leave out a server that refuses connections, until it accepts one again. HAProxy
+ * pauses between retries only if at most one server is left, so without this a request would use
+ * up its retries at once, and never reach the backup server.
+ */
+const observeOptions =
+  'check inter 60s fastinter 250ms downinter 250ms rise 1 observe layer4 error-limit 3 on-error mark-down';
+
 /** Returns the address and the options that follow the name of a server in HAProxy. */
-export function serverArguments(name: string, http1Options = ''): string {
-  const options = name.startsWith(h2cPrefix) ? h2cServerOptions : http1Options;
-  return `${addressOfServerName(name)} ${options}`.trim();
+export function serverArguments(name: string, isObserved: boolean, http1Options = ''): string {
+  const protocol = name.startsWith(h2cPrefix) ? h2cServerOptions : http1Options;
+  const words = [addressOfServerName(name), serverWeight, isObserved && observeOptions, protocol];
+  return words.filter(Boolean).join(' ');
 }
 
 /** Returns the names of the servers that have to be enabled, each of them once. */
@@ -83,13 +102,15 @@ export function planBackendTables(
 ): BackendTables {
   const found = new Map<string, BackendServer[]>();
   const awaited = new Map<string, Pick<BackendTable, 'awaited'>>();
+  const fallbacks = new Map<string, Pick<BackendTable, 'fallback'>>();
   const switching = new Set<string>();
   for (const [key, copies] of backendsByRoute(records.values())) {
-    const active = activeBackends(copies);
-    const servers = active.map(
-      ({ isUp: _up, isFailing: _failing, isStandby: _standby, ...server }) => server,
-    );
+    const servers = activeBackends(copies).map(serverOf);
     found.set(backendNameOf(key), servers);
+    const fallback = fallbackBackend(copies);
+    // The backup server speaks HTTP/1.1, and only a reload could change that.
+    if (fallback !== undefined && fallback.isH2c !== true)
+      fallbacks.set(backendNameOf(key), { fallback: serverOf(fallback) });
     if (copies.some(({ isStandby }) => isStandby)) switching.add(backendNameOf(key));
     if (servers.length === 0)
       awaited.set(backendNameOf(key), { awaited: copies.map(({ unit }) => unit).sort() });
@@ -105,11 +126,22 @@ export function planBackendTables(
     servers.sort((a, b) => (addressKey(a) < addressKey(b) ? -1 : 1));
     const holds = servers.length > 0 || !hasGivenUp;
     const atOnce = switching.has(backend) && { switchesAtOnce: true as const };
-    tables[backend] = { servers, holds, ...awaited.get(backend), ...atOnce };
+    tables[backend] = {
+      servers,
+      holds,
+      ...awaited.get(backend),
+      ...fallbacks.get(backend),
+      ...atOnce,
+    };
   }
   return tables;
 }
 
-function addressKey({ unit, machine }: BackendServer): string {
+function serverOf(copy: RouteBackend): BackendServer {
+  const { isUp: _up, isFailing: _failing, isStandby: _standby, ...server } = copy;
+  return server;
+}
+
+export function addressKey({ unit, machine }: BackendServer): string {
   return `${unit}/${machine}`;
 }

@@ -9,6 +9,7 @@ import {
 } from '../haproxy/tables.ts';
 import { withoutUnguardedServers } from '../haproxy/access-rules.ts';
 import { commandsToSyncServers } from '../haproxy/commands.ts';
+import { unobservedBackends } from '../haproxy/config-file.ts';
 import { keepServingRemovedPaths } from '../haproxy/renamed-backends.ts';
 import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
 import type { BackendServer, BackendTables } from '../haproxy/tables.ts';
@@ -175,7 +176,9 @@ export class BackendController {
   }
 
   #commandsFor(running: HaproxyRuntimeState): HaproxyCommand[] {
-    const commands = commandsToSyncServers(this.#tables, running);
+    const { structure, trial } = this.#state.stored;
+    const unobserved = new Set([structure, trial ?? structure].flatMap(unobservedBackends));
+    const commands = commandsToSyncServers(this.#tables, running, unobserved);
     const isLeaving = this.#state.unit?.isLeaving ?? running.isLeaving;
     if (isLeaving !== running.isLeaving) commands.push({ type: isLeaving ? 'leave' : 'stay' });
     return commands;

@@ -44,6 +44,7 @@ function slowHost() {
         hash: worker.hash,
         isLeaving: false,
         backends: new Map([['host:a.test', new Map(worker.servers)]]),
+        backupAddresses: new Map<string, string>(),
       },
     send: async (commands) => {
       for (const each of commands)

@@ -15,6 +15,7 @@ export interface Worker extends HaproxyRuntimeState {
   /** The file without its servers and its hash. */
   readonly frame: string;
   readonly backends: Map<string, Map<string, boolean>>;
+  readonly backupAddresses: Map<string, string>;
   isLeaving: boolean;
 }
 
@@ -54,7 +55,9 @@ export class FakeHaproxy implements HaproxyDriver {
     if (this.#lacksKey(structure)) return null;
     const text = renderHaproxyConfig(structure, this.#stored.tables, site);
     const backends: Worker['backends'] = new Map();
+    const backupAddresses = new Map<string, string>();
     for (const [lines, name = ''] of text.matchAll(/^backend ((?:host|path):.*)(?:\n .*)*/gm)) {
+      backupAddresses.set(name, /^ +server hold (\S+)/m.exec(lines)?.[1] ?? '');
       const servers = [...lines.matchAll(/^ +server (\S+).*/gm)];
       backends.set(
         name,
@@ -63,7 +66,7 @@ export class FakeHaproxy implements HaproxyDriver {
     }
     const hash = /description (\w+)/.exec(text)?.[1] ?? '';
     const frame = text.replace(/^ +(?:server|description) .*\n/gm, '');
-    return { hash, frame, backends, isLeaving: false };
+    return { hash, frame, backends, backupAddresses, isLeaving: false };
   }
 
   start(): void {
@@ -155,14 +158,18 @@ export class FakeHaproxy implements HaproxyDriver {
     const worker = await this.#reach();
     if (worker === null) return null;
     const backends = new Map([...worker.backends].map(([name, all]) => [name, new Map(all)]));
-    return { hash: worker.hash, isLeaving: worker.isLeaving, backends };
+    const backupAddresses = new Map(worker.backupAddresses);
+    return { hash: worker.hash, isLeaving: worker.isLeaving, backends, backupAddresses };
   }
 
   async send(commands: readonly HaproxyCommand[]): Promise<void> {
     const worker = await this.#reach();
     if (worker === null) throw new Error('HAProxy does not listen');
     for (const command of commands) {
-      if ('backend' in command) {
+      if (command.type === 'point-backup') {
+        if (worker.backends.has(command.backend))
+          worker.backupAddresses.set(command.backend, `${command.to.ip}:${command.to.port}`);
+      } else if ('backend' in command) {
         const servers = worker.backends.get(command.backend);
         if (servers?.has(command.server) === (command.type !== 'add'))
           servers.set(command.server, command.type === 'enable');
