@@ -68,6 +68,19 @@ test('a copy that a proxy cannot reach is a cause for as long as the copy is up'
   expect(await causes()).toEqual([]);
 });
 
+test('a copy that is newer than the probes of a proxy is listed, but is no cause', async () => {
+  routed.serveShop();
+  const unprobed = async () =>
+    (await get<RoutesBody>('/v1/routes')).proxies.map((each) => each.unprobed);
+  routed.load(1, { probedRevision: 0 });
+  routed.setCopy(0, { isUp: false });
+  expect(await unprobed()).toEqual([undefined, ['shop@1.service', 'shop@2.service']]);
+  routed.setCopy(0, { isUp: true });
+  expect(await causes()).toEqual([]);
+  routed.load(1, { probedRevision: (await get<RoutesBody>('/v1/routes')).revision });
+  expect(await unprobed()).toEqual([undefined, undefined]);
+});
+
 test('a unit without an address is wanted, and an unhealthy copy is the last resort', async () => {
   routed.serveShop();
   made.addUnit('other.service', 0, { fleet: `Ports=auto\nRoute=${shop}` });

@@ -40,6 +40,20 @@ test.each<[string, Partial<Route>, Partial<Proxy>[], string, object]>([
   ['an internal certificate', { certificate }, [{}], 'internal', { waitsFor: 'no certificate' }],
   ['a public certificate', { certificate }, [{}], 'letsencrypt', { uncertified: ['shop.test'] }],
   [
+    'an untested connection',
+    {},
+    [{ unprobed: [copy.unit] }],
+    'internal',
+    { waitsFor: 'The proxy on m1 has not yet connected to web.service.' },
+  ],
+  [
+    'an untested connection to another project',
+    {},
+    [{ unprobed: ['blog.service'] }],
+    'internal',
+    {},
+  ],
+  [
     'a firewall',
     {},
     [{ unreachable: [copy] }],

@@ -97,6 +97,11 @@ export function evaluateRouteReadiness(
   const reasons = [
     ...empty.map(({ name }) => `No copy serves ${name}.`),
     ...(awaited?.notes ?? []),
+    ...up.flatMap(({ machine, unprobed = [] }) =>
+      unprobed
+        .filter((unit) => units.has(unit))
+        .map((unit) => `The proxy on ${machine} has not yet connected to ${unit}.`),
+    ),
     ...(isInternal ? missing : []).map(certificateNote),
   ];
   return {

@@ -124,6 +124,11 @@ export interface ProxyReport {
   readonly refused: readonly { readonly credential: string; readonly message: string }[];
   /** The backend copies to which this machine cannot connect. Absent if there are none. */
   readonly unreachable?: readonly UnconnectableCopy[] | undefined;
+  /**
+   * `unreachable` covers the copies whose `Address` has at most this mod revision. Absent if musterd
+   * has not read the addresses, or is too old to say.
+   */
+  readonly probedRevision?: Revision | undefined;
   /** The reason why musterd cannot keep the proxy up to date, as one sentence. */
   readonly problem?: string | undefined;
   readonly modRevision: Revision;

@@ -1,4 +1,5 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import type { Address } from '../model/address.ts';
 import type { ProxyReport, UnconnectableCopy } from '../model/route.ts';
 import { shortList } from '../text/first-few.ts';
 import { isServing } from './condition.ts';
@@ -15,6 +16,8 @@ export const proxyStates = ['up', 'down', 'away', 'absent'] as const;
 export interface ProxyStatus extends Pick<ProxyReport, 'machine' | 'refused'> {
   /** The copies that are up, but that the proxy cannot connect to. Absent if there are none. */
   readonly unreachable?: readonly UnconnectableCopy[];
+  /** The units that are up, and whose connection is not tested yet. Absent if there are none. */
+  readonly unprobed?: readonly string[];
   readonly state: (typeof proxyStates)[number];
   readonly problem: string | null;
   /** Human-readable sentences on why the proxy is not up, or not up to date. */
@@ -39,8 +42,20 @@ export function proxyStatus(snapshot: ClusterSnapshot, unit: string, machine: st
   if (unreachable.length > 0)
     phrases.push(`cannot connect to ${describeUnreachablePorts(unreachable)}.`);
   const notes = phrases.map((phrase) => `The proxy on ${machine} ${phrase}`);
+  const unprobed = state === 'up' ? unprobedUnits(snapshot, machine) : [];
   const status = { machine, state, problem, refused, notes };
-  return unreachable.length === 0 ? status : { ...status, unreachable };
+  return {
+    ...status,
+    ...(unreachable.length > 0 && { unreachable }),
+    ...(unprobed.length > 0 && { unprobed }),
+  };
+}
+
+function unprobedUnits({ proxies, addresses }: ClusterSnapshot, machine: string): string[] {
+  const probed = proxies.get(machine)?.probedRevision ?? Infinity;
+  const isUnprobed = ({ isUp, routes, modRevision }: Address): boolean =>
+    isUp && routes !== undefined && modRevision > probed;
+  return [...addresses].flatMap(([unit, of]) => ([...of.values()].some(isUnprobed) ? unit : []));
 }
 
 export function describeUnreachablePorts(copies: readonly UnconnectableCopy[]): string {

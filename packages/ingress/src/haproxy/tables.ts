@@ -142,6 +142,6 @@ function serverOf(copy: RouteBackend): BackendServer {
   return server;
 }
 
-export function addressKey({ unit, machine }: BackendServer): string {
+export function addressKey({ unit, machine }: Pick<Address, 'unit' | 'machine'>): string {
   return `${unit}/${machine}`;
 }

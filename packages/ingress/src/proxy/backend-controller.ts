@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf, ReconcileLoop } from '@muster/core';
+import type { Address } from '@muster/core';
 import {
+  addressKey,
   addressOfServerName,
   backendServerName,
   noBackendTimeoutMs,
@@ -96,7 +98,8 @@ export class BackendController {
   async #pass(signal: AbortSignal): Promise<void> {
     const problems: string[] = [];
     const note = (error: unknown): void => void problems.push(messageOf(error));
-    this.#adopt(this.#plan());
+    const records = this.#state.records();
+    this.#adopt(this.#plan(records));
     const used = serversIn(this.#tables);
     const hasNew = [...used.keys()].some((key) => !this.#listed.has(key));
     for (const [key, server] of used) this.#listed.set(key, server);
@@ -111,9 +114,26 @@ export class BackendController {
     await this.#command().catch(note);
     await this.#release(used, wasReloading).then(save).catch(note);
     this.#state.setProblem('tables', problems[0] ?? null);
-    this.#state.unreachable = this.#reachability?.look([...used.values()]) ?? [];
+    this.#probe([...used.values()], typeof records === 'string' ? null : records.addresses.records);
     this.#reporter.publish([...this.#listed.values()]);
     this.loop.setResync(problems.length > 0 ? troubleMs : this.#pauseMs(used.size));
+  }
+
+  /** @param addresses - the records from which the servers were planned */
+  #probe(servers: readonly BackendServer[], addresses: ReadonlyMap<string, Address> | null): void {
+    const prober = this.#reachability;
+    if (prober === undefined) return;
+    this.#state.unreachable = prober.look(servers);
+    if (addresses === null) return void (this.#state.probedRevision = undefined);
+    const pending = new Set(servers.filter((each) => !prober.hasProbed(each)).map(addressKey));
+    let [newest, oldestPending] = [0, Infinity];
+    for (const address of addresses.values()) {
+      if (address.routes === undefined) continue;
+      newest = Math.max(newest, address.modRevision);
+      if (pending.has(addressKey(address)))
+        oldestPending = Math.min(oldestPending, address.modRevision);
+    }
+    this.#state.probedRevision = Math.min(newest, oldestPending - 1);
   }
 
   #pauseMs(used: number): number {
@@ -123,8 +143,7 @@ export class BackendController {
     return this.#reporter.isBehind || this.#holdingSince.size > 0 ? troubleMs : restMs;
   }
 
-  #plan(): BackendTables {
-    const records = this.#state.records();
+  #plan(records = this.#state.records()): BackendTables {
     if (typeof records === 'string') return this.#tables;
     const now = this.#parts.clock.monotonic();
     const overdue = [...this.#holdingSince].filter(

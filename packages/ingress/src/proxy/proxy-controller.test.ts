@@ -60,10 +60,18 @@ function served(by = worker): number[] {
   );
 }
 
+/** A firewall drops the packets to this port. */
+const filteredPort = 999;
+
+async function connect({ port }: { port: number }): Promise<boolean> {
+  if (port === filteredPort) await clock.sleep(2000, end.signal);
+  return port !== filteredPort;
+}
+
 async function boot(isOffline = false): Promise<void> {
   end = new AbortController();
   worker = null;
-  keeper = new ProxyController({ ...records.parts, host, clock, log });
+  keeper = new ProxyController({ ...records.parts, host, clock, log, connect });
   void keeper.run(end.signal);
   const started = keeper.provide({ isOffline }, end.signal).then(() => (worker = readFile()));
   await Promise.all([started, clock.advance(21_000)]);
@@ -82,6 +90,16 @@ beforeEach(async () => {
 });
 
 afterEach(() => end.abort());
+
+test('the report covers a new copy only once its connection is tested', async () => {
+  records.copy('near', 82, undefined, { modRevision: 5 });
+  records.copy('far', filteredPort, undefined, { modRevision: 7 });
+  records.copy('later', 83, undefined, { modRevision: 9 });
+  await clock.advance(1900);
+  expect([records.report?.probedRevision, records.report?.unreachable]).toEqual([6, undefined]);
+  await clock.advance(200);
+  expect(records.report).toMatchObject({ probedRevision: 9, unreachable: [{ unit: 'far' }] });
+});
 
 test('a port is listed before HAProxy gets it, and until two looks have found it unused', async () => {
   records.stall = clock.sleep(500, end.signal);

@@ -9,6 +9,7 @@ import type {
   Log,
   WatchedRecords,
   RecordCacheSnapshot,
+  Revision,
 } from '@muster/core';
 import type { ProxyRegistry, TrustedProxies } from '@muster/core/routes';
 import type { BackendServer } from '../haproxy/tables.ts';
@@ -50,6 +51,8 @@ export class SharedProxyState {
   /** The setting in the proxy's unit. That of the stored file counts until the agent reports it. */
   trustedProxies: TrustedProxies | undefined;
   unreachable: readonly BackendServer[] = [];
+  /** As in `ProxyReport`. */
+  probedRevision: Revision | undefined;
   readonly #parts: ProxyDependencies;
   readonly #problems = new Map<string, string>();
   #stored: PersistedProxyState;

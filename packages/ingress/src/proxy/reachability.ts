@@ -10,6 +10,7 @@ interface Probe {
   /** When the next attempt is due, in boot-clock ms. Infinity while an attempt is running. */
   dueAt: number;
   failures: number;
+  hasResult: boolean;
 }
 
 const connectMs = 2_000;
@@ -51,17 +52,24 @@ export class ReachabilityProber {
     this.#probes = new Map();
     return servers.filter((server) => {
       const name = backendServerName(server);
-      const probe = before.get(name) ?? { dueAt: now, failures: 1 };
+      const probe = this.#probes.get(name) ??
+        before.get(name) ?? { dueAt: now, failures: 1, hasResult: false };
       this.#probes.set(name, probe);
       if (probe.dueAt <= now && begun++ < maxAtOnce) void this.#attempt(server, probe);
       return probe.failures >= 2;
     });
   }
 
+  /** Whether the first probe of a server from the last `look` has ended. */
+  hasProbed(server: BackendServer): boolean {
+    return this.#probes.get(backendServerName(server))?.hasResult === true;
+  }
+
   async #attempt(server: BackendServer, probe: Probe): Promise<void> {
     const before = probe.failures;
     probe.dueAt = Infinity;
     probe.failures = (await this.#connect(server)) ? 0 : Math.min(2, before + 1);
+    probe.hasResult = true;
     probe.dueAt = this.#clock.monotonic() + ([healthyMs, 0][probe.failures] ?? failingMs);
     if (probe.failures !== before) this.#onChange();
   }

@@ -45,7 +45,7 @@ export class ProxyReporter {
 
   async #write(): Promise<void> {
     const { registry, log } = this.#parts;
-    const { unit, running, stored, problem, unreachable } = this.#state;
+    const { unit, running, stored, problem, unreachable, probedRevision } = this.#state;
     const servers = this.#due;
     this.#due = null;
     if (servers === null) return;
@@ -55,6 +55,7 @@ export class ProxyReporter {
       thumbprint: stored.structure.thumbprint ?? undefined,
       refused: stored.refused.map(({ credential, message }) => ({ credential, message })),
       problem,
+      probedRevision,
       ...(unreachable.length > 0 && {
         unreachable: unreachable
           .slice(0, maxUnreachable)

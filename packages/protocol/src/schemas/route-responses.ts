@@ -89,6 +89,10 @@ const proxy = Type.Object(
       Type.Object({ unit: Type.String(), machine, port: uint() }),
       'Instances that are up, but to which this machine cannot connect.',
     ),
+    unprobed: optionalList(
+      Type.String(),
+      'Instances that are up, and to which this machine has yet to test the connection.',
+    ),
     notes: stringList('For people: why it is not up or current.'),
   },
   { title: 'Proxy' },

@@ -46,6 +46,7 @@ export const { parse: parseProxyReport } = namedCodec<ProxyReport, 'machine'>('m
   refused: field.objects({ credential: field.text, message: field.text }),
   thumbprint: field.optional(field.text),
   problem: field.optional(field.text),
+  probedRevision: field.optional(field.count),
   unreachable: field.optional(
     field.objects({ unit: field.text, machine: field.text, port: field.count }),
   ),
