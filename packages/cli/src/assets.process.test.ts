@@ -3,6 +3,7 @@ import path from 'node:path';
 import { parseUnitFile } from '@muster/core';
 import { verifyConfinedText } from '@muster/core/confinement';
 import { sourcesWithDigests } from '@muster/core/files';
+import { VirtualClock } from '@muster/core/testing';
 import { createExplainer } from '@muster/scheduler';
 import { assetMergeKey } from '../../api/src/files/merge-assets.ts';
 import type { AssetMerge } from '../../api/src/files/merge-assets.ts';
@@ -166,7 +167,11 @@ test('an undo goes ahead if its bundle cannot be built', async () => {
 });
 
 test('a project with limits may keep assets', async () => {
-  const writer = { units: current().cluster.units, origin: { by: 'root' } };
+  const writer = {
+    units: current().cluster.units,
+    origin: { by: 'root' },
+    clock: new VirtualClock(),
+  };
   await setLimits(writer, 'shop', { memoryBytes: 1024 ** 3, milliCpus: 1000, units: 5 });
   const amounts = '[Service]\nMemoryMax=64M\nCPUQuota=10%\n';
   current().unitFile('units/shop-web@.service', withAssets + amounts);

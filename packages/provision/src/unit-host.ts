@@ -6,6 +6,7 @@ import { readMissingSandboxFeatures } from '@muster/host';
 import type { ComponentContext } from '@muster/host';
 import {
   findHostDirectoryConflict,
+  findLeftoverDirectory,
   createTreeMountHost,
   findUnitWithProjectPrefix,
 } from '@muster/systemd';
@@ -34,7 +35,7 @@ export function openTreeMountHost(
  * waits for the rules that isolate the project, and throws if they cannot be loaded.
  */
 export function createConfinementCheck(
-  { config, env }: ComponentContext,
+  { config, env, clock }: ComponentContext,
   isolation: IsolationController | null,
 ): ConfinedHostClashCheck {
   return async (project, unit, text) => {
@@ -45,9 +46,12 @@ export function createConfinementCheck(
         return `this machine has a credential ${name} of its own: choose another name`;
     }
     await isolation?.prepare(project);
+    const directories = unitOwnedDirectories(unit, parseUnitFile(text));
+    const createdAt = await isolation?.limitsCreatedAt(project);
     return (
       findUnitWithProjectPrefix(project, [unit]) ??
-      findHostDirectoryConflict(project, unitOwnedDirectories(unit, parseUnitFile(text)))
+      findHostDirectoryConflict(project, directories) ??
+      findLeftoverDirectory(project, directories, { createdAt, now: clock.now() })
     );
   };
 }

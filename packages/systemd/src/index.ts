@@ -11,7 +11,11 @@ export { MemoryCheckpointStore } from './fake/memory-checkpoint-store.ts';
 export { FileCheckpointStore } from './manager/checkpoint-store.ts';
 export { BusOsRebootServices } from './host/host-system.ts';
 export type { OsRebootServices, LogindInhibitor } from './host/host-system.ts';
-export { findHostDirectoryConflict, findUnitWithProjectPrefix } from './files/host-clashes.ts';
+export {
+  findHostDirectoryConflict,
+  findLeftoverDirectory,
+  findUnitWithProjectPrefix,
+} from './files/host-clashes.ts';
 export { matchesUnitFileHash } from './files/generated-text.ts';
 export { createTreeMountHost } from './host/local-unit-host.ts';
 export { podmanVersionReader } from './podman/generator.ts';

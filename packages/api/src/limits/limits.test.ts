@@ -1,6 +1,7 @@
 import { hashUnitFile, lastGoodFile, parseUnitFile, recordVersion } from '@muster/core';
 import { confineUnit } from '@muster/core/confinement';
 import { keptUnitFileExcerpt } from '@muster/core/recovery';
+import { VirtualClock } from '@muster/core/testing';
 import type { LimitsRequest } from '@muster/protocol';
 import { escapes } from '../../../core/src/testing/escapes.ts';
 import { encodeUnitState } from '../../../registry/src/records/state-codec.ts';
@@ -12,12 +13,14 @@ const quota = { memoryBytes: 4 * 1024 ** 3, milliCpus: 2000, units: 3 };
 const ports = (first: number, last = first) => ({ ports: [{ first, last }] });
 let fixture: ApiFixture;
 let linted: string[];
+let clock: VirtualClock;
 
 const set = (project: string, request: LimitsRequest) =>
-  setLimits({ units: fixture.cluster.units, origin: { by: 'root' } }, project, request);
+  setLimits({ units: fixture.cluster.units, origin: { by: 'root' }, clock }, project, request);
 
 beforeEach(async () => {
   linted = [];
+  clock = new VirtualClock();
   const lint = async (files: ReadonlyMap<string, string>) => {
     linted.push(...files.values());
     return new Map<string, never[]>();
@@ -52,6 +55,23 @@ async function rollOut(...units: object[]): Promise<void> {
     await fixture.cluster.units.write([{ name, expect: 0, set: content }]);
   }
 }
+
+test('limits keep the time of their creation, and those of 0.3.0 get none', async () => {
+  const createdAt = clock.now();
+  await clock.advance(1000);
+  await set('shop', { units: 4 });
+  const stored = (await snapshot()).limits.get('shop');
+  expect(stored).toMatchObject({ units: 4, createdAt });
+  const { units } = fixture.cluster;
+  await units.projects.writeLimits({
+    project: 'shop',
+    limits: stored ? { ...stored, createdAt: undefined } : null,
+    expect: { limits: stored?.modRevision ?? 0, project: 0, lastClaim: await units.lastClaim() },
+  });
+  await set('shop', { units: 5 });
+  const old = (await snapshot()).limits.get('shop');
+  expect([old?.units, old?.createdAt]).toEqual([5, undefined]);
+});
 
 test('a plan shows the sandbox only when it changes, and systemd sees only confined texts', async () => {
   const units = [unit('shop-a')];

@@ -30,7 +30,7 @@ export function renderLimits(
     const reason = isolationMismatch(limits, machine);
     return reason === null ? [] : { id: machine.id, hostname: machine.hostname, reason };
   });
-  const { connect, ...others } = limits;
+  const { connect, createdAt: _createdAt, ...others } = limits;
   return {
     ...others,
     ...(connect && { connect, withoutIsolation }),

@@ -14,13 +14,14 @@ const maxAttempts = 20;
 
 /** @throws {MusterError} if the limits are invalid, or claim resources that others use */
 export function setLimits(
-  { units, origin }: Pick<WriteContext, 'units' | 'origin'>,
+  { units, origin, clock }: Pick<WriteContext, 'units' | 'origin' | 'clock'>,
   project: string,
   request: LimitsRequest,
 ): Promise<LimitsWrittenBody> {
   return write(units, project, (snapshot) => {
     const { limits, warnings } = decideProjectLimits(snapshot, project, request);
-    return { limits: { ...limits, origin }, warnings };
+    const { createdAt } = snapshot.limits.get(project) ?? { createdAt: clock.now() };
+    return { limits: { ...limits, origin, createdAt }, warnings };
   });
 }
 

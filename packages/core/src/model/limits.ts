@@ -32,6 +32,8 @@ export interface ProjectLimits {
 /** The record `limits/<project>`. It stays if the project is destroyed and applied again. */
 export interface StoredLimits extends ProjectLimits {
   readonly origin: Origin;
+  /** When the project got limits, in ms since the epoch. Absent if 0.3.0 has written the record. */
+  readonly createdAt?: number | undefined;
   readonly modRevision: Revision;
 }
 

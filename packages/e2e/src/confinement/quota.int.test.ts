@@ -49,6 +49,7 @@ const writerOn = ({ units }: Registry) => ({
   units,
   explainer: createExplainer(),
   origin: { by: 'ci' },
+  clock,
 });
 const quotaOf = (gibs: number, cpus = 9, units = 9) => ({
   memoryBytes: gibs * gib,

@@ -77,6 +77,18 @@ test('a unit waits for watches that lag, and further units load nothing', async 
   expect(loads).toEqual([policy]);
 });
 
+test('a boot without etcd knows when an open project got its limits', async () => {
+  limits.records = new Map([['blog', { ...blog, createdAt: 1234 }]]);
+  const end = new AbortController();
+  const running = boot({ remove: async () => end.abort(), isInstalled: () => true }).run(
+    () => undefined,
+    end.signal,
+  );
+  await running;
+  isOnline = false;
+  expect(await boot().limitsCreatedAt('blog')).toBe(1234);
+});
+
 test('without isolated projects, a unit needs nothing of the firewall', async () => {
   limits.records.delete('shop');
   const untouched = jest.fn();

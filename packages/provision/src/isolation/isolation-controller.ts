@@ -91,6 +91,12 @@ export class IsolationController {
     });
   }
 
+  /** Returns `StoredLimits.createdAt`, also after a boot without etcd. Call `prepare` first. */
+  async limitsCreatedAt(project: string): Promise<number | undefined> {
+    const { projects } = await this.#passes.run(() => this.#source.read());
+    return projects.find((each) => each.project === project)?.createdAt;
+  }
+
   async #pass(): Promise<void> {
     await this.#passes.run(async () => this.#enforce(await this.#source.read()));
     // A slice that is restarted gets a new cgroup, which counts as unknown until the next load.

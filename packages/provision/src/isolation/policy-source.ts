@@ -56,14 +56,22 @@ export class IsolationPolicySource {
     }
     const projects = [...limits.records.values(), ...kept]
       .filter(({ project }) => isConfinableProjectName(project))
-      .map(({ project, ports, connect }) => ({ project, ports, ...(connect && { connect }) }))
+      .map(({ project, ports, connect, createdAt }) => ({
+        project,
+        ports,
+        ...(connect && { connect }),
+        createdAt,
+      }))
       .sort((a, b) => (a.project < b.project ? -1 : 1));
     this.#policy = { projects, addresses: projects.some(isIsolated) ? this.#addresses() : [] };
     return this.#policy;
   }
 
   async save(policy: IsolationPolicy): Promise<void> {
-    const kept = policy.projects.some(isIsolated) ? policy : noPolicy;
+    const isNeeded = policy.projects.some(
+      (each) => isIsolated(each) || each.createdAt !== undefined,
+    );
+    const kept = isNeeded ? policy : noPolicy;
     const text = JSON.stringify(kept);
     if (text === this.#savedText) return;
     await this.#file.save(kept);
@@ -130,6 +138,7 @@ function parsePolicy(value: unknown): IsolationPolicy | null {
       project: each.text('project'),
       ports: spans(each, 'ports'),
       ...(each.has('connect') && { connect: spans(each, 'connect') }),
+      ...(each.has('createdAt') && { createdAt: each.amount('createdAt') }),
     })),
     addresses: f.listOfTexts('addresses'),
   }));

@@ -5,9 +5,9 @@ import {
   mergePortSpans,
   projectSliceName,
 } from '@muster/core/confinement';
-import type { PortSpan, ProjectLimits } from '@muster/core/confinement';
+import type { PortSpan, StoredLimits } from '@muster/core/confinement';
 
-export type ProjectNetwork = Pick<ProjectLimits, 'project' | 'ports' | 'connect'>;
+export type ProjectNetwork = Pick<StoredLimits, 'project' | 'ports' | 'connect' | 'createdAt'>;
 
 /** The input of the rules. It is the same on all machines. */
 export interface IsolationPolicy {

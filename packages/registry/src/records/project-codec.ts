@@ -115,6 +115,7 @@ export const { encode: encodeLimits, parse: parseLimits } = namedCodec<StoredLim
     hosts: field.texts,
     machines: field.texts,
     denyAddresses: field.texts,
+    createdAt: field.optional(field.amount),
     origin: field.origin,
   },
 );

@@ -1,7 +1,11 @@
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { findHostDirectoryConflict, findUnitWithProjectPrefix } from './host-clashes.ts';
+import {
+  findHostDirectoryConflict,
+  findLeftoverDirectory,
+  findUnitWithProjectPrefix,
+} from './host-clashes.ts';
 
 let root: string;
 beforeEach(() => {
@@ -73,4 +77,28 @@ test("shop.service may have the project's directory only if it is confined", () 
   expect(conflict()).toContain('shop.service uses /var/lib/shop');
   put('run/systemd/system/shop.service', `${text}\n[X-Muster]\nConfined=shop 1\n`);
   expect(conflict()).toBeNull();
+});
+
+test.each(['lib', 'cache', 'log'])(
+  '/var/%s/private/shop is a leftover if it is older than the limits',
+  (top) => {
+    for (const name of ['shop', 'shop-db']) put(`var/${top}/private/${name}/data`);
+    const born = statSync(join(root, `var/${top}/private/shop`)).birthtimeMs;
+    const leftover = (name: string, createdAt?: number) =>
+      findLeftoverDirectory('shop', [`/var/${top}/${name}`], { createdAt, now: born + 9000 }, root);
+    expect(leftover('shop', born + 5000)).toContain(
+      `/var/${top}/private/shop on this machine is older`,
+    );
+    expect([
+      leftover('shop', born - 1),
+      leftover('shop'),
+      leftover('shop-db', born + 5000),
+    ]).toEqual([null, null, null]);
+  },
+);
+
+test('a machine whose clock is behind creates no directory that it would refuse later', () => {
+  const leftover = (now: number) =>
+    findLeftoverDirectory('shop', ['/var/lib/shop'], { createdAt: 5000, now }, root);
+  expect([leftover(4000), leftover(6000)]).toEqual([expect.stringContaining('clock'), null]);
 });

@@ -1,4 +1,4 @@
-import { lstatSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { tryParseUnitFile } from '@muster/core';
 import {
@@ -71,6 +71,34 @@ export function findHostDirectoryConflict(
     if (used !== undefined) return `${unit} uses ${used} on this machine: choose another directory`;
   }
   return null;
+}
+
+/**
+ * Returns an error message if a directory with the project's bare name is older than its limits.
+ * That name is not reserved, so a removed unit may have left it. The owner does not tell, because
+ * systemd reuses the ids of dynamic users.
+ * @param times - when the project got its limits, and this machine's time, in ms since the epoch
+ */
+export function findLeftoverDirectory(
+  project: string,
+  directories: readonly string[],
+  { createdAt, now }: { readonly createdAt: number | undefined; readonly now: number },
+  root = '/',
+): string | null {
+  const paths = directories
+    .filter((path) => basename(path) === project)
+    .flatMap((path) => [join(dirname(path), 'private', project), path]);
+  if (createdAt === undefined || paths.length === 0) return null;
+  // A directory that is created now would count as a leftover at the next start.
+  if (now < createdAt && !paths.some((path) => existsSync(join(root, path))))
+    return `this machine's clock is behind the time at which ${project} got its limits: correct the clock`;
+  const old = paths.find((path) => {
+    const found = lstatSync(join(root, path), { throwIfNoEntry: false });
+    // The time is 0 on a file system that does not record it.
+    return found?.isDirectory() === true && found.birthtimeMs > 0 && found.birthtimeMs < createdAt;
+  });
+  if (old === undefined) return null;
+  return `${old} on this machine is older than the limits of ${project}, so it may hold another unit's data: have it moved away, and copied back with "cp -a" if the project may read it`;
 }
 
 function isConfinedFile(path: string, project: string): boolean {
