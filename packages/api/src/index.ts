@@ -23,6 +23,7 @@ export { destroyUnits } from './units/destroy-units.ts';
 export { writeUnits } from './units/write-units.ts';
 export { setCredential, undoCredential } from './credentials/write-credential.ts';
 export { applyProject, planProject } from './projects/apply-project.ts';
+export { undoFailedRevisions } from './projects/atomic-undo.ts';
 export { retryFailedChange } from './changes/retry-change.ts';
 export { waitForUnits } from './units/wait.ts';
 export { renderRollout } from './projects/render-projects.ts';

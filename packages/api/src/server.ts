@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { linkSignals, StoreUnavailableError } from '@muster/core';
-import type { Log, ExecResult } from '@muster/core';
+import type { ClusterView, Log, ExecResult } from '@muster/core';
 import { lacksMajority, quorumStatusOf } from '@muster/core/recovery';
 import { caFingerprintOf } from '@muster/trust';
 import { DeployerGate } from './access/deployer-scopes.ts';
@@ -9,6 +9,8 @@ import { AccessGate } from './access/gate.ts';
 import { fleetErrorBody } from './fleet/errors.ts';
 import { FleetApi } from './fleet/fleet-api.ts';
 import { fleetPermission, fleetRoutePattern, resolveFleetPath } from './fleet/paths.ts';
+import { storeMergedAssets } from './files/merge-assets.ts';
+import type { AssetMerge } from './files/merge-assets.ts';
 import { createApiRoutes } from './handlers.ts';
 import type { ApiRoutesOptions } from './handlers.ts';
 import { AuditLog } from './http/audit.ts';
@@ -27,6 +29,7 @@ import { matchRoute, routePatternOf } from './http/router.ts';
 import { ListenerSet } from './listen/listener-set.ts';
 import type { ListenOptions } from './listen/listener-set.ts';
 import { apiOperations } from './operations.ts';
+import { undoFailedRevisions } from './projects/atomic-undo.ts';
 import { runUnitCommand } from './runs/run-own-command.ts';
 import type { UnitCommandRequest } from './runs/run-own-command.ts';
 import type { OperationsByPath } from './v1/openapi.ts';
@@ -70,6 +73,11 @@ export interface ApiServer {
   setFleetTokenLimit(limit: number): void;
   /** Runs the command of a loaded unit for this musterd, wherever the unit is. It never rejects. */
   runOwnCommand(command: UnitCommandRequest): Promise<ExecResult>;
+  /** Carries out `apply --atomic` for a leader, until the signal aborts. It never rejects. */
+  whileLeading(
+    view: Pick<ClusterView, 'snapshot' | 'onChange'>,
+    signal: AbortSignal,
+  ): Promise<void>;
   /**
    * Ends all streams and listeners at once. Other requests still get a response, see
    * `ListenerSet.close`.
@@ -172,6 +180,11 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
       return bound;
     },
     runOwnCommand: (command) => runUnitCommand(options, command),
+    whileLeading: (view, signal) => {
+      const mergeAssets = (merges: readonly AssetMerge[]) =>
+        storeMergedAssets({ ...options, signal }, merges, undefined);
+      return undoFailedRevisions({ ...options, mergeAssets }, view, signal);
+    },
     setFleetTokenLimit: (limit) => fleet.setTokenLimit(limit),
     close,
   };

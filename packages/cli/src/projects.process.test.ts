@@ -60,7 +60,13 @@ test('--atomic needs the wait, and says so if that ends early', async () => {
   );
 });
 
-test('an interrupted --atomic names the command that undoes it', async () => {
+test('the plan of --atomic says beforehand that there is nothing to return to', async () => {
+  expect(await run('plan --atomic units')).toMatchObject(
+    ending(0, 'warning: --atomic may not undo this: there is no completed revision'),
+  );
+});
+
+test('an interrupted --atomic leaves the undo to the leader', async () => {
   await run('apply --yes --no-block units');
   const { units } = current().cluster;
   const project = (await units.cluster()).snapshot().projects.get('shop');
@@ -78,7 +84,8 @@ test('an interrupted --atomic names the command that undoes it', async () => {
   );
   await apply.until('units are done');
   expect(await apply.interrupt()).toBe(130);
-  expect(apply.out).toContain('not undone if it fails. To undo it: musterctl rollout undo shop');
+  expect(apply.out).toContain('the rollout goes on; --atomic stays in effect');
+  expect(await data('rollout shop')).toMatchObject({ number: 2, isAtomic: true });
 });
 
 test('an apply that is superseded names the other revision', async () => {

@@ -471,6 +471,14 @@ export { hostsFileLines } from './names/hosts-lines.ts';
 export { buildHostNameTable } from './names/name-table.ts';
 
 // Rollouts of projects, and updates of the operating system.
+export {
+  atomicUndoRefusal,
+  hasFailedUnit,
+  planAtomicUndo,
+  reversedChanges,
+  stuckRolloutMs,
+} from './projects/atomic-undo.ts';
+export type { AtomicRevision } from './projects/atomic-undo.ts';
 export { planEarlyDestroys } from './projects/early-destroys.ts';
 export {
   describeBudgetExcess,

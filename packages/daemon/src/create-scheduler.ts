@@ -1,6 +1,7 @@
 import { createCertificateController } from '@muster/ingress';
 import { Scheduler } from '@muster/scheduler';
 import type { ApiComponents } from './create-api.ts';
+import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext } from './daemon-context.ts';
 
 /**
@@ -12,10 +13,10 @@ function leaderTtlSeconds(machineTtlSeconds: number): number {
   return Math.min(Math.max(3, Math.floor(machineTtlSeconds / 3)), 10);
 }
 
-/** Creates the scheduler. While it leads, it also runs the certificate controller and alerts. */
+/** Creates the scheduler. While it leads, it also runs the certificate controller, alerts and undos. */
 export function createScheduler(
   context: DaemonContext,
-  { member, alerts }: Pick<ApiComponents, 'member' | 'alerts'>,
+  { member, alerts, api }: Pick<ApiComponents, 'member' | 'alerts'> & { readonly api: DaemonApi },
   stopSignal: AbortSignal,
 ): Scheduler {
   const { config, running, registry, metrics, status, clock, log } = context;
@@ -44,7 +45,11 @@ export function createScheduler(
     compactMs: config.etcd.compactMs,
     whileLeading: async (access, signal) => {
       const leading = { ...access, placesAll: () => placesAll };
-      await Promise.all([certificates.run(access, signal), alerts.whileLeading(leading, signal)]);
+      await Promise.all([
+        certificates.run(access, signal),
+        alerts.whileLeading(leading, signal),
+        api.whileLeading(access.view, signal),
+      ]);
     },
     observer: {
       ...metrics.scheduler,

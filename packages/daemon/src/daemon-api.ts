@@ -70,6 +70,9 @@ export class DaemonApi {
     return this.#server.runOwnCommand(command);
   }
 
+  readonly whileLeading: ApiServer['whileLeading'] = (view, signal) =>
+    this.#server.whileLeading(view, signal);
+
   setTokenLimit(limit: number): void {
     this.#server.setFleetTokenLimit(limit);
   }

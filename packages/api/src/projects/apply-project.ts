@@ -2,11 +2,18 @@ import type {
   ClusterSnapshot,
   PlacementExplainer,
   Origin,
+  ProjectRevision,
   ProjectRevisionSwitch,
   Revision,
   UnitRegistry,
 } from '@muster/core';
-import { fallbackOnError, messageOf, realTimer, withTimeout } from '@muster/core';
+import {
+  fallbackOnError,
+  machinesTooOldFor,
+  messageOf,
+  realTimer,
+  withTimeout,
+} from '@muster/core';
 import { mayHaveTrees } from '@muster/core/files';
 import {
   isRestorePending,
@@ -46,6 +53,10 @@ export interface ProjectApplyContext {
   readonly budget?: ProjectByteBudget | undefined;
   /** Builds the trees of `Assets=`. Without it, a new version gets only its own files. */
   readonly mergeAssets?: (merges: readonly AssetMerge[]) => Promise<MergedAssetTrees>;
+  /** Set only for the leader's undo of a failed revision. */
+  readonly undoes?: ProjectRevision['undoes'];
+  /** Throws if the apply is no longer wanted. It is called before each attempt to write. */
+  readonly precondition?: (snapshot: ClusterSnapshot) => void;
 }
 
 /** Caches the last plan, so that the apply after it need not check and place the units again. */
@@ -96,6 +107,7 @@ export async function planProject(
     ...(isRestorePending(snapshot.restore) && isAllowedDuringHold(request)
       ? { isHeld: true as const }
       : {}),
+    ...(machinesTooOldFor(snapshot, 'atomic').length === 0 && { supportsAtomic: true }),
     ...(wasRevisionUndone(snapshot, name, wanted) ? { wasUndone: true as const } : {}),
     ...(wanted.assetWarnings.size > 0 && draft.last && hasUnitsOf(snapshot, draft.last, wanted)
       ? { rebuildsLostFiles: true as const }
@@ -147,6 +159,7 @@ export async function applyProject(
   // The leader writes the project twice for each revision, so conflicts are normal here.
   const body = await retryOnConflict(async () => {
     const snapshot = await currentSnapshot(writer, name);
+    writer.precondition?.(snapshot);
     const last = lastPlans.get(snapshot);
     lastPlans.delete(snapshot);
     const reader = last?.reader ?? new CachingUnitFileParser();
@@ -221,6 +234,7 @@ async function currentSnapshot(
 
 function assertAllowed(draft: RevisionDraft, forecast: RolloutForecast): void {
   if (draft.next.isNeeded) assertFeatureSupported(draft.snapshot, 'projects');
+  if (draft.request.atomic === true) assertFeatureSupported(draft.snapshot, 'atomic');
   const [first, ...more] = reasonsToRefuseApply(draft, forecast);
   if (first !== undefined) {
     const message = more.length === 0 ? first : `${first} (the plan has more reasons)`;
@@ -243,7 +257,7 @@ function filesToStore({ snapshot, last, wanted }: RevisionDraft): ReadonlyMap<st
 }
 
 function switchOf(
-  { origin }: ProjectApplyContext,
+  { origin, undoes }: ProjectApplyContext,
   draft: RevisionDraft,
   { first, needRoom, handovers, preview }: RolloutForecast,
 ): ProjectRevisionSwitch {
@@ -268,6 +282,8 @@ function switchOf(
       origin: withCommit(origin, draft),
       ...(subject === undefined ? {} : { subject }),
       ...(restores === undefined ? {} : { restores }),
+      ...(draft.request.atomic === true && { isAtomic: true }),
+      ...(undoes && { undoes }),
       units,
       dropped,
       adopted,

@@ -94,8 +94,24 @@ export function renderRollout(
     revision: snapshot.revision,
     ...summaryOf(snapshot, project, revision, units),
     completed: project.done,
+    ...(isUndoneOnFailure(snapshot, project, revision) && { isAtomic: true }),
+    ...(project.notUndone?.number === revision.number && { notUndone: project.notUndone.why }),
+    ...(revision.undoes && { undoes: revision.undoes }),
     units: units.map(({ isUnderWay: _isUnderWay, ...unit }) => unit),
   };
+}
+
+/** Whether the leader is to undo a project's current revision if a unit fails. */
+export function isUndoneOnFailure(
+  snapshot: ClusterSnapshot,
+  project: Project,
+  { isAtomic, number, createRevision }: ProjectRevision,
+): boolean {
+  if (isAtomic !== true || isRolledOut(project) || project.notUndone?.number === number)
+    return false;
+  // A revision from a backup may have been completed since, and have converted data.
+  const isRestored = createRevision < (snapshot.restore?.firstRevision ?? 0);
+  return !isRestored && machinesTooOldFor(snapshot, 'atomic').length === 0;
 }
 
 /** @throws {NotFoundError} */

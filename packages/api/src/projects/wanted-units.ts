@@ -40,7 +40,7 @@ const maxSubjectLength = 200;
 export function wantedProjectContent(
   snapshot: ClusterSnapshot,
   project: Project,
-  { units, undo, destroy, forgetRuns, commit }: ProjectApplyRequest,
+  { units, undo, destroy, forgetRuns, commit, atomic }: ProjectApplyRequest,
   reading: Reading,
 ): WantedProjectContent {
   if ([units !== undefined, undo !== undefined, destroy === true].filter(Boolean).length !== 1) {
@@ -54,6 +54,7 @@ export function wantedProjectContent(
     const subject = commit.subject.slice(0, maxSubjectLength).replace(/[\p{Cc}\p{Cs}]/gu, ' ');
     return { ...read, commit: commit.id, subject };
   }
+  if (atomic === true) throw new InvalidInputError('body can have atomic only with units');
   if (project.revision === 0) throw noSuchProjectError(snapshot, project.name);
   if (undo === undefined) return { units: new Map(), files: new Map() };
   const earlier = restored(snapshot, earlierRevision(snapshot, project, undo));

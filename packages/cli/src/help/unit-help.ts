@@ -96,7 +96,7 @@ export const projectHelp = {
   },
   apply: {
     details:
-      'It shows the plan and asks; without a terminal it needs --yes or --plan. Changed instances get a rolling update, which stops at the first failure. It waits until the rollout is done, or stuck (exit status 1), even if there was nothing new to store. Ctrl-C and --timeout end the waiting, not the rollout.',
+      'It shows the plan and asks; without a terminal it needs --yes or --plan. Changed instances get a rolling update, which stops at the first failure. It waits until the rollout is done, or stuck (exit status 1), even if there was nothing new to store. Ctrl-C and --timeout end the waiting, not the rollout, and the cluster carries out --atomic even then.',
     examples: [
       ['apply units', 'shows the plan, asks, and carries it out'],
       ['apply --yes --prune units', 'does not ask, and destroys units whose files are gone'],

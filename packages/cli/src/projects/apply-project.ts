@@ -1,6 +1,6 @@
 import { UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { formatTimeSpan, messageOf } from '@muster/core';
+import { formatTimeSpan, hasFailedUnit, messageOf } from '@muster/core';
 import type { ProjectAppliedBody, RolloutBody } from '@muster/protocol';
 import { InterruptedError, CommandFailedError } from '../args/errors.ts';
 import { isUnavailableError } from '../connection/api-errors.ts';
@@ -12,10 +12,10 @@ import { labelAndEscape } from '../output/machine-label.ts';
 import { pluralize, escapeControls } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';
 import { restoreHoldNotice } from '../units/change-units.ts';
+import { planUndoOfApply, unitsLeftByUndo } from './atomic-apply.ts';
 import { FailureLogCache, stuckRolloutMessage } from './failure-logs.ts';
 import { nullLineMapper } from './located-plan.ts';
 import type { PlanWithLocations } from './located-plan.ts';
-import { hasFailedUnit, planAtomicUndo } from './plan-atomic-undo.ts';
 import { fetchPlan, printPlan, printPlanRefusals, throwUnitErrors } from './plan-project.ts';
 import type { FetchedPlan, DesiredProject } from './plan-project.ts';
 import type { ApplyOptions } from './project-options.ts';
@@ -37,7 +37,7 @@ interface Apply extends CommandContext, DesiredProject, FetchedPlan {
 type Following = CommandContext &
   Pick<Apply, 'client' | 'project' | 'machineOf'> & {
     readonly request: Pick<Apply['request'], 'destroy' | 'units'>;
-    readonly plan: Pick<PlanWithLocations, 'changes'>;
+    readonly plan: Pick<PlanWithLocations, 'changes' | 'supportsAtomic'>;
     readonly options: Pick<ApplyOptions, 'output' | 'timeout' | 'atomic' | 'diff' | 'full'>;
   };
 
@@ -109,7 +109,13 @@ async function store(apply: Apply): Promise<ProjectAppliedBody> {
   const { client, terminal, project, request, plan, programName } = apply;
   terminal.progress(`Storing revision ${plan.number} of ${project}`);
   try {
-    return await client.applyProject(project, { ...request, base: plan.base, plan: plan.id });
+    const atomic = apply.options.atomic === true && plan.supportsAtomic === true;
+    const approved = { base: plan.base, plan: plan.id };
+    return await client.applyProject(project, {
+      ...request,
+      ...approved,
+      ...(atomic && { atomic }),
+    });
   } catch (error) {
     if (isUnavailableError(error)) {
       throw new UnreachableError(
@@ -157,7 +163,9 @@ export async function followRollout(
   const runs = new FailureLogCache(client);
   const progress = isText ? new RolloutProgressPrinter(terminal, plan, machineOf, runs) : null;
   const wait = { project, number, revision, isDestroying, timeout: options.timeout, progress };
-  const end = await waitForRollout(client, wait).finally(() => progress?.close());
+  const seen = new FailedRevision();
+  const onRollout = (rollout: RolloutBody): void => seen.see(apply, rollout);
+  const end = await waitForRollout(client, { ...wait, onRollout }).finally(() => progress?.close());
   let urls: ProjectUrl[] = [];
   if (end.result === 'done' && end.rollout !== null && !isDestroying) {
     const units = new Set(plan.changes.map(({ unit }) => unit));
@@ -168,15 +176,19 @@ export async function followRollout(
     }
   }
   const rollout = isText ? end.rollout : end.rollout && (await runs.added(end.rollout));
-  if (options.atomic === true && end.result === 'stuck' && rollout && hasFailedUnit(rollout))
-    return undoStuckRevision(apply, rollout);
+  const isUndone = end.result === 'superseded' && rollout?.undoes?.number === number;
+  const isToUndo = options.atomic === true && end.result === 'stuck';
+  if (rollout && (isUndone || (isToUndo && hasFailedUnit(rollout)))) {
+    const failed = isText ? seen.rollout : seen.rollout && (await runs.added(seen.rollout));
+    return undoFailedRevision(apply, rollout, { rollout: failed, undo: seen.undo });
+  }
   await printResult(apply, end.result, rollout);
-  const note = options.atomic === true ? notUndoneNote(apply, number, rollout) : '';
+  const note = options.atomic === true ? undoNote(apply, number, rollout) : '';
   if (end.result === 'interrupted')
     throw new InterruptedError(`interrupted; the rollout goes on${note}`);
   if (end.result !== 'done') {
     const text = failureText(apply, number, end) + (end.result === 'timed-out' ? note : '');
-    if (options.atomic === true && end.result === 'stuck')
+    if (isToUndo)
       terminal.printError(`Revision ${number} is not undone, because no unit has failed.`);
     throw new CommandFailedError(labelAndEscape(text, machineOf));
   }
@@ -189,34 +201,79 @@ export async function followRollout(
 }
 
 /** Ends the message of an `apply --atomic` that no longer follows its rollout. */
-function notUndoneNote(apply: Following, number: number, rollout: RolloutBody | null): string {
+function undoNote(apply: Following, number: number, rollout: RolloutBody | null): string {
   const note = '; it is not undone if it fails';
   if (number === 1 || rollout?.completed.length === 0) return note;
+  if (rollout?.isAtomic ?? apply.plan.supportsAtomic) return '; --atomic stays in effect';
   return `${note}. To undo it: ${apply.programName} rollout undo ${apply.project}`;
 }
 
-/** Undoes the revision of an `apply --atomic`. @throws {CommandFailedError} with the outcome */
-async function undoStuckRevision(apply: Following, rollout: RolloutBody): Promise<never> {
-  const { project, machineOf, options } = apply;
+/** What musterctl has seen of a revision before the leader's undo replaces it. */
+class FailedRevision {
+  rollout: RolloutBody | null = null;
+  /** The plan of the undo, which can be made only beforehand. It is used only for the output. */
+  undo: Promise<FetchedPlan | null> | null = null;
+
+  see(apply: Following, rollout: RolloutBody): void {
+    this.rollout = rollout;
+    if (rollout.isAtomic !== true || !hasFailedUnit(rollout)) return void (this.undo = null);
+    const { client, project, options } = apply;
+    const silent = { ...apply.terminal, progress: () => {}, printError: () => {} };
+    this.undo ??= planUndoOfApply(apply, rollout)
+      .then(({ request }) =>
+        fetchPlan(
+          silent,
+          client,
+          { project, request, locator: nullLineMapper },
+          { diff: options.diff !== false },
+        ),
+      )
+      .catch(() => null);
+  }
+}
+
+/**
+ * Follows the leader's undo of a failed revision. If there is none, as beside an older musterd, it
+ * requests the undo itself.
+ * @param now - the leader's undo, or else the failed revision
+ * @throws {CommandFailedError} with the outcome
+ */
+async function undoFailedRevision(
+  apply: Following,
+  now: RolloutBody,
+  seen: Pick<FailedRevision, 'rollout' | 'undo'>,
+): Promise<never> {
+  const { project, machineOf } = apply;
+  const options = { ...apply.options, block: true, atomic: false };
   // With -o json, the result of the failed revision has to be the only output.
   const terminal = { ...apply.terminal, ...(options.output !== 'text' && { print: () => {} }) };
+  const byLeader = now.number === seen.rollout?.number ? undefined : now.undoes;
   const fail = async (result: 'stuck' | 'undone', outcome: string): Promise<never> => {
-    await printResult(apply, result, rollout);
-    const text = `revision ${rollout.number} of ${project} has failed: ${rollout.why}. ${outcome}`;
+    await printResult(apply, result, seen.rollout);
+    const { number, why } = byLeader ?? now;
+    const text = `revision ${number} of ${project} has failed: ${why}. ${outcome}`;
     throw new CommandFailedError(labelAndEscape(text, machineOf));
   };
-  const { request, plan, remaining } = await planAtomicUndo(apply, rollout).catch(
-    (error: unknown) => fail('stuck', `It is not undone: ${messageOf(error)}`),
+  const notDone = (error: unknown) => fail('stuck', `Its undo is not done: ${messageOf(error)}`);
+  if (byLeader === undefined) {
+    const { request, plan } = await planUndoOfApply(apply, now).catch((error: unknown) =>
+      fail('stuck', `It is not undone: ${messageOf(error)}`),
+    );
+    const undo = { project, request, locator: nullLineMapper };
+    await applyProject({ ...apply, terminal }, undo, { ...options, plan: plan.id }).catch(notDone);
+  } else {
+    const planned = await seen.undo;
+    if (options.output === 'text' && planned) printPlan(terminal, planned, options);
+    const plan = planned?.plan ?? { changes: [] };
+    await followRollout({ ...apply, terminal, options, plan }, now).catch(notDone);
+  }
+  const restores = now.completed.findLast((each) => each < now.number) ?? 0;
+  const back = `The units of revision ${restores} are back`;
+  const left = await unitsLeftByUndo(apply, restores).catch((error: unknown) =>
+    fail('undone', `${back}, but added units may stay: ${messageOf(error)}`),
   );
-  const undoOptions = { ...options, block: true, atomic: false, plan: plan.id };
-  await applyProject(
-    { ...apply, terminal },
-    { project, request, locator: nullLineMapper },
-    undoOptions,
-  ).catch((error: unknown) => fail('stuck', `Its undo is not done: ${messageOf(error)}`));
-  const back = `The units of revision ${plan.restores} are back`;
-  if (remaining.length === 0) return fail('undone', back);
-  const command = `${apply.programName} destroy ${remaining.join(' ')}`;
+  if (left.length === 0) return fail('undone', back);
+  const command = `${apply.programName} destroy ${left.join(' ')}`;
   return fail('undone', `${back}, but the added units stay. To remove them: ${command}`);
 }
 

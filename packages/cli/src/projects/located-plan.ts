@@ -36,6 +36,8 @@ export interface PlanWithLocations extends Omit<ProjectPlanBody, 'changes'> {
   readonly trees?: readonly TreeChange[];
   /** The size of the files to upload. Absent if there are none, or if it is unknown. */
   readonly bytesToSend?: number;
+  /** With --atomic: why the undo would be refused once the plan is carried out. */
+  readonly undoRefusal?: string;
 }
 
 export const unknownLocation: PlanFileLocation = { path: null, line: null };

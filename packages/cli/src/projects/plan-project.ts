@@ -10,6 +10,7 @@ import type { FilesToUploadByTree } from '../files/upload-trees.ts';
 import { labelAndEscape, machineLabeler } from '../output/machine-label.ts';
 import { escapeControls } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
+import { foreseeUndoRefusal } from './atomic-apply.ts';
 import { addFileLocations, formatLocation } from './located-plan.ts';
 import type { SourceLineMapper, PlanWithLocations } from './located-plan.ts';
 import { redactPlanContents, withFileChanges } from './plan-files.ts';
@@ -36,7 +37,7 @@ export async function fetchPlan(
   terminal: Terminal,
   client: ApiClient,
   { project, request, locator, trees }: DesiredProject,
-  { diff = true }: Pick<PlanOptions, 'diff'>,
+  { diff = true, atomic = false }: Pick<PlanOptions, 'diff' | 'atomic'>,
 ): Promise<FetchedPlan> {
   terminal.progress(`Planning the changes of ${project}`);
   try {
@@ -49,7 +50,13 @@ export async function fetchPlan(
     const { bytes, missing } = isSent
       ? await (await importTreeUploader()).findFilesToUpload(client, trees)
       : { bytes: 0, missing: new Map() };
-    const plan = bytes === 0 ? described : { ...described, bytesToSend: bytes };
+    const undoRefusal =
+      atomic && (await foreseeUndoRefusal({ client, project, request, plan: located }));
+    const plan = {
+      ...described,
+      ...(bytes > 0 && { bytesToSend: bytes }),
+      ...(undoRefusal && { undoRefusal }),
+    };
     return { plan, missing, machineOf: machineLabeler(await client.machines(), false) };
   } catch (error) {
     return throwUnitErrors(terminal, locator, error);
@@ -83,6 +90,8 @@ export function printPlan(
   if (output === 'text') terminal.print(text.join('\n'));
   else terminal.printError(text.join('\n'));
   for (const line of planWarningLines(plan)) terminal.printError(line);
+  if (plan.undoRefusal !== undefined && plan.hasChanges)
+    terminal.printError(escapeControls(`warning: --atomic may not undo this: ${plan.undoRefusal}`));
 }
 
 export function printPlanRefusals(terminal: Terminal, { plan, machineOf }: FetchedPlan): void {

@@ -18,13 +18,13 @@ export interface PlanOptions extends OutputOptions, EnvironmentOptions {
   readonly full?: boolean;
   /** If false, the plan shows neither option values nor file diffs. */
   readonly diff?: boolean;
+  /** Whether a revision in which a unit fails is undone. */
+  readonly atomic?: boolean;
 }
 
 export interface ApplyOptions extends PlanOptions, ConfirmOptions, WaitOptions {
   /** The id of the plan that the user has agreed to. */
   readonly plan?: string;
-  /** Whether a revision whose rollout gets stuck is undone. */
-  readonly atomic?: boolean;
 }
 
 export function withDirectoryArguments(command: Command): Command {

@@ -98,10 +98,16 @@ export function rolloutLines(
 /** Formats the revision of a project, who applied it, and how far its rollout is. */
 export function rolloutSummaryLines(rollout: RolloutBody, now: number): string[] {
   const { by, at } = rollout.origin;
+  const { undoes, notUndone } = rollout;
+  const clean = (text: string): string => labelAndEscape(text, machineLabeler([], false));
   return [
     revisionHeading(rollout),
     `  Applied: by ${escapeControls(by)}${at === undefined ? '' : `, ${ageText(at, now)} ago`}`,
     `  State: ${stateText(rollout)}`,
+    ...(undoes
+      ? [clean(`  Undoes: revision ${undoes.number}, which has failed: ${undoes.why}`)]
+      : []),
+    ...(notUndone && rollout.state !== 'done' ? [clean(`  Not undone: ${notUndone}`)] : []),
   ];
 }
 

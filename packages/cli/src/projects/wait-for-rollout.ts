@@ -1,5 +1,6 @@
 import { nullOnErrorCode, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
+import { hasFailedUnit, stuckRolloutMs } from '@muster/core';
 import type { RolloutBody } from '@muster/protocol';
 import { isUnavailableError } from '../connection/api-errors.ts';
 import { pollOperation } from '../progress/poll-operation.ts';
@@ -15,6 +16,8 @@ export interface RolloutWaitOptions extends Omit<WaitContext, 'terminal'> {
   /** How long musterd or etcd may be unavailable. The default is a minute. */
   readonly outageTimeoutMs?: number;
   readonly progress: Pick<RolloutProgressPrinter, 'prepare' | 'show' | 'setStatus'> | null;
+  /** Called with each response that is about the revision. */
+  readonly onRollout?: (rollout: RolloutBody) => void;
 }
 
 export interface RolloutWaitResult {
@@ -23,8 +26,8 @@ export interface RolloutWaitResult {
   readonly rollout: RolloutBody | null;
 }
 
-/** How long a rollout must stay stuck, because a unit about to restart briefly looks stuck. */
-const stuckMs = 2000;
+/** How long the leader gets to undo a failed revision. Then the rollout counts as stuck. */
+const leaderUndoMs = 30_000;
 
 type Client = Pick<ApiClient, 'rollout' | 'rolloutAfter'>;
 
@@ -48,7 +51,10 @@ export async function waitForRollout(
     ).catch(nullOnErrorCode('not-found'));
     // Treat an etcd outage as a failed request, so that a deployment times out instead of hanging.
     if (rollout?.silentSince !== undefined) throw new UnreachableError('etcd does not answer');
-    if (rollout?.number === wait.number) await progress?.prepare(rollout);
+    if (rollout?.number === wait.number) {
+      wait.onRollout?.(rollout);
+      await progress?.prepare(rollout);
+    }
     return { revision: rollout?.revision ?? revision, rollout };
   };
   const { result, last } = await pollOperation({
@@ -58,9 +64,11 @@ export async function waitForRollout(
       units = rollout?.units.length ?? 0;
       if (rollout?.number === wait.number) progress?.show(rollout);
       const now = resultOf(rollout, wait);
-      if (now === 'stuck' && rollout?.units.some(({ failure }) => failure?.rollback)) return true;
       stuckSince = now === 'stuck' ? (stuckSince ?? performance.now()) : null;
-      return now !== null && (stuckSince === null || performance.now() - stuckSince >= stuckMs);
+      return (
+        now !== null &&
+        (stuckSince === null || performance.now() - stuckSince >= patienceMs(rollout))
+      );
     },
     // Poll a large rollout less often, because musterd computes each response for all units.
     pauseMs: (tookMs) => Math.min(3000, Math.max(250, units / 2)) - tookMs,
@@ -73,6 +81,12 @@ export async function waitForRollout(
   });
   const rollout = last?.rollout ?? null;
   return { result: result === 'over' ? (resultOf(rollout, wait) ?? 'done') : result, rollout };
+}
+
+/** Returns how long a rollout has to stay stuck before the wait ends. */
+function patienceMs(rollout: RolloutBody | null): number {
+  if (rollout?.isAtomic === true && hasFailedUnit(rollout)) return leaderUndoMs;
+  return rollout?.units.some(({ failure }) => failure?.rollback) ? 0 : stuckRolloutMs;
 }
 
 /** Returns null while the rollout is under way. */

@@ -28,6 +28,7 @@ const firstVersions = {
   routeSettings: 15,
   largeEtcd: 15,
   dataMoves: 15,
+  atomic: 16,
 } as const;
 
 export type VersionedFeature = keyof typeof firstVersions;

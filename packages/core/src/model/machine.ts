@@ -44,8 +44,9 @@ export interface Capacity {
  * - 13: `isOnTrial` in `credential/<name>`, and the format `chat` in `notify`
  * - 14: surge copies, `stage` in `change/<name>`, and `isStandby` in addresses
  * - 15: route settings in addresses, `connect` in `limits/<project>`, and `etcd` in `policy`
+ * - 16: `isAtomic` in `revision/<project>/<n>`, and `notUndone` in `project/<name>`
  */
-export const recordVersion = 15;
+export const recordVersion = 16;
 
 /**
  * The presence of a machine, stored under `machine/<id>`. The machine writes it on its lease, so

@@ -24,6 +24,8 @@ export interface Project {
   readonly doneAt?: number;
   /** The hash of the units that `musterctl sync` applied last. An undo does not change it. */
   readonly synced?: string;
+  /** The last failed revision that the leader has refused to undo, and the reason. */
+  readonly notUndone?: { readonly number: number; readonly why: string };
   readonly modRevision: Revision;
 }
 
@@ -92,6 +94,10 @@ export interface ProjectRevision extends RevisionContent {
   readonly subject?: string;
   /** For an undo: the revision whose units it brings back. */
   readonly restores?: number;
+  /** It comes from `apply --atomic`, so the leader undoes it if a unit fails. */
+  readonly isAtomic?: true;
+  /** For an undo by the leader: the revision that has failed, and how. */
+  readonly undoes?: { readonly number: number; readonly why: string };
   /** The new units that cannot be placed until units with the removal `first` are destroyed. */
   readonly needRoom: readonly string[];
   /** The order in which old units make room. An older leader destroys them all at once. */

@@ -73,6 +73,9 @@ export const projectApplyRequest = strictObject(
     force: optionalBoolean(
       'Accepts options of `[X-Fleet]` that look misspelt, a volume or container name of another project, and keys that podman is too old for.',
     ),
+    atomic: optionalBoolean(
+      'With `units`: the leader undoes the revision if a unit fails, unless that could harm data.',
+    ),
     base: optionalUint(
       'Fails with `stale-plan` unless the project is at this revision. 0: it is new.',
     ),
@@ -175,6 +178,7 @@ export const projectPlanResponse = Type.Object(
     hasChanges: Type.Boolean({ description: 'false: an apply writes nothing.' }),
     ...source,
     isHeld: optionalTrue('This undo or destroy would take effect when the restore is accepted.'),
+    supportsAtomic: optionalTrue('Every musterd is new enough for `atomic`.'),
     wasUndone: optionalTrue('A revision with these units was undone.'),
     rebuildsLostFiles: optionalTrue(
       'The units are those of the current revision, but a file bundle that was built for `Assets=` is lost.',
@@ -253,6 +257,12 @@ export const rolloutResponse = snapshotResponse('Rollout', {
   completed: Type.Array(uint(), {
     description: 'The stored revisions that were completed.',
   }),
+  isAtomic: optionalTrue('The leader will undo this revision if a unit fails.'),
+  notUndone: optionalString('Why the leader has refused to undo this revision.'),
+  undoes: optionalObject(
+    { number: uint(), why: Type.String() },
+    'For an undo by the leader: the revision that has failed, and how.',
+  ),
   units: Type.Array(
     Type.Object({
       unit: Type.String(),

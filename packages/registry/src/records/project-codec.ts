@@ -19,6 +19,7 @@ export const { encode: encodeProject, parse: parseProject } = namedCodec<Project
   done: (f, name) => f.listOfCounts(name),
   doneAt: field.optional(field.count),
   synced: field.optional(field.text),
+  notUndone: field.optional(field.object({ number: field.count, why: field.text })),
 });
 
 /** To keep the record small, `desiredState` is left out for launched units. */
@@ -26,7 +27,8 @@ export function encodeProjectRevision(
   revision: Omit<ProjectRevision, 'createRevision'>,
   nonce: string,
 ): string {
-  const { origin, subject, restores, needRoom, handovers, forgetsRuns } = revision;
+  const { origin, subject, restores, isAtomic, undoes, needRoom, handovers, forgetsRuns } =
+    revision;
   const units = objectOf(revision.units, ({ desiredState, ...rest }) =>
     desiredState === 'launched' ? rest : { ...rest, desiredState },
   );
@@ -37,6 +39,8 @@ export function encodeProjectRevision(
     origin,
     subject,
     restores,
+    isAtomic,
+    undoes,
     units,
     dropped,
     adopted,
@@ -58,6 +62,11 @@ export function parseProjectRevision(
     origin: field.readOrigin(f.object('origin')),
     ...f.optionalTexts('subject'),
     ...f.optionalCounts('restores'),
+    ...f.marks('isAtomic'),
+    ...f.optionalPart('undoes', (each) => ({
+      number: each.count('number'),
+      why: each.text('why'),
+    })),
     units: f.map('units', readUnit),
     dropped: f.map('dropped', (each) => each.oneOf('removal', removalPolicies)),
     adopted: f.map('adopted', (each) => each.count('incarnation')),

@@ -38,6 +38,8 @@ export class MemoryMachine {
   files: Pick<MusterdParts, 'trees' | 'unitHost'> = {};
   /** As in `MusterdParts`, from the next start of musterd on. */
   planChecked: MusterdParts['planChecked'];
+  /** As in `MusterdParts`, from the next start of musterd on. */
+  overrides: Pick<MusterdParts, 'scheduler' | 'facts'> = {};
   /** That of the latest musterd. */
   agent: Agent | undefined;
   readonly credentials = new MemoryCredentialFiles();
@@ -97,6 +99,7 @@ export class MemoryMachine {
         prober: this.prober,
         containers: this.containers,
         ...this.files,
+        ...this.overrides,
         credentialFiles: this.credentials,
         checkpoints: this.#checkpoints,
         portStore: this.#portStore,

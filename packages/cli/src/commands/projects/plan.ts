@@ -17,6 +17,7 @@ export function addPlanCommand(program: Command, context: CommandContext): void 
   const { terminal, programName } = context;
   withPlanOptions(withDirectoryArguments(program.command('plan')))
     .description('show what apply would change')
+    .option('--atomic', 'warn if apply --atomic could not undo the revision')
     .option(
       '--exit-code',
       'exit with status 4 if there is something to do, or the rollout is stuck',

@@ -1,0 +1,65 @@
+import type { ApiClient } from '@muster/client';
+import { atomicUndoRefusal, planAtomicUndo, reversedChanges } from '@muster/core';
+import type { AtomicRevision } from '@muster/core';
+import type { ProjectApplyRequest, RolloutBody } from '@muster/protocol';
+import { CommandFailedError } from '../args/errors.ts';
+import { shortNameList } from '../output/fold-names.ts';
+import type { PlanWithLocations } from './located-plan.ts';
+
+interface AtomicApply {
+  readonly client: ApiClient;
+  readonly project: string;
+  readonly request: Pick<ProjectApplyRequest, 'units'>;
+  readonly plan: Pick<PlanWithLocations, 'changes'>;
+}
+
+function revisionOf({ request: { units = [] }, plan: { changes } }: AtomicApply): AtomicRevision {
+  const files = new Map(units.map(({ name, file }) => [name, file]));
+  return {
+    fileOf: (name) => files.get(name),
+    created: new Set(changes.filter(({ action }) => action === 'create').map(({ unit }) => unit)),
+    listNames: shortNameList,
+  };
+}
+
+/** Says why the undo would be refused once the whole plan is carried out, or returns null. */
+export async function foreseeUndoRefusal(
+  apply: AtomicApply & { readonly plan: PlanWithLocations },
+): Promise<string | null> {
+  const { client, project, plan } = apply;
+  const completed = plan.base === 0 ? [] : (await client.rollout(project, plan.revision)).completed;
+  if (completed.length === 0) return 'there is no completed revision';
+  // The undo would also take back the unfinished revisions before this one.
+  const earlier = completed.includes(plan.base)
+    ? null
+    : await client.planProject(project, { undo: 0 }).catch(() => null);
+  const revision = revisionOf(apply);
+  const changes = [...reversedChanges(revision, plan.changes), ...(earlier?.changes ?? [])];
+  return atomicUndoRefusal(revision, changes);
+}
+
+/** Plans the undo as the leader does. @throws {CommandFailedError} if it is refused */
+export async function planUndoOfApply(
+  apply: AtomicApply & { readonly programName: string },
+  rollout: RolloutBody,
+) {
+  const { client, project, programName } = apply;
+  const planned = await planAtomicUndo(revisionOf(apply), rollout, (request) =>
+    client.planProject(project, request),
+  );
+  if (!('refusal' in planned)) return planned;
+  const remedy =
+    rollout.completed.length === 0
+      ? 'Correct it, and apply again'
+      : `Correct the revision, or: ${programName} rollout undo ${project}`;
+  throw new CommandFailedError(`${planned.refusal}. ${remedy}`);
+}
+
+/** Returns the units that the apply has created, and that the undo to `restores` has left. */
+export async function unitsLeftByUndo(apply: AtomicApply, restores: number): Promise<string[]> {
+  const { created } = revisionOf(apply);
+  if (created.size === 0) return [];
+  const { changes } = await apply.client.planProject(apply.project, { undo: restores });
+  const left = changes.filter(({ unit, action }) => action === 'leave' && created.has(unit));
+  return left.map(({ unit }) => unit);
+}

@@ -1,0 +1,125 @@
+import type { DesiredState } from '../model/unit.ts';
+import { shortList } from '../text/first-few.ts';
+import { unitFactsOf } from '../unit-facts/unit-facts.ts';
+import type { UnitFacts } from '../unit-facts/unit-facts.ts';
+import { templateOf } from '../unit-file/unit-name.ts';
+
+// The rules of `apply --atomic`. The leader and musterctl both pass in the bodies of the API.
+
+/** How long a rollout must stay stuck, because a unit about to restart briefly looks stuck. */
+export const stuckRolloutMs = 2000;
+
+interface Rollout {
+  readonly number: number;
+  readonly completed: readonly number[];
+  readonly stuckAt?: { readonly unit: string | null };
+  readonly units: readonly { unit: string; state: string; failure?: object }[];
+}
+
+interface UnitChange {
+  readonly unit: string;
+  readonly action: string;
+  readonly from: DesiredState | null;
+  readonly to: DesiredState | null;
+  readonly isRestarted: boolean;
+  readonly options: readonly { readonly name: string; readonly needsRestart: boolean }[];
+}
+
+interface Plan {
+  readonly hasChanges: boolean;
+  readonly changes: readonly UnitChange[];
+  readonly refusals: readonly string[];
+}
+
+type UndoRequest = { undo: number; base: number; prune?: boolean; most?: number };
+
+/** The revision of an `apply --atomic`. */
+export interface AtomicRevision {
+  /** Returns the file that the revision has under exactly this name. */
+  readonly fileOf: (name: string) => string | undefined;
+  /** The units that did not exist before it. */
+  readonly created: ReadonlySet<string>;
+  readonly listNames?: (names: readonly string[]) => string;
+}
+
+/** Whether a rollout is stuck at a unit that failed or cannot run. Otherwise it only waits. */
+export function hasFailedUnit({ stuckAt, units }: Pick<Rollout, 'stuckAt' | 'units'>): boolean {
+  const { state, failure } = units.find(({ unit }) => unit === stuckAt?.unit) ?? {};
+  return state === 'failed' || state === 'blocked' || failure !== undefined;
+}
+
+/**
+ * Plans the undo of a failed revision, or refuses it if it could harm data. It prunes only if that
+ * destroys nothing but units that the revision has created.
+ */
+export async function planAtomicUndo<P extends Plan>(
+  revision: AtomicRevision,
+  { number, completed }: Pick<Rollout, 'number' | 'completed'>,
+  planOf: (request: UndoRequest) => Promise<P>,
+): Promise<{ refusal: string } | { request: UndoRequest; plan: P }> {
+  if (completed.length === 0) return { refusal: 'there is no completed revision' };
+  const plain = { undo: 0, base: number };
+  const pruning = { ...plain, prune: true, most: revision.created.size };
+  const pruned = await planOf(pruning);
+  const mayPrune = pruned.changes
+    .filter(({ action }) => action === 'destroy')
+    .every(({ unit }) => revision.created.has(unit) && !rollbackBlocker(revision, unit));
+  const plan = mayPrune ? pruned : await planOf(plain);
+  const refusal =
+    atomicUndoRefusal(revision, plan.changes) ??
+    plan.refusals[0] ??
+    (plan.hasChanges ? null : 'the last completed revision has the same units');
+  return refusal === null ? { request: mayPrune ? pruning : plain, plan } : { refusal };
+}
+
+/** Returns the changes that would take back those of an apply, as far as a refusal depends on it. */
+export function reversedChanges(
+  revision: AtomicRevision,
+  changes: readonly UnitChange[],
+): UnitChange[] {
+  return changes.map((change) => {
+    const { unit, from, to, options } = change;
+    const wasOnce = factsOf(revision, unit)?.isOnce && !options.some(({ name }) => name === 'Once');
+    return { ...change, from: to, to: from, isRestarted: wasOnce !== true };
+  });
+}
+
+/** Says why an undo with these changes could harm data, or returns null. */
+export function atomicUndoRefusal(
+  revision: AtomicRevision,
+  changes: readonly UnitChange[],
+): string | null {
+  const changed = changes.filter(({ options }) => options.some((each) => each.needsRestart));
+  const namesOf = (test: (change: UnitChange) => boolean): string =>
+    (revision.listNames ?? shortList)([...new Set(changed.filter(test).map(({ unit }) => unit))]);
+  const unknown = namesOf(({ unit, action }) => action !== 'create' && !factsOf(revision, unit));
+  if (unknown !== '') return `it would downgrade ${unknown}, which this apply did not include`;
+  const option = changed.map(({ unit }) => rollbackBlocker(revision, unit)).find(Boolean);
+  if (option != null) {
+    const names = namesOf(({ unit }) => rollbackBlocker(revision, unit) === option);
+    return `${option} does not allow downgrading ${names}`;
+  }
+  // A launched job with another file is restarted, unless it has Once=yes and that version has run.
+  const jobs = namesOf(
+    ({ unit, from, to, isRestarted }) =>
+      factsOf(revision, unit)?.isOneshot === true &&
+      to === 'launched' &&
+      (isRestarted || from !== 'launched'),
+  );
+  return jobs === '' ? null : `it would run the old version of ${jobs} again`;
+}
+
+function factsOf({ fileOf }: AtomicRevision, unit: string): UnitFacts | null {
+  const file = fileOf(unit) ?? fileOf(templateOf(unit) ?? unit);
+  return file === undefined ? null : unitFactsOf(unit, file);
+}
+
+/** Returns the option that forbids a downgrade, or that says that the unit may have converted data. */
+function rollbackBlocker(revision: AtomicRevision, unit: string): string | null {
+  const facts = factsOf(revision, unit);
+  if (facts === null) return null;
+  const { goesBack, refusesRollback = false } = facts.requirements.replacement;
+  if (refusesRollback) return 'Rollback=no';
+  if (goesBack !== 'never' || facts.isOneshot) return null;
+  return facts.isSticky ? 'Sticky=yes' : 'OnPartition=stop';
+}

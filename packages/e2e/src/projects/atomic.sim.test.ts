@@ -1,0 +1,188 @@
+import { undoFailedRevisions } from '@muster/api';
+import type { UnitRegistry } from '@muster/core';
+import { createExplainer } from '@muster/scheduler';
+import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
+import { FakeSystemd } from '@muster/systemd';
+import { ProjectCluster, service } from './project-cluster.ts';
+import type { Units } from './project-cluster.ts';
+
+const ignore = (): void => undefined;
+const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
+
+let cluster: ProjectCluster;
+/** The version of each run of the migration. */
+let migrations: string[];
+let ended: AbortController;
+
+function contextOf(units: UnitRegistry) {
+  return { units, explainer: createExplainer(), clock: cluster.clock, log };
+}
+
+async function start({ leaderUndoes = true, recordVersion = 16 } = {}): Promise<void> {
+  cluster = new ProjectCluster(3);
+  migrations = [];
+  ended = new AbortController();
+  const ran = (unit: string, text: string): void => {
+    if (unit === 'migrate.service') migrations.push(/VERSION=(\w+)/.exec(text)?.[1] ?? '');
+  };
+  for (const machine of cluster.machines) {
+    machine.systemd = new FakeSystemd(cluster.clock, { ran, state: ignore, asked: ignore });
+    machine.overrides = {
+      facts: { recordVersion },
+      scheduler: {
+        whileLeading: async ({ view }, signal) => {
+          if (leaderUndoes)
+            await undoFailedRevisions(contextOf(machine.registry.units), view, signal);
+        },
+      },
+    };
+  }
+  await cluster.start();
+  await cluster.clock.advance(15_000);
+  expect(await cluster.apply({ units: shop('v1') })).toMatchObject({ state: 'done' });
+}
+
+afterEach(async () => {
+  ended.abort();
+  await cluster.stop();
+});
+
+function shop(version: string, { web = version, worker = '', job = 'Once=yes' } = {}): Units {
+  const file = `[Service]\nType=oneshot\nExecStart=/bin/sleep 1\nEnvironment=VERSION=${version}\n[X-Fleet]\n${job}\n`;
+  const later = [service('web', web), service('worker', version, worker)].map((unit) => ({
+    ...unit,
+    file: `[Unit]\nAfter=migrate.service\n${unit.file}`,
+  }));
+  return [{ name: 'migrate.service', file, desiredState: 'launched' }, ...later];
+}
+
+const bad = { web: 'missing' };
+
+async function aMinuteLater() {
+  await cluster.clock.advance(60_000);
+  return { ...(await cluster.progress()), programs: await cluster.programs() };
+}
+
+async function replaceLeader(): Promise<void> {
+  const id = (await cluster.snapshot()).leader?.machine;
+  const leader = cluster.machines.find((each) => each.id === id) as MemoryMachine;
+  cluster.via = id === 'm1' ? 2 : 1;
+  await leader.kill(4_000);
+  cluster.store.expireLease(leader.id);
+  await cluster.clock.advance(500);
+  leader.start();
+  await cluster.clock.advance(2_000);
+  expect((await cluster.snapshot()).leader?.machine).toMatch(new RegExp(`^(?!${id})m`));
+}
+
+/** Runs the loop on a machine that does not have to lead. */
+async function undoOn(number: number, units = cluster.machine(number).registry.units) {
+  void undoFailedRevisions(contextOf(units), await units.cluster(), ended.signal);
+}
+
+const undone = {
+  number: 3,
+  state: 'done',
+  restores: 1,
+  origin: { by: 'ci' },
+  undoes: { number: 2, why: expect.stringContaining('web.service') },
+  programs: { web: 'v1', worker: 'v1' },
+};
+
+test.each(['stored', 'stuck'])(
+  'without a client, the next leader undoes a bad revision that was %s, and repeats no migration',
+  async (moment) => {
+    await start();
+    await cluster.begin({ units: [...shop('v2', bad), service('added')], atomic: true });
+    const before = await (moment === 'stuck' ? cluster.rollout() : cluster.progress());
+    expect(before).toMatchObject({ number: 2, isAtomic: true });
+    await replaceLeader();
+    expect(await aMinuteLater()).toMatchObject(undone);
+    expect((await cluster.snapshot()).units.has('added.service')).toBe(false);
+    expect(migrations).toEqual(['v1', 'v2']);
+  },
+);
+
+test('a failed migration is undone too', async () => {
+  await start();
+  const units = shop('v2').map((unit) => ({
+    ...unit,
+    file: (unit.file ?? '').replace('/bin/sleep 1', '/nonexistent/missing'),
+  }));
+  await cluster.begin({ units, atomic: true });
+  expect(await aMinuteLater()).toMatchObject({ ...undone, undoes: { number: 2 } });
+  expect(migrations.filter((version) => version === 'v1')).toHaveLength(1);
+});
+
+test('several musterds that take themselves for the leader store one undo', async () => {
+  await start();
+  for (const number of [1, 2, 3]) await undoOn(number);
+  await cluster.begin({ units: shop('v2', bad), atomic: true });
+  expect(await aMinuteLater()).toMatchObject(undone);
+});
+
+test('a revision that is applied just before the undo is written stays, even if it fails', async () => {
+  await start({ leaderUndoes: false });
+  const { units } = cluster.machine(2).registry;
+  const switchTo: typeof units.projects.switchTo = async (...change) => {
+    await cluster.begin({ units: shop('v3', bad) });
+    return units.projects.switchTo(...change);
+  };
+  const projects = { ...units.projects, switchTo };
+  await undoOn(
+    2,
+    new Proxy(units, {
+      get: (all, key) => {
+        const value: unknown = key === 'projects' ? projects : Reflect.get(all, key);
+        return typeof value === 'function' ? value.bind(all) : value;
+      },
+    }),
+  );
+  await cluster.begin({ units: shop('v2', bad), atomic: true });
+  expect(await aMinuteLater()).toMatchObject({
+    number: 3,
+    restores: null,
+    state: 'stuck',
+    programs: { worker: 'v3' },
+  });
+});
+
+test('a completed revision is not undone when a unit fails later', async () => {
+  await start();
+  await cluster.apply({ units: shop('v2'), atomic: true });
+  await cluster.byHand({ ...service('web', 'missing'), replace: true });
+  expect(await aMinuteLater()).toMatchObject({ number: 2, programs: { worker: 'v2' } });
+});
+
+test.each([
+  [{ worker: 'Sticky=yes' }, 'Sticky=yes does not allow downgrading worker.service', 'worker'],
+  [{ job: 'Once=yes\nRollback=no' }, 'Rollback=no does not allow downgrading migrate', 'migrate'],
+])('the refusal for %j outlasts the leader and a repair by hand', async (more, why, unit) => {
+  await start();
+  await cluster.begin({ units: shop('v2', { ...bad, ...more }), atomic: true });
+  const refused = { number: 2, state: 'stuck', notUndone: expect.stringContaining(why) };
+  expect(await aMinuteLater()).toMatchObject({ ...refused, programs: { worker: 'v2' } });
+  await cluster.destroy(`${unit}.service`);
+  await replaceLeader();
+  expect(await aMinuteLater()).toMatchObject(refused);
+});
+
+test('a job without Once=yes is not run again', async () => {
+  await start();
+  await cluster.apply({ units: shop('v2', { job: '' }) });
+  await cluster.begin({ units: shop('v3', { ...bad, job: '' }), atomic: true });
+  expect(await aMinuteLater()).toMatchObject({
+    number: 3,
+    notUndone: 'it would run the old version of migrate.service again',
+  });
+  expect(migrations).toEqual(['v1', 'v2', 'v3']);
+});
+
+test('beside an older musterd the plan says that the leader cannot do it', async () => {
+  await start({ recordVersion: 15 });
+  const units = shop('v2', bad);
+  expect(await cluster.plan({ units })).not.toHaveProperty('supportsAtomic');
+  await expect(cluster.begin({ units, atomic: true })).rejects.toMatchObject({
+    code: 'older-version',
+  });
+});
