@@ -55,8 +55,23 @@ test.each([
   expect(stdout).toContain(`${cluster.at(1).address}/24`);
 });
 
-test('the address follows a running proxy, refuses nobody, and does not move back', async () => {
+test('status reports several holders, and nothing restarts', async () => {
   expect(await apply(address)).toMatchObject({ status: 0 });
+  await untilText(holders, /^\d$/);
+  const onBoth = (script: string) => Promise.all([1, 2].map((i) => lab.sh(i, script)));
+  const status = () => lab.sh(1, 'musterctl status --exit-code 2>&1; echo "status $?"');
+  const processes = 'systemctl show -P MainPID floating-ip proxy';
+  const before = await onBoth(processes);
+  await onBoth(
+    `nft 'table inet wall { chain input { type filter hook input priority 0; ip protocol 112 drop; }; }'`,
+  );
+  await untilText(status, /floating-ip.*status 4$/s);
+  await onBoth('nft delete table inet wall');
+  await untilText(status, /status 0$/);
+  expect(await onBoth(processes)).toEqual(before);
+});
+
+test('the address follows a running proxy, refuses nobody, and does not move back', async () => {
   const first = Number(await untilText(holders, /^\d$/));
   const second = 3 - first;
   expect(await request()).toBe('200');
