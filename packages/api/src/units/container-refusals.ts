@@ -58,8 +58,14 @@ function mayRunContainers({ name, text, desiredState }: OwnedUnitFile): boolean 
   return /^\[(?:Container|Pod)\]|\b(?:podman|docker)\s/m.test(text);
 }
 
-/** Returns the names that all containers of a machine share, such as `volume data`. */
-function machineWideNames({ name, text }: OwnedUnitFile): string[] {
+interface MachineWideName {
+  readonly kind: 'volume' | 'container name' | 'pod name';
+  /** The kind and the name, such as `volume data`. */
+  readonly key: string;
+}
+
+/** Returns the names that all containers of a machine share. */
+function machineWideNames({ name, text }: OwnedUnitFile): MachineWideName[] {
   const file = tryParseUnitFile(text) ?? { options: [] };
   const commands = [
     ...optionValues(file, 'Container', 'PodmanArgs'),
@@ -71,8 +77,13 @@ function machineWideNames({ name, text }: OwnedUnitFile): string[] {
     lastOption(file, 'Container', 'ContainerName'),
     ...commands.map((command) => /(?:^|\s)--name[=\s]+["']?([\w.%-]+)/.exec(command)?.[1]),
   ];
-  const named = (kind: string, values: readonly (string | null | undefined)[]): string[] =>
-    values.flatMap((value) => (value ? `${kind} ${expandSpecifiers(unquote(value), name)}` : []));
+  const named = (
+    kind: MachineWideName['kind'],
+    values: readonly (string | null | undefined)[],
+  ): MachineWideName[] =>
+    values.flatMap((value) =>
+      value ? { kind, key: `${kind} ${expandSpecifiers(unquote(value), name)}` } : [],
+    );
   const volumes = unitFactsOf(name, text).data.filter((source) => /^\w[^/$]*$/.test(source));
   return [
     ...named('volume', volumes),
@@ -88,7 +99,7 @@ function usersByName(snapshot: ClusterSnapshot): Users {
   const users = new Map<string, OwnedUnitFile[]>();
   const add = (name: string, project: string | null, { hash, desiredState }: Content): void => {
     const unit = { name, project, desiredState, text: snapshot.files.get(hash) ?? '' };
-    for (const key of mayRunContainers(unit) ? machineWideNames(unit) : [])
+    for (const { key } of mayRunContainers(unit) ? machineWideNames(unit) : [])
       users.set(key, [...(users.get(key) ?? []), unit]);
   };
   for (const unit of snapshot.units.values()) add(unit.name, unit.project?.name ?? null, unit);
@@ -114,10 +125,10 @@ function takenNames(
   const peers = unitFactsOf(unit.name, unit.text).machineOf.map(parseMachineOf);
   const isFollowed = ({ name }: OwnedUnitFile): boolean =>
     peers.some((peer) => matchesMachineOf(peer, name));
-  return machineWideNames(unit).flatMap((key) => {
+  return machineWideNames(unit).flatMap(({ kind, key }) => {
     const all = users.get(key) ?? [];
     const [other] = all;
-    const isVolume = key.startsWith('volume ');
+    const isVolume = kind === 'volume';
     // A unit that follows the volume's user, such as its backup, is meant to share the volume.
     if (other === undefined || all.some(isOwn) || (isVolume && all.some(isFollowed))) return [];
     const owner = other.project === null ? '' : ` of project ${other.project}`;
