@@ -48,6 +48,10 @@ test('each test belongs to a tier, and a path selects from all tiers', () => {
     status: 0,
     total: '28 passed, 0 failed',
   });
+  expect(runTests(['--lab', 'packages/a'])).toMatchObject({
+    status: 0,
+    total: '6 passed, 0 failed',
+  });
   expect(runTests(['packages/a'])).toMatchObject({ status: 0, total: '31 passed, 0 failed' });
 });
 
