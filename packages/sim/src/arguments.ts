@@ -26,6 +26,7 @@ const usualMinutes: Partial<Record<Scenario, string>> = {
   files: '0.15',
   routes: '0.25',
   'blue-green': '0.5',
+  rollouts: '0.5',
   restores: '0.5',
 };
 

@@ -149,7 +149,7 @@ export interface Round {
 export interface PlanOptions {
   readonly machines: number;
   readonly minutes: number;
-  readonly scenario: Exclude<Scenario, 'files' | 'restores' | 'routes' | 'blue-green'>;
+  readonly scenario: Exclude<Scenario, 'files' | 'restores' | 'routes' | 'blue-green' | 'rollouts'>;
   /** The units without those of `shop`. */
   readonly repertoire: Repertoire;
   readonly shop: Shop;

@@ -49,7 +49,7 @@ const rebootMs = 2_000;
 export async function simulate(options: SimulationOptions): Promise<Outcome> {
   const { scenario = 'all' } = options;
   if (scenario === 'restores') return await new RestoresSimulation(options).run();
-  if (scenario === 'routes' || scenario === 'blue-green')
+  if (scenario === 'routes' || scenario === 'blue-green' || scenario === 'rollouts')
     return await new RoutesSimulation(options).run();
   const simulation =
     scenario === 'files' ? new FilesSimulation(options) : new Simulation({ ...options, scenario });
@@ -63,7 +63,7 @@ function describe(world: World, unit: string, assignment: Assignment): string {
 }
 
 type CommonOptions = SimulationOptions & {
-  readonly scenario: Exclude<Scenario, 'files' | 'restores' | 'routes' | 'blue-green'>;
+  readonly scenario: Exclude<Scenario, 'files' | 'restores' | 'routes' | 'blue-green' | 'rollouts'>;
 };
 
 class Simulation {

@@ -214,6 +214,7 @@ export const scenarios = [
   'restores',
   'routes',
   'blue-green',
+  'rollouts',
 ] as const;
 export type Scenario = (typeof scenarios)[number];
 

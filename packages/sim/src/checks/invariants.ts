@@ -109,5 +109,9 @@ export const invariants = {
   X6: 'a blue-green update has stopped the last copy that serves a route',
   X7: 'a proxy sends requests to two versions of a unit with Strategy=blue-green',
   X8: 'a surge copy is left over',
+  /** A stuck rollout must not keep a later, good revision from completing either. */
+  X9: 'a rollout neither completes nor says why it is stuck',
+  X10: 'musterd has stopped more instances than MaxUnavailable= allows',
+  X11: 'requests went back to an older version, although nothing had failed or was undone',
 } as const;
 export type Invariant = keyof typeof invariants;

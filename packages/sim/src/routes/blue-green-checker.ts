@@ -1,9 +1,9 @@
-import { isSurgeName, templateOf, withoutSurgePrefix } from '@muster/core';
+import { isSurgeName } from '@muster/core';
 import { backendNameOf } from '@muster/ingress';
 import { serversOf } from './haproxy.ts';
 import type { RoutesScene, Site } from './scene.ts';
 import type { StopChecker } from './stop-checker.ts';
-import { shopHost } from './units.ts';
+import { shopHost, stemOf, webStems } from './units.ts';
 
 type Run = StopChecker['runs'][number];
 
@@ -11,7 +11,7 @@ type Run = StopChecker['runs'][number];
 const lagMs = 2_000;
 
 function isWeb(unit: string): boolean {
-  return templateOf(withoutSurgePrefix(unit)) === 'web@.service';
+  return webStems.includes(stemOf(unit));
 }
 
 /** Checks X6 to X8 on the programs that really run, in the scenario `blue-green`. */
@@ -39,6 +39,8 @@ export class BlueGreenChecker {
       const used = runs.filter(({ site, port }) => servers.includes(`${site.ip}:${port}`));
       if (used.some(({ unit }) => isSurgeName(unit))) count('steps in which surge copies served');
       const versions = new Set(used.map(versionOf));
+      // A rename is no blue-green update: the old and the new template serve side by side.
+      if (new Set(used.map(({ unit }) => stemOf(unit))).size > 1) continue;
       // A proxy that is cut off or hangs keeps its table, while the programs behind it change.
       if (versions.size < 2 || haproxy.isHung || sites.some(({ faults }) => faults > 0)) continue;
       report('X7', ['web@', id], `${id} sends requests to ${[...versions].join(' and ')}`);
@@ -79,5 +81,6 @@ export class BlueGreenChecker {
 }
 
 function versionOf({ site, unit }: Run): string {
-  return /HEALTH=\S+/.exec(site.machine.systemd.peek(unit)?.startedWith ?? '')?.[0] ?? '';
+  const text = site.machine.systemd.peek(unit)?.startedWith ?? '';
+  return text.match(/(?:VERSION|HEALTH)=\S+/g)?.join(' ') ?? '';
 }

@@ -5,6 +5,7 @@ import type { CertificateIssuers } from '@muster/ingress';
 import { eventKey, MemoryStore } from '@muster/registry';
 import type { KeyEvent } from '@muster/registry';
 import { FakeProber, MemoryPortStore } from '@muster/systemd';
+import { MemoryCredentialFiles } from '../in-memory/credential-files.ts';
 import type { MusterdParts } from '../in-memory/musterd.ts';
 import type { Violation } from '../checks/invariants.ts';
 import { SimEtcd } from '../cluster/etcd.ts';
@@ -22,6 +23,7 @@ import { BlueGreenChecker } from './blue-green-checker.ts';
 import { failDependency, injectFault } from './faults.ts';
 import { FakeHaproxy } from './haproxy.ts';
 import { blueGreenRequests, routeRequests, sendRequest } from './requests.ts';
+import { RolloutsScenario } from './rollouts.ts';
 import { checkOwner, checkReload, tableFault } from './route-checks.ts';
 import type { RoutesScene, Site } from './scene.ts';
 import { ServingChecker } from './serving-checker.ts';
@@ -52,7 +54,7 @@ const shownFields =
   'project paths isUp isFailing isStandby ports port routes host path order attempts'.split(' ');
 const nothing = (): void => undefined;
 
-/** One seed of the scenario `routes` or `blue-green`. */
+/** One seed of the scenario `routes`, `blue-green` or `rollouts`. */
 export class RoutesSimulation {
   readonly #options: SimulationOptions;
   readonly #plant: Plant;
@@ -62,6 +64,7 @@ export class RoutesSimulation {
   readonly #stops: StopChecker;
   readonly #serving: ServingChecker;
   readonly #blueGreen: BlueGreenChecker | null;
+  readonly #rollouts: RolloutsScenario | null;
   readonly #authority: CountingAuthority;
   readonly #counts: Record<string, number> = {};
   #violation: Violation | null = null;
@@ -79,7 +82,7 @@ export class RoutesSimulation {
       clock,
       sites,
       fixedPorts: fixedPortsOf(options.seed),
-      isBlueGreen: options.scenario === 'blue-green',
+      isBlueGreen: options.scenario === 'blue-green' || options.scenario === 'rollouts',
       store: new MemoryStore({ clock, onCommit: (events, _, by) => this.#committed(events, by) }),
       network: new Network(clock, random.fork('network')),
       records: new Records(),
@@ -94,10 +97,14 @@ export class RoutesSimulation {
     this.#blueGreen = this.#scene.isBlueGreen
       ? new BlueGreenChecker(this.#scene, this.#stops)
       : null;
+    this.#rollouts =
+      options.scenario === 'rollouts'
+        ? new RolloutsScenario(this.#scene, this.#stops, random.fork('project'))
+        : null;
     this.#authority = new CountingAuthority(this.#scene, random.fork('authority'));
     const etcd = new SimEtcd({ ...this.#scene, servers: [], random, onOutage: () => nothing });
     const [size, entries] = [
-      options.machines ?? random.pick([1, 2, 2, 3, 3]),
+      options.machines ?? random.pick(this.#rollouts ? [2, 3, 3] : [1, 2, 2, 3, 3]),
       random.pick([1, 2, 2]),
     ];
     for (let i = 1; i <= size; i += 1) sites.push(this.#createSite(i, etcd, i <= entries));
@@ -108,10 +115,13 @@ export class RoutesSimulation {
     const { sites, clock } = this.#scene;
     for (const { machine } of sites) machine.start();
     await this.#advance(stepMs);
-    for (const type of ['start proxy', 'apply', 'start blog'] as const)
+    const advance = (ms: number): Promise<void> => this.#advance(ms);
+    const others = this.#rollouts === null ? (['apply', 'start blog'] as const) : [];
+    for (const type of ['start proxy', ...others] as const)
       void sendRequest(this.#scene, type, this.#random.fork(type));
-    await this.#advance(2_000);
-    await (script?.(this.#scene, (ms) => this.#advance(ms)) ?? this.#disturb());
+    await (this.#rollouts?.begin(advance) ?? advance(2_000));
+    await (script?.(this.#scene, advance) ?? this.#disturb());
+    await this.#rollouts?.end(advance);
     await this.#settle();
     const violation = this.#violation;
     const outcome = {
@@ -133,6 +143,7 @@ export class RoutesSimulation {
     const prober = new FakeProber(() => machine.systemd, scene.clock);
     const haproxy = new FakeHaproxy(scene.clock, (...workers) => checkReload(scene, id, workers));
     const portStore = new MemoryPortStore();
+    const credentialFiles = new MemoryCredentialFiles();
     const extend: SimMachineOptions['extend'] = (parts, process, stopSignal) => {
       const { registry, clock, log } = parts;
       const issuers = this.#authority.issuersOf(process.name);
@@ -148,6 +159,7 @@ export class RoutesSimulation {
       this.#plant({ parts, site, scene, issuers });
       return {
         ...parts,
+        ...(this.#rollouts && { credentialFiles: ofProcess(process, credentialFiles) }),
         portStore: ofProcess(process, portStore),
         proxy: new ProxyController({
           host: ofProcess(process, haproxy),
@@ -191,7 +203,8 @@ export class RoutesSimulation {
       jobRequested: ({ id }, unit, job) => {
         say(id, `the agent requests a ${job} of ${unit}`);
         if (job === 'start') return;
-        this.#blueGreen?.stopping(site(), unit);
+        if (this.#rollouts?.allowsDowntime !== true) this.#blueGreen?.stopping(site(), unit);
+        this.#rollouts?.checker.stopping(site(), [unit]);
         stops.stopping(site(), unit);
       },
       checkpointSaved: (_, checkpoint) => stops.checkpointSaved(site(), checkpoint),
@@ -199,7 +212,9 @@ export class RoutesSimulation {
       planDiffered: isThorough ? ({ id }) => report('P1', [id], `${id} leads`) : null,
       rebootRequested: (machine) => {
         count('reboots by muster');
-        for (const run of stops.runs) if (run.site === site()) stops.stopping(run.site, run.unit);
+        const units = stops.runs.filter((run) => run.site === site()).map(({ unit }) => unit);
+        this.#rollouts?.checker.stopping(site(), units);
+        for (const unit of units) stops.stopping(site(), unit);
         machine.shutDown({
           isSoft: false,
           onOff: () => clock.after(1_000, () => machine.powerOn()),
@@ -239,7 +254,11 @@ export class RoutesSimulation {
     const draw = (random: Random) =>
       scene.isBlueGreen ? random.weighted(blueGreenRequests) : random.weighted(routeRequests);
     every('requests', 3_000, (random) => {
-      do void sendRequest(scene, draw(random), random.fork('request'));
+      do
+        void (
+          this.#rollouts?.request(random) ??
+          sendRequest(scene, draw(random), random.fork('request'))
+        );
       while (random.chance(0.25));
     });
     every('calendar', 5_000, (random) =>
@@ -248,12 +267,14 @@ export class RoutesSimulation {
     const inject = (fault: typeof injectFault, leastMs: number) => (random: Random) => {
       const number = this.#drawn++;
       if (this.#options.skip?.has(number) === true) return;
-      const revert = fault(scene, random);
+      const revert = this.#rollouts?.checker.during(fault(scene, random)) ?? fault(scene, random);
       reverts.add(revert);
       clock.after(random.spread(leastMs, 25_000), () => void (reverts.delete(revert) && revert()));
     };
-    every('faults', this.#random.pick([3_000, 8_000, 60_000]), inject(injectFault, 500));
-    if (this.#options.seed % dependencyEvery === 0)
+    // Faults excuse much of what X10 and X11 forbid, so most seeds of `rollouts` have few or none.
+    const faultsEveryMs = this.#rollouts ? [8_000, 30_000, 600_000] : [3_000, 8_000, 60_000];
+    every('faults', this.#random.pick(faultsEveryMs), inject(injectFault, 500));
+    if (this.#options.seed % (dependencyEvery * (this.#rollouts ? 3 : 1)) === 0)
       every('dependency', 10_000, inject(failDependency, 10_000));
     await this.#advance(ms);
     say('sim', 'all faults are reverted');
@@ -279,6 +300,7 @@ export class RoutesSimulation {
       if (!network.isStoreDown) store.expireOverdue();
       for (const { haproxy } of sites) haproxy.serve(this.#random);
       this.#blueGreen?.look();
+      this.#rollouts?.checker.look();
     }
   }
 }

@@ -1,6 +1,6 @@
 import type { UnitCheckpoint } from '@muster/core';
 import type { RoutesScene, Site } from './scene.ts';
-import { proxyUnit } from './units.ts';
+import { proxyUnit, stemOf, workerStems } from './units.ts';
 
 const drainMs = 30_000;
 /** The wait of a proxy, and the longest one of a copy for whose successor requests are held. */
@@ -38,7 +38,7 @@ export class StopChecker {
     const others = this.runs.filter((run) => run.site === site);
     const wait = this.#waits.get(`${unit}/${site.machine.bootId}`);
     this.#runs.set(`${unit}/${site.id}`, { site, unit, port, wait });
-    if (unit === proxyUnit) return;
+    if (unit === proxyUnit || workerStems.includes(stemOf(unit))) return;
     if (port === undefined || others.some((run) => run.port === port))
       report(
         'X3',

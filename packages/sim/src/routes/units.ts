@@ -1,3 +1,4 @@
+import { withoutSurgePrefix } from '@muster/core';
 import type { Random } from '../random.ts';
 
 export const proxyUnit = 'proxy.service';
@@ -7,6 +8,17 @@ export const [apiUnit, blogUnit] = ['api3038.service', 'Blog_960.service'];
 export const shopHost = 'shop.example.com';
 /** The project `shop` and the blog, which is in no project, both want this host at times. */
 export const contestedHost = 'www.example.com';
+
+/** The two names of the shop's template, and of its workers. Only `rollouts` renames them. */
+export const [webStems, workerStems] = [
+  ['web', 'app'],
+  ['work', 'job'],
+];
+
+/** Returns the part before the `@` of an instance or its surge copy. */
+export function stemOf(unit: string): string {
+  return withoutSurgePrefix(unit).replace(/@.*/, '');
+}
 
 /** Returns the units that name their ports. Every second seed has none. */
 export function fixedPortsOf(seed: number): ReadonlyMap<string, number> {
