@@ -1,6 +1,6 @@
 import type { UnitAddressesWrite, ChangedRecords } from '@muster/core';
 import { routeHostRefsOf } from '@muster/core/routes';
-import { instancesOf } from '../changes/members.ts';
+import { instancesOf } from '../model/workload.ts';
 import type { Model } from '../model/model.ts';
 import type { FailedMachineTimes, Plan } from '../placement/plan.ts';
 import { mayRoutesChange, routesInAddresses, unpublishedRolloutRoutes } from './address-routes.ts';

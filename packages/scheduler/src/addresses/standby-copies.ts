@@ -8,7 +8,7 @@ import {
 } from '@muster/core';
 import type { Assignment, ClusterSnapshot } from '@muster/core';
 import { blueGreenStageIn, isOnStandby } from '../changes/blue-green.ts';
-import { instancesOf, removalOf } from '../changes/members.ts';
+import { workloadOf } from '../model/workload.ts';
 import { holderOf, isRunning, reportedState } from '../hosts/unit-status.ts';
 import type { CopyAddressFields } from '../model/copy-address.ts';
 import type { Model } from '../model/model.ts';
@@ -59,9 +59,7 @@ export function isInBlueGreenUpdate(snapshot: ClusterSnapshot, name: string): bo
 function servingVersions(model: Model, group: string): ReadonlySet<string> {
   const { snapshot } = model;
   const requests = snapshot.changes.get(group)?.requests;
-  const instances = instancesOf(model, group)
-    .flatMap((name) => snapshot.units.get(name) ?? [])
-    .filter((unit) => unit.desiredState === 'launched' && removalOf(snapshot, unit) === 'never');
+  const instances = workloadOf(model, group).remaining;
   const versions = [...groupBy(instances, ({ hash }) => hash)].flatMap(([target, units]) => {
     const stages = new Set(units.map((unit) => blueGreenStageIn(requests, unit)));
     if (stages.has('switched') || stages.has('restarting')) return target;

@@ -16,8 +16,9 @@ import { needsSurgeCopy } from '../model/rolling-units.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 import { rollingChangeFaultOf } from './faults.ts';
 import type { ChangeFault } from './faults.ts';
-import { hasRunningAgent, instancesOf } from './members.ts';
-import type { ChangeMember, ChangeMembers } from './members.ts';
+import { hasRunningAgent } from './members.ts';
+import { instancesOf } from '../model/workload.ts';
+import type { ChangeMember, ChangeMembers } from '../model/workload.ts';
 
 /** How long a surge copy may find no machine before that fails the update. */
 const placementMs = 2_000;

@@ -34,8 +34,9 @@ import {
 import { crashDuringChange, crashFaultOf, requirementsOf, rollingChangeFaultOf } from './faults.ts';
 import type { ChangeFault } from './faults.ts';
 import { wasFailedCopyStopped, recoveredFailedCopy } from './failure-recovery.ts';
-import { changeMembersOf, hasRunningAgent, isAssignmentCurrent } from './members.ts';
-import type { ChangeMember, ChangeMembers } from './members.ts';
+import { hasRunningAgent, isAssignmentCurrent } from './members.ts';
+import { workloadOf } from '../model/workload.ts';
+import type { ChangeMember, ChangeMembers } from '../model/workload.ts';
 import { markForRollback, mayRollBack } from './rollbacks.ts';
 
 /** The status of the rolling change of one template or unit, before this plan gives turns. */
@@ -61,7 +62,7 @@ export function evaluateRollingChange(
   stored: RollingChange | null,
 ): RollingChangeStatus {
   const { model } = plan;
-  const all = changeMembersOf(model, name);
+  const all = workloadOf(model, name);
   const requests = requestsOf(model, all.units, stored);
   const isLive = ({ rolling }: Unit): boolean => requests.some(({ id }) => id === rolling?.id);
   const members = {

@@ -11,8 +11,9 @@ import { hasReachedDesiredState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { Plan } from '../placement/plan.ts';
 import type { PlanState } from '../placement/plan-state.ts';
-import { changeMembersOf, hasRunningAgent } from './members.ts';
-import type { ChangeMember } from './members.ts';
+import { hasRunningAgent } from './members.ts';
+import { workloadOf } from '../model/workload.ts';
+import type { ChangeMember } from '../model/workload.ts';
 import { truncateChangeRecord } from './record-size.ts';
 import { evaluateRollingChange } from './evaluate-change.ts';
 import type { RollingChangeStatus } from './evaluate-change.ts';
@@ -46,7 +47,7 @@ export function evaluateRollingChanges(plan: PlanState): StatusByName {
 }
 
 function canBegin(model: Model, name: string): boolean {
-  const { units, waiting } = changeMembersOf(model, name);
+  const { units, waiting } = workloadOf(model, name);
   const isUnplaced = (unit: string): boolean =>
     model.pending.has(unit) && !model.snapshot.assignments.has(unit);
   return (
@@ -73,7 +74,7 @@ function lostMembers({ model: { assigned, snapshot }, options }: PlanState): Set
  * machine would otherwise boot with the old file, and keep it while a later change is stuck.
  */
 function updateLostCopies({ model, options, turns }: PlanState, name: string): void {
-  const { waiting, updated } = changeMembersOf(model, name);
+  const { waiting, updated } = workloadOf(model, name);
   const available = new Set(
     updated
       .filter(({ copy }) => hasReachedDesiredState(model, copy.unit, copy.machine))

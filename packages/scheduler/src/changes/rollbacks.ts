@@ -10,7 +10,7 @@ import type { Model } from '../model/model.ts';
 import { affinityGroupOf } from '../moves/decide-move.ts';
 import { requirementsOf } from './faults.ts';
 import { hasRunningAgent, isAssignmentCurrent } from './members.ts';
-import type { ChangeMember, ChangeMembers } from './members.ts';
+import type { ChangeMember, ChangeMembers } from '../model/workload.ts';
 
 /** Whether a copy that has failed the change is rolled back now. */
 export function mayRollBack(

@@ -10,7 +10,7 @@ import {
   failoverHostFor,
   updatedAffinityGroupOf,
 } from '../moves/decide-move.ts';
-import { DisruptionBudget, readOnlyBudget } from '../moves/disruption-budget.ts';
+import { disruptionBudget, readOnlyBudget } from '../moves/disruption-budget.ts';
 import { initialMoveFields } from '../moves/move-group.ts';
 import { jobsAwaitedByMove } from '../moves/move-progress.ts';
 import { isJobRunning, nextJobPauseStep, triggeredJobs } from '../moves/triggered-jobs.ts';
@@ -75,7 +75,7 @@ function explainHost(
   const { id } = host;
   const isForced = isAsked || model.snapshot.maintenance.get(id)?.task?.isForced === true;
   const busy = movingUnits(model.snapshot);
-  const budget = new DisruptionBudget(model, busy);
+  const budget = disruptionBudget(model, 'drain-forecast');
   const { jobs } = triggeredJobs(model, isForced ? [] : host.placed.keys(), id);
   const atWork = new Set(jobs.filter((job) => isJobRunning(model, job)).map(({ unit }) => unit));
   const options = { isForced, budget: readOnlyBudget(budget), busy };
@@ -170,7 +170,7 @@ export function explainTurns(
   model: Model,
   names: readonly string[],
 ): ReturnType<PlacementExplainer['turns']> {
-  const budget = readOnlyBudget(new DisruptionBudget(model, new Set()));
+  const budget = readOnlyBudget(disruptionBudget(model, 'forecast'));
   const reasons = new Map<string, string>();
   for (const name of names) {
     const unit = model.pending.get(name);

@@ -2,7 +2,8 @@ import type { PlacementExplainer } from '@muster/core';
 import { hasFailedOn, hasReachedDesiredState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { decideMove, updatedAffinityGroupOf } from '../moves/decide-move.ts';
-import { DisruptionBudget } from '../moves/disruption-budget.ts';
+import { disruptionBudget } from '../moves/disruption-budget.ts';
+import type { DisruptionBudget } from '../moves/disruption-budget.ts';
 import { holdersOf } from '../turns/turn-context.ts';
 import type { TurnBlocker } from '../turns/turn-context.ts';
 import { findTurnBlockers } from '../turns/turns.ts';
@@ -43,7 +44,7 @@ export function explainTurnWaits(
   const isAvailable = (name: string, machine: string): boolean =>
     hasReachedDesiredState(model, name, machine);
   const blockers = findTurnBlockers({ model, activeMoves: moving, turns, isAvailable });
-  const budget = new DisruptionBudget(model, new Set());
+  const budget = disruptionBudget(model, 'forecast');
   const situation = { model, outcome, moving, turns, budget };
   // The units of a group share one blocker object, so each is explained only once.
   const evaluated = new Map<TurnBlocker, WaitReason>();

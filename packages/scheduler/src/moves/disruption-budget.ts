@@ -1,24 +1,10 @@
-import {
-  processActivityOf,
-  restartCountersFor,
-  isActive,
-  isDown,
-  isHolder,
-  templateOf,
-  maxUnavailableCount,
-  waitsForTurn,
-} from '@muster/core';
-import {
-  hasClients,
-  hasJobFinished,
-  healthStatusOn,
-  isFinishedOrSkipped,
-  isRunning,
-  upToDateState,
-} from '../hosts/unit-status.ts';
+import { isHolder, templateOf, maxUnavailableCount } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core';
+import { hasClients, healthStatusOn, isRunning } from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
-import { isAddressUnpublished } from '../model/copy-address.ts';
+import { isDownOn, isUp, isUpOn } from '../model/is-up.ts';
 import type { Model } from '../model/model.ts';
+import { allMoves, movingUnits, unitsStoppedBy } from '../model/stored-moves.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 import { proxyStopBlocker, routedCopyStopBlocker } from './entry-machines.ts';
 import { isSchedulable } from '../hosts/host.ts';
@@ -53,28 +39,60 @@ interface Around {
   readonly down: string[];
 }
 
+const noMoves = (): string[] => [];
+const stopFirstMoves = (snapshot: ClusterSnapshot): string[] => unitsStoppedBy(allMoves(snapshot));
+
+/** For each kind of decision, the units of stored moves that count as down although they are up. */
+const chargedMoves = {
+  update: stopFirstMoves,
+  reboot: stopFirstMoves,
+  // A new value must not reach further copies while one of them is starting on another machine.
+  credential: movingUnits,
+  'drain-forecast': movingUnits,
+  // These advance the stored moves in the same pass, and charge those that still count.
+  move: noMoves,
+  // Global units never move.
+  'global-update': noMoves,
+  // A forecast asks what is possible once the current moves are over.
+  forecast: noMoves,
+} satisfies Record<string, (snapshot: ClusterSnapshot) => Iterable<string>>;
+
+/**
+ * Opens the ledger of disruptions for one kind of decision. All kinds count the units that are
+ * down, and those that a rename has destroyed and not replaced yet.
+ * @param charged - unit names or copy keys that this pass has disrupted, although they may be up
+ * @param instancesOf - may name instances that are known to be up, which saves checking them
+ */
+export function disruptionBudget(
+  model: Model,
+  purpose: keyof typeof chargedMoves,
+  charged: Iterable<string> = [],
+  instancesOf = (template: string): TemplateInstances => ({
+    up: none,
+    others: model.instances.get(template) ?? [],
+  }),
+): DisruptionBudget {
+  const stopping = new Set([...chargedMoves[purpose](model.snapshot), ...charged]);
+  return new DisruptionBudget(model, stopping, instancesOf);
+}
+
+export type { DisruptionBudget };
+
 /**
  * Enforces `MaxUnavailable=`, like a disruption budget in Kubernetes. Every member of a group that
  * is down counts, whatever the reason. A group is all launched instances of a template, all copies
  * of a global unit, or a single unit.
  */
-export class DisruptionBudget {
+class DisruptionBudget {
   readonly #model: Model;
   readonly #stopping: ReadonlySet<string>;
   readonly #instancesOf: (template: string) => TemplateInstances;
   readonly #groups = new Map<string, Group>();
 
-  /**
-   * @param stopping - unit names or copy keys that count as down although they may be up
-   * @param instancesOf - may name instances that are known to be up, which saves checking them
-   */
   constructor(
     model: Model,
     stopping: ReadonlySet<string>,
-    instancesOf = (template: string): TemplateInstances => ({
-      up: none,
-      others: model.instances.get(template) ?? [],
-    }),
+    instancesOf: (template: string) => TemplateInstances,
   ) {
     this.#instancesOf = instancesOf;
     this.#model = model;
@@ -240,50 +258,7 @@ function isDownEverywhere(model: Model, name: string): boolean {
   );
 }
 
-/**
- * Whether the machine reports the unit as down under its current assignment. A unit that is
- * starting does not count, because it may be a running oneshot.
- */
-export function isDownOn(model: Model, name: string, machine: string): boolean {
-  const state = upToDateState(model, name, machine);
-  if (state === null || hasJobFinished(model, name, machine)) return false;
-  // After a failed pull there is a problem, but the old container runs on.
-  if (state.problem !== null) return !isActive(state);
-  return isDown(state) || processActivityOf(state) === 'restarting';
-}
-
-/** Whether any copy of the unit counts as up for `MaxUnavailable=`. */
-export function isUp(model: Model, name: string): boolean {
-  const machines = [...(model.snapshot.states.get(name)?.keys() ?? [])];
-  return machines.some(
-    (id) =>
-      isUpOn(model, name, id) && !hasToRestart(model, name, id) && !awaitsClients(model, name, id),
-  );
-}
-
-/** Whether the unit drains its clients, and this copy's address is not published yet. */
-function awaitsClients(model: Model, name: string, machine: string): boolean {
-  const drains = model.specs.get(name)?.requirements.replacement.drainMs != null;
-  return drains && isAddressUnpublished(model, name, machine);
-}
-
 function isRunningAnywhere(model: Model, name: string): boolean {
   const machines = [...(model.snapshot.states.get(name)?.keys() ?? [])];
   return machines.some((id) => isRunning(model, name, id));
-}
-
-/** Whether a user has changed the unit, so that this copy is about to be restarted. */
-function hasToRestart({ snapshot }: Model, name: string, machine: string): boolean {
-  const unit = snapshot.units.get(name);
-  const stored = snapshot.assignments.get(name)?.get(machine);
-  if (unit === undefined || stored === undefined || !isHolder(stored)) return false;
-  if (stored.incarnation !== unit.createRevision) return true;
-  if (waitsForTurn(unit, stored)) return false;
-  return stored.hash !== unit.hash || stored.restarts < restartCountersFor(unit, machine).restarts;
-}
-
-/** Whether the copy runs or is down for a good reason, and its machine is not about to reboot. */
-export function isUpOn(model: Model, name: string, machine: string): boolean {
-  if (model.snapshot.maintenance.get(machine)?.task?.state === 'rebooting') return false;
-  return isRunning(model, name, machine) || isFinishedOrSkipped(model, name, machine);
 }

@@ -7,8 +7,8 @@ import {
   parseMachineOf,
 } from '@muster/core';
 import type { Assignment, PlannedMove, RequestedMove, StartedMove } from '@muster/core';
-import { DisruptionBudget } from './disruption-budget.ts';
-import type { BudgetRefusal } from './disruption-budget.ts';
+import { disruptionBudget } from './disruption-budget.ts';
+import type { BudgetRefusal, DisruptionBudget } from './disruption-budget.ts';
 import { isUpForMinReady } from '../placement/availability.ts';
 import { evict } from '../placement/plan-state.ts';
 import type { DesiredPlacements, PlanState } from '../placement/plan-state.ts';
@@ -48,7 +48,7 @@ export function continueMoves(plan: PlanState): Pick<Plan, 'moves' | 'requestedM
       ? move.units.filter((unit, i) => stepOf(model, move, unit, i) !== 'waits')
       : [],
   );
-  const budget = new DisruptionBudget(model, new Set(stopped));
+  const budget = disruptionBudget(model, 'move', stopped);
   const continued = <Move extends StartedMove>(move: Move): MoveState<Move> => {
     const progress = continueMove(plan, move, budget);
     keepSuccessors(plan, move, progress);

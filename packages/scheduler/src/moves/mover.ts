@@ -10,7 +10,8 @@ import {
   updatedAffinityGroupOf,
 } from './decide-move.ts';
 import type { MoveDecision } from './decide-move.ts';
-import { DisruptionBudget } from './disruption-budget.ts';
+import { disruptionBudget } from './disruption-budget.ts';
+import type { DisruptionBudget } from './disruption-budget.ts';
 import type { MoveGroup } from './move-group.ts';
 import { isMoveForLatestChange, liveAssignments } from './move-progress.ts';
 import { MoveSlots } from './move-slots.ts';
@@ -75,7 +76,7 @@ class Mover {
     const changing = plan.changes.map(({ unit }) => unit);
     this.#busy = new Set([...changing, ...underWay.flatMap(({ units }) => units)]);
     const stopping = new Set([...unitsStoppedBy(underWay), ...changing, ...plan.rolling.settling]);
-    this.#budget = new DisruptionBudget(model, stopping);
+    this.#budget = disruptionBudget(model, 'move', stopping);
   }
 
   step(): MoveRecordWrites {

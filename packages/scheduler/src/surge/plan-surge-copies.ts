@@ -12,12 +12,8 @@ import {
 import type { Origin, Unit, UnitWrite } from '@muster/core';
 import { blueGreenStageIn, surgeVersionOf } from '../changes/blue-green.ts';
 import { requirementsOf } from '../changes/faults.ts';
-import {
-  changeMembersOf,
-  hasLeftBlueGreenUpdate,
-  hasRunningAgent,
-  instancesOf,
-} from '../changes/members.ts';
+import { hasRunningAgent } from '../changes/members.ts';
+import { workloadOf, instancesOf } from '../model/workload.ts';
 import { describeMissingResource } from '../constraints/resources.ts';
 import {
   hasFailedOn,
@@ -78,7 +74,7 @@ function unitsWithoutSurgeCopy(model: Model): Unit[] {
   const { snapshot } = model;
   return [...snapshot.changes.values()]
     .filter(({ requests }) => requests.some(({ stage }) => stage !== undefined))
-    .flatMap(({ name }) => changeMembersOf(model, name).waiting)
+    .flatMap(({ name }) => workloadOf(model, name).waiting)
     .filter(({ unit, copy }) => {
       const stage = blueGreenStageIn(rollingChangeOf(snapshot, unit.name)?.requests, unit);
       if (stage !== 'starting' && stage !== 'switched') return false;
@@ -122,7 +118,7 @@ function standsInForInstance({ model, failed, timer }: SurgeInput, unit: Unit): 
   const { snapshot } = model;
   const copy = holderOf(snapshot, unit.name);
   if (copy === undefined || failed.has(copy.machine)) return false;
-  if (hasLeftBlueGreenUpdate(model, unit)) return false;
+  if (workloadOf(model, templateOrName(unit.name)).abandoned.has(unit.name)) return false;
   const version = surgeVersionOf(snapshot, unit.name);
   if (version !== copy.hash)
     return version === unit.hash && blockingFailure(snapshot, unit) === null;

@@ -1,9 +1,9 @@
 import { rollingChangeOf, templateOrName } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { blueGreenStageIn } from '../changes/blue-green.ts';
-import { hasLeftBlueGreenUpdate } from '../changes/members.ts';
+import { workloadOf } from '../model/workload.ts';
 import { hasClients, hasFailedOn } from '../hosts/unit-status.ts';
-import { isDownOn } from '../moves/disruption-budget.ts';
+import { isDownOn } from '../model/is-up.ts';
 import { routedCopyStopBlocker } from '../moves/entry-machines.ts';
 import type { TurnBlocker, TurnDecisionInput } from './turn-context.ts';
 
@@ -16,7 +16,7 @@ export function blueGreenBlocker(
   { unit: name, machine }: Assignment,
 ): TurnBlocker | null {
   const unit = model.snapshot.units.get(name);
-  if (unit !== undefined && hasLeftBlueGreenUpdate(model, unit))
+  if (workloadOf(model, templateOrName(name)).abandoned.has(name))
     return { type: 'busy', reason: 'it keeps its old version, because the rollout removes it' };
   const isBroken = isDownOn(model, name, machine) || hasFailedOn(model, name, machine);
   if (isBroken && !hasClients(model, name, machine)) return null;

@@ -8,7 +8,8 @@ import {
 import { credentialsOf, newerCredentials } from '../model/credential-index.ts';
 import type { Model } from '../model/model.ts';
 import { pendingSpecForMove } from '../model/rolling-units.ts';
-import { DisruptionBudget, formatMaxUnavailable } from '../moves/disruption-budget.ts';
+import { disruptionBudget, formatMaxUnavailable } from '../moves/disruption-budget.ts';
+import type { DisruptionBudget } from '../moves/disruption-budget.ts';
 import { proxyStopBlocker, routedCopyStopBlocker } from '../moves/entry-machines.ts';
 import { moveOrderFor } from '../moves/move-group.ts';
 import { successorFirstBlocker } from './only-instance.ts';
@@ -87,12 +88,10 @@ class Decision {
     this.#model = model;
     this.#units = sample ?? model.credentials;
     this.#settling = new Set(settling);
-    this.#busy = new Set([
-      ...movingUnits(model.snapshot),
-      ...[...turns].map((turn) => parseCopyKey(turn).unit),
-    ]);
-    const stopping = new Set([...this.#busy, ...settling]);
-    this.#budget = new DisruptionBudget(model, stopping, sample?.instancesOf);
+    const updated = [...turns].map((turn) => parseCopyKey(turn).unit);
+    this.#busy = new Set([...movingUnits(model.snapshot), ...updated]);
+    const charged = [...updated, ...settling];
+    this.#budget = disruptionBudget(model, 'credential', charged, sample?.instancesOf);
   }
 
   decide(): CredentialTurns {

@@ -5,7 +5,7 @@ import { hasFailedOn, hasReachedDesiredState, upToDateState } from '../hosts/uni
 import { isAddressUnpublished } from '../model/copy-address.ts';
 import { newerCredentials } from '../model/credential-index.ts';
 import type { Model } from '../model/model.ts';
-import { isUp } from '../moves/disruption-budget.ts';
+import { isUp } from '../model/is-up.ts';
 import type { TemplateInstances } from '../moves/disruption-budget.ts';
 import { invocationKey } from '../placement/up-timer.ts';
 import type { CopyUptimeTimer } from '../placement/up-timer.ts';

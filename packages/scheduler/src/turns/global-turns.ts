@@ -3,7 +3,8 @@ import type { Assignment } from '@muster/core';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { turnRestartsCopy } from '../model/rolling-units.ts';
-import { DisruptionBudget, formatMaxUnavailable, isUpOn } from '../moves/disruption-budget.ts';
+import { disruptionBudget, formatMaxUnavailable } from '../moves/disruption-budget.ts';
+import { isUpOn } from '../model/is-up.ts';
 import { proxyStopBlocker, routedCopyStopBlocker } from '../moves/entry-machines.ts';
 import { decideUnhealthyUpdate } from './unhealthy-turns.ts';
 import {
@@ -70,7 +71,7 @@ function restartCopies(
   const { name } = next;
   const settling = updated.filter(({ machine }) => !isAvailable(name, machine));
   const stopping = new Set(settling.map(({ machine }) => copyKey(name, machine)));
-  const budget = new DisruptionBudget(model, stopping);
+  const budget = disruptionBudget(model, 'global-update', stopping);
   // A copy that hangs while starting must not block the change that fixes it.
   const starting = waiting.find(({ machine }) => isStartingOn(model, name, machine));
   if (starting !== undefined && settling.length === 0) turns.add(copyKey(name, starting.machine));

@@ -8,7 +8,7 @@ import {
   upToDateState,
 } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
-import { isDownOn, isUpOn } from '../moves/disruption-budget.ts';
+import { isDownOn, isUpOn } from '../model/is-up.ts';
 import { isStartingOn } from './turn-context.ts';
 import { isSchedulable } from '../hosts/host.ts';
 

@@ -1,5 +1,5 @@
-import { templateOf } from '@muster/core';
-import { removalOf } from '../changes/members.ts';
+import { templateOf, templateOrName } from '@muster/core';
+import { removalOf, workloadOf } from '../model/workload.ts';
 import { addUnit, isSchedulable } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -15,12 +15,9 @@ import {
   updateInterruptsUnit,
 } from './content-change.ts';
 import { updatedAffinityGroupOf } from '../moves/decide-move.ts';
-import {
-  DisruptionBudget,
-  formatMaxUnavailable,
-  isDownOn,
-  isUpOn,
-} from '../moves/disruption-budget.ts';
+import { disruptionBudget, formatMaxUnavailable } from '../moves/disruption-budget.ts';
+import type { DisruptionBudget } from '../moves/disruption-budget.ts';
+import { isDownOn, isUpOn } from '../model/is-up.ts';
 import { routedCopyStopBlocker } from '../moves/entry-machines.ts';
 import { blueGreenBlocker } from './blue-green-turns.ts';
 import { decideGlobalUnitTurns } from './global-turns.ts';
@@ -38,7 +35,7 @@ import type { TurnBlocker, TurnDecisionInput } from './turn-context.ts';
 import { decideCredentialTurns } from './credential-turns.ts';
 import { hasFailedOn, healthStatusOn, servesWhileUnhealthy } from '../hosts/unit-status.ts';
 import { copyKey, parseCopyKey } from '../hosts/copy-key.ts';
-import { allMoves, movingUnits, unitsStoppedBy } from '../model/stored-moves.ts';
+import { movingUnits } from '../model/stored-moves.ts';
 import { rejectionReason } from '../constraints/filter.ts';
 
 /** The instances of one template that were changed by one request. */
@@ -148,8 +145,7 @@ class Turns {
           : this.#admit(next, moved);
       if (blocker !== null) this.#blockers.set(next.name, blocker);
     }
-    const stopping = unitsStoppedBy(allMoves(snapshot));
-    const budget = new DisruptionBudget(this.#model, new Set([...stopping, ...this.#settling]));
+    const budget = disruptionBudget(this.#model, 'update', this.#settling);
     for (const template of new Set([...this.#waiting.keys()].flatMap((n) => templateOf(n) ?? [])))
       for (const name of spareInstances(this.#model, template)) budget.spare(name);
     for (const group of this.#groups.values()) this.#decideGroup(group, budget);
@@ -195,14 +191,13 @@ class Turns {
   }
 
   #groupOf(name: string): Group {
-    const { snapshot, instances } = this.#model;
-    const template = templateOf(name);
-    const id = snapshot.units.get(name)?.rolling?.id ?? '';
-    const key = `${template ?? name} ${id}`;
+    const template = templateOrName(name);
+    const id = this.#model.snapshot.units.get(name)?.rolling?.id ?? '';
+    const key = `${template} ${id}`;
     const known = this.#groups.get(key);
     if (known !== undefined) return known;
-    const all = template === null ? [name] : [...(instances.get(template) ?? [])].sort();
-    const members = all.filter((each) => snapshot.units.get(each)?.rolling?.id === id);
+    const { units } = workloadOf(this.#model, template);
+    const members = units.flatMap((each) => (each.rolling?.id === id ? each.name : []));
     const failure = failedMoveBlocker(this.#model, members);
     const group: Group = { id, waiting: [], busy: new Set(), added: new Set(), failure };
     for (const member of members) if (group.failure === null) this.#review(group, member);
@@ -364,17 +359,10 @@ function isUnplaceable(model: Model, name: string): boolean {
  * destroys at its end. Otherwise scaling down and the rolling change would wait for each other.
  */
 function spareInstances(model: Model, template: string): string[] {
-  const { snapshot, instances } = model;
-  const launched = [...(instances.get(template) ?? [])]
-    .sort()
-    .flatMap((name) => snapshot.units.get(name) ?? [])
-    .filter(({ desiredState }) => desiredState === 'launched');
-  const surplus = launched.filter((unit) => removalOf(snapshot, unit) === 'last');
-  if (surplus.length === 0) return [];
-  const unplaceable = launched.filter(({ name }) => isUnplaceable(model, name));
+  const { launched, remaining } = workloadOf(model, template);
+  const surplus = launched.filter((unit) => removalOf(model.snapshot, unit) === 'last');
   // If no instance remains to be updated, as in a rename, there is no such deadlock.
-  const stranded = new Set(unplaceable);
-  if (launched.every((unit) => stranded.has(unit) || removalOf(snapshot, unit) !== 'never'))
-    return [];
+  if (surplus.length === 0 || remaining.every(({ name }) => isUnplaceable(model, name))) return [];
+  const unplaceable = launched.filter(({ name }) => isUnplaceable(model, name));
   return unplaceable.slice(0, surplus.length).map(({ name }) => name);
 }
