@@ -50,7 +50,19 @@ jobs:
       fail-fast: false
       matrix:
         scenario:
-          [all, sticky, once, lost-server, changes, projects, files, restores, routes, blue-green]
+          [
+            all,
+            sticky,
+            once,
+            lost-server,
+            changes,
+            projects,
+            files,
+            restores,
+            routes,
+            blue-green,
+            rollouts,
+          ]
     steps:
       - uses: actions/checkout@v5
         with:

@@ -484,6 +484,7 @@ export {
   describeBudgetExcess,
   makeInstanceCounter,
   splitHandoverStep,
+  handoversOf,
   handoverStepBudget,
 } from './projects/handovers.ts';
 export {

@@ -85,7 +85,8 @@ class Decision implements EarlyDestroyPlan {
     let blocker = failed === undefined ? null : `${failed} has failed`;
     const oldDown = open
       .flatMap(({ ends, starts }) => (starts.length === 0 ? [] : ends))
-      .filter((name) => this.#isDown(name));
+      .filter((name) => this.#isDown(name))
+      .concat(this.#restartingSiblingsOf(open));
     for (const { step, ...budget } of ranked) {
       const others = oldDown.filter((name) => !step.ends.includes(name) && !this.going.has(name));
       blocker ??=
@@ -97,6 +98,19 @@ class Decision implements EarlyDestroyPlan {
       down.push(...step.starts.slice(0, 1));
     }
     for (const name of needRoom) this.waiting.set(name, blocker ?? 'its place is being freed');
+  }
+
+  /**
+   * Returns the old instances that need not make room, but are on their way up. Those that have
+   * failed are left out, because they would block the handover that replaces them.
+   */
+  #restartingSiblingsOf(open: readonly HandoverStep[]): string[] {
+    const ends = new Set(open.flatMap((step) => step.ends));
+    const groups = new Set([...ends].map(templateOrName));
+    return this.#scope.toDestroy
+      .filter(({ name }) => groups.has(templateOrName(name)) && !ends.has(name))
+      .filter((unit) => reportedUnitProgress(this.#snapshot, unit).state === 'changing')
+      .map(({ name }) => name);
   }
 
   /** Decides whether to destroy a dropped unit early that is not part of a handover. */
@@ -245,10 +259,14 @@ class Decision implements EarlyDestroyPlan {
     return [...(this.#snapshot.states.get(name)?.values() ?? [])].some(isServing);
   }
 
+  /** Whether an old unit is down, or about to be stopped for a restart, a move or a reboot. */
   #isDown(name: string): boolean {
-    const unit = this.#toDestroy.get(name);
-    if (unit?.desiredState !== 'launched' || this.#serves(name)) return false;
-    return reportedUnitProgress(this.#snapshot, unit).state !== 'done';
+    const [snapshot, unit] = [this.#snapshot, this.#toDestroy.get(name)];
+    if (unit?.desiredState !== 'launched') return false;
+    const { state, machines } = reportedUnitProgress(snapshot, unit);
+    if (machines.some((id) => snapshot.maintenance.get(id)?.task?.state === 'rebooting'))
+      return true;
+    return this.#serves(name) ? state === 'changing' : state !== 'done';
   }
 }
 

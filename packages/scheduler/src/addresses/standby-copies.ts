@@ -1,15 +1,23 @@
 import {
+  blockingFailure,
   groupBy,
   isSurgeName,
   rollingChangeOf,
+  surgeNameOf,
   surgeSourceHash,
   templateOrName,
   withoutSurgePrefix,
 } from '@muster/core';
-import type { Assignment, ClusterSnapshot } from '@muster/core';
-import { blueGreenStageIn, isOnStandby } from '../changes/blue-green.ts';
+import type { Assignment, ClusterSnapshot, Unit } from '@muster/core';
+import {
+  blueGreenStageIn,
+  isOnStandby,
+  isSurgeCopyServing,
+  surgeVersionOf,
+} from '../changes/blue-green.ts';
 import { workloadOf } from '../model/workload.ts';
 import { holderOf, isRunning, reportedState } from '../hosts/unit-status.ts';
+import { addressOf } from '../model/copy-address.ts';
 import type { CopyAddressFields } from '../model/copy-address.ts';
 import type { Model } from '../model/model.ts';
 
@@ -27,18 +35,15 @@ export class StandbyMarker {
   }
 
   mark({ isStandby: _before, ...address }: CopyAddressFields): CopyAddressFields {
-    const { unit, machine, routes } = address;
+    const { unit, routes } = address;
     const { snapshot } = this.#model;
     if (routes === undefined || !isInBlueGreenUpdate(snapshot, unit)) return address;
     const group = templateOrName(withoutSurgePrefix(unit));
     const serving = this.#serving.get(group) ?? servingVersions(this.#model, group);
     this.#serving.set(group, serving);
-    const assigned = snapshot.assignments.get(unit)?.get(machine)?.hash;
-    const running = reportedState(this.#model, unit, machine)?.hash ?? assigned ?? '';
     // `servingVersions` judges a copy by its assigned file, so that file has to serve as well.
-    const serves = [running, assigned ?? running].every((hash) =>
-      serving.has(isSurgeName(unit) ? (surgeSourceHash(snapshot.files.get(hash)) ?? '') : hash),
-    );
+    const { running, assigned } = versionsOf(this.#model, address);
+    const serves = serving.has(running) && serving.has(assigned);
     return serves ? address : { ...address, isStandby: true };
   }
 }
@@ -52,25 +57,79 @@ export function isInBlueGreenUpdate(snapshot: ClusterSnapshot, name: string): bo
   );
 }
 
-/**
- * Returns the hashes of the files whose copies get requests: the new ones after the switch, and
- * otherwise those that the instances have. Instances that a rollout removes have no say.
- */
+/** Returns the hashes of the files whose copies get requests. */
 function servingVersions(model: Model, group: string): ReadonlySet<string> {
+  const { launched, remaining } = workloadOf(model, group);
+  // Instances that a rollout removes have no say, unless it removes them all.
+  const byTarget = groupBy(remaining.length > 0 ? remaining : launched, ({ hash }) => hash);
+  const intended = new Set(
+    [...byTarget].flatMap(([target, units]) => intendedVersions(model, target, units)),
+  );
+  const fallback = fallbackVersion(model, launched, intended);
+  return fallback === null ? intended : new Set([fallback]);
+}
+
+/** Returns the target after the switch, and until then the version that has the requests. */
+function intendedVersions(model: Model, target: string, units: readonly Unit[]): string[] {
   const { snapshot } = model;
-  const requests = snapshot.changes.get(group)?.requests;
-  const instances = workloadOf(model, group).remaining;
-  const versions = [...groupBy(instances, ({ hash }) => hash)].flatMap(([target, units]) => {
-    const stages = new Set(units.map((unit) => blueGreenStageIn(requests, unit)));
-    if (stages.has('switched') || stages.has('restarting')) return target;
-    const copies = units
-      .flatMap(({ name }) => holderOf(snapshot, name) ?? [])
-      .filter(({ hash }) => hash !== target || !stages.has('starting'));
-    // An instance that has missed an update, or was rolled back, does not bring its version back.
-    const active = copies.filter((copy) => !isOnStandby(snapshot, copy));
-    return active.length > 0 ? active.map(({ hash }) => hash) : commonestVersion(model, copies);
-  });
-  return new Set(versions);
+  const stages = new Set(
+    units.map((unit) => blueGreenStageIn(rollingChangeOf(snapshot, unit.name)?.requests, unit)),
+  );
+  if (stages.has('switched') || stages.has('restarting')) return [target];
+  const isUpdating = stages.has('starting') || units.some(({ name }) => model.pending.has(name));
+  const hasFailed = units.some((unit) => blockingFailure(snapshot, unit) !== null);
+  // The surge copies of an earlier update keep the requests, and get them back after a failure.
+  const surges = units
+    .filter(({ name }) => isSurgeCopyServing(snapshot, name, { orOnStandby: hasFailed }))
+    .flatMap(({ name }) => surgeVersionOf(snapshot, name) ?? [])
+    .filter((version) => !hasFailed || version !== target);
+  if (isUpdating && surges.length > 0) return surges.slice(0, 1);
+  const copies = units
+    .flatMap(({ name }) => holderOf(snapshot, name) ?? [])
+    .filter(({ hash }) => hash !== target || !stages.has('starting'));
+  // An instance that has missed an update, or was rolled back, does not bring its version back.
+  const active = copies.filter((copy) => !isOnStandby(snapshot, copy));
+  return active.length > 0 ? active.map(({ hash }) => hash) : commonestVersion(model, copies);
+}
+
+/**
+ * If no copy of an intended version is up, proxies use all copies on standby. Returns one of their
+ * versions if they have several: the one that has the requests already, or else the commonest.
+ */
+function fallbackVersion(
+  model: Model,
+  units: readonly Unit[],
+  intended: ReadonlySet<string>,
+): string | null {
+  const { snapshot } = model;
+  const all = units
+    .flatMap(({ name }) => [name, surgeNameOf(name)])
+    .filter((name) => snapshot.units.has(name))
+    .flatMap((name) => [...(snapshot.assignments.get(name)?.values() ?? [])])
+    .flatMap((copy) => (copy.role === 'successor' ? [] : (addressOf(model, copy) ?? [])));
+  const usable = all.filter(all.some(({ isUp }) => isUp) ? (a) => a.isUp : (a) => a.isFailing);
+  const byVersion = groupBy(usable, (address) => versionsOf(model, address).running);
+  if (byVersion.size < 2 || [...byVersion.keys()].some((hash) => intended.has(hash))) return null;
+  const isActive = ({ unit, machine }: CopyAddressFields): boolean => {
+    const stored = snapshot.addresses.get(unit)?.get(machine);
+    return stored !== undefined && stored.isStandby !== true;
+  };
+  const rank = (copies: CopyAddressFields[]): number =>
+    copies.length + (copies.some(isActive) ? usable.length : 0);
+  return [...byVersion].sort(([, a], [, b]) => rank(b) - rank(a))[0]?.[0] ?? null;
+}
+
+/** Returns the hashes of the files that a copy runs and is to run. A surge copy has its source's. */
+function versionsOf(
+  model: Model,
+  { unit, machine }: CopyAddressFields,
+): Record<'running' | 'assigned', string> {
+  const { assignments, files } = model.snapshot;
+  const source = (hash = ''): string =>
+    isSurgeName(unit) ? (surgeSourceHash(files.get(hash)) ?? '') : hash;
+  const assigned = assignments.get(unit)?.get(machine)?.hash;
+  const running = reportedState(model, unit, machine)?.hash;
+  return { running: source(running ?? assigned), assigned: source(assigned ?? running) };
 }
 
 /** Returns the one hash that most running copies have, or most copies if none runs. */

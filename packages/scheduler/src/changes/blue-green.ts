@@ -45,6 +45,29 @@ export function isOnStandby({ addresses }: ClusterSnapshot, { unit }: Assignment
   return [...(addresses.get(unit)?.values() ?? [])].every(({ isStandby }) => isStandby === true);
 }
 
+/** Whether the unit's surge copy is up and, unless `orOnStandby` is set, is meant to get requests. */
+export function isSurgeCopyServing(
+  { addresses }: ClusterSnapshot,
+  name: string,
+  { orOnStandby = false } = {},
+): boolean {
+  const own = [...(addresses.get(surgeNameOf(name))?.values() ?? [])];
+  return own.some(({ isUp, isStandby }) => isUp && (orOnStandby || isStandby !== true));
+}
+
+/**
+ * Whether the surge copy of an earlier update has the instance's requests. The two then swap roles:
+ * the instance starts the new version on standby, and the surge copy serves until the switch.
+ */
+export function isCoveredByEarlierSurgeCopy(
+  snapshot: ClusterSnapshot,
+  { unit, copy }: ChangeMember,
+): boolean {
+  const version = surgeVersionOf(snapshot, unit.name);
+  if (version === null || version === unit.hash) return false;
+  return isSurgeCopyServing(snapshot, unit.name) && isOnStandby(snapshot, copy);
+}
+
 /** Returns the record's requests, each with the next stage of its blue-green update. */
 export function advanceBlueGreenStages(
   plan: PlanState,
@@ -52,14 +75,20 @@ export function advanceBlueGreenStages(
   record: RollingChangeFields,
 ): RollingRequestGroup[] {
   return record.requests.map((request) => {
+    // Requests with the same file switch together, because requests are routed by version.
+    const own = members.units.filter(({ rolling }) => rolling?.id === request.id);
+    const files = new Set(own.map(({ hash }) => hash));
+    const joined = members.units.filter(({ hash }) => files.has(hash));
+    const ids = new Set(joined.map(({ rolling }) => rolling?.id));
     const isOwn = ({ unit, copy }: ChangeMember): boolean =>
-      unit.rolling?.id === request.id && hasRunningAgent(plan.model, copy.machine);
+      ids.has(unit.rolling?.id) && hasRunningAgent(plan.model, copy.machine);
     const waiting = members.waiting.filter(
       (each) => isOwn(each) && needsSurgeCopy(plan.model, each.copy),
     );
     if (request.stage === undefined && waiting.length === 0) return request;
+    const { stage } = record.requests.find((each) => ids.has(each.id) && each.stage) ?? request;
     const updated = members.updated.filter(isOwn);
-    return { ...request, stage: nextStage(plan, request.stage, { waiting, updated }, record) };
+    return { ...request, stage: nextStage(plan, stage, { waiting, updated }, record) };
   });
 }
 
@@ -74,7 +103,9 @@ function nextStage(
   const serves = ({ copy }: ChangeMember): boolean => hasClients(model, copy.unit, copy.machine);
   if (stage === undefined) {
     // No surge copies are needed if the new version carries the load already, as after an undo.
-    const old = waiting.filter(({ copy }) => !isOnStandby(snapshot, copy));
+    const old = waiting.filter(
+      (each) => !isOnStandby(snapshot, each.copy) || isCoveredByEarlierSurgeCopy(snapshot, each),
+    );
     return updated.filter(serves).length >= Math.max(1, old.length) ? 'restarting' : 'starting';
   }
   if (all.length === 0) return stage;

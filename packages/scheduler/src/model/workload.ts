@@ -4,6 +4,7 @@ import {
   isDroppedByRevision,
   isHolder,
   parseUnitName,
+  rollingChangeOf,
   waitsForTurn,
 } from '@muster/core';
 import type { Assignment, ClusterSnapshot, RemovalPolicy, Unit } from '@muster/core';
@@ -73,7 +74,11 @@ function classify(model: Model, name: string): Workload {
   return { launched, remaining, abandoned, units, waiting, updated };
 }
 
-function awaitsSwitch(model: Model, { name }: Unit): boolean {
+function awaitsSwitch(model: Model, { name, rolling }: Unit): boolean {
+  const request = rollingChangeOf(model.snapshot, name)?.requests.find(
+    ({ id }) => id === rolling?.id,
+  );
+  if (request?.stage === 'starting' || request?.stage === 'switched') return true;
   const copy = holderOf(model.snapshot, name);
   if (copy !== undefined) return needsSurgeCopy(model, copy);
   return model.pending.get(name)?.requirements.isBlueGreen === true;

@@ -7,6 +7,7 @@ import type { Model } from '../model/model.ts';
 import { allMoves, movingUnits, unitsStoppedBy } from '../model/stored-moves.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 import { proxyStopBlocker, routedCopyStopBlocker } from './entry-machines.ts';
+import { missingSuccessorsOf } from './handover-gaps.ts';
 import { isSchedulable } from '../hosts/host.ts';
 
 /** Why units may not go down now. */
@@ -227,7 +228,9 @@ class DisruptionBudget {
       template === null ? { up: none, others: [name] } : this.#instancesOf(template);
     const launched = [...others].filter((each) => units.get(each)?.desiredState === 'launched');
     const down = launched.filter((each) => this.#stopping.has(each) || !isUp(this.#model, each));
-    const group = { size: up.size + launched.length, down: new Set(down) };
+    const missing = template === null ? [] : missingSuccessorsOf(this.#model, name);
+    const size = up.size + launched.length + missing.length;
+    const group = { size, down: new Set([...down, ...missing]) };
     if (up.size > 0) for (const each of this.#stopping) if (up.has(each)) group.down.add(each);
     this.#groups.set(template ?? name, group);
     return group;

@@ -10,7 +10,7 @@ import {
   withoutSurgePrefix,
 } from '@muster/core';
 import type { Origin, Unit, UnitWrite } from '@muster/core';
-import { blueGreenStageIn, surgeVersionOf } from '../changes/blue-green.ts';
+import { blueGreenStageIn, isSurgeCopyServing, surgeVersionOf } from '../changes/blue-green.ts';
 import { requirementsOf } from '../changes/faults.ts';
 import { hasRunningAgent } from '../changes/members.ts';
 import { workloadOf, instancesOf } from '../model/workload.ts';
@@ -103,6 +103,7 @@ function isObsolete(input: SurgeInput, surge: string): boolean {
   const own = [...(addresses.get(surge)?.values() ?? [])];
   if (!own.some(({ isUp, isFailing }) => isUp || isFailing === true)) return true;
   if (staleProxyRoutesReason(model) !== null) return false;
+  if (outlastsItsUpdate(model, unit)) return takesRoomOfInstance(input, name);
   // An unhealthy instance is as good as an unhealthy surge copy.
   const isHealthy = own.some(({ isUp }) => isUp);
   const isReplaced = instancesOf(model, templateOrName(name))
@@ -111,6 +112,21 @@ function isObsolete(input: SurgeInput, surge: string): boolean {
       isUp ? isRunning(model, instance, machine) : isFailing === true && !isHealthy,
     );
   return isReplaced || takesRoomOfInstance(input, name);
+}
+
+/**
+ * Whether the surge copy of a superseded update is still needed: it has the requests until the next
+ * switch, and after that it is the only way back, because its instance has the next version.
+ */
+function outlastsItsUpdate(model: Model, unit: Unit): boolean {
+  const { snapshot } = model;
+  const { name, hash } = unit;
+  const [version, own] = [surgeVersionOf(snapshot, name), holderOf(snapshot, name)?.hash];
+  const isAbandoned = workloadOf(model, templateOrName(name)).abandoned.has(name);
+  if (version === own || (version === hash && !isAbandoned)) return false;
+  const stage = blueGreenStageIn(rollingChangeOf(snapshot, name)?.requests, unit);
+  const orOnStandby = own === hash && (stage === 'starting' || stage === 'switched');
+  return isSurgeCopyServing(snapshot, name, { orOnStandby });
 }
 
 /** Whether the instance has yet to get the version of its surge copy, or to prove itself with it. */

@@ -1,9 +1,10 @@
-import { rollingChangeOf, templateOrName } from '@muster/core';
+import { blockingFailure, rollingChangeOf, templateOrName } from '@muster/core';
 import type { Assignment } from '@muster/core';
-import { blueGreenStageIn } from '../changes/blue-green.ts';
+import { blueGreenStageIn, isCoveredByEarlierSurgeCopy } from '../changes/blue-green.ts';
 import { workloadOf } from '../model/workload.ts';
 import { hasClients, hasFailedOn } from '../hosts/unit-status.ts';
-import { isDownOn } from '../model/is-up.ts';
+import { isDownOn, isUp } from '../model/is-up.ts';
+import type { Model } from '../model/model.ts';
 import { routedCopyStopBlocker } from '../moves/entry-machines.ts';
 import type { TurnBlocker, TurnDecisionInput } from './turn-context.ts';
 
@@ -13,19 +14,34 @@ import type { TurnBlocker, TurnDecisionInput } from './turn-context.ts';
  */
 export function blueGreenBlocker(
   { model, changeRequests }: TurnDecisionInput,
-  { unit: name, machine }: Assignment,
+  copy: Assignment,
 ): TurnBlocker | null {
+  const { unit: name, machine } = copy;
   const unit = model.snapshot.units.get(name);
-  if (workloadOf(model, templateOrName(name)).abandoned.has(name))
-    return { type: 'busy', reason: 'it keeps its old version, because the rollout removes it' };
   const isBroken = isDownOn(model, name, machine) || hasFailedOn(model, name, machine);
   if (isBroken && !hasClients(model, name, machine)) return null;
   const requests =
     changeRequests?.get(templateOrName(name)) ?? rollingChangeOf(model.snapshot, name)?.requests;
+  const stage = (unit && blueGreenStageIn(requests, unit)) ?? 'starting';
+  const isCovered = unit && isCoveredByEarlierSurgeCopy(model.snapshot, { unit, copy });
   const reason =
-    waitReasons[(unit && blueGreenStageIn(requests, unit)) ?? 'starting'] ??
-    routedCopyStopBlocker(model, name, machine);
+    (isCovered === true ? null : waitReasons[stage]) ?? routedCopyStopBlocker(model, name, machine);
   return reason === null ? null : { type: 'busy', reason };
+}
+
+/**
+ * Returns a blocker for an instance that never gets its turn, because its version was abandoned. It
+ * waits for its removal, so it is stuck if the remaining instances are.
+ */
+export function abandonedInstanceBlocker(model: Model, name: string): TurnBlocker | null {
+  const { abandoned, remaining } = workloadOf(model, templateOrName(name));
+  if (!abandoned.has(name)) return null;
+  const reason = 'it keeps its old version, because the rollout removes it';
+  const [failure] = remaining.flatMap((unit) => blockingFailure(model.snapshot, unit) ?? []);
+  if (failure !== undefined)
+    return { type: 'held', reason: `${reason}, but ${failure.unit} has failed` };
+  const down = remaining.map((unit) => unit.name).filter((each) => !isUp(model, each));
+  return { type: 'down', units: new Set(down), reason };
 }
 
 const waitReasons = {

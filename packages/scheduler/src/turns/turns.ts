@@ -19,7 +19,7 @@ import { disruptionBudget, formatMaxUnavailable } from '../moves/disruption-budg
 import type { DisruptionBudget } from '../moves/disruption-budget.ts';
 import { isDownOn, isUpOn } from '../model/is-up.ts';
 import { routedCopyStopBlocker } from '../moves/entry-machines.ts';
-import { blueGreenBlocker } from './blue-green-turns.ts';
+import { abandonedInstanceBlocker, blueGreenBlocker } from './blue-green-turns.ts';
 import { decideGlobalUnitTurns } from './global-turns.ts';
 import { successorFirstBlocker } from './only-instance.ts';
 import type { CredentialRestartCache } from './credential-user-cache.ts';
@@ -159,6 +159,8 @@ class Turns {
   #admit(next: UnitSpec, moved: ReadonlySet<string>): TurnBlocker | null {
     const { name } = next;
     const model = this.#model;
+    const abandoned = abandonedInstanceBlocker(model, name);
+    if (abandoned !== null) return abandoned;
     const group = this.#groupOf(name);
     const stored = changeFailureBlocker(model, name);
     // Prefer the reason of a failed move, which names the machine that was tried last.

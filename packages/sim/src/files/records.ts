@@ -23,6 +23,8 @@ interface Fields {
   readonly check?: { readonly hasPassed?: boolean };
   readonly isFailing?: true;
   readonly isStandby?: true;
+  readonly revision?: number;
+  readonly done?: readonly number[];
   readonly failures?: readonly { readonly machine: string }[];
 }
 

@@ -76,6 +76,16 @@ export class BlueGreenChecker {
     };
     const best = (ofSurges: boolean): number =>
       Math.max(0, ...runs.filter(({ unit }) => isSurgeName(unit) === ofSurges).map(healthOf));
+    // After a failed update, the surge copies of the one before it keep the requests.
+    const isHalted = records
+      .names('change')
+      .some((name) => records.fields(`change/${name}`).failures?.length);
+    const hasRequests = ({ site, unit }: Run): boolean => {
+      const { isUp, isStandby } = records.fields(`address/${unit}/${site.id}`);
+      return isUp === true && isStandby !== true;
+    };
+    const surges = runs.filter(({ unit }) => isSurgeName(unit));
+    if (isHalted && surges.length > 0 && surges.every(hasRequests)) return null;
     return best(true) > best(false) ? null : (left ?? null);
   }
 }

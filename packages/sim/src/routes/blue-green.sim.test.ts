@@ -132,18 +132,110 @@ test('a version that never passes gets no request, and no instance is touched', 
   }));
 
 test.each([
-  { health: 'never', running: ['v1', 'v1'] },
-  { health: 'after-1', running: ['v3'] },
-])('an instance that the next apply removes keeps no surge copy: %o', ({ health, running }) =>
-  play(1, 2, async () => {
-    deploy('v2', { more: 'CanarySec=1min' });
-    await until(() => served.includes('v2'));
-    deploy('v3', { count: 1, health });
-    await pass(90);
-    expect(versions()).toEqual(running);
-    expect(served.join(' ')).toMatch(/^v1 v2 v1( v3)?$/);
-  }),
+  { health: 'never', running: ['v1', 'v1', 'v2', 'v2'], order: ['v1', 'v2'] },
+  { health: 'after-1', running: ['v3'], order: ['v1', 'v2', 'v3'] },
+])(
+  'a removed instance keeps its surge copy only while that serves: %o',
+  ({ health, running, order }) =>
+    play(1, 2, async () => {
+      deploy('v2', { more: 'CanarySec=1min' });
+      await until(() => served.includes('v2'));
+      deploy('v3', { count: 1, health });
+      await pass(90);
+      expect([versions().sort(), served]).toEqual([running, order]);
+    }),
 );
+
+describe.each([1, 3])('a second apply within CanarySec=, with %d instances', (count) => {
+  const begin = async (health: string): Promise<void> => {
+    const project = () => scene.records.fields('project/shop');
+    await until(() => project().done?.at(-1) === project().revision);
+    deploy('v2', { count, more: 'CanarySec=1h' });
+    await until(() => served.includes('v2'));
+    deploy('v3', { count, health, more: 'CanarySec=20s' });
+  };
+
+  test('never brings the first version back', () =>
+    play(2, count, async () => {
+      await begin('after-3');
+      await until(isAtRest('v3', count));
+      expect(served).toEqual(['v1', 'v2', 'v3']);
+    }));
+
+  test('switches back to the second version if it fails after its own switch', () =>
+    play(2, count, async () => {
+      await begin('after-1');
+      await until(() => served.includes('v3'));
+      for (const { prober } of scene.sites) prober.set('web@1.service', 'fails');
+      await until(() => served.length > 3);
+      for (const { prober } of scene.sites) prober.set('web@1.service', null);
+      await pass(20);
+      expect(served).toEqual(['v1', 'v2', 'v3', 'v2']);
+      deploy('v4', { count });
+      await until(isAtRest('v4', count));
+      expect(served).toEqual(['v1', 'v2', 'v3', 'v2', 'v4']);
+    }));
+
+  test('can be undone', () =>
+    play(2, count, async () => {
+      await begin('never');
+      await pass(20);
+      send({ undo: 0 });
+      await until(isAtRest('v1', count));
+      expect(served).toEqual(['v1', 'v2', 'v1']);
+    }));
+});
+
+test('a removed instance that has started an abandoned version does not hold the rollout up', () =>
+  play(1, 2, async () => {
+    deploy('v2', { more: 'CanarySec=1h' });
+    await until(() => served.includes('v2'));
+    deploy('v3', { health: 'after-4' });
+    await until(() => versions().includes('v3'));
+    deploy('v4', { count: 1 });
+    await until(isAtRest('v4', 1));
+    expect(served).toEqual(['v1', 'v2', 'v4']);
+  }));
+
+test('instances that get one version from two revisions switch together', () =>
+  play(1, 2, async () => {
+    const v2 = { health: 'after-3' };
+    deploy('v2', v2);
+    await pass(1);
+    deploy('v3', { count: 1, health: 'never' });
+    await pass(1);
+    deploy('v2', v2);
+    await until(() => versions().filter((each) => each === 'v2').length === 2);
+    scene.sites[0]?.prober.set('muster-surge.web@2.service', 'fails');
+    await pass(4);
+    expect(served).toEqual(['v1']);
+    scene.sites[0]?.prober.set('muster-surge.web@2.service', null);
+    await until(isAtRest('v2', 2));
+  }));
+
+test('an instance that has left an update is stuck with the others, and fails over as it is', () =>
+  play(3, 3, async () => {
+    deploy('v2', { count: 3, health: 'after-4' });
+    await pass(1);
+    deploy('bad', { count: 1, health: 'never' });
+    await pass(20);
+    const [entry, ...others] = scene.sites;
+    const site = others.find(({ id }) =>
+      ['web@2.service', 'web@3.service'].some((unit) => scene.records.order(id, unit).isToRun),
+    );
+    if (entry === undefined || site === undefined) throw new Error('a machine is missing');
+    const views = [unitsOf(entry).cluster()];
+    await pass(1);
+    const [snapshot] = (await Promise.all(views)).map((view) => view.snapshot());
+    const waits = snapshot && createExplainer().waiting(snapshot, ['web@2.service']);
+    expect(waits?.get('web@2.service')).toMatchObject({ isStuck: true });
+    for (const each of scene.sites) each.faults += 1;
+    site.machine.powerOff();
+    await pass(30);
+    site.machine.powerOn();
+    await pass(20);
+    expect(versions()).toEqual(['v1', 'v1', 'v1']);
+  }));
 
 test('a failed update does not keep the next apply from removing an instance', () =>
   play(1, 2, async () => {
@@ -173,7 +265,7 @@ test('an instance that has left an update joins it again if an apply keeps it', 
     await pass(20);
     deploy('v2', { more: 'CanarySec=10s' });
     await until(isAtRest('v2', 2));
-    expect(served).toEqual(['v1', 'v2', 'v1', 'v2']);
+    expect(served).toEqual(['v1', 'v2']);
   }));
 
 test('an instance that has left an update does not get its version after a crash', () =>
@@ -184,7 +276,8 @@ test('an instance that has left an update does not get its version after a crash
     await pass(20);
     scene.sites[0]?.machine.systemd.crash('web@2.service');
     await pass(20);
-    expect(versions()).not.toContain('v2');
+    const instances = copies().filter(({ unit }) => !isSurgeName(unit));
+    expect(instances.map(({ version }) => version)).not.toContain('v2');
   }));
 
 test('an update ends if the next apply only removes an instance', () =>
@@ -303,7 +396,7 @@ describe.each([0.5, 2.5, 4, 5, 6.5])('%d s into an update [nightly]', (seconds) 
       await begin();
       deploy('v3', { count: 3 });
       await until(isAtRest('v3', 3));
-      expect(served.join(' ')).toMatch(/^v1 (v2 (v1 )?)?v3$/);
+      expect(served.join(' ')).toMatch(/^v1 (v2 )?v3$/);
     }));
 });
 

@@ -14,7 +14,7 @@ const recoveryMs = 10_000;
 export class RolloutsChecker {
   /** The number of the newest version of the shop. Each new file has a higher one. */
   newest = 0;
-  /** The fewest workers that any revision has asked for. */
+  /** The fewest workers that any revision has asked for, or has found. */
   fewestWorkers = 0;
   readonly #scene: RoutesScene;
   readonly #stops: StopChecker;
@@ -46,10 +46,7 @@ export class RolloutsChecker {
   /** X11. Called at each step. */
   look(): void {
     const { sites, records, report, count } = this.#scene;
-    const hasFailure = webStems.some(
-      (stem) => (records.fields(`change/${stem}@.service`).failures ?? []).length > 0,
-    );
-    if (this.#faults > 0 || hasFailure) this.excuse();
+    if (this.#faults > 0 || hasFailure(records, webStems)) this.excuse();
     for (const { id, haproxy } of sites) {
       const servers = serversOf(haproxy.worker, backendNameOf(`${shopHost}/`));
       const used = this.#stops.runs.filter((run) => servers.includes(`${run.site.ip}:${run.port}`));
@@ -73,17 +70,26 @@ export class RolloutsChecker {
 
   /** X10: musterd stops or restarts these units, or reboots their machine. */
   stopping(site: Site, units: readonly string[]): void {
-    const { report, count } = this.#scene;
+    const { records, report, count } = this.#scene;
     const up = this.#stops.runs.filter(
       (run) =>
         workerStems.includes(stemOf(run.unit)) && run.site.prober.answerOf(run.unit) === 'passes',
     );
     const left = up.filter((run) => run.site !== site || !units.includes(run.unit));
     if (left.length === up.length || this.#faults > 0) return;
+    // A handover does not wait for an old instance that has failed, because it may be the fix.
+    if (!units.some((unit) => records.has(`unit/${unit}`)) && hasFailure(records, workerStems))
+      return;
     if (left.length >= this.fewestWorkers - 1) return count('stops of workers within the budget');
     const seen = `${units.join(', ')} on ${site.id}: ${left.length} of ${this.fewestWorkers} workers stay up`;
     report('X10', [...workerStems.map((stem) => `${stem}@`), 'client'], seen);
   }
+}
+
+function hasFailure(records: RoutesScene['records'], stems: readonly string[]): boolean {
+  return stems.some(
+    (stem) => (records.fields(`change/${stem}@.service`).failures ?? []).length > 0,
+  );
 }
 
 function textOf({ site, unit }: Run): string {

@@ -8,7 +8,7 @@ import type { Random } from '../random.ts';
 import { RolloutsChecker } from './rollouts-checker.ts';
 import type { RoutesScene } from './scene.ts';
 import type { StopChecker } from './stop-checker.ts';
-import { shopHost, webStems, workerStems } from './units.ts';
+import { shopHost, stemOf, webStems, workerStems } from './units.ts';
 
 /** The requests, with the relative frequency of each. */
 const requests = {
@@ -40,7 +40,7 @@ interface Template {
 const origin = { by: 'client' };
 /** Without faults and requests, a rollout has to complete or to be stuck within this time. */
 const limitMs = 180_000;
-const pollMs = 1_000;
+const pollMs = 1_500;
 
 /**
  * The scenario `rollouts`: a project with a blue-green shop and with workers that stop before they
@@ -52,7 +52,8 @@ export class RolloutsScenario {
   allowsDowntime = false;
   readonly #scene: RoutesScene;
   readonly #random: Random;
-  readonly #canarySec: number;
+  readonly #explainer = createExplainer();
+  #canarySec: number;
   #web: Template;
   #workers: Template = { stem: 'work', count: 3, version: 1, health: 'good' };
   readonly #earlier: Template[] = [];
@@ -61,7 +62,7 @@ export class RolloutsScenario {
     this.checker = new RolloutsChecker(scene, stops);
     this.#scene = scene;
     this.#random = random;
-    this.#canarySec = random.pick([1, 8, 8, 20]);
+    this.#canarySec = random.pick([1, 6, 6, 12]);
     this.#web = { stem: 'web', count: random.pick([1, 2, 3]), version: 1, health: 'good' };
     this.checker.newest = 1;
   }
@@ -89,22 +90,22 @@ export class RolloutsScenario {
         requestForMachine('uncordon', { units, clock }, { unit: '', machine: id }),
       );
     await advance(pollMs);
+    this.#canarySec = 1;
     this.#web = { ...this.#web, version: ++this.checker.newest, health: 'good' };
     this.#workers = { ...this.#workers, version: this.#workers.version + 1, health: 'good' };
     void this.#sendApply();
     await this.#expect(['done'], advance);
   }
 
-  /** Waits until the API has reported one of the states three times in a row. */
+  /** Waits until the API has reported one of the states twice in a row. */
   async #expect(states: readonly string[], advance: Advance): Promise<string | undefined> {
     const seen: (RolloutBody | null)[] = [];
     for (let ms = 0; ms < limitMs; ms += pollMs) {
-      await advance(pollMs);
+      await advance(500);
       void this.#readRollout().then((rollout) => seen.push(rollout));
-      const last = seen.slice(-3).map((rollout) => rollout?.state ?? '');
-      const [state = ''] = last;
-      if (last.length === 3 && states.includes(state) && last.every((each) => each === state))
-        return state;
+      await advance(pollMs - 500);
+      const [before, state = ''] = seen.slice(-2).map((rollout) => rollout?.state);
+      if (state === before && states.includes(state)) return state;
     }
     const { state, why } = seen.at(-1) ?? {};
     this.#scene.report('X9', ['@', 'client'], `the rollout is ${state}: ${why}`);
@@ -115,7 +116,7 @@ export class RolloutsScenario {
     const registry = this.#scene.sites.find((site) => site.machine.registry)?.machine.registry;
     try {
       const view = await registry?.units.cluster();
-      return view ? renderRollout(view.snapshot(), createExplainer(), 'shop') : null;
+      return view ? renderRollout(view.snapshot(), this.#explainer, 'shop') : null;
     } catch {
       return null;
     }
@@ -195,7 +196,16 @@ export class RolloutsScenario {
       ...unitsOf(web, shop),
       ...unitsOf(workers, `Conflicts=${rival}@*\nMaxUnavailable=1\nOnPartition=stop`),
     ];
-    const writer = { units, explainer: createExplainer(), origin };
+    // A revision plans its handover for the instances that an interrupted one has left.
+    const stems = this.#scene.records
+      .names('unit')
+      .filter((name) => /@\d/.test(name))
+      .map(stemOf);
+    for (const stem of workerStems) {
+      const found = stems.filter((each) => each === stem).length || Infinity;
+      this.checker.fewestWorkers = Math.min(this.checker.fewestWorkers, found);
+    }
+    const writer = { units, explainer: this.#explainer, origin };
     const wanted = { ...(request ?? { units: all }), prune: true, most: 100 };
     const { number } = await applyProject(writer, 'shop', wanted);
     const what = [web, workers].map((each) => Object.values(each).join(' ')).join(', ');
