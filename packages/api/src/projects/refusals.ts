@@ -87,7 +87,7 @@ function unsafeContainers(draft: RevisionDraft): string[] {
     .map(({ name, hash, desiredState }) => {
       return { name, desiredState, project: project.name, text: wanted.files.get(hash) ?? '' };
     });
-  return containerRefusals(snapshot, written, next.units);
+  return containerRefusals(snapshot, written, next.units, { isUndo: request.undo !== undefined });
 }
 
 function typosIn(text: string | undefined): string[] {

@@ -37,18 +37,20 @@ export function needsContainerCheck(unit: OwnedUnitFile): boolean {
  * Says why new or changed units would damage other containers, or would not work as written.
  * What is stored already is never refused. `--force` overrides all of these.
  * @param adopted - units that will belong to the project of the written ones
+ * @param isUndo - the files have run before, so only a name that was taken since then refuses them
  */
 export function containerRefusals(
   snapshot: ClusterSnapshot,
   written: readonly OwnedUnitFile[],
   adopted: Pick<ReadonlySet<string>, 'has'> = new Set(),
+  { isUndo = false } = {},
 ): string[] {
   const units = written.filter(needsContainerCheck);
   if (units.length === 0) return [];
   const users = usersByName(snapshot);
   const sentences = units.flatMap((unit) => [
     ...takenNames(unit, users, adopted),
-    ...unsupportedKeys(snapshot, unit),
+    ...(isUndo ? [] : unsupportedKeys(snapshot, unit)),
   ]);
   return firstFewSentences([...new Set(sentences)], String);
 }

@@ -152,4 +152,11 @@ describe('a key that an old podman ignores', () => {
     await cluster.apply({ units: [unit('a', notify)], force: true });
     expect(await refusals('shop', unit('a', `${notify}\nUser=1`))).toEqual([]);
   });
+
+  test('does not prevent an undo to a revision that had it', async () => {
+    await begin('4.9.3');
+    await cluster.apply({ units: [unit('a', notify)], force: true });
+    await cluster.apply({ units: [unit('a')] });
+    expect((await cluster.plan({ undo: 0 })).refusals).toEqual([]);
+  });
 });
