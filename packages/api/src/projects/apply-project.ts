@@ -235,6 +235,7 @@ async function currentSnapshot(
 function assertAllowed(draft: RevisionDraft, forecast: RolloutForecast): void {
   if (draft.next.isNeeded) assertFeatureSupported(draft.snapshot, 'projects');
   if (draft.request.atomic === true) assertFeatureSupported(draft.snapshot, 'atomic');
+  if (draft.request.forgetRuns === true) assertFeatureSupported(draft.snapshot, 'forgetRuns');
   const [first, ...more] = reasonsToRefuseApply(draft, forecast);
   if (first !== undefined) {
     const message = more.length === 0 ? first : `${first} (the plan has more reasons)`;

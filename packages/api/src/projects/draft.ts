@@ -10,6 +10,7 @@ import type { StoredLimits } from '@muster/core/confinement';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { assertSourcesHaveTrees } from '../files/check-texts.ts';
 import type { MergedAssetTrees } from '../files/merge-assets.ts';
+import { olderVersionProblem } from '../http/assert-supported.ts';
 import { HttpError } from '../http/http-error.ts';
 import { projectLimitsOf } from '../limits/decide-limits.ts';
 import type { CachingUnitFileParser } from '../units/check-requests.ts';
@@ -67,7 +68,8 @@ export function draftRevision(
     request.destroy === true &&
     (request.forgetRuns === true ||
       last?.forgetsRuns === true ||
-      isEnvironmentWithoutData(snapshot, name));
+      (isEnvironmentWithoutData(snapshot, name) &&
+        olderVersionProblem(snapshot, 'forgetRuns') === null));
   const next = nextRevision(snapshot, project, wanted.units, { prune, adopt, reset, forgetRuns });
   const withFiles = { ...snapshot, files: wanted.files };
   const due = dueUnitWrites(withFiles, { ...project, revision: next.number }, next);

@@ -29,6 +29,7 @@ const firstVersions = {
   largeEtcd: 15,
   dataMoves: 15,
   atomic: 16,
+  forgetRuns: 16,
 } as const;
 
 export type VersionedFeature = keyof typeof firstVersions;
