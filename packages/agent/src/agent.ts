@@ -37,7 +37,7 @@ import type { KeptUnitFileCollector } from './outages/kept-files.ts';
 import { planOfflineUnitStart } from './outages/offline-start.ts';
 import type { AssignmentReader, OfflineStart } from './outages/offline-start.ts';
 import { clearFencedMarks, SelfFencing } from './outages/self-fencing.ts';
-import { withTreeAwareProber } from './prepare/placed-unit.ts';
+import { withBundleAwareProber } from './prepare/placed-unit.ts';
 import { PrerequisiteFetcher } from './prepare/preparations.ts';
 import type { Provider } from './prepare/provider.ts';
 import { createProviders } from './prepare/providers.ts';
@@ -182,7 +182,7 @@ export class Agent {
     this.#preparations = new PrerequisiteFetcher(this.#providers, unsettle);
     this.#ports = new AutoPortAllocator(options, unsettle);
     const prober = this.#ports.resolving(options.prober);
-    this.#health = new UnitHealthMonitor(withTreeAwareProber({ ...options, prober }), unsettle);
+    this.#health = new UnitHealthMonitor(withBundleAwareProber({ ...options, prober }), unsettle);
     this.leaving = new ClientDrainController(options, this.#health, unsettle);
     this.#states = new UnitStateTracker(options, this.#health);
     this.#publisher = new UnitStatePublisher(options, this.#states, this.#health);

@@ -12,6 +12,6 @@ export { KeptUnitFileCollector } from './outages/kept-files.ts';
 export { MachineNoteKeeper } from './outages/note-keeper.ts';
 export { checkConfinedUnit } from './prepare/confinement.ts';
 export type { ConfinedHostClashCheck } from './prepare/confinement.ts';
-export { resolveUnitTreePaths } from './prepare/placed-unit.ts';
+export { resolveUnitBundlePaths } from './prepare/placed-unit.ts';
 export { wouldKeepAfterRestore } from './decide/kept.ts';
 export type { ProxyConfigUpdater, LocalProxyUnitState, ProxyStart } from './prepare/proxy.ts';

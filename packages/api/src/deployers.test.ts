@@ -10,7 +10,7 @@ import { createKey } from '@muster/trust';
 import { remove } from '../../registry/src/store/store.ts';
 import { apiOperations } from './operations.ts';
 import { requestAt } from './testing/fixture.ts';
-import { TestTree } from './testing/keepers.ts';
+import { TestBundle } from './testing/keepers.ts';
 import { firstId, TrustedCluster } from './testing/trusted-cluster.ts';
 import type { Served } from './testing/trusted-cluster.ts';
 import type { OperationsByPath } from './v1/openapi.ts';
@@ -20,7 +20,7 @@ jest.setTimeout(120_000);
 const workerId = 'b'.repeat(32);
 const secret = 'swordfish';
 const [own, other] = ['shop-web.service', 'bank-db.service'];
-const otherTree = new TestTree({ web: secret });
+const otherBundle = new TestBundle({ web: secret });
 const forbidden = { code: 'forbidden' };
 const headers = { 'Muster-Deployer': 'shop' };
 let cluster: TrustedCluster;
@@ -32,7 +32,7 @@ function unitsWith(name: string, more = ''): ProjectApplyRequest {
   return { units: [{ name, file, desiredState: 'launched' }] };
 }
 
-function mounting({ digest }: TestTree): string {
+function mounting({ digest }: TestBundle): string {
   return `[X-Fleet]\nFiles=dist:/srv/app\n[X-Files]\nTree=sha256:${digest}:/srv/app`;
 }
 
@@ -52,7 +52,7 @@ async function deploy(
     await placed.units.write([{ name, expect: (await placed.unit(name))?.modRevision ?? 0, set }]);
     placed.report(await placed.assign(name, workerId));
   }
-  await cluster.keepers.seen();
+  await cluster.bundleReplicas.seen();
 }
 
 /** Stores a unit that no rule has seen, as an older musterd would. */
@@ -62,7 +62,7 @@ async function plant(name: string, project: string, line: string): Promise<void>
   const owner = { project: { name: project, revision: 1 }, origin: { by: 'older' } };
   const set = { hash, file, desiredState: 'launched', restarts: 0, ...owner } as const;
   await cluster.placed.units.write([{ name, expect: 0, set }]);
-  await cluster.keepers.seen();
+  await cluster.bundleReplicas.seen();
 }
 
 beforeEach(async () => {
@@ -81,7 +81,7 @@ async function beyondReaders(project: string, name: string): Promise<string[]> {
     project,
     name,
     credential: `${project}-key`,
-    digest: otherTree.digest,
+    digest: otherBundle.digest,
   };
   const bodies: Record<string, object> = {
     'POST /v1/units': { units: [{ name, restart: true }] },
@@ -104,7 +104,7 @@ async function beyondReaders(project: string, name: string): Promise<string[]> {
         body,
         headers,
       });
-      expect(`${line}: ${text}`).not.toMatch(new RegExp(`${secret}|${otherTree.digest}`));
+      expect(`${line}: ${text}`).not.toMatch(new RegExp(`${secret}|${otherBundle.digest}`));
       if (status !== asReader.status) found.push(line);
     }
   }
@@ -112,28 +112,28 @@ async function beyondReaders(project: string, name: string): Promise<string[]> {
 }
 
 // These name no project, and give nothing of another one.
-const aboutOwnTrees = [
+const aboutOwnBundles = [
   'GET /v1/trees',
   'POST /v1/trees/{digest}/missing',
   'PUT /v1/trees/{digest}',
 ];
 
 test('no route gives more of another project than a reader gets, or its secrets', async () => {
-  await cluster.keepers.pick(firstId);
-  await otherTree.upload(cluster.root);
+  await cluster.bundleReplicas.pick(firstId);
+  await otherBundle.upload(cluster.root);
   await cluster.root.setCredential('bank-key', Buffer.from(secret));
   await deploy(
     cluster.root,
     'bank',
-    unitsWith(other, `Environment=KEY=${secret}\n${mounting(otherTree)}`),
+    unitsWith(other, `Environment=KEY=${secret}\n${mounting(otherBundle)}`),
   );
   const { revision } = cluster.placed.store;
-  expect(await beyondReaders('bank', other)).toEqual(aboutOwnTrees);
+  expect(await beyondReaders('bank', other)).toEqual(aboutOwnBundles);
   expect(cluster.placed.store.revision).toBe(revision);
   // This list repeats the declarations on purpose: opening a route takes two changes.
   expect(await beyondReaders('shop', own)).toEqual(
     [
-      ...aboutOwnTrees,
+      ...aboutOwnBundles,
       ...['PUT', 'DELETE'].map((method) => `${method} /v1/credentials/{credential}`),
       'POST /v1/credentials/{credential}/undo',
       'DELETE /v1/credentials/{credential}/previous',
@@ -151,7 +151,7 @@ test('without limits a deployer is a reader, also if they go during an apply', a
   const storeFiles = units.projects.storeFiles.bind(units.projects);
   units.projects.storeFiles = async (files) => {
     await store.connect('etcdctl').txn({ success: [remove('/muster/limits/shop')] });
-    await cluster.keepers.seen();
+    await cluster.bundleReplicas.seen();
     return storeFiles(files);
   };
   await expect(ci.applyProject('shop', unitsWith(own, 'Restart=always'))).rejects.toThrow(
@@ -265,7 +265,7 @@ test('a run is of a confined file of its own, and ends with the certificate', as
     forbidden,
   );
   cluster.placed.report(await cluster.placed.assign(own, workerId), { hash: 'f'.repeat(40) });
-  await cluster.keepers.seen();
+  await cluster.bundleReplicas.seen();
   await expect(run(own)).rejects.toThrow('has no confined file');
   expect(cluster.runner.requests).toHaveLength(1);
   await cluster.root.revokeCertificates('ci');
@@ -273,18 +273,18 @@ test('a run is of a confined file of its own, and ends with the certificate', as
 });
 
 test('its files stand for a URL only in its project, and have a budget', async () => {
-  await cluster.keepers.pick(firstId);
-  const [tree, key] = [new TestTree({ web: 'program' }), 'd'.repeat(64)];
-  await tree.upload(ci, [key, `bank:${key}`]);
-  await deploy(ci, 'shop', unitsWith(own, mounting(tree)));
-  expect((await ci.trees()).trees).toMatchObject([{ downloads: [key] }]);
-  expect((await cluster.root.trees()).trees).toMatchObject([{ downloads: [`shop:${key}`] }]);
-  expect((await ci.treeManifest(tree.digest)).digest).toBe(tree.digest);
+  await cluster.bundleReplicas.pick(firstId);
+  const [bundle, key] = [new TestBundle({ web: 'program' }), 'd'.repeat(64)];
+  await bundle.upload(ci, [key, `bank:${key}`]);
+  await deploy(ci, 'shop', unitsWith(own, mounting(bundle)));
+  expect((await ci.bundles()).trees).toMatchObject([{ downloads: [key] }]);
+  expect((await cluster.root.bundles()).trees).toMatchObject([{ downloads: [`shop:${key}`] }]);
+  expect((await ci.bundleManifest(bundle.digest)).digest).toBe(bundle.digest);
   const large = makeManifest([
     { type: 'file', path: '', size: 1024 ** 3, sha256: key, isExecutable: false },
   ]);
   const send = () =>
-    ci.putTree(
+    ci.putBundle(
       large,
       { selection: buildSelection(large, () => true), chunks: (async function* () {})() },
       {},

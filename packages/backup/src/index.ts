@@ -1,10 +1,10 @@
 export { createBackupEncryption } from './age.ts';
 export { backupFormatVersion } from './manifest.ts';
-export type { BackupManifest, MissingTree } from './manifest.ts';
+export type { BackupManifest, MissingBundle } from './manifest.ts';
 export { packBackup } from './pack.ts';
-export type { TreeToPack } from './pack.ts';
+export type { BundleToPack } from './pack.ts';
 export { checkBackup } from './read.ts';
 export type { CheckedBackup } from './read.ts';
 export { verifySnapshotStream } from './snapshot-check.ts';
-export { restoreTrees, unpackBackup } from './unpack.ts';
+export { restoreBundles, unpackBackup } from './unpack.ts';
 export type { UnpackedBackup } from './unpack.ts';

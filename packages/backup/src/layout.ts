@@ -7,8 +7,8 @@ import type { Digest, FileEntry, Manifest } from '@muster/core/files';
 export const archiveEntryNames = {
   manifest: 'manifest.json',
   snapshot: 'etcd.db',
-  treeManifest: (digest: Digest): string => `files/${digest}/manifest`,
-  treeContents: (digest: Digest): string => `files/${digest}/contents`,
+  bundleManifest: (digest: Digest): string => `files/${digest}/manifest`,
+  bundleContents: (digest: Digest): string => `files/${digest}/contents`,
   sums: 'SHA256SUMS',
 } as const;
 

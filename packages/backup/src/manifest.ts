@@ -17,10 +17,10 @@ export interface BackupManifest {
   /** Set if the etcd member knew of no leader, so that another one may have had newer data. */
   readonly lacksMajority?: true;
   /** The trees that unit files name but the server could not get. Absent if there are none. */
-  readonly missingTrees?: readonly MissingTree[];
+  readonly missingTrees?: readonly MissingBundle[];
 }
 
-export interface MissingTree {
+export interface MissingBundle {
   readonly digest: Digest;
   /** The units that use the tree. Empty if only unused revisions of projects name it. */
   readonly units: readonly string[];

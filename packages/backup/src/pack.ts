@@ -20,10 +20,10 @@ interface BackupContents {
   readonly manifest: BackupManifest;
   /** The snapshot of etcd. `bytes` includes the checksum at its end. */
   readonly snapshot: { readonly bytes: number; readonly chunks: Chunks };
-  readonly trees: Iterable<TreeToPack> | AsyncIterable<TreeToPack>;
+  readonly bundles: Iterable<BundleToPack> | AsyncIterable<BundleToPack>;
 }
 
-export interface TreeToPack {
+export interface BundleToPack {
   readonly manifest: Manifest;
   /** Works like `TreeStore.send`. */
   readonly send: (selection: FileSelection) => AsyncIterable<Uint8Array>;
@@ -43,7 +43,7 @@ export async function* packBackup(
 }
 
 async function* archiveOf(
-  { manifest, snapshot, trees }: BackupContents,
+  { manifest, snapshot, bundles }: BackupContents,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   let sums = '';
@@ -70,14 +70,14 @@ async function* archiveOf(
   yield* small(archiveEntryNames.manifest, Buffer.from(`${JSON.stringify(manifest, null, 2)}\n`));
   yield* file(archiveEntryNames.snapshot, snapshot.bytes, snapshot.chunks);
   const index = new FileOffsetIndex();
-  for await (const tree of trees) {
-    const { digest, encoded } = tree.manifest;
-    yield* small(archiveEntryNames.treeManifest(digest), encoded);
-    const { files, bytes } = index.add(tree.manifest);
+  for await (const bundle of bundles) {
+    const { digest, encoded } = bundle.manifest;
+    yield* small(archiveEntryNames.bundleManifest(digest), encoded);
+    const { files, bytes } = index.add(bundle.manifest);
     const wanted = new Set(files);
-    const selection = buildSelection(tree.manifest, (entry) => wanted.has(entry));
-    const contents = inflate(tree.send(selection), files, signal);
-    yield* file(archiveEntryNames.treeContents(digest), bytes, contents);
+    const selection = buildSelection(bundle.manifest, (entry) => wanted.has(entry));
+    const contents = inflate(bundle.send(selection), files, signal);
+    yield* file(archiveEntryNames.bundleContents(digest), bytes, contents);
   }
   yield* small(archiveEntryNames.sums, Buffer.from(sums));
   yield Buffer.alloc(2 * tarBlockBytes);

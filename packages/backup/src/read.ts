@@ -5,7 +5,7 @@ import { pipeline } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { createGunzip } from 'node:zlib';
 import { InvalidInputError, messageOf, MusterError, tryOrNull } from '@muster/core';
-import { parseManifest, treeLimits } from '@muster/core/files';
+import { parseManifest, bundleLimits } from '@muster/core/files';
 import type { Digest, Manifest } from '@muster/core/files';
 import { Header } from 'tar/header';
 import { decryptBackup, isAgeEncrypted } from './age.ts';
@@ -38,7 +38,7 @@ export interface CheckedBackup {
   /** The SHA-256 of the file as it is stored, in hex. */
   readonly fileHash: string;
   readonly snapshotBytes: number;
-  readonly trees: readonly {
+  readonly bundles: readonly {
     readonly digest: Digest;
     /** The size of the tree's files, including those that it shares with other trees. */
     readonly bytes: number;
@@ -54,7 +54,7 @@ const overheadBytes = { inode: 4096, name: 200 };
 interface PartSink {
   /** Receives the snapshot of etcd. `bytes` is its size, or a lower bound of that. */
   snapshot(chunks: AsyncIterable<Uint8Array>, bytes: number): Promise<void>;
-  tree(manifest: Manifest, contents: AsyncIterable<Uint8Array>, bytes: number): Promise<void>;
+  bundle(manifest: Manifest, contents: AsyncIterable<Uint8Array>, bytes: number): Promise<void>;
 }
 
 /**
@@ -62,7 +62,7 @@ interface PartSink {
  * @throws {InvalidInputError} with what is wrong, and the remedy
  */
 export function checkBackup(options: ReadBackupOptions): Promise<CheckedBackup> {
-  return readBackup(options, { snapshot: drain, tree: (_, contents) => drain(contents) });
+  return readBackup(options, { snapshot: drain, bundle: (_, contents) => drain(contents) });
 }
 
 /** Like `checkBackup`, but the parts go to `sink`. */
@@ -143,7 +143,7 @@ async function readSnapshot(
       `${label} does not end with its checksum, so it is damaged, cut off, or copied from etcd's directory: take a file of "musterctl backup" or "etcdctl snapshot save"`,
     );
   await sink.snapshot(verifySnapshotStream(counted(), mismatch), fileBytes);
-  return { manifest: null, snapshotBytes, trees: [] };
+  return { manifest: null, snapshotBytes, bundles: [] };
 }
 
 async function readArchive(tar: TarReader, sink: PartSink, label: string): Promise<Parts> {
@@ -153,25 +153,25 @@ async function readArchive(tar: TarReader, sink: PartSink, label: string): Promi
   const checked = verifySnapshotStream(snapshot.chunks, () => damaged(label));
   await sink.snapshot(checked, snapshot.bytes);
   const index = new FileOffsetIndex();
-  const trees = [];
+  const bundles = [];
   for (;;) {
     const [, digest] = /^files\/([0-9a-f]{64})\//.exec((await tar.nextName()) ?? '') ?? [];
     if (digest === undefined) break;
-    const stored = await tar.small(archiveEntryNames.treeManifest(digest));
-    const tree = tryOrNull(() => parseManifest(stored, digest));
-    if (tree === null) throw damaged(label);
-    const { chunks, bytes } = await tar.open(archiveEntryNames.treeContents(digest));
-    const added = index.add(tree);
+    const stored = await tar.small(archiveEntryNames.bundleManifest(digest));
+    const bundle = tryOrNull(() => parseManifest(stored, digest));
+    if (bundle === null) throw damaged(label);
+    const { chunks, bytes } = await tar.open(archiveEntryNames.bundleContents(digest));
+    const added = index.add(bundle);
     if (bytes !== added.bytes) throw damaged(label);
-    await sink.tree(tree, chunks, bytes);
-    const { entries, encoded } = tree;
+    await sink.bundle(bundle, chunks, bytes);
+    const { entries, encoded } = bundle;
     const inodes = added.files.length + entries.filter(({ type }) => type !== 'file').length;
     const overhead = inodes * overheadBytes.inode + entries.length * overheadBytes.name;
-    trees.push({ digest, bytes: tree.bytes, diskBytes: bytes + encoded.length + overhead });
+    bundles.push({ digest, bytes: bundle.bytes, diskBytes: bytes + encoded.length + overhead });
   }
   const { sums } = tar;
   if ((await tar.small(archiveEntryNames.sums)).toString() !== sums) throw damaged(label);
-  return { manifest, snapshotBytes: snapshot.bytes, trees };
+  return { manifest, snapshotBytes: snapshot.bytes, bundles };
 }
 
 /** Reads the files of a tar archive, each only under the name that is expected next. */
@@ -200,7 +200,7 @@ class TarReader {
 
   async small(name: string): Promise<Buffer> {
     const { bytes, chunks } = await this.open(name);
-    if (bytes > treeLimits.manifestBytes) throw damaged(this.#label);
+    if (bytes > bundleLimits.manifestBytes) throw damaged(this.#label);
     return buffer(chunks);
   }
 

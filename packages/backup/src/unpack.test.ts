@@ -5,9 +5,9 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import { generateHybridIdentity, generateIdentity, identityToRecipient } from 'age-encryption';
 import { Header } from 'tar/header';
 import { chunksOf, collect, digestAt, noise } from '../../files/src/testing/test-store.ts';
-import { treeOf, useStores } from '../../files/src/testing/test-store.ts';
+import { bundleOf, useStores } from '../../files/src/testing/test-store.ts';
 import { checkBackup, verifySnapshotStream, createBackupEncryption } from './index.ts';
-import { restoreTrees, unpackBackup } from './index.ts';
+import { restoreBundles, unpackBackup } from './index.ts';
 import { fakeSnapshot, writeBackup } from './testing/write-backup.ts';
 
 const stores = useStores();
@@ -16,10 +16,10 @@ const unpack = (identities: string[] = []) =>
   unpackBackup({ path: at('b'), identities, directory: at('out') });
 
 const big = noise('big', 700_000);
-const trees = [
-  treeOf({ big, 'bin/run*': 'run', same: 'run', empty: '', link: '-> big' }),
-  treeOf({ 'big*': big, added: 'new' }),
-  treeOf({ '': 'run' }),
+const bundles = [
+  bundleOf({ big, 'bin/run*': 'run', same: 'run', empty: '', link: '-> big' }),
+  bundleOf({ 'big*': big, added: 'new' }),
+  bundleOf({ '': 'run' }),
 ];
 
 async function expectRefusal(sentence: string, identities: string[] = []): Promise<void> {
@@ -40,7 +40,7 @@ function changeSnapshotHeader(fields: { path: string; size: number }): void {
 }
 
 test('a backup gives its snapshot and its trees back, also twice', async () => {
-  await writeBackup(at('b'), { trees, manifest: { savedAt: 1000 } });
+  await writeBackup(at('b'), { bundles, manifest: { savedAt: 1000 } });
   await unpack();
   const unpacked = await unpack();
   expect(unpacked.manifest).toMatchObject({ savedAt: 1000, parts: ['etcd', 'files'] });
@@ -52,19 +52,19 @@ test('a backup gives its snapshot and its trees back, also twice', async () => {
   expect(readFileSync(unpacked.snapshotPath).equals(fakeSnapshot())).toBe(true);
   expect(statSync(unpacked.snapshotPath).mode & 0o777).toBe(0o600);
   const store = stores.open();
-  await restoreTrees(unpacked, store);
-  await restoreTrees(unpacked, store);
-  for (const { digest } of trees) expect(digestAt(store.pathOf(digest))).toBe(digest);
+  await restoreBundles(unpacked, store);
+  await restoreBundles(unpacked, store);
+  for (const { digest } of bundles) expect(digestAt(store.pathOf(digest))).toBe(digest);
 });
 
 test('a file that several trees have is in the backup once', async () => {
-  await writeBackup(at('b'), { trees });
+  await writeBackup(at('b'), { bundles });
   expect(statSync(at('b')).size).toBeLessThan(big.length * 1.1);
 });
 
 test('the room that the trees need counts a shared file once, and each file as a block', async () => {
-  await writeBackup(at('b'), { trees: [treeOf({ big }), treeOf({ big, a: 'a', b: 'b' })] });
-  const [first, second] = (await unpack()).trees.map(({ diskBytes }) => diskBytes);
+  await writeBackup(at('b'), { bundles: [bundleOf({ big }), bundleOf({ big, a: 'a', b: 'b' })] });
+  const [first, second] = (await unpack()).bundles.map(({ diskBytes }) => diskBytes);
   expect(first).toBeGreaterThanOrEqual(big.length);
   expect(second).toBeLessThan(50_000);
   expect(second).toBeGreaterThan(2 * 4096);
@@ -74,7 +74,7 @@ test('a plain snapshot is taken, also with gzip', async () => {
   for (const bytes of [fakeSnapshot(600_000), gzipSync(fakeSnapshot(600_000))]) {
     writeFileSync(at('b'), bytes);
     const unpacked = await unpack();
-    expect(unpacked).toMatchObject({ manifest: null, trees: [], snapshotBytes: 600_032 });
+    expect(unpacked).toMatchObject({ manifest: null, bundles: [], snapshotBytes: 600_032 });
     expect(readFileSync(unpacked.snapshotPath).equals(fakeSnapshot(600_000))).toBe(true);
   }
 });
@@ -109,7 +109,7 @@ test('a file that cannot be read is refused', async () => {
 });
 
 test('a backup that is cut off anywhere is refused', async () => {
-  await writeBackup(at('b'), { trees: trees.slice(2) });
+  await writeBackup(at('b'), { bundles: bundles.slice(2) });
   const whole = readFileSync(at('b'));
   const tar = gunzipSync(whole);
   const cut = [
@@ -127,7 +127,7 @@ test('a backup that is cut off anywhere is refused', async () => {
 test.each(['/muster', 'muster tree', 'only in the contents'])(
   'a changed byte in "%s" is found, although gzip has no complaint',
   async (text) => {
-    await writeBackup(at('b'), { trees: [treeOf({ a: 'only in the contents' })] });
+    await writeBackup(at('b'), { bundles: [bundleOf({ a: 'only in the contents' })] });
     changeArchive((tar) => tar.fill('X', tar.indexOf(text), tar.indexOf(text) + 1));
     await expectRefusal('is damaged');
   },
@@ -157,7 +157,7 @@ test('a part that does not fit on the disk is refused before it is written', asy
 });
 
 test('an abort ends the unpacking, and leaves nothing', async () => {
-  await writeBackup(at('b'), { trees });
+  await writeBackup(at('b'), { bundles });
   const abort = new AbortController();
   const onProgress = (bytes: number): void => {
     if (bytes > 400_000) abort.abort(new Error('enough'));
@@ -171,12 +171,14 @@ describe('an encrypted backup', () => {
   let key = '';
   beforeEach(async () => {
     key = await generateIdentity();
-    await writeBackup(at('b'), { trees, recipients: [await identityToRecipient(key)] });
+    await writeBackup(at('b'), { bundles, recipients: [await identityToRecipient(key)] });
   });
 
   test.each(['\r\n', '\r'])('opens with a key file whose lines end with %j', async (end) => {
     const unpacked = await unpack([await generateIdentity(), `# created: today${end}${key}${end}`]);
-    expect(unpacked.trees.map(({ digest }) => digest)).toEqual(trees.map(({ digest }) => digest));
+    expect(unpacked.bundles.map(({ digest }) => digest)).toEqual(
+      bundles.map(({ digest }) => digest),
+    );
   });
 
   test('is made for a recipient that was read from a file of Windows', async () => {

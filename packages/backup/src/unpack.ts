@@ -3,7 +3,12 @@ import { mkdir, readFile, rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorCodeOf, formatBytes } from '@muster/core';
 import { FilesNoSpaceError, parseManifest, selectedFiles } from '@muster/core/files';
-import type { FileEntry, TreeContentStream, FileSelection, TreeStore } from '@muster/core/files';
+import type {
+  FileEntry,
+  BundleContentStream,
+  FileSelection,
+  BundleStore,
+} from '@muster/core/files';
 import { gzipFileStream } from '@muster/files';
 import { FileOffsetIndex } from './layout.ts';
 import { readBackup } from './read.ts';
@@ -18,7 +23,7 @@ export interface UnpackedBackup extends CheckedBackup {
   /** The snapshot of etcd, with its checksum at the end. */
   readonly snapshotPath: string;
   /** Has the file `contents`, and each tree's manifest in a file named by its index in `trees`. */
-  readonly treesDirectory: string;
+  readonly bundlesDirectory: string;
 }
 
 /** Unpacking leaves this much free, because an etcd may be running on the same disk. */
@@ -34,10 +39,10 @@ const pieceBytes = 256 * 1024;
 export async function unpackBackup(options: UnpackOptions): Promise<UnpackedBackup> {
   const { directory } = options;
   const snapshotPath = join(directory, 'etcd.db');
-  const treesDirectory = join(directory, 'trees');
+  const bundlesDirectory = join(directory, 'trees');
   const clear = async (): Promise<void> => {
     await rm(snapshotPath, { force: true });
-    await rm(treesDirectory, { force: true, recursive: true });
+    await rm(bundlesDirectory, { force: true, recursive: true });
   };
   const noSpace = (amount: string): Error =>
     new FilesNoSpaceError(
@@ -56,15 +61,15 @@ export async function unpackBackup(options: UnpackOptions): Promise<UnpackedBack
   let position = 0;
   try {
     await clear();
-    await mkdir(treesDirectory, { recursive: true, mode: 0o700 });
+    await mkdir(bundlesDirectory, { recursive: true, mode: 0o700 });
     const checked = await readBackup(options, {
       snapshot: (chunks, bytes) => append(snapshotPath, chunks, bytes),
-      tree: async ({ encoded }, contents, bytes) => {
-        await append(join(treesDirectory, String(position++)), encoded, encoded.length);
-        await append(join(treesDirectory, 'contents'), contents, bytes);
+      bundle: async ({ encoded }, contents, bytes) => {
+        await append(join(bundlesDirectory, String(position++)), encoded, encoded.length);
+        await append(join(bundlesDirectory, 'contents'), contents, bytes);
       },
     });
-    return { ...checked, snapshotPath, treesDirectory };
+    return { ...checked, snapshotPath, bundlesDirectory };
   } catch (error) {
     await clear();
     throw ['ENOSPC', 'EDQUOT'].includes(errorCodeOf(error)) ? noSpace('some space') : error;
@@ -75,13 +80,13 @@ export async function unpackBackup(options: UnpackOptions): Promise<UnpackedBack
  * Adds the trees of a backup to a store. Those that it has already are left as they are.
  * @throws {FilesNoSpaceError}
  */
-export async function restoreTrees(
-  { trees, treesDirectory }: Pick<UnpackedBackup, 'trees' | 'treesDirectory'>,
-  store: TreeStore,
+export async function restoreBundles(
+  { bundles, bundlesDirectory }: Pick<UnpackedBackup, 'bundles' | 'bundlesDirectory'>,
+  store: BundleStore,
 ): Promise<void> {
-  if (trees.length === 0) return;
+  if (bundles.length === 0) return;
   const index = new FileOffsetIndex();
-  const contents = openSync(join(treesDirectory, 'contents'), 'r');
+  const contents = openSync(join(bundlesDirectory, 'contents'), 'r');
   function* read(file: FileEntry): Generator<Uint8Array> {
     for (let done = 0; done < file.size; done += pieceBytes) {
       const piece = Buffer.allocUnsafe(Math.min(pieceBytes, file.size - done));
@@ -89,11 +94,11 @@ export async function restoreTrees(
     }
   }
   try {
-    for (const [position, { digest }] of trees.entries()) {
-      const encoded = await readFile(join(treesDirectory, String(position)));
+    for (const [position, { digest }] of bundles.entries()) {
+      const encoded = await readFile(join(bundlesDirectory, String(position)));
       const manifest = parseManifest(encoded, digest);
       index.add(manifest);
-      const open = (selection: FileSelection): Promise<TreeContentStream> =>
+      const open = (selection: FileSelection): Promise<BundleContentStream> =>
         Promise.resolve({
           selection,
           chunks: gzipFileStream(selectedFiles(manifest, selection), read),

@@ -62,7 +62,7 @@ test('a deployer logs in and applies, and an admin can act as one', async () => 
   const { out } = await run(await invite('deployer ci --project shop'));
   expect(out).toContain('as ci (deployer of shop)');
   expect((await asRoot('certificate list')).out).toMatch(/^ci +deployer of shop .* valid$/m);
-  await cluster.keepers.pick(firstId);
+  await cluster.bundleReplicas.pick(firstId);
   mkdirSync(`${cli.dir}/units/dist`, { recursive: true });
   writeFileSync(`${cli.dir}/units/dist/web`, 'program');
   writeFileSync(

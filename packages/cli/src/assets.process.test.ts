@@ -25,7 +25,7 @@ const ending = (status: number, text: string): object => ({
 });
 
 beforeEach(async () => {
-  await current().keepers.pick(m1);
+  await current().bundleReplicas.pick(m1);
   writeFiles(current().dir, {
     'units/muster.yaml': 'project: shop\nunits:\n  shop-web@: 2\n',
     'units/shop-web@.service': withAssets,
@@ -33,7 +33,7 @@ beforeEach(async () => {
 });
 
 async function stored() {
-  await current().keepers.seen();
+  await current().bundleReplicas.seen();
   const snapshot = (await current().cluster.units.cluster()).snapshot();
   const project = snapshot.projects.get('shop');
   if (project === undefined) throw new Error('there is no project');
@@ -47,7 +47,7 @@ async function stored() {
 /** Returns the files that the units of the current revision get. */
 async function files(): Promise<string[]> {
   const { digest } = await stored();
-  const manifest = await current().keepers.storeOf(m1).manifest(digest);
+  const manifest = await current().bundleReplicas.storeOf(m1).manifest(digest);
   return manifest?.entries.flatMap((entry) => (entry.type === 'file' ? entry.path : [])) ?? [];
 }
 
@@ -123,14 +123,14 @@ test('a lost bundle is built again, and a lost earlier version is left out with 
   const first = await stored();
   await deploy('b');
   const { digest } = await stored();
-  await current().keepers.lose(digest);
+  await current().bundleReplicas.lose(digest);
   const plan = JSON.parse((await run('plan units -o json')).out);
   expect(plan).toMatchObject({ rebuildsLostFiles: true });
   await run(apply);
   expect(await stored()).toMatchObject({ digest, project: { revision: 2 } });
   expect(await files()).toEqual(['b', ...scripts('ab')]);
-  await current().keepers.lose(digest);
-  await current().keepers.lose(first.digest);
+  await current().bundleReplicas.lose(digest);
+  await current().bundleReplicas.lose(first.digest);
   expect(await run(apply)).toMatchObject(ending(0, '/srv/site/static lacks its assets'));
   expect(await files()).toEqual(['b', ...scripts('b')]);
 });
@@ -159,7 +159,7 @@ test('an undo goes ahead if its bundle cannot be built', async () => {
   await deploy('a');
   const first = await stored();
   await deploy('b');
-  await current().keepers.lose(first.digest);
+  await current().bundleReplicas.lose(first.digest);
   expect(await run('rollout undo --no-block shop')).toMatchObject(
     ending(0, 'the assets of the undone version are not kept'),
   );

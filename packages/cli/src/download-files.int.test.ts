@@ -8,7 +8,7 @@ import { createServer } from 'node:https';
 import type { Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import path from 'node:path';
-import { treesNamedIn } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files';
 import { makeTls } from '../../api/src/testing/make-tls.ts';
 import { ApiProxy } from './testing/api-proxy.ts';
 import { m1, simple, useCliCluster } from './testing/cli-cluster.ts';
@@ -24,7 +24,7 @@ const at = (name: string): string => path.join(current().dir, name);
 const write = (files: Files): void => writeFiles(current().dir, files);
 const run = (line: string, more: Record<string, string> = {}) =>
   current().run('musterctl', line.split(' '), { ...env, ...more });
-const stored = () => current().keepers.storeOf(m1);
+const stored = () => current().bundleReplicas.storeOf(m1);
 const ending = (status: number, text: string): object => ({
   status,
   err: expect.stringContaining(text),
@@ -32,7 +32,7 @@ const ending = (status: number, text: string): object => ({
 const printing = (text: string): object => ({ status: 0, out: expect.stringContaining(text) });
 
 beforeEach(async () => {
-  await current().keepers.pick(m1);
+  await current().bundleReplicas.pick(m1);
   mkdirSync(at('tmp'));
   const { dir, socket } = current();
   env = { MUSTER_ENDPOINT: socket, HOME: dir, TMPDIR: at('tmp'), CURL_CA_BUNDLE: at('web.ca') };
@@ -61,7 +61,7 @@ describe('a URL', () => {
   });
 
   async function manifestOf(unit: string) {
-    const [digest = ''] = treesNamedIn((await run(`cat ${unit}`)).out);
+    const [digest = ''] = bundlesNamedIn((await run(`cat ${unit}`)).out);
     const manifest = await stored().manifest(digest);
     if (manifest === null) throw new Error(`the keeper lacks the tree of ${unit}`);
     return manifest;
@@ -91,7 +91,7 @@ describe('a URL', () => {
     name('/signed-anew', archive, ',unpack=shop-1');
     expect(await run(submit)).toMatchObject({ status: 0 });
     expect(requests).toEqual(['/shop.tgz?token=[a-z]']);
-    await current().keepers.lose(digest);
+    await current().bundleReplicas.lose(digest);
     await run(submit);
     expect([requests.length, await stored().list()]).toEqual([2, [digest]]);
   });
@@ -223,7 +223,7 @@ describe('in a repository', () => {
     expect((await sync()).out).toMatch(/1K to send\nSent 1K\./);
     expect((await sync()).out).toMatch(/^Nothing new/);
     const { digest } = (await readSource(current().dir, 'repo/dist')).manifest;
-    await current().keepers.lose(digest);
+    await current().bundleReplicas.lose(digest);
     expect((await sync()).out).toMatch(/The files are on 1 machine\.\nNothing new/);
     expect(await stored().list()).toContain(digest);
   });

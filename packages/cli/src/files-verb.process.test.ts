@@ -1,5 +1,5 @@
 import { createKeyBuilder } from '../../registry/src/records/keys.ts';
-import { encodeKeepers, encodeTree } from '../../registry/src/records/tree-codec.ts';
+import { encodeBundleReplicas, encodeBundle } from '../../registry/src/records/tree-codec.ts';
 import { encodeUnit } from '../../registry/src/records/codec.ts';
 import { hashUnitFile, parseUnitFile } from '@muster/core';
 import { m1, m2, simple, useCliCluster } from './testing/cli-cluster.ts';
@@ -21,10 +21,10 @@ test('files lists the trees that units use first', async () => {
   } as const;
   store.put(keys.file(hash), file);
   store.put(keys.unit('web@.service'), encodeUnit(unit, 'nonce'));
-  store.put(keys.keepers, encodeKeepers({ machines: [m1, m2] }, 'nonce'));
+  store.put(keys.keepers, encodeBundleReplicas({ machines: [m1, m2] }, 'nonce'));
   for (const digest of [old, shop]) {
-    const tree = { bytes: 31 * 1024 ** 2, files: 214, isSafe: true, downloads: [] };
-    store.put(keys.tree(digest), encodeTree(tree, 'nonce'));
+    const bundle = { bytes: 31 * 1024 ** 2, files: 214, isSafe: true, downloads: [] };
+    store.put(keys.tree(digest), encodeBundle(bundle, 'nonce'));
     store.put(keys.copy(m1, digest), '{}');
   }
   store.put(keys.copy(m2, shop), '{}');

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { chmodSync, rmSync } from 'node:fs';
 import path from 'node:path';
-import { treesNamedIn } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files';
 import { ApiProxy } from './testing/api-proxy.ts';
 import { m1, simple, useCliCluster } from './testing/cli-cluster.ts';
 import { readSource } from './testing/read-source.ts';
@@ -21,8 +21,8 @@ const write = (files: Files): void => writeFiles(current().dir, files);
 const remove = (name: string): void => rmSync(path.join(current().dir, name), { recursive: true });
 const digestOf = async (source: string): Promise<string> =>
   (await readSource(current().dir, source)).manifest.digest;
-const treesOf = async (unit: string): Promise<string[]> =>
-  treesNamedIn((await run(`cat ${unit}`)).out);
+const bundlesOf = async (unit: string): Promise<string[]> =>
+  bundlesNamedIn((await run(`cat ${unit}`)).out);
 const ending = (status: number, text: string): object => ({
   status,
   err: expect.stringContaining(text),
@@ -31,7 +31,7 @@ const printing = (text: string): object => ({ status: 0, out: expect.stringConta
 
 beforeEach(async () => {
   proxy = await ApiProxy.open(current());
-  await current().keepers.pick(m1);
+  await current().bundleReplicas.pick(m1);
   write({
     'units/muster.yaml': 'project: shop\n',
     'units/web.service': web,
@@ -46,7 +46,7 @@ test('files are sent after consent, once, and then only those that changed', asy
   const before = store.revision;
   expect(await run('plan units')).toMatchObject(printing('; 3K to send'));
   expect(await run('apply units')).toMatchObject(ending(2, 'say --yes'));
-  expect([store.revision, await current().keepers.storeOf(m1).list()]).toEqual([before, []]);
+  expect([store.revision, await current().bundleReplicas.storeOf(m1).list()]).toEqual([before, []]);
   expect(await run(apply)).toMatchObject(printing('\nSent 3K. The files are on 1 machine.\n'));
   expect(await run(apply)).toMatchObject(printing('Nothing to do.'));
   expect(proxy.calls).not.toContain(upload);
@@ -69,8 +69,8 @@ test('files that go missing after the plan are sent too', async () => {
   proxy.before = async (call) => {
     if (call !== upload) return;
     proxy.before = () => {};
-    await current().keepers.lose(first);
-    await current().keepers.storeOf(m1).prune(0);
+    await current().bundleReplicas.lose(first);
+    await current().bundleReplicas.storeOf(m1).prune(0);
   };
   expect((await run(apply)).out).toMatch(/; 1K to send\nSent 3K\./);
 });
@@ -127,19 +127,19 @@ test('a plan shows no line of a file that git ignores, and with --no-diff no con
 
 test("the Finder's files change no unit, even if an earlier version has stored them", async () => {
   await run('submit units');
-  const plain = await treesOf('web.service');
+  const plain = await bundlesOf('web.service');
   write({ 'dist/.DS_Store': 'one', 'dist/._web': 'one' });
   await run('submit --replace units');
-  expect(await treesOf('web.service')).toEqual(plain);
+  expect(await bundlesOf('web.service')).toEqual(plain);
   // An earlier version has sent them without being asked.
   write({ 'dist/.musterignore': '.musterignore\n!.DS_Store\n' });
   await run('submit --replace units');
-  const earlier = await treesOf('web.service');
+  const earlier = await bundlesOf('web.service');
   expect(earlier).not.toEqual(plain);
   remove('dist/.musterignore');
   write({ 'dist/.DS_Store': 'two' });
   expect(await run('submit --replace units')).toMatchObject({ status: 0 });
-  expect(await treesOf('web.service')).toEqual(earlier);
+  expect(await bundlesOf('web.service')).toEqual(earlier);
 });
 
 test('a program that cannot run, and a key of age, get a warning', async () => {
@@ -160,7 +160,7 @@ test('the plan of an undo says that its files are lost', async () => {
   const first = await digestOf('dist');
   write({ 'dist/web': 'bad' });
   await run(apply);
-  await current().keepers.lose(first);
+  await current().bundleReplicas.lose(first);
   expect((await run('rollout undo --yes --no-block shop 1')).err).toContain(
     'warning: web.service: no machine has the files for /opt/shop',
   );
@@ -187,26 +187,26 @@ test('start treats other files like another text, and sends nothing for a refusa
   expect(proxy.calls).not.toContain(upload);
   const { out } = await run('start --replace -o json units/web.service');
   expect(JSON.parse(out)).toMatchObject({ unit: 'web.service' });
-  expect(await treesOf('web')).toEqual([await digestOf('dist')]);
+  expect(await bundlesOf('web')).toEqual([await digestOf('dist')]);
 });
 
 test.each([apply, 'submit units/web.service'])('`%s` sends lost files again', async (line) => {
   await run(line);
   const digest = await digestOf('dist');
-  await current().keepers.lose(digest);
+  await current().bundleReplicas.lose(digest);
   expect(await run(line)).toMatchObject(printing('The files are on 1 machine.'));
-  expect(await current().keepers.storeOf(m1).list()).toEqual([digest]);
+  expect(await current().bundleReplicas.storeOf(m1).list()).toEqual([digest]);
 });
 
 test('lost files are sent again although their keeper has not noticed the loss', async () => {
   await run(apply);
-  const { keepers, cluster } = current();
+  const { bundleReplicas, cluster } = current();
   const digest = await digestOf('dist');
-  await keepers.lose(digest);
+  await bundleReplicas.lose(digest);
   cluster.store.put(`/muster/copy/${m1}/${digest}`, '{}');
-  await keepers.seen();
+  await bundleReplicas.seen();
   expect(await run(apply)).toMatchObject(printing('Sent 3K.'));
-  expect(await keepers.storeOf(m1).list()).toEqual([digest]);
+  expect(await bundleReplicas.storeOf(m1).list()).toEqual([digest]);
 });
 
 test.each([
@@ -216,7 +216,7 @@ test.each([
   proxy.before = async (seen) => {
     if (seen !== call) return;
     proxy.before = () => {};
-    await current().keepers.collect(await digestOf('dist'));
+    await current().bundleReplicas.collect(await digestOf('dist'));
   };
   expect(await run(line)).toMatchObject({ status: 0 });
   expect(proxy.calls.filter((each) => each === upload || each === call)).toEqual([
@@ -263,8 +263,8 @@ test('each line is relative to its own file, in layers, drop-ins and templates',
   expect(await run('submit units prod')).toMatchObject({ status: 0 });
   expect(proxy.calls.filter((call) => call === upload)).toHaveLength(4);
   const digests = (...sources: string[]) => Promise.all(sources.map(digestOf));
-  expect(await treesOf('web@1')).toEqual(await digests('dist', 'units/shop.yaml'));
-  expect(await treesOf('web@2')).toEqual(
+  expect(await bundlesOf('web@1')).toEqual(await digests('dist', 'units/shop.yaml'));
+  expect(await bundlesOf('web@2')).toEqual(
     await digests('dist', 'prod/web@2.service.d/shop.yaml', 'common/b.env'),
   );
 });
@@ -292,8 +292,8 @@ test.each(['plan units', apply, 'start units/web.service', 'load units', 'verify
 test('a tree gets the mount points that lie in it', async () => {
   write({ 'units/web.service': `${web}Files=conf:/opt/shop/etc/conf\n`, 'units/conf': 'a' });
   await run('submit units/web.service');
-  const [digest = ''] = await treesOf('web');
-  const manifest = await current().keepers.storeOf(m1).manifest(digest);
+  const [digest = ''] = await bundlesOf('web');
+  const manifest = await current().bundleReplicas.storeOf(m1).manifest(digest);
   expect(manifest?.entries.map((each) => `${each.type} ${each.path}`)).toEqual([
     'folder ',
     'folder etc',
@@ -320,8 +320,8 @@ test('the output of cat can be used again, and never hides a changed source', as
   expect((await run('cat copy')).out).toBe(text);
   write({ 'dist/web': 'new' });
   await run('submit --replace units/web.service');
-  expect(await treesOf('web')).toEqual([await digestOf('dist')]);
-  await current().keepers.lose(first);
+  expect(await bundlesOf('web')).toEqual([await digestOf('dist')]);
+  await current().bundleReplicas.lose(first);
   expect(await run('submit far/away/late.service')).toMatchObject(
     ending(1, 'the cluster does not have the tree'),
   );
@@ -332,9 +332,9 @@ test('the output of cat can be used again, and never hides a changed source', as
 test('such a text also works if a machine has its tree, but a restore has lost the record', async () => {
   await run('submit units/web.service');
   write({ 'far/away/kept.service': (await run('cat web')).out });
-  const { cluster, keepers } = current();
+  const { cluster, bundleReplicas } = current();
   const digest = await digestOf('dist');
-  await keepers.collect(digest);
+  await bundleReplicas.collect(digest);
   expect((await run('submit far/away/kept.service')).status).toBe(0);
   expect(cluster.store.value(`/muster/tree/${digest}`)).not.toBeNull();
 });
@@ -345,10 +345,10 @@ describe('a plain service with a relative EnvironmentFile=', () => {
 
   test('works as before without that file, unless it has been getting it', async () => {
     expect(await run(submit)).toMatchObject(ending(0, 'a.service:3: a.env does not exist, so'));
-    expect(await treesOf('a')).toEqual([]);
+    expect(await bundlesOf('a')).toEqual([]);
     write({ 'a.env': 'A=1' });
     await run(submit);
-    expect(await treesOf('a')).toEqual([await digestOf('a.env')]);
+    expect(await bundlesOf('a')).toEqual([await digestOf('a.env')]);
     remove('a.env');
     expect(await run(submit)).toMatchObject(ending(1, 'a.service:3: a.env does not exist ('));
   });
@@ -373,7 +373,7 @@ describe('a plain service with a relative EnvironmentFile=', () => {
   test('may lack an optional one beside other sources', async () => {
     write({ 'units/web.service': `${web}[Service]\nEnvironmentFile=-./local.env\n`, empty: '' });
     await run('submit units/web.service');
-    expect(await treesOf('web')).toEqual([await digestOf('dist'), await digestOf('empty')]);
+    expect(await bundlesOf('web')).toEqual([await digestOf('dist'), await digestOf('empty')]);
   });
 
   test('works with an older musterd, which is refused for Files=', async () => {

@@ -46,7 +46,7 @@ import { remoteExecClient } from './run-client.ts';
 import { restoreNoticeClient } from './store-client.ts';
 import { createTransport, getViaLocalSocket, sendRequest } from './transport.ts';
 import type { ApiClientOptions, HttpRequestSpec, TransportOptions } from './transport.ts';
-import { treeClient } from './tree-client.ts';
+import { bundleClient } from './tree-client.ts';
 
 export interface JournalOptions {
   /** How many of the last lines to return. Null returns all of them. */
@@ -120,14 +120,14 @@ function clientOver(
   };
   const unitPath = (name: string): string => `/v1/units/${encodeURIComponent(name)}`;
   const calls = { json, longPoll };
-  const trees = treeClient(calls, transport, { timeoutMs, isPeer });
+  const bundles = bundleClient(calls, transport, { timeoutMs, isPeer });
   return {
     ...tokenAndCertClient(calls),
     ...discoveryClient(calls),
     ...machineAdminClient(calls),
-    ...projectClient(calls, trees.trees),
+    ...projectClient(calls, bundles.bundles),
     ...restoreHoldClient(calls),
-    ...trees,
+    ...bundles,
     ...remoteExecClient(calls, transport, timeoutMs),
     ...restoreNoticeClient(transport),
 
@@ -193,7 +193,7 @@ function clientOver(
       sendWithStopKeyFallback(requests, (units) => {
         const write = (guard: object) =>
           json<UnitsWrittenBody>('POST', '/v1/units', { units, ...guard });
-        return sendRequiringSupport(units, write, calls, trees.trees);
+        return sendRequiringSupport(units, write, calls, bundles.bundles);
       }),
     destroyUnits: (names: readonly string[]) =>
       json<UnitsDestroyedBody>('POST', '/v1/units/destroy', { names }),

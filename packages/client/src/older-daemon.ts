@@ -1,4 +1,4 @@
-import { mayHaveTrees } from '@muster/core/files';
+import { mayHaveBundles } from '@muster/core/files';
 import type { UnitWriteRequest, VersionBody } from '@muster/protocol';
 import { ApiError } from './api-error.ts';
 import type { RequestFunctions } from './calls.ts';
@@ -35,7 +35,7 @@ export async function sendRequiringSupport<T>(
   { json }: Pick<RequestFunctions, 'json'>,
   assertKnowsFiles: () => Promise<unknown>,
 ): Promise<T> {
-  const bringsFiles = units.some(({ file = '' }) => mayHaveTrees(file));
+  const bringsFiles = units.some(({ file = '' }) => mayHaveBundles(file));
   const hasAccessRules = units.some(({ file = '' }) => /^[ \t]*Route(Auth|Allow)\s*=/m.test(file));
   try {
     return await send({

@@ -1,12 +1,12 @@
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import { InvalidInputError } from '@muster/core';
-import { parseManifest, selectedFiles, treeLimits } from '@muster/core/files';
-import type { Digest, TreeContentStream, Manifest, FileSelection } from '@muster/core/files';
+import { parseManifest, selectedFiles, bundleLimits } from '@muster/core/files';
+import type { Digest, BundleContentStream, Manifest, FileSelection } from '@muster/core/files';
 import { collectBody } from './read-response.ts';
 
 /** A manifest is text, half of it hex digits, so gzip always makes a large one smaller. */
-export const maxGzippedManifestBytes = treeLimits.manifestBytes;
+export const maxGzippedManifestBytes = bundleLimits.manifestBytes;
 
 /** The size limit for a file selection or a JSON response, which is more than either needs. */
 const maxShortBytes = 1024 * 1024;
@@ -23,7 +23,7 @@ export function gzipManifest(manifest: Manifest): Promise<Uint8Array> {
 
 /** @throws {InvalidInputError} unless the bytes are a valid manifest with this digest */
 export async function gunzipManifest(bytes: Uint8Array, digest: Digest): Promise<Manifest> {
-  const options = { maxOutputLength: treeLimits.manifestBytes, chunkSize: 256 * 1024 };
+  const options = { maxOutputLength: bundleLimits.manifestBytes, chunkSize: 256 * 1024 };
   const encoded = await promisify(gunzip)(bytes, options).catch((cause: unknown) => {
     throw new InvalidInputError('the manifest is not in gzip, or is larger than 64M', { cause });
   });
@@ -47,9 +47,9 @@ export async function readFileSelection(
   return selection;
 }
 
-export async function* encodeTreeUpload(
+export async function* encodeBundleUpload(
   manifest: Uint8Array,
-  files: TreeContentStream,
+  files: BundleContentStream,
 ): AsyncGenerator<Uint8Array> {
   const length = Buffer.alloc(4);
   length.writeUInt32BE(manifest.length);

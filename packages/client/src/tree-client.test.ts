@@ -42,6 +42,6 @@ test.each([
 });
 
 test('an older musterd does not seem to have no trees', async () => {
-  await expect(client.tree('0'.repeat(64))).rejects.toMatchObject(tooOld);
-  await expect(client.treeManifest('0'.repeat(64))).rejects.toMatchObject(tooOld);
+  await expect(client.bundle('0'.repeat(64))).rejects.toMatchObject(tooOld);
+  await expect(client.bundleManifest('0'.repeat(64))).rejects.toMatchObject(tooOld);
 });

@@ -1,11 +1,11 @@
-import type { Digest, TreeContentStream, Manifest, FileSelection } from '@muster/core/files';
-import type { TreeBody, TreesBody, TreeStoredBody } from '@muster/protocol';
+import type { Digest, BundleContentStream, Manifest, FileSelection } from '@muster/core/files';
+import type { BundleBody, BundlesBody, BundleStoredBody } from '@muster/protocol';
 import { ApiError, nullOnErrorCode } from './api-error.ts';
 import type { RequestFunctions } from './calls.ts';
 import { parseJsonResponse, streamResponseBody } from './read-response.ts';
 import type { HttpRequestSpec, TransportOptions } from './transport.ts';
 
-export interface TreeUploadOptions {
+export interface BundleUploadOptions {
   /** The `downloadKey` of each URL from which the tree was downloaded. */
   readonly downloads?: readonly string[];
   readonly signal?: AbortSignal | undefined;
@@ -18,7 +18,7 @@ const bodies = () => import('./tree-bodies.ts');
  * The part of `ApiClient` about the files that travel with units. If musterd is too old for them,
  * each method throws an {ApiError} with the code `older-version`.
  */
-export function treeClient(
+export function bundleClient(
   { json }: RequestFunctions,
   transport: TransportOptions,
   { timeoutMs, isPeer }: { readonly timeoutMs: number; readonly isPeer: boolean },
@@ -43,17 +43,17 @@ export function treeClient(
     return `/v1/trees/${digest}${rest}${query.length > 0 ? '?' : ''}${query.join('&')}`;
   };
   return {
-    trees: () => json<TreesBody>('GET', '/v1/trees').catch(explainAge),
+    bundles: () => json<BundlesBody>('GET', '/v1/trees').catch(explainAge),
     /** Returns the record of a tree and the machines that have it, or null if it is unknown. */
-    tree: (digest: Digest, signal?: AbortSignal) =>
-      json<TreeBody>('GET', `/v1/trees/${digest}`, undefined, signal)
+    bundle: (digest: Digest, signal?: AbortSignal) =>
+      json<BundleBody>('GET', `/v1/trees/${digest}`, undefined, signal)
         .catch(nullOnErrorCode('not-found'))
         .catch(explainAge),
     /**
      * @throws {ApiError} `not-found` if no machine that was asked has the tree
      * @throws {InvalidInputError} if the answer is not that manifest
      */
-    treeManifest: async (digest: Digest, signal?: AbortSignal): Promise<Manifest> => {
+    bundleManifest: async (digest: Digest, signal?: AbortSignal): Promise<Manifest> => {
       const answer = stream({ method: 'GET', path: pathOf(digest, '/manifest'), signal });
       return (await bodies()).readManifest(answer, digest);
     },
@@ -69,23 +69,23 @@ export function treeClient(
      * @throws {ApiError} `tree-missing` if other files are missing by now: call `missingFiles`
      *   again
      */
-    putTree: async (
+    putBundle: async (
       manifest: Manifest,
-      files: TreeContentStream,
-      options: TreeUploadOptions = {},
+      files: BundleContentStream,
+      options: BundleUploadOptions = {},
     ) => {
       const { downloads, signal } = options;
       const path = pathOf(manifest.digest, '', downloads);
-      const { collectLimitedBody, gzipManifest, encodeTreeUpload } = await bodies();
-      const upload = encodeTreeUpload(await gzipManifest(manifest), files);
+      const { collectLimitedBody, gzipManifest, encodeBundleUpload } = await bodies();
+      const upload = encodeBundleUpload(await gzipManifest(manifest), files);
       const answer = await collectLimitedBody(stream({ method: 'PUT', path, upload, signal }));
-      return parseJsonResponse<TreeStoredBody>(transport, answer.toString());
+      return parseJsonResponse<BundleStoredBody>(transport, answer.toString());
     },
     /**
      * Yields the chunks of a `TreeContentStream`, which the caller has to check. The first read sends the request.
      * @throws {ApiError} `busy` if the machine sends enough streams already; `not-found`
      */
-    readTree: (digest: Digest, selection: FileSelection, signal?: AbortSignal) =>
+    readBundle: (digest: Digest, selection: FileSelection, signal?: AbortSignal) =>
       stream({ method: 'POST', path: pathOf(digest, '/read'), upload: [selection], signal }),
   };
 }

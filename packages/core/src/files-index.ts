@@ -6,20 +6,20 @@ export { hostPathsInUnitFile } from './files/host-paths.ts';
 export {
   comparePaths,
   isDigest,
-  symlinkLeavesTree,
+  symlinkLeavesBundle,
   makeManifest,
   parseManifest,
-  treeLimits,
+  bundleLimits,
 } from './files/manifest.ts';
 export type { FileEntry, Manifest, ManifestEntry } from './files/manifest.ts';
 export {
   indexEntriesByPath,
-  entryKindInTree,
+  entryKindInBundle,
   missingMountPoints,
   mountPointsToAdd,
-  resolvePathInTree,
+  resolvePathInBundle,
 } from './files/mount-points.ts';
-export type { TreeEntriesByPath } from './files/mount-points.ts';
+export type { BundleEntriesByPath } from './files/mount-points.ts';
 export { mountLayoutOf, optionLineAt, enclosingMount } from './files/mounts.ts';
 export type { MountLayout } from './files/mounts.ts';
 export {
@@ -37,47 +37,47 @@ export type { FileSource } from './files/sources.ts';
 export {
   sourcesWithDigests,
   xFilesSectionName,
-  isTreeOption,
-  mayHaveTrees,
-  treeDigestsBySource,
-  readTreeLine,
+  isBundleOption,
+  mayHaveBundles,
+  bundleDigestsBySource,
+  readBundleLine,
   sourcesForArchitecture,
-  treeLineFor,
-  treesNamedIn,
-  recordedTreeDigest,
-  withMergedTrees,
-  withOwnTrees,
+  bundleLineFor,
+  bundlesNamedIn,
+  recordedBundleDigest,
+  withMergedBundles,
+  withOwnBundles,
 } from './files/tree-lines.ts';
 export type { SourceWithDigest } from './files/tree-lines.ts';
 export {
   needsHostsFile,
-  addTreeMounts,
-  treeImageRepository,
+  addBundleMounts,
+  bundleImageRepository,
   withSharedSelinuxLabel,
 } from './files/tree-mounts.ts';
-export type { ImageInTree } from './files/tree-mounts.ts';
+export type { ImageInBundle } from './files/tree-mounts.ts';
 export type {
-  TreeReplicaRegistry,
-  ClusterTreeRecords,
-  TreeSourceMachine,
+  BundleCopyRegistry,
+  ClusterBundleRecords,
+  BundleSourceMachine,
 } from './interfaces/copy-registry.ts';
-export type { TreeRegistry } from './interfaces/tree-registry.ts';
+export type { BundleRegistry } from './interfaces/tree-registry.ts';
 export type {
-  AddTreeOptions,
-  TreeContentStream,
-  TreeStore,
-  TreeProvider,
-  TreeMountHost,
+  AddBundleOptions,
+  BundleContentStream,
+  BundleStore,
+  BundleProvider,
+  BundleMountHost,
 } from './interfaces/tree-store.ts';
 export { checkFilesOption, mountLayoutProblems } from './lint/check-files.ts';
-export { isSpareTreeCopy } from './model/tree.ts';
+export { isSpareBundleCopy } from './model/tree.ts';
 export type {
   Digest,
-  Keepers,
-  Tree,
-  TreeReplicaRecord,
-  TreeSize,
-  TreeReplicationStatus,
+  BundleReplicas,
+  Bundle,
+  BundleCopyRecord,
+  BundleSize,
+  BundleReplicationStatus,
 } from './model/tree.ts';
 export { describeDownload } from './model/unit-state.ts';
 export type { PendingDownload } from './model/unit-state.ts';

@@ -12,7 +12,7 @@ import {
   credentialFetcher,
   MachineEnvUpdater,
   UnitHealthProber,
-  openTreeMountHost,
+  openBundleMountHost,
 } from '@muster/provision';
 import type { IsolationController } from '@muster/provision';
 import type { MachineSelfReport } from '@muster/registry';
@@ -92,12 +92,12 @@ function assembleAgent(
   const { offlineStart, keptFiles } = offline;
   const agent = new Agent({
     containers,
-    unitHost: openTreeMountHost(context),
+    unitHost: openBundleMountHost(context),
     hostClash: createConfinementCheck(context, isolation),
     prober,
     portStore: new UnitNumbersFile(join(config.state, 'ports.json'), log),
     upHistoryStore: new UnitNumbersFile(join(config.state, 'up.json'), log),
-    trees: files.trees,
+    bundles: files.bundles,
     proxy: createProxyController(context, credentialFetcher(config, registry)),
     credentials: createCredentialController(context, { kept: keptFiles, runs: runner, log }),
     addresses: new AddressRecordWatcher(machine.id, registry.addresses, clock),

@@ -2,7 +2,7 @@ import { hostname } from 'node:os';
 import type { AlertsComponent } from '@muster/alerts';
 import type { PlacementExplainer } from '@muster/core';
 import { KeptUnitsFile } from '@muster/host';
-import type { TreeService } from '@muster/provision';
+import type { BundleService } from '@muster/provision';
 import type { MembershipComponent, ServerHealthComponent } from '@muster/servers';
 import { openInspector, QueuedLinter } from '@muster/systemd';
 import type { LocalExecRunner, UsageMeter } from '@muster/systemd';
@@ -15,7 +15,7 @@ const lintTimeoutMs = 10_000;
 
 /** The components that the API serves. They are created before it. */
 export interface ApiComponents {
-  readonly files: TreeService;
+  readonly files: BundleService;
   readonly health: ServerHealthComponent;
   readonly member: MembershipComponent | null;
   readonly runner: LocalExecRunner;
@@ -34,7 +34,7 @@ export function createApi(
   return new DaemonApi({
     ...member?.apiOptions,
     units: registry.units,
-    trees: files.trees.served,
+    bundles: files.bundles.served,
     members: registry.members,
     servers: health.watch,
     testNotify: alerts.test,

@@ -1,16 +1,16 @@
 import { join } from 'node:path';
-import { checkConfinedUnit, resolveUnitTreePaths } from '@muster/agent';
+import { checkConfinedUnit, resolveUnitBundlePaths } from '@muster/agent';
 import { NotFoundError } from '@muster/core';
-import { treesNamedIn } from '@muster/core/files';
-import { createConfinementCheck, openTreeMountHost } from '@muster/provision';
-import type { IsolationController, TreeService } from '@muster/provision';
+import { bundlesNamedIn } from '@muster/core/files';
+import { createConfinementCheck, openBundleMountHost } from '@muster/provision';
+import type { IsolationController, BundleService } from '@muster/provision';
 import { LocalExecRunner, matchesUnitFileHash, Podman } from '@muster/systemd';
 import type { DaemonContext } from './daemon-context.ts';
 
 /** Creates the component that executes the commands of `musterctl run` on this machine. */
 export function createExecRunner(
   context: DaemonContext,
-  files: TreeService,
+  files: BundleService,
   isolation: IsolationController | null,
 ): LocalExecRunner {
   const { config, running, registry, stopDeadline, env, clock, log } = context;
@@ -32,15 +32,15 @@ export function createExecRunner(
     containers: new Podman({ manager, env, directory: join(config.runtime, 'run-generator') }),
     quadletText: async (unit, hash) => {
       const text = await storedText(hash);
-      if (treesNamedIn(text).length === 0) return text;
-      const unitHost = openTreeMountHost({ running: { ...running, config }, env });
-      return resolveUnitTreePaths(unit, text, { trees: files.trees, unitHost }).text;
+      if (bundlesNamedIn(text).length === 0) return text;
+      const unitHost = openBundleMountHost({ running: { ...running, config }, env });
+      return resolveUnitBundlePaths(unit, text, { bundles: files.bundles, unitHost }).text;
     },
     checkConfinedUnit: async (unit, { hash, text }) => {
       if (!matchesUnitFileHash(text, hash))
         return 'its file was changed on this machine: restart it';
       // The installed file also has mounts for its trees, which the confinement rules forbid.
-      const stored = treesNamedIn(text).length === 0 ? text : await storedText(hash);
+      const stored = bundlesNamedIn(text).length === 0 ? text : await storedText(hash);
       return checkConfinedUnit(unit, stored, hostClash);
     },
     whileStopping: () => stopDeadline.extend('The commands of musterctl run are stopped'),

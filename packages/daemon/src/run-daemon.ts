@@ -7,7 +7,7 @@ import type { DetectedMachineInfo, MachineRecordUpdater } from '@muster/host';
 import {
   createHostsFileController,
   createIsolationController,
-  createTreeService,
+  createBundleService,
 } from '@muster/provision';
 import type { IsolationController } from '@muster/provision';
 import { createExplainer } from '@muster/scheduler';
@@ -96,7 +96,7 @@ function createServices(
   signal: AbortSignal,
 ): Services {
   const { config, running, registry, metrics, env, clock, log } = context;
-  const files = createTreeService(context, {
+  const files = createBundleService(context, {
     architecture: facts.architecture,
     assignments: openAssignmentFile(context),
     peers: (machine, apiUrl) => api.peers(machine, apiUrl),

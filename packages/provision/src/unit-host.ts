@@ -1,30 +1,30 @@
 import type { ConfinedHostClashCheck } from '@muster/agent';
 import { unitFactsOf, parseUnitFile } from '@muster/core';
 import { unitOwnedDirectories } from '@muster/core/confinement';
-import type { TreeMountHost } from '@muster/core/files';
+import type { BundleMountHost } from '@muster/core/files';
 import { readMissingSandboxFeatures } from '@muster/host';
 import type { ComponentContext } from '@muster/host';
 import {
   findHostDirectoryConflict,
   findLeftoverDirectory,
-  createTreeMountHost,
+  createBundleMountHost,
   findUnitWithProjectPrefix,
 } from '@muster/systemd';
 import { openCredentialFiles } from './credentials/credential-files.ts';
 import type { IsolationController } from './isolation/isolation-controller.ts';
-import { treeRootHostsPath } from './names/write-names.ts';
+import { bundleRootHostsPath } from './names/write-names.ts';
 
 /** Returns access to the parts of this machine that units with `Files=` depend on. */
-export function openTreeMountHost(
+export function openBundleMountHost(
   context: Pick<ComponentContext, 'running' | 'env'>,
-): TreeMountHost {
+): BundleMountHost {
   const { running, env } = context;
   const { config } = running;
-  return createTreeMountHost({
+  return createBundleMountHost({
     manager: config.agent.manager,
     env,
     ownDirectories: [config.state, config.runtime],
-    hostsFile: treeRootHostsPath(config),
+    hostsFile: bundleRootHostsPath(config),
     namesFile: () => running.config.machine.hosts,
   });
 }

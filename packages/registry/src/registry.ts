@@ -23,11 +23,11 @@ import type {
   WatchedRecords,
 } from '@muster/core';
 import type { StoredLimits } from '@muster/core/confinement';
-import type { TreeReplicaRegistry } from '@muster/core/files';
+import type { BundleCopyRegistry } from '@muster/core/files';
 import type { ProxyRegistry } from '@muster/core/routes';
 import { EtcdAccessRegistry } from './access-registry.ts';
 import { EtcdAgentRegistry } from './agent-registry.ts';
-import { EtcdTreeCopyRegistry } from './features/copy-registry.ts';
+import { EtcdBundleCopyRegistry } from './features/copy-registry.ts';
 import { SharedRecordsView } from './view/shared-records-view.ts';
 import { EtcdProxyRegistry } from './features/proxy-registry.ts';
 import { readLeader, LeaderElector } from './leader/campaign.ts';
@@ -64,7 +64,7 @@ export interface Registry {
   readonly homes: WatchedRecords<StickyHome>;
   readonly limits: WatchedRecords<StoredLimits>;
   readonly machines: WatchedRecords<Machine>;
-  readonly copies: TreeReplicaRegistry;
+  readonly copies: BundleCopyRegistry;
   readonly proxy: ProxyRegistry;
   readonly contact: StoreConnectivity;
   readonly leases: LeaseAgeReader;
@@ -173,7 +173,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     homes: discovery.homes,
     limits: discovery.limits,
     machines: discovery.machines,
-    copies: new EtcdTreeCopyRegistry(own),
+    copies: new EtcdBundleCopyRegistry(own),
     proxy: new EtcdProxyRegistry(own),
     units: new EtcdUnitRegistry({ ...common, view, history }),
     contact,

@@ -45,7 +45,7 @@ import {
 import { encodeAudit } from './records/audit-codec.ts';
 import { EtcdCredentialRegistry } from './features/credential-registry.ts';
 import { createAlertRegistry } from './features/notify-registry.ts';
-import { EtcdTreeRegistry } from './features/tree-registry.ts';
+import { EtcdBundleRegistry } from './features/tree-registry.ts';
 import { parseRouteCa } from './records/route-codec.ts';
 import { parseUnitState } from './records/state-codec.ts';
 import { encodeMaintenance } from './records/maintenance-codec.ts';
@@ -75,7 +75,7 @@ export class EtcdUnitRegistry implements UnitRegistry {
   readonly history: RecordHistory;
   readonly credentials: UnitRegistry['credentials'];
   readonly notify: UnitRegistry['notify'];
-  readonly trees: UnitRegistry['trees'];
+  readonly bundles: UnitRegistry['bundles'];
   readonly #options: UnitRegistryOptions;
   readonly #hold: RestoreHoldGuard;
   readonly projects: ProjectRegistry;
@@ -89,7 +89,7 @@ export class EtcdUnitRegistry implements UnitRegistry {
       plain: async (changes) => (await this.#write(changes)).map(toResult),
       ofUnits: this.#changeUnits.bind(this),
     });
-    this.trees = new EtcdTreeRegistry({
+    this.bundles = new EtcdBundleRegistry({
       keys: options.keys,
       read: async (keys) => {
         await options.identity.ensure();

@@ -1,13 +1,13 @@
 import { HttpError } from '@muster/api';
 import type { BackupStreamFactory } from '@muster/api';
 import { ReconcileLoop } from '@muster/core';
-import type { TreeStore, TreeProvider } from '@muster/core/files';
+import type { BundleStore, BundleProvider } from '@muster/core/files';
 import type { ComponentContext, Config } from '@muster/host';
 import { serviceUrl } from '@muster/host';
 import type { EtcdAdmin, Registry } from '@muster/registry';
 import { AutomaticBackups } from './backups/automatic-backups.ts';
 import { createBackupStreamer } from './backups/backup-maker.ts';
-import type { BackupDependencies, BackupTreeSource } from './backups/backup-maker.ts';
+import type { BackupDependencies, BackupBundleSource } from './backups/backup-maker.ts';
 import { trackFullBackupTime } from './backups/full-backup-time.ts';
 import type { LocalServerHealth } from './health/local-server-health.ts';
 import type { ClusterAdmissionState } from './notices/admission.ts';
@@ -26,22 +26,22 @@ interface StoreOptions {
 
 export interface BackupApiDependencies extends StoreOptions {
   readonly files: {
-    readonly trees: Pick<TreeProvider, 'provide'> & { readonly served: TreeStore };
+    readonly bundles: Pick<BundleProvider, 'provide'> & { readonly served: BundleStore };
   };
 }
 
 /** Returns the API option for downloading backups. It is absent unless muster manages etcd. */
 export function backupApiOptions(
   context: BackupContext,
-  { files: { trees }, ...store }: BackupApiDependencies,
+  { files: { bundles }, ...store }: BackupApiDependencies,
   health: Pick<LocalServerHealth, 'report'>,
 ): { backups?: BackupStreamFactory } {
   if (context.config.membership?.etcd !== null) return {};
   const parts = backupParts(context, store);
   if (parts === null) return { backups: () => refuseOnWorker(store.admin) };
-  const source: BackupTreeSource = {
-    provide: (digest, signal) => trees.provide(digest, () => undefined, signal),
-    send: (digest, selection) => trees.served.send(digest, selection),
+  const source: BackupBundleSource = {
+    provide: (digest, signal) => bundles.provide(digest, () => undefined, signal),
+    send: (digest, selection) => bundles.served.send(digest, selection),
   };
   const onFullBackup = trackFullBackupTime(parts.state, health, parts.log);
   return { backups: createBackupStreamer(parts, source, onFullBackup) };

@@ -17,7 +17,7 @@ export {
   findUnitWithProjectPrefix,
 } from './files/host-clashes.ts';
 export { matchesUnitFileHash } from './files/generated-text.ts';
-export { createTreeMountHost } from './host/local-unit-host.ts';
+export { createBundleMountHost } from './host/local-unit-host.ts';
 export { podmanVersionReader } from './podman/generator.ts';
 export { ContainerHealthReader } from './podman/container-health.ts';
 export { Podman } from './podman/podman.ts';

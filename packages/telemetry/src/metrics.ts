@@ -12,8 +12,8 @@ import { addProcessMetrics } from './process-metrics.ts';
 import { addRouteMetrics } from './route-metrics.ts';
 import { addServerMetrics } from './server-metrics.ts';
 import type { ServerMetricSource } from './server-metrics.ts';
-import { treeMetrics } from './tree-metrics.ts';
-import type { TreeMetricsRecorder } from './tree-metrics.ts';
+import { bundleMetrics } from './tree-metrics.ts';
+import type { BundleMetricsRecorder } from './tree-metrics.ts';
 import { unitMetrics } from './unit-metrics.ts';
 import type { UsageMetricSource } from './unit-metrics.ts';
 
@@ -47,7 +47,7 @@ export interface Metrics {
   readonly agent: AgentObserver;
   readonly scheduler: SchedulerObserver;
   readonly api: ApiMetricsObserver;
-  readonly trees: TreeMetricsRecorder;
+  readonly bundles: BundleMetricsRecorder;
   /** @param waiting - the number of changed keys that need a restart */
   readonly reloaded: (result: 'applied' | 'refused', waiting: number) => void;
   readonly setHostsProblem: (hasProblem: boolean) => void;
@@ -90,7 +90,7 @@ export function createMetrics(clock: Clock, registers = new Registry()): Metrics
     registry: registryMetrics(factory),
     ...systemdMetrics(factory, () => sources.agent != null),
     api: apiMetrics(factory),
-    trees: treeMetrics(factory),
+    bundles: bundleMetrics(factory),
     reloaded: reloadMetrics(factory),
     connectionsRefused: isolationMetrics(factory),
     setSources: (more) => void Object.assign(sources, more),

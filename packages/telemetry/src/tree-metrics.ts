@@ -3,16 +3,16 @@ import type { MetricFactory } from './metric-factory.ts';
 const directions = ['fetched', 'sent'] as const;
 const reasons = ['holder', 'unavailable', 'no-space', 'damaged'] as const;
 
-export interface TreeMetricsRecorder {
+export interface BundleMetricsRecorder {
   /** Counts the compressed bytes that were fetched from or sent to other machines. */
   readonly transferred: (direction: (typeof directions)[number], bytes: number) => void;
   readonly failed: (reason: (typeof reasons)[number]) => void;
   /** @param bytes - the sum of the sizes of those trees that have a record */
-  readonly stored: (trees: number, bytes: number) => void;
+  readonly stored: (bundles: number, bytes: number) => void;
 }
 
 /** Creates the metrics of this machine's store of files. */
-export function treeMetrics(factory: MetricFactory): TreeMetricsRecorder {
+export function bundleMetrics(factory: MetricFactory): BundleMetricsRecorder {
   const transferred = factory.counterFor(
     'muster_files_transferred_bytes_total',
     'Compressed bytes of files that this machine has fetched or sent.',
@@ -23,7 +23,7 @@ export function treeMetrics(factory: MetricFactory): TreeMetricsRecorder {
     'Failures to fetch or store a file bundle. The reason is holder if one source machine failed.',
     { reason: reasons },
   );
-  const trees = factory.gauge(
+  const bundles = factory.gauge(
     'muster_files_stored_trees',
     'Complete file bundles on this machine.',
   );
@@ -35,7 +35,7 @@ export function treeMetrics(factory: MetricFactory): TreeMetricsRecorder {
     transferred: (direction, bytes) => transferred.inc({ direction }, bytes),
     failed: (reason) => failures.inc({ reason }),
     stored: (count, bytes) => {
-      trees.set(count);
+      bundles.set(count);
       size.set(bytes);
     },
   };

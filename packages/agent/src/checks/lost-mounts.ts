@@ -1,10 +1,10 @@
 import { unitFactsOf } from '@muster/core';
 import type { InvocationNote, Unsubscribe } from '@muster/core';
-import { mayHaveTrees } from '@muster/core/files';
+import { mayHaveBundles } from '@muster/core/files';
 import type { AssignmentProblem } from '../decide/states.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
 import { mountedPaths } from '../prepare/placed-unit.ts';
-import type { TreeMountOptions } from '../prepare/placed-unit.ts';
+import type { BundleMountOptions } from '../prepare/placed-unit.ts';
 
 type Mounted = Pick<NonNullable<InvocationNote['active']>, 'mounted' | 'destinations'>;
 
@@ -15,12 +15,12 @@ type Mounted = Pick<NonNullable<InvocationNote['active']>, 'mounted' | 'destinat
  * `files-replaced`.
  */
 export class LostMountDetector {
-  readonly #options: TreeMountOptions;
+  readonly #options: BundleMountOptions;
   readonly #onChange: () => void;
   #unsubscribe: Unsubscribe | undefined;
 
   /** @param onChange - called when `problemFromError` may have another answer */
-  constructor(options: TreeMountOptions, onChange: () => void) {
+  constructor(options: BundleMountOptions, onChange: () => void) {
     this.#options = options;
     this.#onChange = onChange;
   }
@@ -28,7 +28,7 @@ export class LostMountDetector {
   /** Records the inodes of the mounts of a service that has just become active. Jobs get none. */
   async identify({ unit, assignment }: UnitInput, text: string | null): Promise<Mounted> {
     const { unitHost } = this.#options;
-    if (unitHost === undefined || text === null || !mayHaveTrees(text)) return {};
+    if (unitHost === undefined || text === null || !mayHaveBundles(text)) return {};
     if (assignment?.run !== undefined || unitFactsOf(unit, text).isOneshot) return {};
     const { sources, destinations } = mountedPaths(unit, text, this.#options);
     const identities = async (paths: readonly string[]): Promise<[string, string][]> => {
@@ -53,9 +53,9 @@ export class LostMountDetector {
     { mounted, destinations = {} }: Mounted,
   ): Promise<AssignmentProblem | null> {
     const { assignment, checkpoint } = input;
-    const { trees, unitHost } = this.#options;
+    const { bundles, unitHost } = this.#options;
     if (mounted === undefined || unitHost === undefined || assignment === null) return null;
-    this.#unsubscribe ??= trees?.onChange(this.#onChange);
+    this.#unsubscribe ??= bundles?.onChange(this.#onChange);
     const revision = assignment.modRevision;
     const isCarriedOut = checkpoint?.answers === revision && checkpoint.pending === null;
     if (!isCarriedOut || assignment.isLeaving === true || assignment.role !== 'holder') return null;

@@ -10,7 +10,7 @@ import type { CheckpointCache } from '../act/checkpoints.ts';
 import type { AssignmentProblem, HealthStateFields } from '../decide/states.ts';
 import { readRestartOptions } from '../decide/unit-options.ts';
 import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
-import type { TreeMountOptions } from '../prepare/placed-unit.ts';
+import type { BundleMountOptions } from '../prepare/placed-unit.ts';
 import {
   detectCrashes,
   findNewlyEndedRun,
@@ -40,7 +40,7 @@ import type { UpHistoryOptions } from './up-history.ts';
 export interface HealthMonitorOptions
   extends
     ProbeLoopsOptions,
-    TreeMountOptions,
+    BundleMountOptions,
     ContainerInspectorOptions,
     Pick<UpHistoryOptions, 'upHistoryStore'> {
   readonly systemd: Pick<Systemd, 'runTimes' | 'pastRun' | 'fenced' | 'isStopping'>;

@@ -6,7 +6,11 @@ import {
   isAutoRestartSubState,
 } from '@muster/core';
 import type { AgentProblemDetails, ProcessExit, StateReport, InvocationResult } from '@muster/core';
-import { FilesNoSpaceError, FilesUnavailableError, treeImageRepository } from '@muster/core/files';
+import {
+  FilesNoSpaceError,
+  FilesUnavailableError,
+  bundleImageRepository,
+} from '@muster/core/files';
 import type { PendingDownload } from '@muster/core/files';
 import { isRunningOrChanging } from './predicates.ts';
 import { lastRequestedState } from './kept.ts';
@@ -113,7 +117,7 @@ function shownDownload(download: PendingDownload | undefined): PendingDownload |
 
 /** Truncates tree digests, since deployers see all states and could mount a tree by its digest. */
 function withShortDigests(text: string): string {
-  const stored = `(/trees/|/objects/|${treeImageRepository}:)([0-9a-f]{12})[0-9a-f]{52}`;
+  const stored = `(/trees/|/objects/|${bundleImageRepository}:)([0-9a-f]{12})[0-9a-f]{52}`;
   return text.replace(new RegExp(stored, 'g'), '$1$2');
 }
 

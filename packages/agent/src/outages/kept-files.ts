@@ -13,7 +13,7 @@ import type {
   UnitCheckpoint,
   Unsubscribe,
 } from '@muster/core';
-import type { TreeMountHost } from '@muster/core/files';
+import type { BundleMountHost } from '@muster/core/files';
 import { keptUnitFileExcerpt } from '@muster/core/recovery';
 import type { KeptUnitFile, KeptUnitFileStore } from '@muster/core/recovery';
 import { isPreRestoreCheckpoint, lastRequestedState } from '../decide/kept.ts';
@@ -84,7 +84,7 @@ export class KeptUnitFileCollector {
   async collect(
     snapshot: AgentSnapshot,
     checkpoints: () => readonly UnitCheckpoint[],
-    host?: Pick<TreeMountHost, 'writtenText'>,
+    host?: Pick<BundleMountHost, 'writtenText'>,
   ): Promise<void> {
     if (!this.hasCollected(snapshot)) {
       const earlier = checkpoints().filter((each) => isPreRestoreCheckpoint(each, snapshot));
@@ -97,7 +97,7 @@ export class KeptUnitFileCollector {
 
   async #read(
     checkpoints: readonly UnitCheckpoint[],
-    host: Pick<TreeMountHost, 'writtenText'> | undefined,
+    host: Pick<BundleMountHost, 'writtenText'> | undefined,
   ): Promise<void> {
     const { registry, store, assignments, log } = this.#options;
     const stored = await store.load().catch((err: unknown) => {

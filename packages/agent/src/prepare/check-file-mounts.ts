@@ -2,20 +2,20 @@ import { InvalidInputError } from '@muster/core';
 import {
   indexEntriesByPath,
   hasSpecifier,
-  entryKindInTree,
+  entryKindInBundle,
   mountLayoutProblems,
   optionLineAt,
   missingMountPoints,
   enclosingMount,
   pathBelow,
-  resolvePathInTree,
+  resolvePathInBundle,
 } from '@muster/core/files';
-import type { TreeEntriesByPath, Manifest, TreeMountHost } from '@muster/core/files';
+import type { BundleEntriesByPath, Manifest, BundleMountHost } from '@muster/core/files';
 import { mountDestinationsOnHost } from './placed-unit.ts';
 import type { UnitWithLocalPaths } from './placed-unit.ts';
 
 /** Returns the entries of a source's tree, indexed by path. */
-type EntryLookup = (place: string) => TreeEntriesByPath;
+type EntryLookup = (place: string) => BundleEntriesByPath;
 
 /**
  * Checks a unit's `Files=` mounts before the old version is stopped. Throws a message for the user
@@ -25,12 +25,12 @@ type EntryLookup = (place: string) => TreeEntriesByPath;
 export async function checkFileMounts(
   placed: UnitWithLocalPaths,
   manifests: ReadonlyMap<string, Manifest>,
-  host: TreeMountHost | undefined,
+  host: BundleMountHost | undefined,
 ): Promise<void> {
   const { file, layout } = placed;
   // Index trees lazily: one can have 200,000 entries, and most units need only its root.
-  const known = new Map<string, TreeEntriesByPath>();
-  const entriesAt = (place: string): TreeEntriesByPath => {
+  const known = new Map<string, BundleEntriesByPath>();
+  const entriesAt = (place: string): BundleEntriesByPath => {
     const entries = known.get(place) ?? indexEntriesByPath(manifests.get(place)?.entries ?? []);
     known.set(place, entries);
     return entries;
@@ -49,9 +49,9 @@ function hostPathProblems({ file, layout }: UnitWithLocalPaths, entriesAt: Entry
     const { option, place, inside, index } = path;
     const line = optionLineAt(file, index);
     const entries = entriesAt(place);
-    if (resolvePathInTree(entries, '', inside.replaceAll('%%', '%')) === null)
+    if (resolvePathInBundle(entries, '', inside.replaceAll('%%', '%')) === null)
       return `${line} follows a link out of ${place}: name what the link leads to`;
-    const kind = entryKindInTree(entries, path);
+    const kind = entryKindInBundle(entries, path);
     // systemd can do without a credential that has a default.
     const mayLack = line.startsWith(`${option}=-`) || option.startsWith('LoadCredential');
     if (kind === null) {
@@ -85,7 +85,7 @@ function mountPointProblems(
 async function bindProblems(
   { layout }: UnitWithLocalPaths,
   entriesAt: EntryLookup,
-  host: TreeMountHost,
+  host: BundleMountHost,
 ): Promise<string[]> {
   const problems: string[] = [];
   for (const mount of layout.mounts) {
@@ -96,7 +96,7 @@ async function bindProblems(
     const { place, inside } = around.what;
     const entries = entriesAt(place);
     const rest = (pathBelow(around.target, target) ?? '').replaceAll('%%', '%');
-    const point = resolvePathInTree(entries, inside, rest, around.target === '/') ?? '';
+    const point = resolvePathInBundle(entries, inside, rest, around.target === '/') ?? '';
     const kind = entries.get(point)?.type;
     const found = await host.look(from.replaceAll('%%', '%'));
     if ((found !== 'file' && found !== 'folder') || kind === undefined || found === kind) continue;
@@ -110,7 +110,7 @@ async function bindProblems(
 async function destinationProblems(
   placed: UnitWithLocalPaths,
   manifests: ReadonlyMap<string, Manifest>,
-  host: TreeMountHost,
+  host: BundleMountHost,
 ): Promise<string[]> {
   const problems: string[] = [];
   for (const { destination, path } of mountDestinationsOnHost(placed)) {

@@ -3,15 +3,15 @@ import type { Clock } from '@muster/core';
 import {
   FilesNoSpaceError,
   FilesUnavailableError,
-  mayHaveTrees,
+  mayHaveBundles,
   needsHostsFile,
-  treeDigestsBySource,
-  treesNamedIn,
+  bundleDigestsBySource,
+  bundlesNamedIn,
 } from '@muster/core/files';
-import type { Digest, Manifest, TreeProvider } from '@muster/core/files';
+import type { Digest, Manifest, BundleProvider } from '@muster/core/files';
 import { checkFileMounts } from './check-file-mounts.ts';
-import { resolveUnitTreePaths } from './placed-unit.ts';
-import type { UnitWithLocalPaths, TreeMountOptions } from './placed-unit.ts';
+import { resolveUnitBundlePaths } from './placed-unit.ts';
+import type { UnitWithLocalPaths, BundleMountOptions } from './placed-unit.ts';
 import type { PreparationAttempt, Provider } from './provider.ts';
 
 /** The minimum interval between progress reports, each of which is a write to etcd. */
@@ -19,18 +19,18 @@ const reportEveryMs = 3_000;
 
 /** Fetches the trees of a unit's `Files=`, and rewrites its text to use their local paths. */
 export function fileBundleProvider(
-  options: TreeMountOptions & { readonly clock: Clock },
+  options: BundleMountOptions & { readonly clock: Clock },
 ): Provider {
-  const { trees, unitHost: host, clock } = options;
+  const { bundles, unitHost: host, clock } = options;
   return {
     expires: true,
-    onChange: (listener) => trees?.onChange(listener),
-    mayBeNeeded: mayHaveTrees,
+    onChange: (listener) => bundles?.onChange(listener),
+    mayBeNeeded: mayHaveBundles,
     need: ({ unit }, { text, assignment }) => {
-      if (treesNamedIn(text).length === 0) return null;
+      if (bundlesNamedIn(text).length === 0) return null;
       return async (attempt) => {
-        const placed = resolveUnitTreePaths(unit, text, options);
-        const manifests = await fetchAll(placed.digests, attempt, { trees, clock });
+        const placed = resolveUnitBundlePaths(unit, text, options);
+        const manifests = await fetchAll(placed.digests, attempt, { bundles, clock });
         await checkFileMounts(placed, manifests, host);
         if (needsHostsFile(placed.layout)) host?.provideHostsFile();
         // This step is repeated after an image pull. Then the text is already the generated
@@ -43,25 +43,28 @@ export function fileBundleProvider(
         const isFinal = host !== undefined && quadletTypeIn(placed.file) === null;
         attempt.text = isFinal ? host.markAdapted(placed.text, attempt.hash) : placed.text;
         const isKept = async (digest: Digest): Promise<boolean> =>
-          trees === undefined || (await host?.look(trees.pathOf(digest))) !== 'creatable';
+          bundles === undefined || (await host?.look(bundles.pathOf(digest))) !== 'creatable';
         attempt.storedImage = placed.image && { ...placed.image, isKept };
       };
     },
     needForWritten: ({ unit }) => {
-      const used = writtenTrees(unit, options);
+      const used = writtenBundles(unit, options);
       if (used.length === 0) return null;
-      return async (attempt) => void (await fetchAll(new Map(used), attempt, { trees, clock }));
+      return async (attempt) => void (await fetchAll(new Map(used), attempt, { bundles, clock }));
     },
   };
 }
 
 /** Returns the trees that the unit's file on disk uses, each with the name of its source. */
-function writtenTrees(unit: string, { trees, unitHost }: TreeMountOptions): [string, Digest][] {
+function writtenBundles(
+  unit: string,
+  { bundles, unitHost }: BundleMountOptions,
+): [string, Digest][] {
   const text = unitHost?.writtenText(unit) ?? '';
   // Skip trees that the file names but does not mount: those of other architectures or an image.
-  return treeDigestsBySource(text).filter(
+  return bundleDigestsBySource(text).filter(
     ([, digest]) =>
-      trees !== undefined && text.includes(trees.pathOf(digest).replaceAll('%', '%%')),
+      bundles !== undefined && text.includes(bundles.pathOf(digest).replaceAll('%', '%%')),
   );
 }
 
@@ -73,16 +76,16 @@ async function readyForUse(
   unit: string,
   { digests, file }: UnitWithLocalPaths,
   wasUp: boolean,
-  options: TreeMountOptions,
+  options: BundleMountOptions,
 ): Promise<void> {
-  const { trees, unitHost } = options;
-  if (trees === undefined) return;
-  const before = new Map(writtenTrees(unit, options));
+  const { bundles, unitHost } = options;
+  if (bundles === undefined) return;
+  const before = new Map(writtenBundles(unit, options));
   for (const [place, digest] of digests) {
     const replaced = before.get(place) ?? null;
     if (replaced === digest) continue;
-    if (replaced !== null || wasUp) await trees.touchChanged(digest, replaced);
-    if (quadletTypeIn(file) === null) await unitHost?.allowPrograms?.(trees.pathOf(digest));
+    if (replaced !== null || wasUp) await bundles.touchChanged(digest, replaced);
+    if (quadletTypeIn(file) === null) await unitHost?.allowPrograms?.(bundles.pathOf(digest));
   }
 }
 
@@ -96,7 +99,7 @@ async function fetchAll(...call: Parameters<typeof fetchEach>): Promise<Map<stri
 async function fetchEach(
   digests: ReadonlyMap<string, Digest>,
   { progress, signal }: PreparationAttempt,
-  { trees, clock }: { readonly trees: TreeProvider | undefined; readonly clock: Clock },
+  { bundles, clock }: { readonly bundles: BundleProvider | undefined; readonly clock: Clock },
 ): Promise<Map<string, Manifest>> {
   const manifests = new Map<string, Manifest>();
   let reportedAt = -Infinity;
@@ -108,7 +111,7 @@ async function fetchEach(
       progress({ fetching: { path, bytes, totalBytes } });
     };
     try {
-      if (trees !== undefined) manifests.set(path, await trees.provide(digest, report, signal));
+      if (bundles !== undefined) manifests.set(path, await bundles.provide(digest, report, signal));
     } catch (cause) {
       const Failure =
         cause instanceof FilesNoSpaceError ? FilesNoSpaceError : FilesUnavailableError;

@@ -1,8 +1,8 @@
 import { parseUnitFile, serializeUnitFile } from '@muster/core';
-import { makeManifest, fileSourceName, readFileSources, treeLineFor } from '@muster/core/files';
-import type { TreeProvider, TreeMountHost } from '@muster/core/files';
+import { makeManifest, fileSourceName, readFileSources, bundleLineFor } from '@muster/core/files';
+import type { BundleProvider, BundleMountHost } from '@muster/core/files';
 import { checkFileMounts } from './check-file-mounts.ts';
-import { resolveUnitTreePaths } from './placed-unit.ts';
+import { resolveUnitBundlePaths } from './placed-unit.ts';
 
 const manifest = makeManifest([
   { type: 'folder', path: '' },
@@ -14,7 +14,7 @@ const manifest = makeManifest([
 ]);
 
 /** The tree of the first source is at /s/0, and so on. */
-const trees: TreeProvider = {
+const bundles: BundleProvider = {
   architecture: 'x86-64',
   pathOf: (digest) => `/s/${digest[0]}`,
   provide: async () => manifest,
@@ -22,7 +22,7 @@ const trees: TreeProvider = {
   onChange: () => () => undefined,
 };
 
-const host: TreeMountHost = {
+const host: BundleMountHost = {
   isUserManager: false,
   specifiers: { '%S': '/var/lib' },
   ownDirectories: ['/data/muster'],
@@ -35,13 +35,13 @@ const host: TreeMountHost = {
   markAdapted: (text) => text,
 };
 
-function place(text: string, changes: Partial<TreeMountHost> = {}, unit = 'web@shop.service') {
+function place(text: string, changes: Partial<BundleMountHost> = {}, unit = 'web@shop.service') {
   const file = parseUnitFile(text);
   const lines = readFileSources(file).sources.map((source, i) =>
-    treeLineFor({ ...source, digest: String(i).repeat(64) }),
+    bundleLineFor({ ...source, digest: String(i).repeat(64) }),
   );
   const stored = serializeUnitFile({ options: [...file.options, ...lines] });
-  return resolveUnitTreePaths(unit, stored, { trees, unitHost: { ...host, ...changes } });
+  return resolveUnitBundlePaths(unit, stored, { bundles, unitHost: { ...host, ...changes } });
 }
 
 const shop = '\n[X-Fleet]\nFiles=dist:/opt/shop';
@@ -115,7 +115,7 @@ test.each(['a\\x0aUser\\x3droot', 'a\\x20b', 'a:b', 'a\\x2cb', '..-shop-a'])(
   },
 );
 
-const check = (lines: string, changes: Partial<TreeMountHost> = {}): Promise<void> => {
+const check = (lines: string, changes: Partial<BundleMountHost> = {}): Promise<void> => {
   const placed = place(`[Service]\n${lines}${shop}`);
   const all = readFileSources(placed.file).sources.map(
     (each) => [fileSourceName(each), manifest] as const,

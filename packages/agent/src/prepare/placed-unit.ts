@@ -17,24 +17,24 @@ import {
   mountLayoutOf,
   enclosingMount,
   pathExpander,
-  addTreeMounts,
+  addBundleMounts,
   fileSourceName,
   sourcesForArchitecture,
-  treesNamedIn,
+  bundlesNamedIn,
 } from '@muster/core/files';
 import type {
   Digest,
   MountLayout,
-  ImageInTree,
-  TreeProvider,
-  TreeMountHost,
+  ImageInBundle,
+  BundleProvider,
+  BundleMountHost,
 } from '@muster/core/files';
 
-export interface TreeMountOptions {
+export interface BundleMountOptions {
   /** Without a tree store, units with `Files=` are reported as failed and are not started. */
-  readonly trees?: TreeProvider | undefined;
+  readonly bundles?: BundleProvider | undefined;
   /** Without this, destinations are not checked, and the system's service manager is assumed. */
-  readonly unitHost?: TreeMountHost | undefined;
+  readonly unitHost?: BundleMountHost | undefined;
 }
 
 /** A unit with `Files=`, with its paths resolved for this machine. */
@@ -46,33 +46,33 @@ export interface UnitWithLocalPaths {
   readonly digests: ReadonlyMap<string, Digest>;
   /** The unit's text, rewritten to use the paths in the local file store. */
   readonly text: string;
-  readonly image: ImageInTree | null;
+  readonly image: ImageInBundle | null;
 }
 
 /** Resolves a unit's `Files=` to local paths, without reading trees. Errors are for the user. */
-export function resolveUnitTreePaths(
+export function resolveUnitBundlePaths(
   unit: string,
   text: string,
-  { trees, unitHost }: TreeMountOptions,
+  { bundles, unitHost }: BundleMountOptions,
 ): UnitWithLocalPaths {
-  if (trees === undefined) throw new FilesUnavailableError('this musterd has no store for files');
+  if (bundles === undefined) throw new FilesUnavailableError('this musterd has no store for files');
   const file = parseUnitFile(text);
   const bound = sourcesWithDigests(file);
   if (bound === null)
     throw new InvalidInputError('its section [X-Files] does not fit its sources: submit it again');
-  const sources = sourcesForArchitecture(bound, trees.architecture);
-  if (sources === null) throw new InvalidInputError(`it has no Files= for ${trees.architecture}`);
+  const sources = sourcesForArchitecture(bound, bundles.architecture);
+  if (sources === null) throw new InvalidInputError(`it has no Files= for ${bundles.architecture}`);
   const digests = new Map(sources.map((source) => [fileSourceName(source), source.digest]));
   const layout = mountLayoutOf(file, pathExpander(unit, unitHost?.specifiers));
   assertPlainName(unit, layout);
-  const placed = addTreeMounts(file, layout, {
+  const placed = addBundleMounts(file, layout, {
     unit,
-    treeAt: (place) => {
+    bundleAt: (place) => {
       const digest = digests.get(place) ?? '';
-      return { digest, path: plainPath(trees.pathOf(digest)) };
+      return { digest, path: plainPath(bundles.pathOf(digest)) };
     },
     isUserManager: unitHost?.isUserManager ?? false,
-    isNoexec: sources.some(({ digest }) => unitHost?.isNoexec(trees.pathOf(digest))),
+    isNoexec: sources.some(({ digest }) => unitHost?.isNoexec(bundles.pathOf(digest))),
     hostsFile: unitHost?.hostsFile ?? '/etc/hosts',
   });
   return { file, layout, digests, text: serializeUnitFile(placed.file), image: placed.image };
@@ -98,13 +98,13 @@ export function mountDestinationsOnHost({
 export function mountedPaths(
   unit: string,
   text: string,
-  options: TreeMountOptions,
+  options: BundleMountOptions,
 ): { readonly sources: readonly string[]; readonly destinations: readonly string[] } {
   try {
-    const placed = resolveUnitTreePaths(unit, text, options);
+    const placed = resolveUnitBundlePaths(unit, text, options);
     const sources = placed.layout.mounts.flatMap(({ what }) => {
       if (typeof what !== 'object') return [];
-      const top = options.trees?.pathOf(placed.digests.get(what.place) ?? '') ?? '';
+      const top = options.bundles?.pathOf(placed.digests.get(what.place) ?? '') ?? '';
       return join(top, what.inside.replaceAll('%%', '%'));
     });
     return { sources, destinations: mountDestinationsOnHost(placed).map(({ path }) => path) };
@@ -133,7 +133,7 @@ function plainPath(path: string): string {
 }
 
 /** Wraps `options.prober` so that check commands see the `Files=` of the checked version. */
-export function withTreeAwareProber<T extends TreeMountOptions & { readonly prober: Prober }>(
+export function withBundleAwareProber<T extends BundleMountOptions & { readonly prober: Prober }>(
   options: T,
 ): T {
   const { prober } = options;
@@ -141,12 +141,12 @@ export function withTreeAwareProber<T extends TreeMountOptions & { readonly prob
   const placing: Prober = {
     probe: async (request, signal) => {
       const { unit, text: stored, probe } = request;
-      if (probe.type !== 'exec' || treesNamedIn(stored).length === 0)
+      if (probe.type !== 'exec' || bundlesNamedIn(stored).length === 0)
         return prober.probe(request, signal);
       let known = texts.get(signal);
       try {
         if (known?.stored !== stored)
-          known = { stored, placed: resolveUnitTreePaths(unit, stored, options).text };
+          known = { stored, placed: resolveUnitBundlePaths(unit, stored, options).text };
       } catch (error) {
         return { type: 'void', reason: messageOf(error) };
       }

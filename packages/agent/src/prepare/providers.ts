@@ -5,14 +5,14 @@ import type { ConfinedHostClashCheck } from './confinement.ts';
 import { credentialProvider } from './credentials.ts';
 import { fileBundleProvider } from './files.ts';
 import { imageProvider } from './images.ts';
-import type { TreeMountOptions } from './placed-unit.ts';
+import type { BundleMountOptions } from './placed-unit.ts';
 import type { Provider } from './provider.ts';
 import { proxyProvider } from './proxy.ts';
 import type { ProxyConfigUpdater, ProxyProviderOptions } from './proxy.ts';
 import { timerStampProvider } from './stamps.ts';
 import type { TimerStampOptions } from './stamps.ts';
 
-export interface ProviderOptions extends TreeMountOptions {
+export interface ProviderOptions extends BundleMountOptions {
   readonly clock: Clock;
   /** Checks a confined unit against the host. Without it, only the unit's text is checked. */
   readonly hostClash?: ConfinedHostClashCheck | undefined;

@@ -1,6 +1,6 @@
 import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { confinedProjectOf, readConfinedMark } from '@muster/core/confinement';
-import { treesNamedIn } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files';
 import { HttpError } from '../http/http-error.ts';
 import { viewCatchUpTimeoutMs } from '../http/retry.ts';
 
@@ -57,11 +57,11 @@ export function wasUnitOnMachine(
 }
 
 /** Returns the digests of the trees that the stored revisions of a project name. */
-export function treeDigestsOfProject(
+export function bundleDigestsOfProject(
   snapshot: ClusterSnapshot,
   project: string,
 ): ReadonlySet<string> {
   const revisions = [...(snapshot.projectRevisions.get(project)?.values() ?? [])];
   const hashes = new Set(revisions.flatMap(({ units }) => [...units.values()].map((u) => u.hash)));
-  return new Set([...hashes].flatMap((hash) => treesNamedIn(snapshot.files.get(hash) ?? '')));
+  return new Set([...hashes].flatMap((hash) => bundlesNamedIn(snapshot.files.get(hash) ?? '')));
 }

@@ -16,7 +16,7 @@ import {
   projectNotConfinedError,
   projectOwnsUnitName,
   snapshotWithProjectLimits,
-  treeDigestsOfProject,
+  bundleDigestsOfProject,
   wasUnitOnMachine,
 } from './deployer-rights.ts';
 import { budgetBytesPerWrite, DeployerWriteBudgets } from './hourly-budgets.ts';
@@ -52,7 +52,7 @@ const scopes: Readonly<Record<ProjectNameSource, Scope>> = {
     isRetreat: () => true,
   },
   credential: { check: checkCredential },
-  tree: { check: checkTree },
+  tree: { check: checkBundle },
   // The handler narrows its work to `caller.project`.
   caller: { check: () => undefined },
 };
@@ -154,8 +154,8 @@ function checkCredential({ project, params: { credential = '' } }: Asked): void 
   );
 }
 
-function checkTree({ snapshot, project, params: { digest = '' } }: Asked): void {
-  if (!treeDigestsOfProject(snapshot, project).has(digest))
+function checkBundle({ snapshot, project, params: { digest = '' } }: Asked): void {
+  if (!bundleDigestsOfProject(snapshot, project).has(digest))
     forbid(`no revision of ${project} has these files`);
 }
 

@@ -50,4 +50,4 @@ export class DeployerWriteBudgets {
 }
 
 /** Each entry is charged this much, because it takes disk space even if its content is known. */
-export const budgetBytesPerTreeEntry = 256;
+export const budgetBytesPerBundleEntry = 256;

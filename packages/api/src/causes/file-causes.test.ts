@@ -1,6 +1,6 @@
 import type { ClusterProblemsBody } from '@muster/protocol';
 import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
-import { encodeKeepers, encodeTree } from '../../../registry/src/records/tree-codec.ts';
+import { encodeBundleReplicas, encodeBundle } from '../../../registry/src/records/tree-codec.ts';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { idOf, MadeUpCluster } from '../../../web/src/testing/made-up-cluster.ts';
 
@@ -13,9 +13,9 @@ let made: MadeUpCluster;
 beforeEach(async () => {
   made = await MadeUpCluster.open(4, 0);
   const { store } = made.api.cluster;
-  store.put(keys.keepers, encodeKeepers({ machines: [0, 1, 2].map(idOf).sort() }, 'nonce'));
-  const tree = { bytes: 1000, files: 2, isSafe: true, downloads: [] };
-  for (const digest of [shop, unused]) store.put(keys.tree(digest), encodeTree(tree, 'nonce'));
+  store.put(keys.keepers, encodeBundleReplicas({ machines: [0, 1, 2].map(idOf).sort() }, 'nonce'));
+  const bundle = { bytes: 1000, files: 2, isSafe: true, downloads: [] };
+  for (const digest of [shop, unused]) store.put(keys.tree(digest), encodeBundle(bundle, 'nonce'));
 });
 afterEach(() => made.api.close());
 

@@ -89,8 +89,8 @@ export function causeHandlers(context: ApiContext): HandlersOf<typeof causeOpera
 }
 
 /** Whether the causes stay the same while the snapshot does. */
-function isTimeless({ trees, routes, proxies, states }: ClusterSnapshot): boolean {
-  if (trees.size + routes.size + proxies.size > 0) return false;
+function isTimeless({ bundles, routes, proxies, states }: ClusterSnapshot): boolean {
+  if (bundles.size + routes.size + proxies.size > 0) return false;
   for (const copies of states.values()) {
     for (const state of copies.values()) if (conditionOf(state, null) === 'starting') return false;
   }

@@ -2,15 +2,15 @@ import { ApiError, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { messageOf } from '@muster/core';
 import type { Machine } from '@muster/core';
-import type { TreeStore } from '@muster/core/files';
+import type { BundleStore } from '@muster/core/files';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { peerUnreachableError } from '../http/peers.ts';
 import { formatMachineName } from './holders.ts';
 
 /** One operation on a tree, in two forms: for the local store, and for another machine's API. */
-export interface TreeOperation<T> {
-  readonly here: (store: TreeStore) => Promise<T>;
+export interface BundleOperation<T> {
+  readonly here: (store: BundleStore) => Promise<T>;
   readonly there: (client: ApiClient) => Promise<T>;
   /** Whether a failure may still be retried on another machine. By default it may. */
   readonly canRepeat?: () => boolean;
@@ -41,15 +41,15 @@ const passedCodes: ReadonlySet<string> = new Set([
 export async function tryMachinesInOrder<T>(
   context: ApiContext & { readonly signal: AbortSignal },
   machines: readonly Machine[],
-  question: TreeOperation<T>,
+  question: BundleOperation<T>,
   none: unknown,
 ): Promise<T> {
-  const { self, trees, signal } = context;
+  const { self, bundles, signal } = context;
   const failures: unknown[] = [];
   for (const machine of machines) {
     try {
       if (machine.id !== self.machineId) return await askPeer(context, machine, question.there);
-      if (trees !== undefined) return await question.here(trees);
+      if (bundles !== undefined) return await question.here(bundles);
     } catch (error) {
       if (signal.aborted || question.canRepeat?.() === false) throw error;
       failures.push(error);
@@ -63,7 +63,7 @@ export async function tryMachinesInOrder<T>(
 async function askPeer<T>(
   { peers }: ApiContext,
   machine: Machine,
-  ask: TreeOperation<T>['there'],
+  ask: BundleOperation<T>['there'],
 ): Promise<T> {
   const name = `machine ${formatMachineName(machine)}`;
   if (machine.apiUrl === null) {

@@ -3,10 +3,10 @@ import type { ApiClient } from '@muster/client';
 import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
 import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
-import { TestTree } from '../testing/keepers.ts';
+import { TestBundle } from '../testing/keepers.ts';
 
 const keys = createKeyBuilder('/muster');
-const shop = new TestTree({ web: 'program' });
+const shop = new TestBundle({ web: 'program' });
 const service = '[Service]\nExecStart=/bin/sleep infinity\n';
 const unbound = `${service}[X-Fleet]\nFiles=dist:/opt/shop\n`;
 
@@ -15,7 +15,7 @@ let client: ApiClient;
 beforeEach(async () => {
   api = await ApiFixture.open();
   client = createApiClient({ endpoint: `unix:${api.socketPath}` });
-  await api.keepers.pick(here);
+  await api.bundleReplicas.pick(here);
 });
 afterEach(() => api.close());
 
@@ -38,7 +38,7 @@ describe.each(ways)('through %s', (_, store) => {
   test('a text needs its trees, and safe ones', async () => {
     await expect(store(shop.unitFile())).rejects.toThrow('not have the files for /opt/shop');
     const { digest } = shop;
-    await api.cluster.units.trees.note({
+    await api.cluster.units.bundles.note({
       digest,
       bytes: 7,
       files: 1,
@@ -58,9 +58,9 @@ describe.each(ways)('through %s', (_, store) => {
         keys.file(hashUnitFile(parseUnitFile(shop.unitFile()))),
       ].map((key) => ({ type: 'get', range: { key, end: null } })),
     });
-    const [tree, text] = gets.map((page) => page.keys[0]);
-    expect(tree?.modRevision).toBeGreaterThan(revision);
-    expect(tree?.modRevision).toBe(text?.createRevision);
+    const [bundle, text] = gets.map((page) => page.keys[0]);
+    expect(bundle?.modRevision).toBeGreaterThan(revision);
+    expect(bundle?.modRevision).toBe(text?.createRevision);
   });
 
   test.each([
@@ -80,7 +80,7 @@ describe.each(ways)('through %s', (_, store) => {
     await shop.upload(client);
     const old = 'b'.repeat(32);
     api.cluster.addMachine(old, '10.0.0.2', { recordVersion: 7 });
-    await api.keepers.seen();
+    await api.bundleReplicas.seen();
     await expect(store(shop.unitFile())).rejects.toThrow('web.service brings files, but');
   });
 
@@ -109,7 +109,7 @@ test.each([
   const [hash, file] = [hashUnitFile(parsed), serializeUnitFile(parsed)];
   const set = { hash, file, desiredState: 'inactive', restarts: 0, origin: { by: 'old' } } as const;
   await api.cluster.units.write([{ name: 'web@.service', expect: 0, set }]);
-  await api.keepers.seen();
+  await api.bundleReplicas.seen();
   const instance = { name: 'web@1.service', desiredState: 'launched' } as const;
   expect(await client.writeUnits([instance])).toMatchObject({ units: [{ result: 'created' }] });
   await client.writeUnits([{ ...instance, desiredState: 'loaded' }]);
@@ -121,7 +121,13 @@ test.each([
 test('many writers share trees, and a request may name more than fit into a transaction', async () => {
   const digests = Array.from({ length: 200 }, (_, i) => String(i).padStart(64, '0'));
   for (const digest of digests)
-    await api.cluster.units.trees.note({ digest, bytes: 1, files: 1, isSafe: true, downloads: [] });
+    await api.cluster.units.bundles.note({
+      digest,
+      bytes: 1,
+      files: 1,
+      isSafe: true,
+      downloads: [],
+    });
   const units = digests.map((digest, i) => {
     return { name: `a${i}.service`, file: shop.unitFile().replace(shop.digest, digest) };
   });
@@ -137,7 +143,7 @@ test('an undo brings back an earlier tree, and is refused if its record is gone'
   await shop.upload(client);
   await client.applyProject('shop', { units: [unitOf(shop.unitFile())] });
   await client.applyProject('shop', { units: [unitOf(service)] });
-  await api.keepers.collect(shop.digest);
+  await api.bundleReplicas.collect(shop.digest);
   await expect(client.applyProject('shop', { undo: 1 })).rejects.toMatchObject({
     code: 'tree-missing',
   });
@@ -149,7 +155,7 @@ test('the list says which units use a tree, and a template stands for its instan
   await shop.upload(client);
   const template = { name: 'web@.service', file: shop.unitFile() };
   await client.writeUnits([template, { name: 'web@1.service' }, { name: 'web@2.service' }]);
-  await api.keepers.seen();
+  await api.bundleReplicas.seen();
   expect(JSON.parse((await api.request('GET', '/v1/trees')).text)).toMatchObject({
     keepers: [{ machine: here, isPresent: true }],
     trees: [{ bytes: 7, usedBy: [{ unit: 'web@.service', destination: '/opt/shop' }] }],

@@ -6,7 +6,7 @@ import {
   xFilesSectionName,
   hostPathsInUnitFile,
   optionLineAt,
-  mayHaveTrees,
+  mayHaveBundles,
   fileSourceName,
   readFileSources,
 } from '@muster/core/files';
@@ -47,7 +47,7 @@ export function checkUnitFileLeniently(
  * so a dry run checks this too. A file that is already stored is always accepted.
  * @throws {UnitsRefusedError}
  */
-export function assertSourcesHaveTrees(
+export function assertSourcesHaveBundles(
   { files }: ClusterSnapshot,
   texts: readonly NewUnitFile[],
 ): void {
@@ -55,12 +55,12 @@ export function assertSourcesHaveTrees(
 }
 
 /** Like `assertSourcesHaveTrees`. It reads the cluster only if a text has a problem. */
-export async function checkSourcesHaveTrees(
+export async function checkSourcesHaveBundles(
   units: UnitRegistry,
   texts: readonly NewUnitFile[],
 ): Promise<void> {
   if (unboundProblems(texts).length === 0) return;
-  assertSourcesHaveTrees((await units.cluster()).snapshot(), texts);
+  assertSourcesHaveBundles((await units.cluster()).snapshot(), texts);
 }
 
 /**
@@ -68,19 +68,19 @@ export async function checkSourcesHaveTrees(
  * unit or a revision a new file. It does nothing for files without trees.
  * @throws {UnitsRefusedError} with the code `tree-missing`
  */
-export async function protectTreesFromGc(
+export async function protectBundlesFromGc(
   units: UnitRegistry,
   texts: readonly NewUnitFile[],
 ): Promise<void> {
-  const naming = texts.filter(({ file }) => mayHaveTrees(file));
+  const naming = texts.filter(({ file }) => mayHaveBundles(file));
   if (naming.length === 0) return;
-  const missing = await units.trees.storeTexts(new Map(naming.map((t) => [t.hash, t.file])));
+  const missing = await units.bundles.storeTexts(new Map(naming.map((t) => [t.hash, t.file])));
   if (missing.length === 0) return;
   assertNoUnitRefusals(
     naming.flatMap(({ name, file }) => {
       const digest = missing.find((each) => file.includes(each));
       if (digest === undefined) return [];
-      const bound = unitFactsOf(name, file).trees.find((each) => each.digest === digest);
+      const bound = unitFactsOf(name, file).bundles.find((each) => each.digest === digest);
       const place = bound === undefined ? digest : fileSourceName(bound);
       const reason = `the cluster does not have the files for ${place}: musterctl has to send them first`;
       return unitRefusal(name, 'tree-missing', reason, { status: 409 });
@@ -89,16 +89,19 @@ export async function protectTreesFromGc(
 }
 
 /** Makes a write fail if its file and trees were garbage-collected after `protectTreesFromGc`. */
-export function withTreeGcGuard(write: UnitWrite): UnitWrite {
-  return mayHaveTrees(write.set?.file ?? '') ? { ...write, needsStoredText: true } : write;
+export function withBundleGcGuard(write: UnitWrite): UnitWrite {
+  return mayHaveBundles(write.set?.file ?? '') ? { ...write, needsStoredText: true } : write;
 }
 
 /** Runs all checks for one write with a new unit file, and pins its trees. Write right after. */
-export async function checkFileProtectTrees(units: UnitRegistry, write: UnitWrite): Promise<void> {
+export async function checkFileProtectBundles(
+  units: UnitRegistry,
+  write: UnitWrite,
+): Promise<void> {
   await assertNoConfinementViolations(units, [write]);
-  await checkSourcesHaveTrees(units, unitFilesOfWrites([write]));
+  await checkSourcesHaveBundles(units, unitFilesOfWrites([write]));
   await assertOptionsSupported(units, [write]);
-  await protectTreesFromGc(units, unitFilesOfWrites([write]));
+  await protectBundlesFromGc(units, unitFilesOfWrites([write]));
 }
 
 function unboundProblems(texts: readonly NewUnitFile[]): UnitRefusal[] {
@@ -116,7 +119,7 @@ function whyUnbound(name: string, text: string): string | null {
     ? tryParseUnitFile(text)
     : null;
   if (file === null) return null;
-  if (mayHaveTrees(text)) {
+  if (mayHaveBundles(text)) {
     if (sourcesWithDigests(file) !== null) return null;
     return `[${xFilesSectionName}] does not have one Tree= for each source of files: remove that section, and let musterctl send the files`;
   }

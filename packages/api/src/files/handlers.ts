@@ -1,9 +1,13 @@
 import { maxGzippedManifestBytes, gzipManifest, gunzipManifest } from '@muster/client';
 import { NotFoundError } from '@muster/core';
-import { selectedFiles, buildSelection, treeLimits } from '@muster/core/files';
-import type { Digest, Manifest, TreeStore } from '@muster/core/files';
-import { treeDigest, localTreeQuery, treeUploadQuery } from '@muster/protocol/schemas/tree-schemas';
-import { budgetBytesPerTreeEntry } from '../access/hourly-budgets.ts';
+import { selectedFiles, buildSelection, bundleLimits } from '@muster/core/files';
+import type { Digest, Manifest, BundleStore } from '@muster/core/files';
+import {
+  bundleDigest,
+  localBundleQuery,
+  bundleUploadQuery,
+} from '@muster/protocol/schemas/tree-schemas';
+import { budgetBytesPerBundleEntry } from '../access/hourly-budgets.ts';
 import { addAuditFields } from '../http/audit.ts';
 import type { Caller } from '../http/caller.ts';
 import type { ApiContext } from '../http/context.ts';
@@ -16,19 +20,19 @@ import { BinaryTransfer } from '../http/transfer.ts';
 import { snapshotGetHandler } from '../lists/list-handlers.ts';
 import { validateBody, validateQuery } from '../v1/check-body.ts';
 import { tryMachinesInOrder } from './ask-machines.ts';
-import type { TreeOperation } from './ask-machines.ts';
-import { machinesWithTree, rankKeepersForUpload } from './holders.ts';
-import { waitForAnyKeeper, storeAndReplicateTree, noKeeperError } from './keep-tree.ts';
+import type { BundleOperation } from './ask-machines.ts';
+import { machinesWithBundle, rankReplicasForUpload } from './holders.ts';
+import { waitForAnyReplica, storeAndReplicateBundle, noBundleReplicaError } from './keep-tree.ts';
 import type { fileOperations } from './operations.ts';
 import {
-  renderProjectTrees,
-  renderTree,
-  renderTrees,
+  renderProjectBundles,
+  renderBundle,
+  renderBundles,
   scopeDownloadKeysToProject,
 } from './render-trees.ts';
 
 /** One request about the content of a tree. */
-interface TreeRequest extends ApiContext {
+interface BundleRequest extends ApiContext {
   readonly exchange: HttpExchange;
   readonly signal: AbortSignal;
   readonly transfer: BinaryTransfer;
@@ -43,11 +47,11 @@ const maxCountedBytes = 16 * 1024 ** 2;
 export function fileHandlers(context: ApiContext): HandlersOf<typeof fileOperations> {
   const streams = new FileStreams();
   const transferring =
-    (answer: (request: TreeRequest) => Promise<void>) => (exchange: HttpExchange) =>
+    (answer: (request: BundleRequest) => Promise<void>) => (exchange: HttpExchange) =>
       BinaryTransfer.run(exchange, context.clock, (transfer) => {
         const { caller, query, signal } = exchange;
         const isMachine = caller.role === 'server' || caller.role === 'worker';
-        const asksLocal = validateQuery(localTreeQuery, query).local === 'true';
+        const asksLocal = validateQuery(localBundleQuery, query).local === 'true';
         const isLocal = isMachine || (asksLocal && caller.role !== 'deployer');
         const digest = readDigest(exchange);
         return answer({ ...context, exchange, signal, transfer, digest, isLocal });
@@ -55,14 +59,14 @@ export function fileHandlers(context: ApiContext): HandlersOf<typeof fileOperati
   return {
     '/v1/trees': {
       GET: snapshotGetHandler(context, (snapshot, { caller: { project } }) =>
-        project === undefined ? renderTrees(snapshot) : renderProjectTrees(snapshot, project),
+        project === undefined ? renderBundles(snapshot) : renderProjectBundles(snapshot, project),
       ),
     },
     '/v1/trees/{digest}': {
       GET: snapshotGetHandler(context, (snapshot, exchange) =>
-        renderTree(snapshot, readDigest(exchange)),
+        renderBundle(snapshot, readDigest(exchange)),
       ),
-      PUT: transferring(putTree),
+      PUT: transferring(putBundle),
     },
     '/v1/trees/{digest}/manifest': { GET: transferring(sendManifest) },
     '/v1/trees/{digest}/missing': { POST: transferring(sendMissing) },
@@ -75,16 +79,16 @@ export function fileHandlers(context: ApiContext): HandlersOf<typeof fileOperati
 }
 
 function readDigest({ params }: HttpExchange): Digest {
-  return validateBody(treeDigest, params['digest'], 'the digest');
+  return validateBody(bundleDigest, params['digest'], 'the digest');
 }
 
-async function putTree(request: TreeRequest): Promise<void> {
+async function putBundle(request: BundleRequest): Promise<void> {
   const { exchange, transfer, digest, signal, self } = request;
-  const keys = validateQuery(treeUploadQuery, exchange.query).downloads?.split(',') ?? [];
+  const keys = validateQuery(bundleUploadQuery, exchange.query).downloads?.split(',') ?? [];
   const downloads = scopeDownloadKeysToProject(exchange.caller.project, keys);
   // Wait for keepers before reading the body, so that a refused client has uploaded nothing.
-  const snapshot = request.isLocal ? null : await waitForAnyKeeper(request);
-  const keepers = snapshot && rankKeepersForUpload(snapshot, digest, self.machineId);
+  const snapshot = request.isLocal ? null : await waitForAnyReplica(request);
+  const bundleReplicas = snapshot && rankReplicasForUpload(snapshot, digest, self.machineId);
   const length = (await transfer.take(4)).readUInt32BE();
   assertFits(length);
   const manifest = await readManifest(request, await transfer.take(length));
@@ -92,92 +96,98 @@ async function putTree(request: TreeRequest): Promise<void> {
   const selection = await transfer.take(Math.ceil(manifest.entries.length / 8));
   const sent = selectedFiles(manifest, selection).reduce((sum, { size }) => sum + size, length);
   exchange.budget?.spend('etcd', downloads.join().length);
-  exchange.budget?.spend('files', sent + manifest.entries.length * budgetBytesPerTreeEntry);
+  exchange.budget?.spend('files', sent + manifest.entries.length * budgetBytesPerBundleEntry);
   let isUnread = true;
   async function* chunks(): AsyncGenerator<Uint8Array> {
     isUnread = false;
     yield* transfer.rest();
   }
   const files = { selection, chunks: { [Symbol.asyncIterator]: chunks } };
-  const here = (store: TreeStore) =>
-    storeAndReplicateTree(request, store, { manifest, files, downloads });
-  const question: TreeOperation<object> = {
+  const here = (store: BundleStore) =>
+    storeAndReplicateBundle(request, store, { manifest, files, downloads });
+  const question: BundleOperation<object> = {
     here,
-    there: (client) => client.putTree(manifest, files, { downloads, signal }),
+    there: (client) => client.putBundle(manifest, files, { downloads, signal }),
     canRepeat: () => isUnread,
   };
-  const stored = await (keepers === null
+  const stored = await (bundleReplicas === null
     ? here(ownStore(request))
-    : tryMachinesInOrder(request, keepers, question, noKeeperError(null)));
+    : tryMachinesInOrder(request, bundleReplicas, question, noBundleReplicaError(null)));
   sendJson(exchange.res, 200, stored);
 }
 
-async function sendMissing(request: TreeRequest): Promise<void> {
+async function sendMissing(request: BundleRequest): Promise<void> {
   const { transfer, digest, signal, self, units } = request;
   const gzipped = await transfer.takeUpTo(maxGzippedManifestBytes + 1);
   const manifest = await readManifest(request, gzipped);
   if (request.isLocal) return transfer.send([await ownStore(request).missing(manifest)]);
-  const keepers = rankKeepersForUpload((await units.cluster()).snapshot(), digest, self.machineId);
+  const bundleReplicas = rankReplicasForUpload(
+    (await units.cluster()).snapshot(),
+    digest,
+    self.machineId,
+  );
   // A plan must work without keepers. Report all files as missing, which suits any later keeper.
-  if (keepers.length === 0) return transfer.send([buildSelection(manifest, () => true)]);
-  const question: TreeOperation<Uint8Array> = {
+  if (bundleReplicas.length === 0) return transfer.send([buildSelection(manifest, () => true)]);
+  const question: BundleOperation<Uint8Array> = {
     here: (store) => store.missing(manifest),
     there: (client) => client.missingFiles(manifest, signal),
   };
-  return transfer.send([await tryMachinesInOrder(request, keepers, question, noKeeperError(null))]);
+  return transfer.send([
+    await tryMachinesInOrder(request, bundleReplicas, question, noBundleReplicaError(null)),
+  ]);
 }
 
-async function sendManifest(request: TreeRequest): Promise<void> {
+async function sendManifest(request: BundleRequest): Promise<void> {
   const { transfer, digest, signal } = request;
   const manifest = await askHolders(request, {
     here: async (store) => (await store.manifest(digest)) ?? notHere(request),
-    there: (client) => client.treeManifest(digest, signal),
+    there: (client) => client.bundleManifest(digest, signal),
   });
   return transfer.send([await gzipManifest(manifest)]);
 }
 
-async function sendFiles(request: TreeRequest, streams: FileStreams): Promise<void> {
+async function sendFiles(request: BundleRequest, streams: FileStreams): Promise<void> {
   const { exchange, transfer, digest, signal } = request;
   // Read one byte more than the largest selection, so that a body that is too long is refused.
-  const selection = await transfer.takeUpTo(Math.ceil(treeLimits.entries / 8) + 1);
+  const selection = await transfer.takeUpTo(Math.ceil(bundleLimits.entries / 8) + 1);
   return askHolders(request, {
     here: (store) =>
       streams.run(exchange.caller, () => transfer.send(store.send(digest, selection))),
-    there: (client) => transfer.send(client.readTree(digest, selection, signal)),
+    there: (client) => transfer.send(client.readBundle(digest, selection, signal)),
     canRepeat: () => !exchange.res.headersSent,
   });
 }
 
 /** Tries the local store, which needs no etcd, and then the other machines that have the tree. */
-async function askHolders<T>(request: TreeRequest, question: TreeOperation<T>): Promise<T> {
-  const { trees, units, digest, self, isLocal } = request;
-  const hasIt = trees !== undefined && (await trees.list()).includes(digest);
-  if (isLocal) return hasIt ? question.here(trees) : notHere(request);
+async function askHolders<T>(request: BundleRequest, question: BundleOperation<T>): Promise<T> {
+  const { bundles, units, digest, self, isLocal } = request;
+  const hasIt = bundles !== undefined && (await bundles.list()).includes(digest);
+  if (isLocal) return hasIt ? question.here(bundles) : notHere(request);
   let failure: unknown = new NotFoundError(`no machine has the tree ${digest.slice(0, 12)}`);
   try {
-    if (hasIt) return await question.here(trees);
+    if (hasIt) return await question.here(bundles);
   } catch (error) {
     if (question.canRepeat?.() === false) throw error;
     failure = error;
   }
-  const holders = machinesWithTree((await units.cluster()).snapshot(), digest);
+  const holders = machinesWithBundle((await units.cluster()).snapshot(), digest);
   const others = holders.filter(({ id }) => id !== self.machineId);
   return tryMachinesInOrder(request, others, question, failure);
 }
 
 /** The digest is shortened, because deployers may see the message as a unit's problem. */
-function notHere({ self, digest }: TreeRequest): never {
+function notHere({ self, digest }: BundleRequest): never {
   throw new NotFoundError(
     `machine ${self.machineId} does not have the tree ${digest.slice(0, 12)}`,
   );
 }
 
-function ownStore({ trees, self }: TreeRequest): TreeStore {
-  if (trees !== undefined) return trees;
+function ownStore({ bundles, self }: BundleRequest): BundleStore {
+  if (bundles !== undefined) return bundles;
   throw new HttpError(503, 'no-keeper', `machine ${self.machineId} keeps no files`);
 }
 
-function readManifest({ exchange, digest }: TreeRequest, packed: Uint8Array): Promise<Manifest> {
+function readManifest({ exchange, digest }: BundleRequest, packed: Uint8Array): Promise<Manifest> {
   assertFits(packed.length);
   exchange.bodies.begin(exchange.res)(Math.min(packed.length, maxCountedBytes));
   return gunzipManifest(packed, digest);

@@ -2,31 +2,31 @@ import type { ClusterSnapshot, ClusterView, Machine } from '@muster/core';
 import { FilesNoSpaceError } from '@muster/core/files';
 import type {
   Digest,
-  TreeContentStream,
+  BundleContentStream,
   Manifest,
   FileSelection,
-  TreeStore,
+  BundleStore,
 } from '@muster/core/files';
-import type { TreeStoredBody } from '@muster/protocol';
+import type { BundleStoredBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { viewCatchUpTimeoutMs } from '../http/retry.ts';
 import {
   formatMachineName,
-  keepersWithTree,
-  machineHasTree,
-  machinesWithTree,
-  presentKeepers,
+  replicasWithBundle,
+  machineHasBundle,
+  machinesWithBundle,
+  presentBundleReplicas,
 } from './holders.ts';
 
-export type TreeUploadContext = Pick<ApiContext, 'units' | 'clock' | 'self'> & {
+export type BundleUploadContext = Pick<ApiContext, 'units' | 'clock' | 'self'> & {
   readonly signal: AbortSignal;
 };
 
-export interface TreeUpload {
+export interface BundleUpload {
   readonly manifest: Manifest;
-  readonly files: TreeContentStream;
+  readonly files: BundleContentStream;
   readonly downloads: readonly string[];
 }
 
@@ -41,17 +41,17 @@ const fetchingMs = (bytes: number): number => 60_000 + bytes / 1000;
  * Adds a tree to this keeper's store, writes its record, and waits until it is replicated. Each
  * step is idempotent, so the same upload finishes one that crashed, and repairs a lost tree.
  */
-export async function storeAndReplicateTree(
-  context: TreeUploadContext,
-  store: TreeStore,
-  upload: TreeUpload,
-): Promise<TreeStoredBody> {
+export async function storeAndReplicateBundle(
+  context: BundleUploadContext,
+  store: BundleStore,
+  upload: BundleUpload,
+): Promise<BundleStoredBody> {
   const { units, clock } = context;
   const { digest, bytes, files } = upload.manifest;
-  await addTree(context, store, upload);
+  await addBundle(context, store, upload);
   const record = { digest, bytes, files, isSafe: false, downloads: upload.downloads };
   const begun = clock.monotonic();
-  let written = await units.trees.note(record);
+  let written = await units.bundles.note(record);
   for (;;) {
     const view = await units.cluster();
     const snapshot = await view.atLeast(written.modRevision, viewCatchUpTimeoutMs);
@@ -61,16 +61,16 @@ export async function storeAndReplicateTree(
     // One copy is enough if the other keepers are full or stopped, or no fix could be deployed. It
     // is also enough for a tree that was safe before, because the upload is then a repair.
     const isOneEnough = isAlone || (written.isSafe && copies.count > 0);
-    const tree = snapshot.trees.get(digest);
+    const bundle = snapshot.bundles.get(digest);
     if (copies.areEnough || (isLate && isOneEnough)) {
-      const machines = machinesWithTree(snapshot, digest).length;
+      const machines = machinesWithBundle(snapshot, digest).length;
       const warnings = copies.count > 1 ? [] : [onlyCopy(snapshot, digest, copies)];
-      const revision = tree === undefined ? null : await units.trees.markSafe(tree);
+      const revision = bundle === undefined ? null : await units.bundles.markSafe(bundle);
       if (revision !== null) return { revision, digest, machines, warnings };
     } else if (isLate) throw tooFewCopies(snapshot, copies);
     // If the record is gone, write it again, because the other keepers fetch only recorded trees.
-    if (tree !== undefined) await nextChange(context, view, snapshot);
-    else written = await units.trees.note(record);
+    if (bundle !== undefined) await nextChange(context, view, snapshot);
+    else written = await units.bundles.note(record);
   }
 }
 
@@ -78,21 +78,22 @@ export async function storeAndReplicateTree(
  * Waits for a snapshot in which a keeper is present.
  * @throws {HttpError} after a timeout
  */
-export async function waitForAnyKeeper(context: TreeUploadContext): Promise<ClusterSnapshot> {
+export async function waitForAnyReplica(context: BundleUploadContext): Promise<ClusterSnapshot> {
   const { units, clock } = context;
   const begun = clock.monotonic();
   for (;;) {
     const view = await units.cluster();
     const snapshot = await view.atLeast(1, viewCatchUpTimeoutMs);
-    if (presentKeepers(snapshot).length > 0) return snapshot;
+    if (presentBundleReplicas(snapshot).length > 0) return snapshot;
     assertFeatureSupported(snapshot, 'files');
-    if (clock.monotonic() - begun >= pickingMs) throw noKeeperError(snapshot);
+    if (clock.monotonic() - begun >= pickingMs) throw noBundleReplicaError(snapshot);
     await nextChange(context, view, snapshot);
   }
 }
 
-export function noKeeperError(snapshot: ClusterSnapshot | null): HttpError {
-  const absent = snapshot?.keepers?.machines.filter((id) => !snapshot.machines.has(id)) ?? [];
+export function noBundleReplicaError(snapshot: ClusterSnapshot | null): HttpError {
+  const absent =
+    snapshot?.bundleReplicas?.machines.filter((id) => !snapshot.machines.has(id)) ?? [];
   const why =
     absent.length > 0
       ? `the machines that keep files are absent (${absent.join(', ')}): bring one back`
@@ -100,12 +101,12 @@ export function noKeeperError(snapshot: ClusterSnapshot | null): HttpError {
   return new HttpError(503, 'no-keeper', why);
 }
 
-async function addTree(
-  { self, signal }: TreeUploadContext,
-  store: TreeStore,
-  { manifest, files }: TreeUpload,
+async function addBundle(
+  { self, signal }: BundleUploadContext,
+  store: BundleStore,
+  { manifest, files }: BundleUpload,
 ): Promise<void> {
-  const open = async (missing: FileSelection): Promise<TreeContentStream> => {
+  const open = async (missing: FileSelection): Promise<BundleContentStream> => {
     if (missing.every((bits, i) => (bits & ~(files.selection[i] ?? 0)) === 0)) return files;
     const message = 'the keeper lacks more files than were sent: send them again';
     throw new HttpError(409, 'tree-missing', message);
@@ -127,9 +128,9 @@ interface Copies {
 }
 
 function copiesOf(snapshot: ClusterSnapshot, digest: Digest): Copies {
-  const count = keepersWithTree(snapshot, digest).length;
-  const lacking = presentKeepers(snapshot).filter(
-    ({ id }) => !machineHasTree(snapshot, id, digest),
+  const count = replicasWithBundle(snapshot, digest).length;
+  const lacking = presentBundleReplicas(snapshot).filter(
+    ({ id }) => !machineHasBundle(snapshot, id, digest),
   );
   return { count, lacking, areEnough: count >= 2 || (count === 1 && lacking.length === 0) };
 }
@@ -146,13 +147,13 @@ function whyLacking(machine: Machine): string {
 }
 
 function onlyCopy(snapshot: ClusterSnapshot, digest: Digest, { lacking }: Copies): string {
-  const names = keepersWithTree(snapshot, digest).map(formatMachineName).join(', ');
+  const names = replicasWithBundle(snapshot, digest).map(formatMachineName).join(', ');
   const why = lacking.length === 0 ? '' : `, because ${lacking.map(whyLacking).join(' and ')}`;
   return `only machine ${names} keeps the files${why}; if the one copy is lost, they have to be sent again`;
 }
 
 function tooFewCopies(snapshot: ClusterSnapshot, { lacking }: Copies): HttpError {
-  if (lacking.length === 0) return noKeeperError(snapshot);
+  if (lacking.length === 0) return noBundleReplicaError(snapshot);
   const reasons = lacking.map(whyLacking).join('; ');
   const message = `the files have arrived, but not on two keepers: ${reasons}. Mend that and try again. To go on with one copy, stop musterd on the keepers that do not fetch, and start it again after the upload`;
   return new HttpError(503, 'files-few-copies', message);
@@ -160,7 +161,7 @@ function tooFewCopies(snapshot: ClusterSnapshot, { lacking }: Copies): HttpError
 
 /** Resolves when the view has another snapshot, or after a second. */
 async function nextChange(
-  { clock, signal }: TreeUploadContext,
+  { clock, signal }: BundleUploadContext,
   view: ClusterView,
   seen: ClusterSnapshot,
 ): Promise<void> {

@@ -1,14 +1,14 @@
 import { Readable } from 'node:stream';
 import { messageOf } from '@muster/core';
 import { buildSelection, mergeEarlierAssets } from '@muster/core/files';
-import type { Digest, Manifest, TreeContentStream } from '@muster/core/files';
-import { budgetBytesPerTreeEntry } from '../access/hourly-budgets.ts';
+import type { Digest, Manifest, BundleContentStream } from '@muster/core/files';
+import { budgetBytesPerBundleEntry } from '../access/hourly-budgets.ts';
 import type { ApiContext } from '../http/context.ts';
 import type { ProjectByteBudget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { tryMachinesInOrder } from './ask-machines.ts';
-import { rankKeepersForUpload } from './holders.ts';
-import { noKeeperError, storeAndReplicateTree } from './keep-tree.ts';
+import { rankReplicasForUpload } from './holders.ts';
+import { noBundleReplicaError, storeAndReplicateBundle } from './keep-tree.ts';
 
 /** Describes a tree that has a unit's own files, and the assets of its earlier versions. */
 export interface AssetMerge {
@@ -18,7 +18,7 @@ export interface AssetMerge {
 }
 
 /** The digests of the trees that were built, by `assetMergeKey`. */
-export type MergedAssetTrees = ReadonlyMap<string, Digest>;
+export type MergedAssetBundles = ReadonlyMap<string, Digest>;
 
 export function assetMergeKey(merge: AssetMerge): string {
   return JSON.stringify(merge);
@@ -29,48 +29,48 @@ export async function storeMergedAssets(
   context: ApiContext & { readonly signal: AbortSignal },
   merges: readonly AssetMerge[],
   budget: ProjectByteBudget | undefined,
-): Promise<MergedAssetTrees> {
+): Promise<MergedAssetBundles> {
   const { units, self, signal } = context;
   const merged = new Map<string, Digest>();
   for (const [key, merge] of new Map(merges.map((each) => [assetMergeKey(each), each]))) {
     const snapshot = (await units.cluster()).snapshot();
     const digest = await tryMachinesInOrder(
       context,
-      rankKeepersForUpload(snapshot, merge.own, self.machineId),
+      rankReplicasForUpload(snapshot, merge.own, self.machineId),
       {
         here: (store) =>
-          buildTree(merge, budget, {
+          buildBundle(merge, budget, {
             read: async (each) => (await store.manifest(each)) ?? throwMissing(each),
             add: (manifest, files) =>
-              storeAndReplicateTree(context, store, { manifest, files, downloads: [] }),
+              storeAndReplicateBundle(context, store, { manifest, files, downloads: [] }),
           }),
         there: (client) =>
-          buildTree(merge, budget, {
-            read: (each) => client.treeManifest(each, signal),
-            add: (manifest, files) => client.putTree(manifest, files, { signal }),
+          buildBundle(merge, budget, {
+            read: (each) => client.bundleManifest(each, signal),
+            add: (manifest, files) => client.putBundle(manifest, files, { signal }),
           }),
       },
-      noKeeperError(snapshot),
+      noBundleReplicaError(snapshot),
     );
     merged.set(key, digest);
   }
   return merged;
 }
 
-interface Keeper {
+interface BundleReplica {
   readonly read: (digest: Digest) => Promise<Manifest>;
-  readonly add: (manifest: Manifest, files: TreeContentStream) => Promise<unknown>;
+  readonly add: (manifest: Manifest, files: BundleContentStream) => Promise<unknown>;
 }
 
-async function buildTree(
+async function buildBundle(
   merge: AssetMerge,
   budget: ProjectByteBudget | undefined,
-  keeper: Keeper,
+  replica: BundleReplica,
 ): Promise<Digest> {
-  const own = await keeper.read(merge.own);
+  const own = await replica.read(merge.own);
   const earlier = [];
   for (const each of merge.earlier)
-    earlier.push({ ...each, manifest: await keeper.read(each.digest) });
+    earlier.push({ ...each, manifest: await replica.read(each.digest) });
   let manifest: Manifest;
   try {
     manifest = mergeEarlierAssets(own, earlier);
@@ -80,8 +80,8 @@ async function buildTree(
   }
   const noFiles = { selection: buildSelection(manifest, () => false), chunks: Readable.from([]) };
   if (manifest === own) return own.digest;
-  budget?.spend('files', manifest.entries.length * budgetBytesPerTreeEntry);
-  await keeper.add(manifest, noFiles);
+  budget?.spend('files', manifest.entries.length * budgetBytesPerBundleEntry);
+  await replica.add(manifest, noFiles);
   return manifest.digest;
 }
 

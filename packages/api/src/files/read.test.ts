@@ -5,21 +5,24 @@ import type { ApiClient } from '@muster/client';
 import { buildSelection } from '@muster/core/files';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { createPeers } from '../http/peers.ts';
-import { TestTree } from '../testing/keepers.ts';
+import { TestBundle } from '../testing/keepers.ts';
 import { first, second, third, useKeepingCluster } from '../testing/keeping-cluster.ts';
 import { firstId, TrustedCluster } from '../testing/trusted-cluster.ts';
 
-const shop = new TestTree({ web: 'program', 'shop.yaml': 'workers: 2' });
+const shop = new TestBundle({ web: 'program', 'shop.yaml': 'workers: 2' });
 
 async function readWeb(client: ApiClient): Promise<string> {
-  const selection = buildSelection(await client.treeManifest(shop.digest), (f) => f.path === 'web');
-  return gunzipSync(await buffer(client.readTree(shop.digest, selection))).toString();
+  const selection = buildSelection(
+    await client.bundleManifest(shop.digest),
+    (f) => f.path === 'web',
+  );
+  return gunzipSync(await buffer(client.readBundle(shop.digest, selection))).toString();
 }
 
 describe('without certificates', () => {
   const cluster = useKeepingCluster();
   beforeEach(async () => {
-    await cluster().api.keepers.pick(first);
+    await cluster().api.bundleReplicas.pick(first);
     await shop.upload(cluster().at(first));
   });
 
@@ -29,26 +32,26 @@ describe('without certificates', () => {
     await expect(readWeb(cluster().at(third, { isPeer: true }))).rejects.toMatchObject({
       code: 'not-found',
     });
-    expect(await cluster().at(first).tree('0'.repeat(64))).toBeNull();
+    expect(await cluster().at(first).bundle('0'.repeat(64))).toBeNull();
   });
 
   test('the next holder is asked, and a request does not go round', async () => {
-    await cluster().api.keepers.copy(shop.digest, first, second);
+    await cluster().api.bundleReplicas.copy(shop.digest, first, second);
     await cluster().publish(first, { apiUrl: cluster().urls.get(third) ?? null });
     expect(await readWeb(cluster().at(third))).toBe('program');
   });
 
   test('a selection that does not fit is refused', async () => {
-    const chunks = cluster().at(third).readTree(shop.digest, new Uint8Array(30_000));
+    const chunks = cluster().at(third).readBundle(shop.digest, new Uint8Array(30_000));
     await expect(buffer(chunks)).rejects.toMatchObject({ code: 'invalid-input' });
   });
 
   test('the fifth stream is refused, until clients that do not read are dropped', async () => {
-    const large = new TestTree({ noise: randomBytes(24 * 1024 ** 2) });
+    const large = new TestBundle({ noise: randomBytes(24 * 1024 ** 2) });
     await large.upload(cluster().at(first));
     const peer = cluster().at(first, { isPeer: true });
     const selection = buildSelection(large.manifest, () => true);
-    const streams = [1, 2, 3, 4].map(() => peer.readTree(large.digest, selection));
+    const streams = [1, 2, 3, 4].map(() => peer.readBundle(large.digest, selection));
     for (const stream of streams) await stream.next();
     await expect(readWeb(peer)).rejects.toMatchObject({ status: 503, code: 'busy' });
     await cluster().hurry(
@@ -67,9 +70,9 @@ describe('with certificates', () => {
 
   test('workers read from each other, and only from the machine that they mean', async () => {
     const holder = await cluster.serve(second, 'worker', await cluster.enrol('worker', second));
-    await cluster.keepers.pick(firstId);
+    await cluster.bundleReplicas.pick(firstId);
     await shop.upload(cluster.root);
-    await cluster.keepers.copy(shop.digest, firstId, second);
+    await cluster.bundleReplicas.copy(shop.digest, firstId, second);
     const access = { role: 'worker', registry: cluster.registry.access } as const;
     const peers = createPeers(await cluster.enrol('worker', third), access);
     expect(await readWeb(await peers(second, holder.url))).toBe('program');
@@ -80,13 +83,15 @@ describe('with certificates', () => {
   });
 
   test('a slow worker leaves a stream to other workers, and workers take none from servers', async () => {
-    const large = new TestTree({ noise: randomBytes(24 * 1024 ** 2) });
-    await cluster.keepers.pick(firstId);
-    for (const tree of [shop, large]) await tree.upload(cluster.root);
+    const large = new TestBundle({ noise: randomBytes(24 * 1024 ** 2) });
+    await cluster.bundleReplicas.pick(firstId);
+    for (const bundle of [shop, large]) await bundle.upload(cluster.root);
     const slow = cluster.client(await cluster.enrol('worker', second));
     const other = cluster.client(await cluster.enrol('worker', third));
     const selection = buildSelection(large.manifest, () => true);
-    const streams = [slow, slow, slow, other].map((each) => each.readTree(large.digest, selection));
+    const streams = [slow, slow, slow, other].map((each) =>
+      each.readBundle(large.digest, selection),
+    );
     for (const stream of streams.slice(0, 3)) await stream.next();
     await expect(readWeb(slow)).rejects.toMatchObject({ code: 'busy' });
     await streams[3]?.next();
@@ -99,7 +104,7 @@ describe('with certificates', () => {
     const server = await cluster.serve(second, 'server', await cluster.enrol('server', second));
     const worker = await cluster.serve(third, 'worker', await cluster.enrol('worker', third));
     const kim = await cluster.enrol('admin', 'kim');
-    await cluster.keepers.pick(firstId);
+    await cluster.bundleReplicas.pick(firstId);
     await shop.upload(cluster.client(kim, server));
     expect(await readWeb(cluster.client(kim, worker))).toBe('program');
     await expect(readWeb(cluster.client(worker.tls, server))).rejects.toThrow('does not have');

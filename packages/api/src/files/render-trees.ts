@@ -1,60 +1,69 @@
 import { NotFoundError, unitFactsIn, templateOf } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
-import { mayHaveTrees } from '@muster/core/files';
-import type { Digest, Tree } from '@muster/core/files';
-import type { TreeBody, TreesBody } from '@muster/protocol';
-import { projectOwnsUnitName, treeDigestsOfProject } from '../access/deployer-rights.ts';
-import { isKeeper, isTreeOnKeeper, keepersWithTree, machinesWithTree } from './holders.ts';
+import { mayHaveBundles } from '@muster/core/files';
+import type { Digest, Bundle } from '@muster/core/files';
+import type { BundleBody, BundlesBody } from '@muster/protocol';
+import { projectOwnsUnitName, bundleDigestsOfProject } from '../access/deployer-rights.ts';
+import {
+  isBundleReplica,
+  isBundleOnReplica,
+  replicasWithBundle,
+  machinesWithBundle,
+} from './holders.ts';
 
-type Use = TreesBody['trees'][number]['usedBy'][number];
+type Use = BundlesBody['trees'][number]['usedBy'][number];
 
-export function renderTrees(snapshot: ClusterSnapshot): TreesBody {
-  const { revision, keepers, machines, hostnames, trees } = snapshot;
+export function renderBundles(snapshot: ClusterSnapshot): BundlesBody {
+  const { revision, bundleReplicas, machines, hostnames, bundles } = snapshot;
   const uses = usesOf(snapshot);
   return {
     revision,
-    keepers: (keepers?.machines ?? []).map((machine) => ({
+    keepers: (bundleReplicas?.machines ?? []).map((machine) => ({
       machine,
       hostname: machines.get(machine)?.hostname ?? hostnames?.get(machine) ?? null,
       isPresent: machines.has(machine),
     })),
-    trees: inOrder(trees).map((tree) => ({
-      ...fieldsOf(snapshot, tree),
-      keepers: keepersWithTree(snapshot, tree.digest).map(({ id }) => id),
-      machines: machinesWithTree(snapshot, tree.digest).length,
-      usedBy: inOrder(uses.get(tree.digest) ?? new Map<string, Use>()),
+    trees: inOrder(bundles).map((bundle) => ({
+      ...fieldsOf(snapshot, bundle),
+      keepers: replicasWithBundle(snapshot, bundle.digest).map(({ id }) => id),
+      machines: machinesWithBundle(snapshot, bundle.digest).length,
+      usedBy: inOrder(uses.get(bundle.digest) ?? new Map<string, Use>()),
     })),
   };
 }
 
 /** @throws {NotFoundError} */
-export function renderTree(snapshot: ClusterSnapshot, digest: Digest): TreeBody {
-  const tree = snapshot.trees.get(digest);
-  if (tree === undefined) throw new NotFoundError(`the cluster has no tree ${digest.slice(0, 12)}`);
-  const holders = machinesWithTree(snapshot, digest).map(({ id, apiUrl }) => {
-    return { machine: id, apiUrl, isKeeper: isKeeper(snapshot, id) };
+export function renderBundle(snapshot: ClusterSnapshot, digest: Digest): BundleBody {
+  const bundle = snapshot.bundles.get(digest);
+  if (bundle === undefined)
+    throw new NotFoundError(`the cluster has no tree ${digest.slice(0, 12)}`);
+  const holders = machinesWithBundle(snapshot, digest).map(({ id, apiUrl }) => {
+    return { machine: id, apiUrl, isKeeper: isBundleReplica(snapshot, id) };
   });
-  return { revision: snapshot.revision, ...fieldsOf(snapshot, tree), holders };
+  return { revision: snapshot.revision, ...fieldsOf(snapshot, bundle), holders };
 }
 
-function fieldsOf(snapshot: ClusterSnapshot, tree: Tree): Omit<TreeBody, 'revision' | 'holders'> {
-  const { digest, bytes, files, isSafe, downloads } = tree;
-  const needsUpload = !isSafe || !isTreeOnKeeper(snapshot, digest);
+function fieldsOf(
+  snapshot: ClusterSnapshot,
+  bundle: Bundle,
+): Omit<BundleBody, 'revision' | 'holders'> {
+  const { digest, bytes, files, isSafe, downloads } = bundle;
+  const needsUpload = !isSafe || !isBundleOnReplica(snapshot, digest);
   return { digest, bytes, files, isSafe, needsUpload, downloads };
 }
 
 /** Maps each tree to its users, including copies that still run with an earlier unit file. */
 function usesOf(snapshot: ClusterSnapshot): Map<Digest, Map<string, Use>> {
   const uses = new Map<Digest, Map<string, Use>>();
-  if (snapshot.trees.size === 0) return uses;
+  if (snapshot.bundles.size === 0) return uses;
   const hashes = new Set(
-    [...snapshot.files].flatMap(([hash, text]) => (mayHaveTrees(text) ? hash : [])),
+    [...snapshot.files].flatMap(([hash, text]) => (mayHaveBundles(text) ? hash : [])),
   );
   const note = (name: string, hash: string): void => {
     if (!hashes.has(hash)) return;
     const template = templateOf(name);
     for (const { digest, destination, source } of unitFactsIn(snapshot, template ?? name, hash)
-      .trees) {
+      .bundles) {
       const use = { unit: template ?? name, destination: destination ?? source };
       const known = uses.get(digest) ?? new Map<string, Use>();
       uses.set(digest, known.set(`${use.unit} ${use.destination}`, use));
@@ -83,17 +92,17 @@ export function scopeDownloadKeysToProject(
 }
 
 /** Lists only a project's own trees, because a unit can mount any tree whose digest it knows. */
-export function renderProjectTrees(snapshot: ClusterSnapshot, project: string): TreesBody {
-  const all = renderTrees(snapshot);
-  const own = treeDigestsOfProject(snapshot, project);
-  const trees = all.trees
+export function renderProjectBundles(snapshot: ClusterSnapshot, project: string): BundlesBody {
+  const all = renderBundles(snapshot);
+  const own = bundleDigestsOfProject(snapshot, project);
+  const bundles = all.trees
     .filter(({ digest }) => own.has(digest))
-    .map((tree) => ({
-      ...tree,
-      downloads: tree.downloads
+    .map((bundle) => ({
+      ...bundle,
+      downloads: bundle.downloads
         .filter((key) => !key.includes(':') || key.startsWith(`${project}:`))
         .map((key) => key.slice(-64)),
-      usedBy: tree.usedBy.filter(({ unit }) => projectOwnsUnitName(snapshot, project, unit)),
+      usedBy: bundle.usedBy.filter(({ unit }) => projectOwnsUnitName(snapshot, project, unit)),
     }));
-  return { ...all, trees };
+  return { ...all, trees: bundles };
 }

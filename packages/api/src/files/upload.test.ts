@@ -3,52 +3,52 @@ import { connect } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { createApiClient } from '@muster/client';
 import { selectedFiles, buildSelection } from '@muster/core/files';
-import type { TreeContentStream } from '@muster/core/files';
+import type { BundleContentStream } from '@muster/core/files';
 import { until } from '../../../registry/src/testing/fixture.ts';
-import { TestTree } from '../testing/keepers.ts';
+import { TestBundle } from '../testing/keepers.ts';
 import { first, second, third, useKeepingCluster } from '../testing/keeping-cluster.ts';
 
 const cluster = useKeepingCluster();
-const shop = new TestTree({ web: 'program', 'shop.yaml': 'workers: 2' });
-const large = new TestTree({ noise: randomBytes(24 * 1024 ** 2) });
-const all = (tree: TestTree) => tree.stream(buildSelection(tree.manifest, () => true));
+const shop = new TestBundle({ web: 'program', 'shop.yaml': 'workers: 2' });
+const large = new TestBundle({ noise: randomBytes(24 * 1024 ** 2) });
+const all = (bundle: TestBundle) => bundle.stream(buildSelection(bundle.manifest, () => true));
 const recorded = () =>
-  until('the record', async () => (await cluster().at(first).tree(shop.digest)) !== null);
+  until('the record', async () => (await cluster().at(first).bundle(shop.digest)) !== null);
 const nobodyListens = 'http://127.0.0.1:1';
 
 test('a single keeper is enough, with a warning, and equal files are not asked for again', async () => {
   const { api, audit } = cluster();
-  await api.keepers.pick(first);
+  await api.bundleReplicas.pick(first);
   const client = cluster().at(first);
   await client.missingFiles(shop.manifest);
-  expect([(await client.trees()).trees, audit]).toEqual([[], []]);
+  expect([(await client.bundles()).trees, audit]).toEqual([[], []]);
   expect(await shop.upload(client)).toMatchObject({
     machines: 1,
     warnings: [expect.stringContaining(`only machine ${first} (host-aa)`)],
   });
   expect(audit).toMatchObject([{ request: `PUT /v1/trees/${shop.digest}`, files: 2, status: 200 }]);
-  const { manifest } = new TestTree({ web: 'program', 'shop.yaml': 'workers: 4' });
+  const { manifest } = new TestBundle({ web: 'program', 'shop.yaml': 'workers: 4' });
   const missing = selectedFiles(manifest, await client.missingFiles(manifest));
   expect(missing.map(({ path }) => path)).toEqual(['shop.yaml']);
 });
 
 test('a tree is safe when a second keeper has it, and other machines do not count', async () => {
-  const { keepers } = cluster().api;
-  await keepers.pick(first, third);
+  const { bundleReplicas } = cluster().api;
+  await bundleReplicas.pick(first, third);
   const upload = shop.upload(cluster().at(first));
   await recorded();
-  await keepers.copy(shop.digest, first, second);
+  await bundleReplicas.copy(shop.digest, first, second);
   await expect(cluster().hurry(upload)).rejects.toMatchObject({
     code: 'files-few-copies',
     message: expect.stringContaining(`${third} (host-cc) has not fetched them`),
   });
   const client = cluster().at(second);
-  expect(await client.tree(shop.digest)).toMatchObject({ isSafe: false, needsUpload: true });
+  expect(await client.bundle(shop.digest)).toMatchObject({ isSafe: false, needsUpload: true });
   const again = shop.upload(client);
-  await keepers.copy(shop.digest, first, third);
+  await bundleReplicas.copy(shop.digest, first, third);
   expect(await again).toMatchObject({ machines: 3, warnings: [] });
-  await keepers.seen();
-  expect(await client.tree(shop.digest)).toMatchObject({
+  await bundleReplicas.seen();
+  expect(await client.bundle(shop.digest)).toMatchObject({
     isSafe: true,
     needsUpload: false,
     holders: [
@@ -61,7 +61,7 @@ test('a tree is safe when a second keeper has it, and other machines do not coun
 
 test('the wait outlasts the time limit of the client, and ends when the other keeper is gone', async () => {
   const { api } = cluster();
-  await api.keepers.pick(first, second);
+  await api.bundleReplicas.pick(first, second);
   const upload = shop.upload(cluster().at(third, { timeoutMs: 1500 }));
   await recorded();
   const begun = performance.now();
@@ -74,21 +74,21 @@ test.each([
   ['has no room', { lacksRoomForTrees: true }],
   ['has no running musterd', { awaySince: 1 }],
 ] as const)('a keeper that %s is named, and does not stop a deploy', async (why, facts) => {
-  const { keepers } = cluster().api;
-  await keepers.pick(first, second);
+  const { bundleReplicas } = cluster().api;
+  await bundleReplicas.pick(first, second);
   await cluster().publish(first, facts);
   const client = cluster().at(third);
   const upload = shop.upload(client);
-  await until('the record', async () => (await client.tree(shop.digest)) !== null);
+  await until('the record', async () => (await client.bundle(shop.digest)) !== null);
   const { warnings } = await cluster().hurry(upload);
   expect(warnings).toEqual([expect.stringContaining(`only machine ${second} (host-bb) keeps`)]);
   expect(warnings[0]).toContain(`${first} (host-aa) ${why}`);
-  await keepers.seen();
-  expect(await client.tree(shop.digest)).toMatchObject({ isSafe: true, needsUpload: false });
+  await bundleReplicas.seen();
+  expect(await client.bundle(shop.digest)).toMatchObject({ isSafe: true, needsUpload: false });
 });
 
 test('a full keeper is no reason to do without one that could fetch', async () => {
-  await cluster().api.keepers.pick(first, second, third);
+  await cluster().api.bundleReplicas.pick(first, second, third);
   await cluster().publish(second, { lacksRoomForTrees: true });
   const upload = shop.upload(cluster().at(first));
   await recorded();
@@ -96,52 +96,52 @@ test('a full keeper is no reason to do without one that could fetch', async () =
 });
 
 test('a tree that only a stopped keeper has is sent again, if another keeper can take it', async () => {
-  const { keepers } = cluster().api;
+  const { bundleReplicas } = cluster().api;
   const client = cluster().at(second);
-  await keepers.pick(first);
+  await bundleReplicas.pick(first);
   await shop.upload(client);
   await cluster().publish(first, { awaySince: 1 });
-  expect(await client.tree(shop.digest)).toMatchObject({ needsUpload: false });
-  await keepers.pick(first, second);
-  expect(await client.tree(shop.digest)).toMatchObject({ needsUpload: true });
+  expect(await client.bundle(shop.digest)).toMatchObject({ needsUpload: false });
+  await bundleReplicas.pick(first, second);
+  expect(await client.bundle(shop.digest)).toMatchObject({ needsUpload: true });
   await shop.upload(client);
-  expect(await keepers.storeOf(second).list()).toEqual([shop.digest]);
+  expect(await bundleReplicas.storeOf(second).list()).toEqual([shop.digest]);
 });
 
 test('a record that is removed during the wait is written again', async () => {
-  const { keepers } = cluster().api;
-  await keepers.pick(first, second);
+  const { bundleReplicas } = cluster().api;
+  await bundleReplicas.pick(first, second);
   const upload = shop.upload(cluster().at(first));
   await recorded();
-  await keepers.collect(shop.digest);
+  await bundleReplicas.collect(shop.digest);
   await recorded();
-  await keepers.copy(shop.digest, first, second);
+  await bundleReplicas.copy(shop.digest, first, second);
   expect((await upload).machines).toBe(2);
 });
 
 test('a lost tree needs an upload, which repairs it even if the second keeper is stuck', async () => {
-  const { keepers } = cluster().api;
+  const { bundleReplicas } = cluster().api;
   const client = cluster().at(first);
-  await keepers.pick(first);
+  await bundleReplicas.pick(first);
   await shop.upload(client);
-  await keepers.lose(shop.digest);
-  await keepers.pick(first, second);
-  expect((await client.trees()).trees).toMatchObject([
+  await bundleReplicas.lose(shop.digest);
+  await bundleReplicas.pick(first, second);
+  expect((await client.bundles()).trees).toMatchObject([
     { isSafe: true, needsUpload: true, machines: 0, keepers: [] },
   ]);
   const upload = shop.upload(client);
-  await until('a copy', async () => (await client.tree(shop.digest))?.holders.length === 1);
+  await until('a copy', async () => (await client.bundle(shop.digest))?.holders.length === 1);
   expect((await cluster().hurry(upload)).warnings).toHaveLength(1);
-  expect((await client.trees()).trees).toMatchObject([{ needsUpload: false, keepers: [first] }]);
+  expect((await client.bundles()).trees).toMatchObject([{ needsUpload: false, keepers: [first] }]);
 });
 
 test('uploads at the same time add up their downloads, of which the last 32 stay', async () => {
-  await cluster().api.keepers.pick(first);
+  await cluster().api.bundleReplicas.pick(first);
   const client = cluster().at(first);
   const keys = Array.from({ length: 33 }, (_, i) => String(i).padStart(64, '0'));
   const stored = async (): Promise<unknown> => {
-    await cluster().api.keepers.seen();
-    return (await client.tree(shop.digest))?.downloads.toSorted();
+    await cluster().api.bundleReplicas.seen();
+    return (await client.bundle(shop.digest))?.downloads.toSorted();
   };
   await shop.upload(client, keys.slice(0, 1));
   await Promise.all([
@@ -159,22 +159,22 @@ test('an upload waits for the leader to pick keepers, and says what it takes if 
     code: 'no-keeper',
     message: expect.stringContaining('TCP address'),
   });
-  const upload = client.putTree(
+  const upload = client.putBundle(
     shop.manifest,
     shop.stream(await client.missingFiles(shop.manifest)),
   );
-  await cluster().api.keepers.pick(second);
+  await cluster().api.bundleReplicas.pick(second);
   expect((await upload).machines).toBe(1);
 });
 
 test('a machine that is no keeper passes the upload on to the first one that answers', async () => {
-  const { keepers } = cluster().api;
-  await keepers.pick(first, second);
+  const { bundleReplicas } = cluster().api;
+  await bundleReplicas.pick(first, second);
   await cluster().publish(first, { apiUrl: nobodyListens });
   const upload = shop.upload(cluster().at(third));
   await recorded();
-  expect(await keepers.storeOf(third).list()).toEqual([]);
-  await keepers.copy(shop.digest, second, first);
+  expect(await bundleReplicas.storeOf(third).list()).toEqual([]);
+  await bundleReplicas.copy(shop.digest, second, first);
   expect((await upload).machines).toBe(2);
   await cluster().publish(second, { apiUrl: null });
   await expect(shop.upload(cluster().at(third))).rejects.toThrow('(host-aa) does not answer');
@@ -184,11 +184,11 @@ describe.each([
   ['the keeper', first],
   ['another machine', third],
 ])('a refusal in the middle of a large body reaches the client through %s', (_, asked) => {
-  beforeEach(() => cluster().api.keepers.pick(first));
-  const put = (files: TreeContentStream) => cluster().at(asked).putTree(large.manifest, files);
+  beforeEach(() => cluster().api.bundleReplicas.pick(first));
+  const put = (files: BundleContentStream) => cluster().at(asked).putBundle(large.manifest, files);
 
   test('no room', async () => {
-    cluster().api.keepers.full.add(first);
+    cluster().api.bundleReplicas.full.add(first);
     const piece = Buffer.alloc(65_536);
     let isClosed = false;
     async function* endless(): AsyncGenerator<Uint8Array> {
@@ -209,60 +209,60 @@ describe.each([
   });
 
   test('other bytes', async () => {
-    const other = new TestTree({ noise: Buffer.alloc(24 * 1024 ** 2) });
+    const other = new TestBundle({ noise: Buffer.alloc(24 * 1024 ** 2) });
     await expect(put(all(other))).rejects.toMatchObject({ code: 'files-mismatch' });
-    expect((await cluster().at(first).trees()).trees).toEqual([]);
+    expect((await cluster().at(first).bundles()).trees).toEqual([]);
   });
 });
 
 test('a body larger than any in JSON arrives, also at the second endpoint of a list', async () => {
-  await cluster().api.keepers.pick(first);
+  await cluster().api.bundleReplicas.pick(first);
   const endpoint = `${nobodyListens},${cluster().urls.get(third)}`;
-  await createApiClient({ endpoint }).putTree(large.manifest, all(large));
-  expect(await cluster().api.keepers.storeOf(first).list()).toEqual([large.digest]);
+  await createApiClient({ endpoint }).putBundle(large.manifest, all(large));
+  expect(await cluster().api.bundleReplicas.storeOf(first).list()).toEqual([large.digest]);
 });
 
 test('connections of a tunnel are used again, also after a refusal', async () => {
-  const { keepers, socketPath } = cluster().api;
-  await keepers.pick(first);
+  const { bundleReplicas, socketPath } = cluster().api;
+  await bundleReplicas.pick(first);
   const dialer = { via: 'through a tunnel', dial: () => connect(socketPath) };
   const client = createApiClient({ endpoint: 'unix:/far/away', dialer });
-  keepers.full.add(first);
-  await expect(client.putTree(large.manifest, all(large))).rejects.toThrow('cannot keep');
-  keepers.full.clear();
-  for (const tree of [shop, large, shop]) expect((await tree.upload(client)).machines).toBe(1);
+  bundleReplicas.full.add(first);
+  await expect(client.putBundle(large.manifest, all(large))).rejects.toThrow('cannot keep');
+  bundleReplicas.full.clear();
+  for (const bundle of [shop, large, shop]) expect((await bundle.upload(client)).machines).toBe(1);
 });
 
 test('a reader is refused before anything is read from the source', async () => {
   const reader = createApiClient({ endpoint: await cluster().api.serveReaders() });
   const chunks = { [Symbol.asyncIterator]: jest.fn() };
-  await expect(reader.putTree(shop.manifest, { ...all(shop), chunks })).rejects.toThrow(
+  await expect(reader.putBundle(shop.manifest, { ...all(shop), chunks })).rejects.toThrow(
     'this socket is for readers',
   );
   expect(chunks[Symbol.asyncIterator]).not.toHaveBeenCalled();
 });
 
 test('an error of the source is thrown as it is, and nothing is stored', async () => {
-  await cluster().api.keepers.pick(first);
+  await cluster().api.bundleReplicas.pick(first);
   const failure = new Error('the source has changed');
   async function* chunks(): AsyncGenerator<Uint8Array> {
     yield gzipSync('workers').subarray(0, 12);
     throw failure;
   }
   const client = cluster().at(third);
-  await expect(client.putTree(shop.manifest, { ...all(shop), chunks: chunks() })).rejects.toBe(
+  await expect(client.putBundle(shop.manifest, { ...all(shop), chunks: chunks() })).rejects.toBe(
     failure,
   );
   await until('the end of the request', () => cluster().audit.length > 0);
-  expect((await client.trees()).trees).toEqual([]);
+  expect((await client.bundles()).trees).toEqual([]);
 });
 
 test('a client that stops sending is dropped', async () => {
-  await cluster().api.keepers.pick(first);
+  await cluster().api.bundleReplicas.pick(first);
   const chunks = { [Symbol.asyncIterator]: () => ({ next: () => new Promise<never>(() => {}) }) };
   const upload = cluster()
     .at(first)
-    .putTree(shop.manifest, { ...all(shop), chunks });
+    .putBundle(shop.manifest, { ...all(shop), chunks });
   await expect(cluster().hurry(upload)).rejects.toThrow('the connection was cut');
 });
 

@@ -9,7 +9,7 @@ import type {
 } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import { readApplicableChanges } from '../changes/failed-file.ts';
-import { checkFileProtectTrees, withTreeGcGuard } from '../files/check-texts.ts';
+import { checkFileProtectBundles, withBundleGcGuard } from '../files/check-texts.ts';
 import { requestOrigin } from '../http/caller.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
@@ -229,8 +229,8 @@ export class FleetApi {
       });
       if (decision.write === null) return decision.status;
       const isNew = decision.write.set?.hash !== current?.unit.hash;
-      if (isNew) await checkFileProtectTrees(units, decision.write);
-      const writes = [isNew ? withTreeGcGuard(decision.write) : decision.write];
+      if (isNew) await checkFileProtectBundles(units, decision.write);
+      const writes = [isNew ? withBundleGcGuard(decision.write) : decision.write];
       const isChecked = isNew || (put.desiredState === 'launched' && !isStart);
       const [outcome] = await writeUnitsClaimingDomains(units, writes, isChecked ? writes : []);
       if (outcome?.type !== 'written') return null;

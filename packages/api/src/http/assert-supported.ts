@@ -23,7 +23,7 @@ function newerOptions(files: readonly NewFile[]): ReadonlyMap<VersionedFeature, 
     const line = phrases.has('laterConfinedLines') ? null : laterConfinedLine(name, text ?? '');
     if (line !== null) phrases.set('laterConfinedLines', `${name} is confined and has ${line}`);
     if (!phrases.has('sticky') && facts.isSticky) phrases.set('sticky', `${name} has Sticky=yes`);
-    if (!phrases.has('files') && facts.trees.length > 0)
+    if (!phrases.has('files') && facts.bundles.length > 0)
       phrases.set('files', `${name} brings files`);
     if (
       !phrases.has('assets') &&

@@ -10,7 +10,7 @@ import type {
   UnitRegistry,
   UsageSample,
 } from '@muster/core';
-import type { TreeStore } from '@muster/core/files';
+import type { BundleStore } from '@muster/core/files';
 import type {
   KeptUnitFileStore,
   ServerSurvey,
@@ -72,7 +72,7 @@ export interface ApiContext extends PeerContext {
   /** Executes the commands of `musterctl run`. Absent if this machine runs no units. */
   readonly runner?: ExecRunner | undefined;
   /** The trees on this machine's disk. Absent if it stores none. */
-  readonly trees?: TreeStore;
+  readonly bundles?: BundleStore;
   /** The files of the units that this machine has kept since a restore, if any. */
   readonly keptFiles?: Pick<KeptUnitFileStore, 'load'>;
 

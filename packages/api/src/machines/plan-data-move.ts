@@ -44,11 +44,13 @@ export function planDataMove(
   if (updating !== undefined)
     throw refusal(`${updating} has an unfinished update; see musterctl rollout`);
   // A follower with `Sticky=no` may lose its own data.
-  const keepers = units.filter(
+  const bundleReplicas = units.filter(
     (unit) => factsOf(unit).isSticky || factsOf(unit).dataToKeep.length > 0,
   );
-  const directories = outermost(keepers.flatMap((unit) => stateDirectoriesIn(snapshot, unit)));
-  const left = [...directories, ...keepers.flatMap((unit) => factsOf(unit).data)].find(
+  const directories = outermost(
+    bundleReplicas.flatMap((unit) => stateDirectoriesIn(snapshot, unit)),
+  );
+  const left = [...directories, ...bundleReplicas.flatMap((unit) => factsOf(unit).data)].find(
     (path) => !isMovable(path) || !directories.some((directory) => contains(directory, path)),
   );
   if (left !== undefined)

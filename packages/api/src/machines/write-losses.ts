@@ -105,7 +105,7 @@ function busyMessage(machine: string): string {
 function isKnown(snapshot: ClusterSnapshot, machine: string): boolean {
   const { settings, losses, maintenance } = snapshot;
   if ([settings, losses, maintenance].some((records) => records.has(machine))) return true;
-  if (snapshot.keepers?.machines.includes(machine) === true) return true;
+  if (snapshot.bundleReplicas?.machines.includes(machine) === true) return true;
   if (stickyHomesOnMachine(snapshot, machine).length > 0) return true;
   return [...snapshot.assignments.values()].some((byMachine) => byMachine.has(machine));
 }

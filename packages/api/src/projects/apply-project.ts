@@ -14,7 +14,7 @@ import {
   realTimer,
   withTimeout,
 } from '@muster/core';
-import { mayHaveTrees } from '@muster/core/files';
+import { mayHaveBundles } from '@muster/core/files';
 import {
   isRestorePending,
   previewRestoreAcceptance,
@@ -24,9 +24,9 @@ import {
 import type { ProjectAppliedBody, ProjectPlanBody, ProjectApplyRequest } from '@muster/protocol';
 import { projectNotConfinedError } from '../access/deployer-rights.ts';
 import { budgetBytesForUnits } from '../access/hourly-budgets.ts';
-import { protectTreesFromGc } from '../files/check-texts.ts';
+import { protectBundlesFromGc } from '../files/check-texts.ts';
 import { assetMergeKey } from '../files/merge-assets.ts';
-import type { AssetMerge, MergedAssetTrees } from '../files/merge-assets.ts';
+import type { AssetMerge, MergedAssetBundles } from '../files/merge-assets.ts';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { ProjectByteBudget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
@@ -52,7 +52,7 @@ export interface ProjectApplyContext {
   /** The hourly write budget. It is set only for a deployer. */
   readonly budget?: ProjectByteBudget | undefined;
   /** Builds the trees of `Assets=`. Without it, a new version gets only its own files. */
-  readonly mergeAssets?: (merges: readonly AssetMerge[]) => Promise<MergedAssetTrees>;
+  readonly mergeAssets?: (merges: readonly AssetMerge[]) => Promise<MergedAssetBundles>;
   /** Set only for the leader's undo of a failed revision. */
   readonly undoes?: ProjectRevision['undoes'];
   /** Throws if the apply is no longer wanted. It is called before each attempt to write. */
@@ -152,7 +152,7 @@ export async function applyProject(
   writer: ProjectApplyContext,
   name: string,
   request: ProjectApplyRequest,
-  merged: MergedAssetTrees | null = new Map(),
+  merged: MergedAssetBundles | null = new Map(),
 ): Promise<ProjectAppliedBody> {
   const { units, budget } = writer;
   let asked = request;
@@ -177,9 +177,11 @@ export async function applyProject(
     const files = filesToStore(draft);
     const unitCount = next.isNeeded ? next.units.size : 0;
     budget?.spend('etcd', budgetBytesForUnits(unitCount, files.values()));
-    await protectTreesFromGc(units, unitFilesOfRevision(draft.wanted.units, files));
+    await protectBundlesFromGc(units, unitFilesOfRevision(draft.wanted.units, files));
     // Skip files with trees, which `protectTreesFromGc` has stored. Written late, they could name lost trees.
-    await units.projects.storeFiles(new Map([...files].filter(([, text]) => !mayHaveTrees(text))));
+    await units.projects.storeFiles(
+      new Map([...files].filter(([, text]) => !mayHaveBundles(text))),
+    );
     const revision = change === null ? snapshot.revision : await switchTo(units, change, draft);
     const number = next.isNeeded ? next.number : project.revision;
     asked = { ...request, base: project.revision };
@@ -197,7 +199,7 @@ async function mergeAssetsAndApply(
   name: string,
   request: ProjectApplyRequest,
   merges: readonly AssetMerge[],
-  built: MergedAssetTrees,
+  built: MergedAssetBundles,
 ): Promise<ProjectAppliedBody> {
   if (writer.mergeAssets === undefined) return applyProject(writer, name, request, null);
   const merging = writer.mergeAssets(merges).then((more) => new Map([...built, ...more]));

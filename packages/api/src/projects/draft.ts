@@ -8,8 +8,8 @@ import type {
 } from '@muster/core';
 import type { StoredLimits } from '@muster/core/confinement';
 import type { ProjectApplyRequest } from '@muster/protocol';
-import { assertSourcesHaveTrees } from '../files/check-texts.ts';
-import type { MergedAssetTrees } from '../files/merge-assets.ts';
+import { assertSourcesHaveBundles } from '../files/check-texts.ts';
+import type { MergedAssetBundles } from '../files/merge-assets.ts';
 import { olderVersionProblem } from '../http/assert-supported.ts';
 import { HttpError } from '../http/http-error.ts';
 import { projectLimitsOf } from '../limits/decide-limits.ts';
@@ -48,7 +48,7 @@ export function draftRevision(
   name: string,
   request: ProjectApplyRequest,
   reader: CachingUnitFileParser,
-  merged: MergedAssetTrees = new Map(),
+  merged: MergedAssetBundles = new Map(),
 ): RevisionDraft {
   const stored = readProject(snapshot, name);
   const unwritten = stored.unwritten.filter((unit) => !isDestroyedInHold(snapshot, unit));
@@ -60,7 +60,7 @@ export function draftRevision(
   }
   const limits = projectLimitsOf(snapshot, name);
   const given = wantedProjectContent(snapshot, project, request, { reader, limits });
-  assertSourcesHaveTrees(snapshot, unitFilesOfRevision(given.units, given.files));
+  assertSourcesHaveBundles(snapshot, unitFilesOfRevision(given.units, given.files));
   const wanted = withKeptAssets(snapshot, project, given, merged);
   const { adopt = false, reset = false } = request;
   const prune = request.prune === true || request.destroy === true;

@@ -12,14 +12,14 @@ import {
   locateAssetPath,
   sourcesForArchitecture,
   sourcesWithDigests,
-  withMergedTrees,
-  withOwnTrees,
+  withMergedBundles,
+  withOwnBundles,
 } from '@muster/core/files';
 import type { Digest, SourceWithDigest } from '@muster/core/files';
 import { keptCopiesOf } from '@muster/core/recovery';
-import { isTreeOnKeeper, machinesWithTree } from '../files/holders.ts';
+import { isBundleOnReplica, machinesWithBundle } from '../files/holders.ts';
 import { assetMergeKey } from '../files/merge-assets.ts';
-import type { AssetMerge, MergedAssetTrees } from '../files/merge-assets.ts';
+import type { AssetMerge, MergedAssetBundles } from '../files/merge-assets.ts';
 import type { WantedProjectContent } from './wanted-units.ts';
 
 /** How many completed versions before its own a unit with `Assets=` has the files of. */
@@ -35,7 +35,7 @@ export interface ContentWithAssets extends WantedProjectContent {
 interface Basis {
   readonly snapshot: ClusterSnapshot;
   readonly project: Project;
-  readonly merged: MergedAssetTrees;
+  readonly merged: MergedAssetBundles;
   /** The template, or the unit if it is no instance. */
   readonly family: string;
   readonly assetMerges: AssetMerge[];
@@ -50,7 +50,7 @@ export function withKeptAssets(
   snapshot: ClusterSnapshot,
   project: Project,
   wanted: WantedProjectContent,
-  merged: MergedAssetTrees,
+  merged: MergedAssetBundles,
 ): ContentWithAssets {
   const found = { assetMerges: [], assetWarnings: new Map<string, string>() };
   const [units, files] = [new Map(wanted.units), new Map<string, string>()];
@@ -71,16 +71,16 @@ export function withKeptAssets(
 function contentFor(basis: Basis, given: { hash: string; text: string }): typeof given {
   const file = given.text.includes('\nAssets=') ? tryParseUnitFile(given.text) : null;
   if (file === null) return given;
-  const own = withOwnTrees(file);
+  const own = withOwnBundles(file);
   const digests = (sourcesWithDigests(own) ?? []).map((source, i) => {
     const paths = assetPathsOf(own).filter(
       (path) => locateAssetPath(own, path)?.place === fileSourceName(source),
     );
     if (paths.length === 0) return source.digest;
-    const chosen = treeInUse(basis, own, source) ?? mergedTree(basis, own, source, paths);
+    const chosen = bundleInUse(basis, own, source) ?? mergedBundle(basis, own, source, paths);
     return chosen ?? sourcesWithDigests(file)?.[i]?.digest ?? source.digest;
   });
-  const result = withMergedTrees(own, digests);
+  const result = withMergedBundles(own, digests);
   return { hash: hashUnitFile(result), text: serializeUnitFile(result) };
 }
 
@@ -88,7 +88,7 @@ function contentFor(basis: Basis, given: { hash: string; text: string }): typeof
  * Returns the tree of a version that has the same own files, and is current or still runs. Keeping
  * it means that neither a repeated apply nor the undo of a failed one restarts a process.
  */
-function treeInUse(basis: Basis, next: UnitFile, source: SourceWithDigest): Digest | null {
+function bundleInUse(basis: Basis, next: UnitFile, source: SourceWithDigest): Digest | null {
   const { snapshot, project, family } = basis;
   const running = [...snapshot.units.keys()]
     .filter((name) => templateOrName(name) === family)
@@ -100,17 +100,19 @@ function treeInUse(basis: Basis, next: UnitFile, source: SourceWithDigest): Dige
   const place = fileSourceName(source);
   const same = filesOf(snapshot, hashes).find(
     (file) =>
-      treeAt(withOwnTrees(file), place, source) === source.digest && !dropsAccessRule(file, next),
+      bundleAt(withOwnBundles(file), place, source) === source.digest &&
+      !dropsAccessRule(file, next),
   );
-  const digest = same === undefined ? null : treeAt(same, place, source);
+  const digest = same === undefined ? null : bundleAt(same, place, source);
   if (digest === null || digest === source.digest) return digest;
-  if (snapshot.trees.has(digest) && machinesWithTree(snapshot, digest).length > 0) return digest;
+  if (snapshot.bundles.has(digest) && machinesWithBundle(snapshot, digest).length > 0)
+    return digest;
   basis.assetWarnings.set(family, `no machine has its files for ${place}, so they are built again`);
   return null;
 }
 
 /** Returns the tree that was built for a source. If there is none yet, it asks for one. */
-function mergedTree(
+function mergedBundle(
   basis: Basis,
   file: UnitFile,
   source: SourceWithDigest,
@@ -119,7 +121,7 @@ function mergedTree(
   const earlier = paths.flatMap((path) => {
     const to = locateAssetPath(file, path)?.inside ?? '';
     return earlierVersions(basis, file, source, path).flatMap(({ digest, from }) => {
-      if (isTreeOnKeeper(basis.snapshot, digest)) return { digest, from, to };
+      if (isBundleOnReplica(basis.snapshot, digest)) return { digest, from, to };
       const warning = `no machine has the files of an earlier version, so ${path} lacks its assets`;
       basis.assetWarnings.set(basis.family, warning);
       return [];
@@ -149,7 +151,7 @@ function earlierVersions(
     if (completed.size >= keptVersions) break;
     for (const file of filesOf(snapshot, hashesInRevision(basis, number))) {
       const found = locateAssetPath(file, path);
-      const digest = found && treeAt(withOwnTrees(file), found.place, source);
+      const digest = found && bundleAt(withOwnBundles(file), found.place, source);
       if (found === null || digest === null || digest === source.digest) continue;
       if (!dropsAccessRule(file, next)) folders.set(digest, found.inside);
       if (project.done.includes(number)) completed.add(digest);
@@ -174,7 +176,11 @@ function filesOf(snapshot: ClusterSnapshot, hashes: readonly string[]): UnitFile
 }
 
 /** Returns the tree that a file has at a destination, for the architecture of another source. */
-function treeAt(file: UnitFile, place: string, { architecture }: SourceWithDigest): Digest | null {
+function bundleAt(
+  file: UnitFile,
+  place: string,
+  { architecture }: SourceWithDigest,
+): Digest | null {
   const sources = (sourcesWithDigests(file) ?? []).filter((each) => fileSourceName(each) === place);
   return sourcesForArchitecture(sources, architecture ?? undefined)?.[0]?.digest ?? null;
 }

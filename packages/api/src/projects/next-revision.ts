@@ -16,7 +16,7 @@ import type {
   Unit,
   WantedUnit,
 } from '@muster/core';
-import { withOwnTrees } from '@muster/core/files';
+import { withOwnBundles } from '@muster/core/files';
 import { isRestorePending, keptCopiesOf } from '@muster/core/recovery';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import type { WantedProjectContent } from './wanted-units.ts';
@@ -133,7 +133,7 @@ export function hasUnitsOf(
   const own = (unit: WantedUnit, files: WantedProjectContent['files']): WantedUnit => {
     const text = files.get(unit.hash);
     const file = text?.includes('\nAssets=') === true ? tryParseUnitFile(text) : null;
-    return file === null ? unit : { ...unit, hash: hashUnitFile(withOwnTrees(file)) };
+    return file === null ? unit : { ...unit, hash: hashUnitFile(withOwnBundles(file)) };
   };
   return (
     units.size === wanted.units.size &&

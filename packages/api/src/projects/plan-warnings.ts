@@ -1,8 +1,8 @@
 import { isHolder, templateOrName, unitFactsIn } from '@muster/core';
 import { confinementWarnings } from '@muster/core/confinement';
-import { treeDigestsBySource } from '@muster/core/files';
+import { bundleDigestsBySource } from '@muster/core/files';
 import type { PlannedUnitChangeBody } from '@muster/protocol';
-import { machinesWithTree } from '../files/holders.ts';
+import { machinesWithBundle } from '../files/holders.ts';
 import { lostRouteWarnings, routeWarnings } from '../routes/route-warnings.ts';
 import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
 import { destroyedDataWarning, stickyRemovedWarnings } from '../units/sticky-files.ts';
@@ -43,8 +43,8 @@ export function planWarningFinder(
   // Only an undo can lack trees. Any other client has the files, and uploads them after the plan.
   const ofFiles = ({ unit }: PlannedUnitChangeBody): string[] => {
     if (draft.request.undo === undefined) return [];
-    return treeDigestsBySource(wanted.files.get(hashes.get(unit) ?? '') ?? '')
-      .filter(([, digest]) => machinesWithTree(snapshot, digest).length === 0)
+    return bundleDigestsBySource(wanted.files.get(hashes.get(unit) ?? '') ?? '')
+      .filter(([, digest]) => machinesWithBundle(snapshot, digest).length === 0)
       .map(
         ([place]) =>
           `no machine has the files for ${place}, so it cannot start: apply the directory as it was then`,

@@ -14,7 +14,7 @@ import {
   maxUnavailableCount,
 } from '@muster/core';
 import type { DueUnitWrite, Unit, UnitFile } from '@muster/core';
-import { withOwnTrees } from '@muster/core/files';
+import { withOwnBundles } from '@muster/core/files';
 import { keptCopiesOf } from '@muster/core/recovery';
 import type { PlannedUnitChangeBody } from '@muster/protocol';
 import type { RevisionDraft } from './draft.ts';
@@ -119,8 +119,8 @@ function written(
     .map((each) => fileOf(draft, each));
   const restarting = older.find((file) => needsRestart(file, after));
   const options = changedOptions(
-    withOwnTrees(restarting ?? older[0] ?? after),
-    withOwnTrees(after),
+    withOwnBundles(restarting ?? older[0] ?? after),
+    withOwnBundles(after),
   );
   const staysLaunched = current.desiredState === 'launched' && desiredState === 'launched';
   const runs = [...(snapshot.states.get(name)?.values() ?? [])].some(isActive);

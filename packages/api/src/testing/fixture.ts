@@ -12,7 +12,7 @@ import { splitPathAndQuery } from '../http/request-target.ts';
 import { createApiServer } from '../server.ts';
 import type { ApiServer, ApiServerOptions } from '../server.ts';
 import { answerFault } from './answer-schemas.ts';
-import { TestKeepers } from './keepers.ts';
+import { TestBundleReplicas } from './keepers.ts';
 
 export const here = 'a'.repeat(32);
 
@@ -35,7 +35,7 @@ export interface Sent {
 export class ApiFixture {
   readonly cluster = new PlacedCluster();
   /** After `keepers.pick(here)`, the server takes uploads. */
-  readonly keepers = new TestKeepers(this.cluster);
+  readonly bundleReplicas = new TestBundleReplicas(this.cluster);
   readonly socketPath: string;
   /** The warnings and errors that the server has logged. */
   readonly warnings: { readonly fields: object; readonly message: string }[] = [];
@@ -87,7 +87,7 @@ export class ApiFixture {
       self: { machineId: here, hostname: 'box', version: '0.1.0' },
       clock: realClock(),
       log: this.#log(),
-      trees: this.keepers.storeOf(options.self?.machineId ?? here),
+      bundles: this.bundleReplicas.storeOf(options.self?.machineId ?? here),
       ...options,
     });
     this.#servers.push(server);
@@ -96,7 +96,7 @@ export class ApiFixture {
 
   async close(): Promise<void> {
     await Promise.all(this.#servers.map((server) => server.close()));
-    await this.keepers.close();
+    await this.bundleReplicas.close();
     await this.cluster.close();
     rmSync(this.#dir, { recursive: true });
   }

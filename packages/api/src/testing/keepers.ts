@@ -6,27 +6,27 @@ import type { ApiClient } from '@muster/client';
 import { makeManifest, selectedFiles } from '@muster/core/files';
 import type {
   Digest,
-  TreeContentStream,
+  BundleContentStream,
   Manifest,
   FileSelection,
-  TreeStore,
+  BundleStore,
 } from '@muster/core/files';
-import type { TreeStoredBody } from '@muster/protocol';
-import { openTreeStore, gzipFileStream } from '../../../files/src/index.ts';
+import type { BundleStoredBody } from '@muster/protocol';
+import { openBundleStore, gzipFileStream } from '../../../files/src/index.ts';
 import { silentLog } from '../../../registry/src/fake-registry.ts';
 import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
-import { encodeKeepers } from '../../../registry/src/records/tree-codec.ts';
+import { encodeBundleReplicas } from '../../../registry/src/records/tree-codec.ts';
 import type { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 
 const keys = createKeyBuilder('/muster');
 
 /** Plays the leader and the machines' loops for the trees of a cluster in memory. */
-export class TestKeepers {
+export class TestBundleReplicas {
   /** The machines whose stores have no room. */
   readonly full = new Set<string>();
   readonly #dir = path.join(tmpdir(), `muster-trees-${randomUUID()}`);
   readonly #cluster: PlacedCluster;
-  readonly #stores = new Map<string, TreeStore>();
+  readonly #stores = new Map<string, BundleStore>();
   readonly #announced = new Map<string, readonly Digest[]>();
 
   constructor(cluster: PlacedCluster) {
@@ -35,15 +35,18 @@ export class TestKeepers {
 
   /** Writes the record `keepers`. */
   async pick(...machines: string[]): Promise<void> {
-    this.#cluster.store.put(keys.keepers, encodeKeepers({ machines: machines.toSorted() }, 'n'));
+    this.#cluster.store.put(
+      keys.keepers,
+      encodeBundleReplicas({ machines: machines.toSorted() }, 'n'),
+    );
     await this.seen();
   }
 
   /** Returns the store of a machine, on disk. The machine announces the trees in it. */
-  storeOf(machine: string): TreeStore {
+  storeOf(machine: string): BundleStore {
     const known = this.#stores.get(machine);
     if (known !== undefined) return known;
-    const store = openTreeStore({
+    const store = openBundleStore({
       directory: path.join(this.#dir, machine),
       reserveBytes: () => (this.full.has(machine) ? Number.MAX_SAFE_INTEGER : 0),
       log: silentLog(),
@@ -63,7 +66,7 @@ export class TestKeepers {
     const [source, target] = [this.storeOf(from), this.storeOf(to)];
     const manifest = await source.manifest(digest);
     if (manifest === null) throw new Error(`${from} cannot give ${to} the tree`);
-    const open = async (selection: FileSelection): Promise<TreeContentStream> => {
+    const open = async (selection: FileSelection): Promise<BundleContentStream> => {
       return { selection, chunks: source.send(digest, selection) };
     };
     await target.add(manifest, open, { signal: new AbortController().signal });
@@ -92,7 +95,7 @@ export class TestKeepers {
     await (await this.#cluster.units.cluster()).atLeast(this.#cluster.store.revision, 5000);
   }
 
-  async #publish(machine: string, store: TreeStore): Promise<void> {
+  async #publish(machine: string, store: BundleStore): Promise<void> {
     const digests = await store.list();
     const before = this.#announced.get(machine) ?? [];
     this.#announced.set(machine, digests);
@@ -108,7 +111,7 @@ export class TestKeepers {
 }
 
 /** A folder with these files, as musterctl would have read it. */
-export class TestTree {
+export class TestBundle {
   readonly manifest: Manifest;
   readonly digest: Digest;
   readonly #contents: Readonly<Record<string, string | Uint8Array>>;
@@ -124,15 +127,15 @@ export class TestTree {
     this.digest = this.manifest.digest;
   }
 
-  stream(selection: FileSelection): TreeContentStream {
+  stream(selection: FileSelection): BundleContentStream {
     const files = selectedFiles(this.manifest, selection);
     const chunks = gzipFileStream(files, (file) => [Buffer.from(this.#contents[file.path] ?? '')]);
     return { selection, chunks };
   }
 
-  async upload(client: ApiClient, downloads: readonly string[] = []): Promise<TreeStoredBody> {
+  async upload(client: ApiClient, downloads: readonly string[] = []): Promise<BundleStoredBody> {
     const files = this.stream(await client.missingFiles(this.manifest));
-    return client.putTree(this.manifest, files, { downloads });
+    return client.putBundle(this.manifest, files, { downloads });
   }
 
   /** Returns the text of a service that has this tree at /opt/shop. */

@@ -40,7 +40,7 @@ export class KeepingCluster {
   /** Writes the presence of a machine. */
   async publish(id: string, facts: Partial<Machine> = {}): Promise<void> {
     this.api.cluster.addMachine(id, '127.0.0.1', { apiUrl: this.urls.get(id) ?? null, ...facts });
-    await this.api.keepers.seen();
+    await this.api.bundleReplicas.seen();
   }
 
   at(id: string, options: { isPeer?: boolean; timeoutMs?: number } = {}): ApiClient {

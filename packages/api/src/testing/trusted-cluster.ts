@@ -26,7 +26,7 @@ import { createPeers } from '../http/peers.ts';
 import type { TlsMaterial } from '../http/peers.ts';
 import { createApiServer } from '../server.ts';
 import type { ApiServer } from '../server.ts';
-import { TestKeepers } from './keepers.ts';
+import { TestBundleReplicas } from './keepers.ts';
 import { ProcessRunner } from './process-runner.ts';
 
 export const firstId = 'a'.repeat(32);
@@ -42,7 +42,7 @@ export interface Served {
 export class TrustedCluster {
   readonly placed = new PlacedCluster();
   readonly registry = openFakeRegistry(this.placed.store, { machineId: firstId });
-  readonly keepers = new TestKeepers(this.placed);
+  readonly bundleReplicas = new TestBundleReplicas(this.placed);
   readonly runner = new ProcessRunner();
   readonly audit: object[] = [];
   /** The calls of the hooks that concern users of etcd. */
@@ -140,7 +140,7 @@ export class TrustedCluster {
       audit: (fields) => void this.audit.push(fields),
       ...(role === 'worker' ? { runner: this.runner } : {}),
       peers: createPeers(tls, access),
-      trees: this.keepers.storeOf(machineId),
+      bundles: this.bundleReplicas.storeOf(machineId),
       metrics: { contentType: 'text/plain', render: async () => '' },
       ...more,
     });
@@ -158,7 +158,7 @@ export class TrustedCluster {
 
   async close(): Promise<void> {
     await Promise.all(this.#servers.map((server) => server.close()));
-    await this.keepers.close();
+    await this.bundleReplicas.close();
     await this.registry.close();
     await this.placed.close();
     rmSync(this.#dir, { recursive: true });

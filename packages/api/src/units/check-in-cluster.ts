@@ -4,7 +4,7 @@ import type { UnitWriteResultBody } from '@muster/protocol';
 import { unitCredentialWarnings } from '../credentials/credential-uses.ts';
 import { containerRefusals, needsContainerCheck } from './container-refusals.ts';
 import type { StoredUnit, UnitWriteDecision } from './decide-unit-write.ts';
-import { checkSourcesHaveTrees, unitFilesOfWrites } from '../files/check-texts.ts';
+import { checkSourcesHaveBundles, unitFilesOfWrites } from '../files/check-texts.ts';
 import { assertOptionsSupported } from '../http/assert-supported.ts';
 import { assertNoConfinementViolations } from '../limits/violations.ts';
 import { prepareRouteHostClaim } from '../routes/claim-hosts.ts';
@@ -34,7 +34,7 @@ export async function validateWritesInCluster(
   const writing = decisions.filter((decision) => decision.type === 'write');
   const fresh = writing.filter(({ isNewContent }) => isNewContent).map(({ write }) => write);
   await assertNoConfinementViolations(registry, fresh);
-  await checkSourcesHaveTrees(registry, unitFilesOfWrites(fresh));
+  await checkSourcesHaveBundles(registry, unitFilesOfWrites(fresh));
   await assertOptionsSupported(registry, fresh);
   await assertOnceWorks(registry, writing);
   await assertContainersAreSafe(registry, writing);

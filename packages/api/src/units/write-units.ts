@@ -4,7 +4,11 @@ import type { Origin, Unit, UnitRegistry } from '@muster/core';
 import type { UnitWriteRequest, UnitWriteResultBody } from '@muster/protocol';
 import { failedChangeFields } from '../changes/change-notes.ts';
 import { readApplicableChanges } from '../changes/failed-file.ts';
-import { protectTreesFromGc, withTreeGcGuard, unitFilesOfWrites } from '../files/check-texts.ts';
+import {
+  protectBundlesFromGc,
+  withBundleGcGuard,
+  unitFilesOfWrites,
+} from '../files/check-texts.ts';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import { assertNoUnitRefusals, HttpError } from '../http/http-error.ts';
 import type { UnitRefusal } from '../http/http-error.ts';
@@ -284,11 +288,11 @@ async function carryOut(
   }
   if (changing.length === 0) return results;
   const fresh = changing.filter(({ isNewContent }) => isNewContent).map(({ write }) => write);
-  await protectTreesFromGc(registry, unitFilesOfWrites(fresh));
+  await protectBundlesFromGc(registry, unitFilesOfWrites(fresh));
   const writing = changing.length > fewUnits ? inPlacementOrder(changing) : changing;
   const written = await writeUnitsClaimingDomains(
     registry,
-    writing.map(({ write, isNewContent }) => (isNewContent ? withTreeGcGuard(write) : write)),
+    writing.map(({ write, isNewContent }) => (isNewContent ? withBundleGcGuard(write) : write)),
     fresh,
   );
   writing.forEach((decision, i) => {

@@ -5,14 +5,14 @@ import type { Manifest } from '@muster/core/files';
 import { gzipFileStream } from '@muster/files';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { backupFormatVersion, createBackupEncryption, packBackup } from '../index.ts';
-import type { BackupManifest, TreeToPack } from '../index.ts';
+import type { BackupManifest, BundleToPack } from '../index.ts';
 
 export interface TestBackup {
   /** As `etcdctl snapshot save` writes it. The default only looks like one. */
   readonly snapshot?: Uint8Array;
   readonly manifest?: Partial<BackupManifest>;
   /** `treeOf` of the package `files` makes these. */
-  readonly trees?: readonly { manifest: Manifest; contentOf: (path: string) => Uint8Array }[];
+  readonly bundles?: readonly { manifest: Manifest; contentOf: (path: string) => Uint8Array }[];
   readonly recipients?: readonly string[];
 }
 
@@ -30,25 +30,25 @@ export async function newKey(): Promise<{ identity: string; recipient: string }>
 
 /** Writes a backup with the code of musterd and musterctl. */
 export async function writeBackup(path: string, backup: TestBackup = {}): Promise<void> {
-  const { snapshot = fakeSnapshot(), trees = [], recipients = [] } = backup;
+  const { snapshot = fakeSnapshot(), bundles = [], recipients = [] } = backup;
   const manifest: BackupManifest = {
     format: backupFormatVersion,
-    parts: backup.trees === undefined ? ['etcd'] : ['etcd', 'files'],
+    parts: backup.bundles === undefined ? ['etcd'] : ['etcd', 'files'],
     cluster: { id: 'c1', name: 'm1' },
     prefix: '/muster',
     savedAt: Date.now(),
     versions: { muster: '0.1.0', etcd: '3.5.30' },
     ...backup.manifest,
   };
-  const toPack = trees.map((tree): TreeToPack => ({
-    manifest: tree.manifest,
+  const toPack = bundles.map((bundle): BundleToPack => ({
+    manifest: bundle.manifest,
     send: (selection) =>
-      gzipFileStream(selectedFiles(tree.manifest, selection), (file) => [
-        tree.contentOf(file.path),
+      gzipFileStream(selectedFiles(bundle.manifest, selection), (file) => [
+        bundle.contentOf(file.path),
       ]),
   }));
   const chunks = packBackup(
-    { manifest, snapshot: { bytes: snapshot.length, chunks: [snapshot] }, trees: toPack },
+    { manifest, snapshot: { bytes: snapshot.length, chunks: [snapshot] }, bundles: toPack },
     new AbortController().signal,
   );
   const encryption = recipients.length === 0 ? null : await createBackupEncryption(recipients);

@@ -4,10 +4,10 @@ import { CredentialInstaller, AddressRecordWatcher } from '@muster/agent';
 import { createApiClient } from '@muster/client';
 import type { Clock, Log } from '@muster/core';
 import { makeManifest } from '@muster/core/files';
-import { MemoryTreeStore } from '@muster/files';
+import { MemoryBundleStore } from '@muster/files';
 import type { IssuedCertificates } from '@muster/protocol';
-import { assignedTrees, LocalTreeManager, treeDigestsInText } from '@muster/provision';
-import type { RemoteTreeReader } from '@muster/provision';
+import { assignedBundles, LocalBundleManager, bundleDigestsInText } from '@muster/provision';
+import type { RemoteBundleReader } from '@muster/provision';
 import type { MemoryAssignmentStore, Registry } from '@muster/registry';
 import { MemoryCredentialFiles } from '@muster/sim/in-memory/credential-files';
 import { memoryUnitHost } from '@muster/sim/in-memory/unit-host';
@@ -28,7 +28,7 @@ export const architecture = 'x86-64';
 /** The only file of `programTree`. */
 export const program = Buffer.alloc(100_000, 'program');
 
-export const programTree = makeManifest([
+export const programBundle = makeManifest([
   { type: 'folder', path: '' },
   {
     type: 'file',
@@ -46,10 +46,10 @@ export function etcdTlsOf({ id, key, issued }: Member): Record<'ca' | 'cert' | '
 }
 
 /** A worker that holds the tree gives it from memory, because simulated machines have no API. */
-const otherWorker: RemoteTreeReader = {
-  treeManifest: async () => programTree,
-  async *readTree(_, selection) {
-    yield* MemoryTreeStore.stream(programTree, selection).chunks;
+const otherWorker: RemoteBundleReader = {
+  bundleManifest: async () => programBundle,
+  async *readBundle(_, selection) {
+    yield* MemoryBundleStore.stream(programBundle, selection).chunks;
   },
 };
 
@@ -57,7 +57,7 @@ interface Parts {
   readonly registry: Registry;
   readonly systemd: FakeSystemd;
   readonly assignments: MemoryAssignmentStore;
-  readonly store: MemoryTreeStore;
+  readonly store: MemoryBundleStore;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -69,16 +69,16 @@ export function memberParts(
 ) {
   const target = { endpoint: serverUrl, tls: { ca, cert, key, servername: serverName } };
   const server = () => createApiClient({ ...target, isPeer: true });
-  const peer: RemoteTreeReader = {
-    treeManifest: (...call) => server().treeManifest(...call),
-    async *readTree(digest, selection, signal) {
-      await buffer(server().readTree(digest, selection, signal));
+  const peer: RemoteBundleReader = {
+    bundleManifest: (...call) => server().bundleManifest(...call),
+    async *readBundle(digest, selection, signal) {
+      await buffer(server().readBundle(digest, selection, signal));
       // The store in memory has a stream of its own kind.
-      yield* MemoryTreeStore.stream(programTree, selection).chunks;
+      yield* MemoryBundleStore.stream(programBundle, selection).chunks;
     },
   };
-  const installed = async () => [...systemd.texts.values()].flatMap(treeDigestsInText);
-  const assigned = () => assignedTrees(registry.agent, assignments);
+  const installed = async () => [...systemd.texts.values()].flatMap(bundleDigestsInText);
+  const assigned = () => assignedBundles(registry.agent, assignments);
   return {
     addresses: new AddressRecordWatcher(id, registry.addresses, clock),
     proxies: registry.proxy,
@@ -92,7 +92,7 @@ export function memberParts(
       clock,
       log,
     }),
-    trees: new LocalTreeManager({
+    bundles: new LocalBundleManager({
       machine: id,
       architecture,
       store,

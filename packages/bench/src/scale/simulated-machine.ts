@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { Agent, AssignmentCache } from '@muster/agent';
 import type { Log } from '@muster/core';
-import { MemoryTreeStore } from '@muster/files';
+import { MemoryBundleStore } from '@muster/files';
 import { serviceUrl } from '@muster/host';
 import {
   MemoryAssignmentStore,
@@ -12,7 +12,7 @@ import {
 } from '@muster/registry';
 import type { MachineSelfReport, Registry, Store } from '@muster/registry';
 import { FakeProber, MemoryCheckpointStore } from '@muster/systemd';
-import { architecture, etcdTlsOf, memberParts, programTree } from './member-parts.ts';
+import { architecture, etcdTlsOf, memberParts, programBundle } from './member-parts.ts';
 import type { Member } from './member-parts.ts';
 import { SimulatedSystemd } from './simulated-systemd.ts';
 import type { SimulatedSystemdOptions } from './simulated-systemd.ts';
@@ -67,7 +67,7 @@ export class SimulatedMachine {
   readonly #prefix: string;
   readonly #store: Store;
   readonly #registry: Registry;
-  readonly #trees: MemoryTreeStore;
+  readonly #bundles: MemoryBundleStore;
   readonly #stop = new AbortController();
   readonly #done: Promise<unknown>;
 
@@ -75,7 +75,7 @@ export class SimulatedMachine {
   constructor(options: SimulatedMachineOptions) {
     const { member, endpoint, prefix, clock } = options;
     const facts = factsOf(options);
-    this.#trees = new MemoryTreeStore(clock);
+    this.#bundles = new MemoryBundleStore(clock);
     setMaxListeners(0, this.#stop.signal);
     this.systemd = new SimulatedSystemd(options);
     this.#prefix = prefix;
@@ -100,7 +100,7 @@ export class SimulatedMachine {
   }
 
   announceProgram(): void {
-    this.#trees.put(programTree);
+    this.#bundles.put(programBundle);
   }
 
   /** Returns how many copies with a route are up, as far as this machine knows. */
@@ -142,7 +142,7 @@ export class SimulatedMachine {
     const { agent: registry, presence } = this.#registry;
     const common = { registry, clock, log: noLog };
     const assignments = new MemoryAssignmentStore();
-    const own = { registry: this.#registry, systemd: this.systemd, store: this.#trees };
+    const own = { registry: this.#registry, systemd: this.systemd, store: this.#bundles };
     const parts = member && memberParts(member, { ...common, ...own, assignments });
     const agent = new Agent({
       ...common,
@@ -153,11 +153,11 @@ export class SimulatedMachine {
       bootId: facts.bootId,
       pollMs,
     });
-    const keeper = new AssignmentCache({ ...common, assignments });
+    const replica = new AssignmentCache({ ...common, assignments });
     return Promise.all([
       agent.run(this.#stop.signal),
-      parts?.trees.run(this.#stop.signal),
-      keeper.run(this.#stop.signal),
+      parts?.bundles.run(this.#stop.signal),
+      replica.run(this.#stop.signal),
       presence.register(facts, { ttlSeconds, leaseStore: new MemoryLeaseStore() }),
     ]);
   }

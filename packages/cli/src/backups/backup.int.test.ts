@@ -8,7 +8,7 @@ import type { BackupStreamFactory } from '@muster/api';
 import { checkBackup } from '@muster/backup';
 import { fakeSnapshot, newKey, writeBackup } from '../../../backup/src/testing/write-backup.ts';
 import type { TestBackup } from '../../../backup/src/testing/write-backup.ts';
-import { gate, treeOf } from '../../../files/src/testing/test-store.ts';
+import { gate, bundleOf } from '../../../files/src/testing/test-store.ts';
 import { useCliCluster } from '../testing/cli-cluster.ts';
 
 const cli = useCliCluster();
@@ -46,7 +46,7 @@ test('-o json describes the saved file', async () => {
 });
 
 test('it saves a file that only its owner reads, and warns that it is not encrypted', async () => {
-  const bytes = await bytesOf({ trees: [treeOf({ a: 'a' })] });
+  const bytes = await bytesOf({ bundles: [bundleOf({ a: 'a' })] });
   const asked = await serveBytes(bytes);
   expect(await cli().musterctl('backup', 'b')).toEqual({
     status: 0,

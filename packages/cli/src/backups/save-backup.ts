@@ -135,16 +135,16 @@ async function syncDirectory(path: string): Promise<void> {
 /** @throws {CommandFailedError} if the backup lacks files that units need */
 async function report(
   terminal: Terminal,
-  { manifest, snapshotBytes, trees }: CheckedBackup,
+  { manifest, snapshotBytes, bundles }: CheckedBackup,
   { path, bytes, isEncrypted }: { path: string; bytes: number; isEncrypted: boolean },
   { output }: OutputOptions,
 ): Promise<void> {
   const warn = (line: string): void => terminal.printError(`warning: ${escapeControls(line)}`);
-  const files = `${pluralize(trees.length, 'tree')} of files`;
-  const contents = `a database of ${formatBytes(snapshotBytes)}${trees.length === 0 ? '' : `, ${files}`}`;
+  const files = `${pluralize(bundles.length, 'tree')} of files`;
+  const contents = `a database of ${formatBytes(snapshotBytes)}${bundles.length === 0 ? '' : `, ${files}`}`;
   const cluster = manifest?.cluster.name ?? '';
   const text = `Saved cluster ${cluster} to ${path} (${formatBytes(bytes)}): ${contents}.`;
-  const data = { cluster, path, bytes, isEncrypted, snapshotBytes, trees: trees.length };
+  const data = { cluster, path, bytes, isEncrypted, snapshotBytes, trees: bundles.length };
   if (output === 'text') terminal.print(escapeControls(text));
   else await printData(terminal, output, data);
   if (!isEncrypted) {
@@ -166,7 +166,7 @@ async function report(
 
 /** Describes which units' files are missing from a backup, or returns null if none are. */
 function lackOf({ manifest }: Pick<CheckedBackup, 'manifest'>): string | null {
-  const units = [...new Set(manifest?.missingTrees?.flatMap((tree) => tree.units))];
+  const units = [...new Set(manifest?.missingTrees?.flatMap((bundle) => bundle.units))];
   if (units.length === 0) return null;
   return `the backup lacks the files of ${escapeControls(foldInstanceNames(units).join(', '))}, which its server cannot get`;
 }

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { shortList } from '@muster/core';
-import type { TreesBody } from '@muster/protocol';
+import type { BundlesBody } from '@muster/protocol';
 import { assertFreshResponse } from '../connection/api-errors.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { compareByCodeUnit } from '../directory/file-names.ts';
@@ -8,7 +8,7 @@ import { printList, withListOptions } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
 import { escapeControls, formatByteSize } from '../output/plain-text.ts';
 
-type Row = TreesBody['trees'][number];
+type Row = BundlesBody['trees'][number];
 
 const mostUsers = 3;
 
@@ -16,7 +16,7 @@ export function addFilesCommand(program: Command, context: CommandContext): void
   withListOptions(program.command('files'), columns(0, false).wide)
     .description('list the file bundles that units ship with Files=')
     .action(async (options: ListOptions) => {
-      const { trees, keepers } = await context.connect().trees();
+      const { trees, keepers } = await context.connect().bundles();
       const isWhole = options.full === true;
       await printList(context, columns(keepers.length, isWhole), options, trees.toSorted(byUse));
       assertFreshResponse(context);
@@ -34,16 +34,16 @@ function usersOf({ usedBy }: Row): string[] {
   return usedBy.map(({ unit, destination }) => escapeControls(`${unit}:${destination}`));
 }
 
-function columns(allKeepers: number, isFull: boolean): Columns<Row> {
+function columns(allReplicas: number, isFull: boolean): Columns<Row> {
   return {
     cells: {
       tree: ({ digest }) => (isFull ? digest : digest.slice(0, 8)),
       size: ({ bytes }) => formatByteSize(bytes),
       files: ({ files }) => String(files),
       keepers: ({ keepers: { length } }) => {
-        const text = `${length} of ${allKeepers}`;
+        const text = `${length} of ${allReplicas}`;
         if (length === 0) return { text, colour: 'red' };
-        return length < allKeepers ? { text, colour: 'yellow' } : text;
+        return length < allReplicas ? { text, colour: 'yellow' } : text;
       },
       machines: ({ machines }) => String(machines),
       'used-by': (row) => {

@@ -334,18 +334,18 @@ describe('what is beyond a limit is refused with one sentence', () => {
     expect(await problems(files())).toEqual([expect.stringContaining(sentence)]);
   });
 
-  const treeOf = (count: number, content: string): FileSystemReader => ({
+  const bundleOf = (count: number, content: string): FileSystemReader => ({
     list: () => Array.from({ length: count }, (_, i) => ({ name: `u${i}.service`, type: 'file' })),
     follow: () => ({ type: 'missing', name: '', isOutside: false }),
     read: () => Buffer.from(content),
   });
 
   test('too many entries, and too many comments', async () => {
-    await expect(readUnitDirectories(['a'], treeOf(500_001, ''))).rejects.toThrow(
+    await expect(readUnitDirectories(['a'], bundleOf(500_001, ''))).rejects.toThrow(
       'a problem:\na: it has more than 500000 entries',
     );
     await expect(
-      readUnitDirectories(['a'], treeOf(9, `${text(0)}#${'a'.repeat(15e6)}`)),
+      readUnitDirectories(['a'], bundleOf(9, `${text(0)}#${'a'.repeat(15e6)}`)),
     ).rejects.toThrow('more than 128 MiB together');
   });
 

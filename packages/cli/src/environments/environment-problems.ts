@@ -1,13 +1,13 @@
 import { isAbsolute, relative } from 'node:path';
 import { checkUnitName, groupBy, reservedNameProblem, serializeUnitFile } from '@muster/core';
-import { treesNamedIn } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files';
 import type { OptionWithLocation } from '../directory/merge-options.ts';
 import type { DirectoryProblem, FileLocation } from '../directory/problems.ts';
 import type { DirectoryUnit } from '../directory/read-directory.ts';
 import { isInLibrary } from '../files/content-checks.ts';
 import type { XFilesDigestWriter } from '../files/files-resolver.ts';
 import { displayPath } from '../files/local-tree.ts';
-import type { LocalTree } from '../files/local-tree.ts';
+import type { LocalBundle } from '../files/local-tree.ts';
 import type { Environment } from './environment.ts';
 import {
   describeMention,
@@ -39,19 +39,19 @@ export async function findEnvironmentProblems(
 ): Promise<DirectoryProblem[]> {
   const all = new Set(units.flatMap(fixedPortsOf));
   const findings: Finding[] = [];
-  const portsByTree = new Map<string, number[]>();
+  const portsByBundle = new Map<string, number[]>();
   for (const unit of units) {
     const own = fixedPortsOf(unit);
     findings.push(...unitFindings(unit, environment, { all, own: new Set(own) }));
-    for (const digest of treesNamedIn(serializeUnitFile(await binder.unit(unit)))) {
-      const ofOthers = portsByTree.get(digest) ?? own;
+    for (const digest of bundlesNamedIn(serializeUnitFile(await binder.unit(unit)))) {
+      const ofOthers = portsByBundle.get(digest) ?? own;
       const common = own.filter((port) => ofOthers.includes(port));
-      portsByTree.set(digest, common);
+      portsByBundle.set(digest, common);
     }
   }
-  for (const [digest, tree] of binder.trees) {
-    const own = new Set(portsByTree.get(digest));
-    findings.push(...(await treeFindings(tree, environment, { all, own })));
+  for (const [digest, bundle] of binder.bundles) {
+    const own = new Set(portsByBundle.get(digest));
+    findings.push(...(await bundleFindings(bundle, environment, { all, own })));
   }
   // A line is reported once, although several checks and all instances of a template find it.
   const byLine = groupBy(findings, ([{ path, line }]) => `${path}:${line}`);
@@ -165,20 +165,20 @@ function mentionsInLine(option: OptionWithLocation, environment: Environment, po
 }
 
 const maxScannedBytes = 32 * 1024 ** 2;
-const maxFindingsPerTree = 20;
+const maxFindingsPerBundle = 20;
 
 /** Scans the text files and links of a local source. Downloads and libraries are left out. */
-async function treeFindings(
-  tree: LocalTree,
+async function bundleFindings(
+  bundle: LocalBundle,
   environment: Environment,
   ports: Ports,
 ): Promise<Finding[]> {
-  if (tree.path === undefined) return [];
-  const top = isAbsolute(tree.path) ? relative('.', tree.path) || '.' : tree.path;
+  if (bundle.path === undefined) return [];
+  const top = isAbsolute(bundle.path) ? relative('.', bundle.path) || '.' : bundle.path;
   const findings: Finding[] = [];
-  for (const entry of tree.manifest.entries) {
+  for (const entry of bundle.manifest.entries) {
     if (entry.type === 'folder' || isInLibrary(entry.path) || entry.path.endsWith('.md')) continue;
-    const text = entry.type === 'link' ? entry.target : await readCode(tree, entry);
+    const text = entry.type === 'link' ? entry.target : await readCode(bundle, entry);
     for (const mention of findProductionMentions(text, environment, ports)) {
       const line = entry.type === 'link' ? null : text.slice(0, mention.index).split('\n').length;
       const remedy = `${remedyInFile(entry.path, mention.remedy)}, or ship another file in a layer`;
@@ -187,7 +187,7 @@ async function treeFindings(
         describeMention({ ...mention, remedy }),
       ]);
     }
-    if (findings.length >= maxFindingsPerTree) break;
+    if (findings.length >= maxFindingsPerBundle) break;
   }
   return findings;
 }
@@ -204,10 +204,13 @@ function remedyInFile(path: string, remedy: string): string {
 }
 
 /** Returns a file's text with its comment lines emptied, or '' for a binary or very large file. */
-async function readCode(tree: LocalTree, file: Parameters<LocalTree['read']>[0]): Promise<string> {
+async function readCode(
+  bundle: LocalBundle,
+  file: Parameters<LocalBundle['read']>[0],
+): Promise<string> {
   if (file.size > maxScannedBytes) return '';
   let text = '';
-  for await (const piece of tree.read(file)) {
+  for await (const piece of bundle.read(file)) {
     if (piece.includes(0)) return '';
     text += Buffer.from(piece).toString('latin1');
   }

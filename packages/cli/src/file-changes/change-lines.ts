@@ -6,7 +6,7 @@ import {
   shorten,
   formatByteSize,
 } from '../output/plain-text.ts';
-import type { FileChange, TreeChange, TreeComparison } from './compare-trees.ts';
+import type { FileChange, BundleChange, BundleComparison } from './compare-trees.ts';
 
 export const maxListedFiles = 20;
 const mostDiffLines = 20;
@@ -17,7 +17,7 @@ const signs = { changed: '~', new: '+', removed: '-' } as const;
  * Formats the changed files of one `Files=` destination.
  * @param isFull - whether to show everything without truncation
  */
-export function treeChangeLines(change: TreeChange, isFull: boolean): string[] {
+export function bundleChangeLines(change: BundleChange, isFull: boolean): string[] {
   const { place, source } = change;
   const head = source === null || source === place ? place : `${place}  (${source})`;
   const [summary, ...details] = describe(change, isFull);
@@ -25,7 +25,7 @@ export function treeChangeLines(change: TreeChange, isFull: boolean): string[] {
 }
 
 /** Returns a summary, which may be empty, and then the lines below it. */
-function describe({ before, after, size, comparison }: TreeChange, isFull: boolean): string[] {
+function describe({ before, after, size, comparison }: BundleChange, isFull: boolean): string[] {
   if (after === null) return ['removed'];
   const amount = size && `${pluralize(size.files, 'file')}, ${formatByteSize(size.bytes)}`;
   if (before === null) {
@@ -33,8 +33,8 @@ function describe({ before, after, size, comparison }: TreeChange, isFull: boole
     return [amount ?? 'new', ...(hasList ? listOf(comparison, true) : [])];
   }
   if (comparison === null) {
-    const trees = `tree ${before.slice(0, 8)} -> ${after.slice(0, 8)}`;
-    return [amount === null ? trees : `${trees}, with ${amount}`];
+    const bundles = `tree ${before.slice(0, 8)} -> ${after.slice(0, 8)}`;
+    return [amount === null ? bundles : `${bundles}, with ${amount}`];
   }
   const [first, second] = comparison.files;
   if (first?.path !== '' || second !== undefined) {
@@ -44,7 +44,7 @@ function describe({ before, after, size, comparison }: TreeChange, isFull: boole
   return [modeNote(first).join(), ...diffLines(first.diff, isFull)];
 }
 
-function countsOf({ files, unchanged }: TreeComparison): string {
+function countsOf({ files, unchanged }: BundleComparison): string {
   const counts = Object.keys(signs).flatMap((kind) => {
     const { length } = files.filter(({ change }) => change === kind);
     return length === 0 ? [] : `${length} ${kind}`;
@@ -52,7 +52,7 @@ function countsOf({ files, unchanged }: TreeComparison): string {
   return [...counts, ...(unchanged === 0 ? [] : [`${unchanged} the same`])].join(', ');
 }
 
-function listOf({ files }: TreeComparison, isFull: boolean): string[] {
+function listOf({ files }: BundleComparison, isFull: boolean): string[] {
   const shown = isFull ? files : files.slice(0, maxListedFiles);
   const lines = shown.flatMap((file) => {
     const name = `${file.path || '.'}${(file.after ?? file.before)?.type === 'folder' ? '/' : ''}`;

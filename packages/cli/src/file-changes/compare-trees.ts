@@ -1,8 +1,8 @@
 import { comparePaths } from '@muster/core/files';
-import type { Digest, Manifest, ManifestEntry, TreeSize } from '@muster/core/files';
+import type { Digest, Manifest, ManifestEntry, BundleSize } from '@muster/core/files';
 
 /** The old and new tree at one destination of a unit. A digest is null if there is no tree. */
-export interface TreeDigestPair {
+export interface BundleDigestPair {
   /**
    * The destination or relative host path, with a suffix `:arch=…` if it is for one architecture.
    */
@@ -21,28 +21,28 @@ export interface FileChange {
   readonly diff?: readonly string[];
 }
 
-export interface TreeComparison {
+export interface BundleComparison {
   /** The differing files: changed ones first, then new ones, then removed ones. */
   readonly files: readonly FileChange[];
   readonly unchanged: number;
 }
 
 /** The change that a plan makes to the tree at one destination, as `-o json` prints it. */
-export interface TreeChange extends TreeDigestPair {
+export interface BundleChange extends BundleDigestPair {
   /** The source as the unit file names it. Null if it is unknown, as in an undo. */
   readonly source: string | null;
   /** The size of the new tree. Null if there is no new tree, or its size is unknown. */
-  readonly size: TreeSize | null;
+  readonly size: BundleSize | null;
   /** Null if there is no new tree, or if either manifest is unavailable. */
-  readonly comparison: TreeComparison | null;
+  readonly comparison: BundleComparison | null;
 }
 
-export function treePairKey({ place, before, after }: TreeDigestPair): string {
+export function bundlePairKey({ place, before, after }: BundleDigestPair): string {
   return `${before} ${after} ${place}`;
 }
 
 /** Compares the files, links and empty folders of two trees. Other folders are implied. */
-export function compareTrees(older: Manifest | null, newer: Manifest): TreeComparison {
+export function compareBundles(older: Manifest | null, newer: Manifest): BundleComparison {
   const [olds, news] = [leavesOf(older), leavesOf(newer)];
   const folders = new Set(newer.entries.filter(isFolder).map(({ path }) => path));
   const oldFolders = new Set(older?.entries.filter(isFolder).map(({ path }) => path));

@@ -3,15 +3,15 @@ import { gzipSync } from 'node:zlib';
 import { makeManifest, selectedFiles } from '@muster/core/files';
 import type { FileEntry, Manifest, ManifestEntry } from '@muster/core/files';
 import { gzipFileStream } from '@muster/files';
-import { changedTreePairs } from '../projects/plan-files.ts';
-import { treeChangeLines } from './change-lines.ts';
-import { readTreeChanges } from './read-changes.ts';
-import type { PlanTreeSources } from './read-changes.ts';
+import { changedBundlePairs } from '../projects/plan-files.ts';
+import { bundleChangeLines } from './change-lines.ts';
+import { readBundleChanges } from './read-changes.ts';
+import type { PlanBundleSources } from './read-changes.ts';
 
 /** By path. `-> TARGET` is a link, `#!…` is executable, and a path that ends with `/` is a folder. */
 type Contents = Readonly<Record<string, string>>;
 
-function treeOf(contents: Contents): { manifest: Manifest; read: (file: FileEntry) => Buffer[] } {
+function bundleOf(contents: Contents): { manifest: Manifest; read: (file: FileEntry) => Buffer[] } {
   const entries = Object.entries(contents).map(([path, text]): ManifestEntry => {
     if (path.endsWith('/')) return { type: 'folder', path: path.slice(0, -1) };
     if (text.startsWith('-> ')) return { type: 'link', path, target: text.slice(3) };
@@ -29,26 +29,26 @@ function treeOf(contents: Contents): { manifest: Manifest; read: (file: FileEntr
 async function lines(
   before: Contents | null,
   after: Contents,
-  { isFull = false, ...faults }: Partial<PlanTreeSources['cluster']> & { isFull?: boolean } = {},
+  { isFull = false, ...faults }: Partial<PlanBundleSources['cluster']> & { isFull?: boolean } = {},
 ): Promise<string[]> {
-  const [older, newer] = [treeOf(before ?? {}), treeOf(after)];
+  const [older, newer] = [bundleOf(before ?? {}), bundleOf(after)];
   const pair = {
     place: '/opt',
     before: before && older.manifest.digest,
     after: newer.manifest.digest,
   };
-  const changes = await readTreeChanges([pair, pair], {
+  const changes = await readBundleChanges([pair, pair], {
     local: new Map([[pair.after, { ...newer, label: 'dist' }]]),
     cluster: {
-      treeManifest: async () => older.manifest,
-      readTree: async function* (_, selection) {
+      bundleManifest: async () => older.manifest,
+      readBundle: async function* (_, selection) {
         yield* gzipFileStream(selectedFiles(older.manifest, selection), older.read);
       },
       ...faults,
     },
     signal: new AbortController().signal,
   });
-  return changes.flatMap((change) => treeChangeLines(change, isFull));
+  return changes.flatMap((change) => bundleChangeLines(change, isFull));
 }
 
 const numbered = (count: number, text: string): string[] =>
@@ -126,27 +126,27 @@ test('a new tree is only counted', async () => {
 });
 
 test('there is less detail if the cluster does not give the old tree, or gives wrong bytes', async () => {
-  const trees = [{ a: '1\n' }, { a: '2\n' }] as const;
+  const bundles = [{ a: '1\n' }, { a: '2\n' }] as const;
   const refuse = (): Promise<never> => Promise.reject(new Error('403'));
-  expect(await lines(...trees, { treeManifest: refuse })).toEqual([
+  expect(await lines(...bundles, { bundleManifest: refuse })).toEqual([
     expect.stringMatching(/^\/opt {2}\(dist\): tree \w{8} -> \w{8}, with 1 file, 2B$/),
   ]);
   const withoutDiff = ['/opt  (dist): 1 changed', '  ~ a  2B'];
   const fail = async function* (): AsyncGenerator<Uint8Array> {
     yield await refuse();
   };
-  expect(await lines(...trees, { readTree: fail })).toEqual(withoutDiff);
+  expect(await lines(...bundles, { readBundle: fail })).toEqual(withoutDiff);
   const lie = async function* (): AsyncGenerator<Uint8Array> {
     yield gzipSync('3\n');
   };
-  expect(await lines(...trees, { readTree: lie })).toEqual(withoutDiff);
+  expect(await lines(...bundles, { readBundle: lie })).toEqual(withoutDiff);
 });
 
 test('only the places whose tree changes are pairs', () => {
   const [a, b] = ['a'.repeat(64), 'b'.repeat(64)];
   const before = [`sha256:${a}:/same`, `sha256:${a}:/x:arch=arm64`, `sha256:${a}:./gone`];
   const after = [`sha256:${b}:/new`, `sha256:${b}:/x:arch=arm64`, `sha256:${a}:/same`];
-  expect(changedTreePairs([{ section: 'X-Files', before, after }])).toEqual([
+  expect(changedBundlePairs([{ section: 'X-Files', before, after }])).toEqual([
     { place: '/new', before: null, after: b },
     { place: '/x:arch=arm64', before: a, after: b },
     { place: './gone', before: a, after: null },

@@ -7,15 +7,15 @@ import type { Digest, FileEntry, Manifest } from '@muster/core/files';
 import { inflate, gzipFileStream } from '@muster/files';
 import { notIgnoredByGit } from '../directory/read-commit.ts';
 import { mayHoldSecret } from '../files/content-checks.ts';
-import type { LocalTrees } from '../files/local-tree.ts';
+import type { LocalBundles } from '../files/local-tree.ts';
 import { maxListedFiles } from './change-lines.ts';
-import { compareTrees, treePairKey } from './compare-trees.ts';
-import type { FileChange, TreeChange, TreeDigestPair } from './compare-trees.ts';
+import { compareBundles, bundlePairKey } from './compare-trees.ts';
+import type { FileChange, BundleChange, BundleDigestPair } from './compare-trees.ts';
 
 /** Gives access to a plan's trees. A tree that is not local is fetched from the cluster. */
-export interface PlanTreeSources {
-  readonly local: LocalTrees;
-  readonly cluster: Pick<ApiClient, 'treeManifest' | 'readTree'>;
+export interface PlanBundleSources {
+  readonly local: LocalBundles;
+  readonly cluster: Pick<ApiClient, 'bundleManifest' | 'readBundle'>;
   /** Once this aborts, no more requests are made and no more diffs are computed. */
   readonly signal: AbortSignal;
 }
@@ -26,18 +26,21 @@ const maxDiffBytes = 64 * 1024;
  * Compares the trees of each distinct pair. It never fails: a plan is decided by digests alone, so
  * an unavailable tree only means fewer details.
  */
-export async function readTreeChanges(
-  pairs: readonly TreeDigestPair[],
-  access: PlanTreeSources,
-): Promise<TreeChange[]> {
-  const changes: TreeChange[] = [];
-  for (const pair of new Map(pairs.map((each) => [treePairKey(each), each])).values()) {
+export async function readBundleChanges(
+  pairs: readonly BundleDigestPair[],
+  access: PlanBundleSources,
+): Promise<BundleChange[]> {
+  const changes: BundleChange[] = [];
+  for (const pair of new Map(pairs.map((each) => [bundlePairKey(each), each])).values()) {
     changes.push(await readChange(pair, access));
   }
   return changes;
 }
 
-async function readChange(pair: TreeDigestPair, access: PlanTreeSources): Promise<TreeChange> {
+async function readChange(
+  pair: BundleDigestPair,
+  access: PlanBundleSources,
+): Promise<BundleChange> {
   const { before, after } = pair;
   if (after === null) return { ...pair, source: null, size: null, comparison: null };
   const [older, newer] = await Promise.all([
@@ -47,7 +50,7 @@ async function readChange(pair: TreeDigestPair, access: PlanTreeSources): Promis
   const source = access.local.get(after)?.label ?? null;
   const known = { ...pair, source, size: newer && { bytes: newer.bytes, files: newer.files } };
   if (newer === null || (older === null && before !== null)) return { ...known, comparison: null };
-  const { files, unchanged } = compareTrees(older, newer);
+  const { files, unchanged } = compareBundles(older, newer);
   // Show no diffs without the local source, as in an undo, because any file could be a secret.
   const local = access.local.get(after);
   if (older === null || local === undefined || local.isCredential === true)
@@ -78,18 +81,18 @@ function mayHaveDiff({ before, after }: FileChange): boolean {
   return before.sha256 !== after.sha256 && Math.max(before.size, after.size) <= maxDiffBytes;
 }
 
-async function manifestOf(digest: Digest, access: PlanTreeSources): Promise<Manifest | null> {
+async function manifestOf(digest: Digest, access: PlanBundleSources): Promise<Manifest | null> {
   const { local, cluster, signal } = access;
   const own = local.get(digest)?.manifest;
   if (own !== undefined || signal.aborted) return own ?? null;
-  return cluster.treeManifest(digest, signal).catch(() => null);
+  return cluster.bundleManifest(digest, signal).catch(() => null);
 }
 
 /** Reads files by path. The result is empty if any is unreadable or fails its checksum. */
 async function contentsOf(
   manifest: Manifest,
   paths: ReadonlySet<string>,
-  { local, cluster, signal }: PlanTreeSources,
+  { local, cluster, signal }: PlanBundleSources,
 ): Promise<Map<string, Buffer>> {
   if (paths.size === 0 || signal.aborted) return new Map();
   const selection = buildSelection(manifest, ({ path }) => paths.has(path));
@@ -98,7 +101,7 @@ async function contentsOf(
   try {
     const chunks = read
       ? gzipFileStream(files, read)
-      : cluster.readTree(manifest.digest, selection, signal);
+      : cluster.readBundle(manifest.digest, selection, signal);
     return await unpack(files, chunks, signal);
   } catch {
     return new Map();

@@ -1,13 +1,13 @@
 import { posix } from 'node:path';
 import type { ReadEntry } from 'tar/read-entry';
 import { formatBytes } from '@muster/core';
-import { treeLimits } from '@muster/core/files';
+import { bundleLimits } from '@muster/core/files';
 import { emptySourceEntry, ignoreFileName, maxIgnoreFileBytes } from './listing.ts';
 import type { FileSourceEntry, FileSourceListing } from './listing.ts';
 import { FileSourceError } from './local-tree.ts';
 import { parseArchive, unsupportedArchiveError } from './parse-archive.ts';
 import type { ByteChunks } from './parse-archive.ts';
-import { exceededTreeLimit } from './read-tree.ts';
+import { exceededBundleLimit } from './read-tree.ts';
 import type { SpoolFile } from './spool.ts';
 import type { TransferProgress } from './transfer-progress.ts';
 
@@ -148,16 +148,16 @@ class Members {
     this.#bytes += member.size;
     this.#nameBytes += member.path.length + member.target.length;
     const limit =
-      this.#nameBytes > treeLimits.manifestBytes
-        ? `${formatBytes(treeLimits.manifestBytes)} of names`
-        : exceededTreeLimit(this.#entries, this.#bytes);
+      this.#nameBytes > bundleLimits.manifestBytes
+        ? `${formatBytes(bundleLimits.manifestBytes)} of names`
+        : exceededBundleLimit(this.#entries, this.#bytes);
     if (limit !== null)
       throw new FileSourceError(`${this.#label} has more than ${limit}: divide it`);
   }
 
   #pathOf(name: string): string {
-    if (name.length > treeLimits.pathBytes) {
-      this.#refuse(`has a name of more than ${treeLimits.pathBytes} bytes`);
+    if (name.length > bundleLimits.pathBytes) {
+      this.#refuse(`has a name of more than ${bundleLimits.pathBytes} bytes`);
     }
     const parts = name.split('/').filter((part) => part !== '' && part !== '.');
     if (name.startsWith('/') || parts.includes('..')) {

@@ -26,7 +26,7 @@ import { writeFiles } from '../testing/write-files.ts';
 import { listTarArchive } from './archive-listing.ts';
 import type { FileSourceLocator } from './listing.ts';
 import { FileSourceError } from './local-tree.ts';
-import type { LocalTree } from './local-tree.ts';
+import type { LocalBundle } from './local-tree.ts';
 import { SpoolFile } from './spool.ts';
 import { TransferProgress } from './transfer-progress.ts';
 
@@ -47,7 +47,7 @@ function clear(...names: string[]): void {
   }
 }
 
-function unpack(archive: Uint8Array, folder = ''): Promise<LocalTree> {
+function unpack(archive: Uint8Array, folder = ''): Promise<LocalBundle> {
   writeFileSync(at('a.tar'), archive);
   return readSource(root, 'a.tar', { unpack: folder });
 }
@@ -79,7 +79,7 @@ async function commitOf(folder: string): Promise<FileSourceLocator> {
   return commitSourceLocator(tree, reader);
 }
 
-async function contentsOf({ manifest, read }: LocalTree): Promise<string[]> {
+async function contentsOf({ manifest, read }: LocalBundle): Promise<string[]> {
   const contents = [];
   for (const entry of manifest.entries.filter((each) => each.type === 'file')) {
     const pieces = [];
@@ -115,14 +115,14 @@ test('a disk, a commit and the archives of GNU tar and git give the same tree', 
     }
     const onDisk = await readSource(root, 'repo/dist');
     const origin = await commitOf('repo');
-    for (const tree of [
+    for (const bundle of [
       await readSource('.', 'dist', { origin }),
       await unpack(run('tar', '-c', `--format=${format}`, '-C', 'repo/dist', '.')),
       await unpack(run('tar', '-cz', `--format=${format}`, '-C', 'repo', 'dist'), 'dist'),
       await unpack(run('git', '-C', 'repo', 'archive', 'HEAD'), 'dist'),
     ]) {
-      expect(tree.manifest.entries).toEqual(onDisk.manifest.entries);
-      expect(await contentsOf(tree)).toEqual(await contentsOf(onDisk));
+      expect(bundle.manifest.entries).toEqual(onDisk.manifest.entries);
+      expect(await contentsOf(bundle)).toEqual(await contentsOf(onDisk));
     }
   });
   await fc.assert(property, { numRuns: 15 });
@@ -130,11 +130,11 @@ test('a disk, a commit and the archives of GNU tar and git give the same tree', 
 
 /** Returns whether the archive was accepted, in which case GNU tar has to see the same files. */
 async function isReadLikeGnuTar(archive: Uint8Array): Promise<boolean> {
-  const tree = await unpack(archive).catch((error: unknown) => {
+  const bundle = await unpack(archive).catch((error: unknown) => {
     if (error instanceof FileSourceError) return null;
     throw error;
   });
-  if (tree === null) return false;
+  if (bundle === null) return false;
   clear('out');
   const options = ['--no-same-owner', '--same-permissions', '--warning=none'];
   spawnSync('tar', ['-xf', at('a.tar'), '-C', at('out'), ...options]);
@@ -142,7 +142,7 @@ async function isReadLikeGnuTar(archive: Uint8Array): Promise<boolean> {
     run('find', 'out', '-type', 'd', '-exec', 'chmod', 'u+rwx', '{}', ';');
     run('chmod', '-R', 'u+r', 'out');
   }
-  expect(tree.manifest.entries).toEqual((await readSource(root, 'out')).manifest.entries);
+  expect(bundle.manifest.entries).toEqual((await readSource(root, 'out')).manifest.entries);
   return true;
 }
 
@@ -223,7 +223,7 @@ test('mutated archives are refused, or read as GNU tar reads them', async () => 
 }, 120_000);
 
 test('later entries win, hard links keep their content, and parents are implied', async () => {
-  const tree = await unpack(
+  const bundle = await unpack(
     archiveOf(
       { path: 'other/x', content: 'old', mode: 0o755 },
       { path: './app/bin/web', type: 'Link', linkpath: './other/x' },
@@ -235,8 +235,8 @@ test('later entries win, hard links keep their content, and parents are implied'
     ),
     'app',
   );
-  expect(namesIn(tree)).toEqual(['bin/', 'bin/web*', 'conf', 'dev/']);
-  expect(await contentsOf(tree)).toEqual(['6f6c64', '32']);
+  expect(namesIn(bundle)).toEqual(['bin/', 'bin/web*', 'conf', 'dev/']);
+  expect(await contentsOf(bundle)).toEqual(['6f6c64', '32']);
 });
 
 const file: Member = { path: 'a', content: 'x' };

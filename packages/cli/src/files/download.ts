@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { formatBytes } from '@muster/core';
-import { treeLimits } from '@muster/core/files';
+import { bundleLimits } from '@muster/core/files';
 import { looksExecutable } from './content-checks.ts';
 import { emptySourceEntry } from './listing.ts';
 import type { FileSourceListing } from './listing.ts';
@@ -54,9 +54,9 @@ export async function download(
   const [offset, hash] = [spool.size, createHash('sha256')];
   try {
     for await (const piece of child.stdout as AsyncIterable<Buffer>) {
-      if (spool.size - offset + piece.length > treeLimits.bytes) {
+      if (spool.size - offset + piece.length > bundleLimits.bytes) {
         throw new FileSourceError(
-          `${label} has more than ${formatBytes(treeLimits.bytes)}: divide it`,
+          `${label} has more than ${formatBytes(bundleLimits.bytes)}: divide it`,
         );
       }
       hash.update(piece);

@@ -5,7 +5,7 @@ import type { UnitFile } from '@muster/core';
 import {
   assetPathsOf,
   downloadKey,
-  entryKindInTree,
+  entryKindInBundle,
   fileSourceName,
   hostPathsInUnitFile,
   indexEntriesByPath,
@@ -13,21 +13,21 @@ import {
   mountPointsToAdd,
   pathBelow,
   readFileSources,
-  recordedTreeDigest,
-  treeLineFor,
+  recordedBundleDigest,
+  bundleLineFor,
 } from '@muster/core/files';
 import type { Digest, FileSource, Manifest, ManifestEntry } from '@muster/core/files';
 import type { OptionWithLocation } from '../directory/merge-options.ts';
 import type { FileLocation } from '../directory/problems.ts';
 import { displayPath, MissingSourceError, FileSourceError } from './local-tree.ts';
-import type { LocalTree } from './local-tree.ts';
+import type { LocalBundle } from './local-tree.ts';
 import { manifestOf } from './read-tree.ts';
 import { FileSourceReader } from './source-reader.ts';
 import type { FileSourceOptions } from './source-reader.ts';
 
 /** Callbacks that receive the trees, errors and warnings found while sources are read. */
 interface SourceCallbacks {
-  readonly addTree: (tree: LocalTree) => void;
+  readonly addBundle: (bundle: LocalBundle) => void;
   readonly refuse: (place: FileLocation, message: string) => void;
   readonly warn: (place: FileLocation, message: string) => void;
 }
@@ -68,39 +68,39 @@ export class FileSourceResolver {
     });
     if (await this.#isLeftToSystemd(unit, file, sources)) return [];
     this.#refuseAmbiguous(file);
-    const trees = new Map<number, LocalTree | Digest>();
+    const bundles = new Map<number, LocalBundle | Digest>();
     // Read URLs last, because their cache key includes mount points from the other sources.
     const urlsLast = sources.toSorted((a, b) => Number(a.source.isUrl) - Number(b.source.isUrl));
     for (const each of urlsLast) {
-      const tree = await this.#refusing(each, () => this.#treeOf(file, each, trees));
-      trees.set(each.source.index, tree);
+      const bundle = await this.#refusing(each, () => this.#bundleOf(file, each, bundles));
+      bundles.set(each.source.index, bundle);
     }
     const lines: OptionWithLocation[] = [];
     for (const each of sources) {
       const { source, option } = each;
-      const tree = await this.#refusing(each, async () => {
-        const read = trees.get(source.index) ?? unknownDigest;
+      const bundle = await this.#refusing(each, async () => {
+        const read = bundles.get(source.index) ?? unknownDigest;
         if (typeof read === 'string') return read;
-        const whole = this.#mountPoints.add(read, file, source, trees);
+        const whole = this.#mountPoints.add(read, file, source, bundles);
         return this.#reader.unlessOnlyFinderDiffers(whole, unit, fileSourceName(source));
       });
-      if (typeof tree !== 'string') {
+      if (typeof bundle !== 'string') {
         const isLoaded = source.option === 'LoadCredential';
         const isCredential = isLoaded || source.option === 'EnvironmentFile';
-        this.#findings.addTree({ ...tree, isCredential });
+        this.#findings.addBundle({ ...bundle, isCredential });
         const text = `admins and all machines can read ${source.source}: keep a secret in "musterctl credential"`;
         if (isLoaded) this.#findings.warn(option, text);
-        for (const [line, problem] of unrunnablePrograms(file, source, tree))
+        for (const [line, problem] of unrunnablePrograms(file, source, bundle))
           this.#findings.warn(line, problem);
-        this.#checkAssets(file, source, tree);
+        this.#checkAssets(file, source, bundle);
       }
-      const digest = typeof tree === 'string' ? tree : tree.manifest.digest;
-      lines.push({ ...treeLineFor({ ...source, digest }), path: option.path, line: option.line });
+      const digest = typeof bundle === 'string' ? bundle : bundle.manifest.digest;
+      lines.push({ ...bundleLineFor({ ...source, digest }), path: option.path, line: option.line });
     }
     return lines;
   }
 
-  #checkAssets(file: PlacedFile, source: FileSource, { manifest, label }: LocalTree): void {
+  #checkAssets(file: PlacedFile, source: FileSource, { manifest, label }: LocalBundle): void {
     for (const path of assetPathsOf(file)) {
       const option = file.options.findLast((o) => o.name === 'Assets' && o.value.includes(path));
       const folder = locateAssetPath(file, path);
@@ -110,7 +110,7 @@ export class FileSourceResolver {
           option,
           'Assets= has an effect only in a project: use "musterctl apply"',
         );
-      if (entryKindInTree(indexEntriesByPath(manifest.entries), folder) === 'folder') continue;
+      if (entryKindInBundle(indexEntriesByPath(manifest.entries), folder) === 'folder') continue;
       const text = `Assets=${path} needs the folder ${displayPath(label, folder.inside)}: create it, or correct the path`;
       this.#findings.refuse(option, text);
     }
@@ -118,8 +118,8 @@ export class FileSourceResolver {
 
   async #refusing(
     { option }: PlacedSource,
-    read: () => Promise<LocalTree | Digest>,
-  ): Promise<LocalTree | Digest> {
+    read: () => Promise<LocalBundle | Digest>,
+  ): Promise<LocalBundle | Digest> {
     try {
       return await read();
     } catch (error) {
@@ -141,9 +141,9 @@ export class FileSourceResolver {
   ): Promise<boolean> {
     const wasIgnored = ({ source }: PlacedSource): boolean =>
       /^(?:EnvironmentFile|LoadCredential)/.test(source.option) &&
-      recordedTreeDigest(file, source) === null;
+      recordedBundleDigest(file, source) === null;
     if (quadletTypeIn(file) !== null || !sources.every(wasIgnored)) return false;
-    const stored = await this.#reader.storedTrees().catch(nullOnErrorCode('older-version'));
+    const stored = await this.#reader.storedBundles().catch(nullOnErrorCode('older-version'));
     const family = templateOf(unit) ?? unit;
     const users = stored?.flatMap(({ usedBy }) => usedBy) ?? [];
     const hasFiles = users.some(
@@ -210,11 +210,11 @@ export class FileSourceResolver {
   }
 
   /** Reads the tree of a source. Returns only a digest if reading it would need a cluster. */
-  async #treeOf(
+  async #bundleOf(
     file: PlacedFile,
     placed: PlacedSource,
-    others: TreesByOptionIndex,
-  ): Promise<LocalTree | Digest> {
+    others: BundlesByOptionIndex,
+  ): Promise<LocalBundle | Digest> {
     const { source, option } = placed;
     const reader = this.#reader;
     try {
@@ -222,28 +222,28 @@ export class FileSourceResolver {
         ? await reader.readUrl(source, downloadCacheKey(file, source, others))
         : await reader.readPath(source, reader.origin.folderOf(option.path));
       for (const text of read?.warnings ?? []) this.#findings.warn(option, text);
-      return read?.tree ?? unknownDigest;
+      return read?.bundle ?? unknownDigest;
     } catch (error) {
       if (!(error instanceof MissingSourceError)) throw error;
-      const written = recordedTreeDigest(file, source);
-      if (written !== null) return this.#writtenTree(written, placed);
+      const written = recordedBundleDigest(file, source);
+      if (written !== null) return this.#writtenBundle(written, placed);
       if (isRequired(placed)) throw error;
       return reader.emptyFile(source.source);
     }
   }
 
   /** Falls back to the tree named in `[X-Files]`, as in `cat` output, if the source is missing. */
-  async #writtenTree(digest: Digest, placed: PlacedSource): Promise<LocalTree | Digest> {
+  async #writtenBundle(digest: Digest, placed: PlacedSource): Promise<LocalBundle | Digest> {
     const { source } = placed.source;
     const named = `the tree ${digest.slice(0, 8)} that [X-Files] names`;
-    const tree = await this.#reader.storedTree(digest, source);
-    if (tree === null && this.#options.connect !== null) {
+    const bundle = await this.#reader.storedBundle(digest, source);
+    if (bundle === null && this.#options.connect !== null) {
       throw new FileSourceError(
         `${source} does not exist, and the cluster does not have ${named}: put the files there`,
       );
     }
     this.#findings.warn(placed.option, `${source} does not exist, so ${named} is used`);
-    return tree ?? digest;
+    return bundle ?? digest;
   }
 }
 
@@ -251,7 +251,7 @@ export class FileSourceResolver {
 function unrunnablePrograms(
   { options }: PlacedFile,
   { destination }: FileSource,
-  { manifest, label }: LocalTree,
+  { manifest, label }: LocalBundle,
 ): [OptionWithLocation, string][] {
   return options.flatMap((option) => {
     if (!option.name.startsWith('Exec')) return [];
@@ -269,7 +269,7 @@ function isRequired({ source, option }: PlacedSource): boolean {
 }
 
 /** The trees of one unit by option index. For a tree that was not read, only the digest. */
-type TreesByOptionIndex = ReadonlyMap<number, LocalTree | Digest>;
+type BundlesByOptionIndex = ReadonlyMap<number, LocalBundle | Digest>;
 
 /**
  * Adds mount point entries to trees. Otherwise systemd or podman would create them in the store.
@@ -279,14 +279,19 @@ class MountPointAdder {
   readonly #manifests = new Map<string, Manifest>();
 
   /** @throws {FileSourceError} if an existing entry conflicts with a mount point */
-  add(tree: LocalTree, file: UnitFile, source: FileSource, trees: TreesByOptionIndex): LocalTree {
-    const added = pointsIn(file, source, (each) => entriesOf(each, trees));
-    if (added.length === 0) return tree;
-    const { digest, entries } = tree.manifest;
+  add(
+    bundle: LocalBundle,
+    file: UnitFile,
+    source: FileSource,
+    bundles: BundlesByOptionIndex,
+  ): LocalBundle {
+    const added = pointsIn(file, source, (each) => entriesOf(each, bundles));
+    if (added.length === 0) return bundle;
+    const { digest, entries } = bundle.manifest;
     const key = JSON.stringify([digest, added]);
-    const manifest = this.#manifests.get(key) ?? manifestOf([...entries, ...added], tree.label);
+    const manifest = this.#manifests.get(key) ?? manifestOf([...entries, ...added], bundle.label);
     this.#manifests.set(key, manifest);
-    return { ...tree, manifest, read: (each) => (each.size === 0 ? [] : tree.read(each)) };
+    return { ...bundle, manifest, read: (each) => (each.size === 0 ? [] : bundle.read(each)) };
   }
 }
 
@@ -295,9 +300,13 @@ class MountPointAdder {
  * which change the tree. Otherwise a unit's digest would depend on other units.
  * @throws {FileSourceError}
  */
-function downloadCacheKey(file: UnitFile, source: FileSource, trees: TreesByOptionIndex): string {
+function downloadCacheKey(
+  file: UnitFile,
+  source: FileSource,
+  bundles: BundlesByOptionIndex,
+): string {
   const wanted = pointsIn(file, source, (each) =>
-    each.isUrl ? topOf(each) : entriesOf(each, trees),
+    each.isUrl ? topOf(each) : entriesOf(each, bundles),
   );
   const key = downloadKey(source);
   return wanted.length === 0 ? key : hash('sha256', JSON.stringify([key, wanted]));
@@ -311,9 +320,9 @@ function pointsIn(...args: Parameters<typeof mountPointsToAdd>): ManifestEntry[]
   }
 }
 
-function entriesOf(source: FileSource, trees: TreesByOptionIndex): readonly ManifestEntry[] {
-  const tree = trees.get(source.index);
-  return typeof tree === 'object' ? tree.manifest.entries : topOf(source);
+function entriesOf(source: FileSource, bundles: BundlesByOptionIndex): readonly ManifestEntry[] {
+  const bundle = bundles.get(source.index);
+  return typeof bundle === 'object' ? bundle.manifest.entries : topOf(source);
 }
 
 /** Returns a stand-in root entry, a file or a folder, for a source that has not been read. */

@@ -1,5 +1,5 @@
 import { optionsWithLineNumbers, serializeUnitFile, UnitFileSyntaxError } from '@muster/core';
-import { isTreeOption, readFileSources } from '@muster/core/files';
+import { isBundleOption, readFileSources } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import { mergeDropInOptions } from '../directory/merge-options.ts';
 import type { OptionWithLocation } from '../directory/merge-options.ts';
@@ -7,7 +7,7 @@ import { DirectoryError, formatProblem } from '../directory/problems.ts';
 import type { DirectoryProblem, FileLocation } from '../directory/problems.ts';
 import type { DirectoryUnit } from '../directory/read-directory.ts';
 import type { FileSourceResolver } from './file-source-resolver.ts';
-import type { LocalTree, LocalTrees } from './local-tree.ts';
+import type { LocalBundle, LocalBundles } from './local-tree.ts';
 import type { FileSourceOptions } from './source-reader.ts';
 import type * as Uploader from './upload-trees.ts';
 
@@ -19,7 +19,7 @@ type Options = readonly OptionWithLocation[];
  */
 export class XFilesDigestWriter {
   readonly #options: FileSourceOptions;
-  readonly #trees = new Map<Digest, LocalTree>();
+  readonly #bundles = new Map<Digest, LocalBundle>();
   /** Keyed by message, to deduplicate what all instances of a template report. */
   readonly #problems = new Map<string, DirectoryProblem>();
   readonly #warnings = new Map<string, DirectoryProblem>();
@@ -31,8 +31,8 @@ export class XFilesDigestWriter {
     this.#options = options;
   }
 
-  get trees(): LocalTrees {
-    return this.#trees;
+  get bundles(): LocalBundles {
+    return this.#bundles;
   }
 
   get problems(): readonly DirectoryProblem[] {
@@ -56,53 +56,53 @@ export class XFilesDigestWriter {
     const after = await this.#bind(unit, before);
     if (after === before) return text;
     const lines = text.split('\n');
-    for (const { line, value } of before.filter(isTreeOption))
+    for (const { line, value } of before.filter(isBundleOption))
       lines.fill('', line - 1, line - 1 + value.split('\n').length);
-    return `${lines.join('\n')}\n\n${serializeUnitFile({ options: after.filter(isTreeOption) })}`;
+    return `${lines.join('\n')}\n\n${serializeUnitFile({ options: after.filter(isBundleOption) })}`;
   }
 
   /** Prints the warnings. @throws {DirectoryError} if a source was refused */
-  finish(): LocalTrees {
+  finish(): LocalBundles {
     for (const line of this.#warnings.keys()) this.#options.terminal.printError(`warning: ${line}`);
     if (this.#problems.size > 0) throw new DirectoryError(this.problems);
-    return this.#trees;
+    return this.#bundles;
   }
 
   async #bind(unit: string, options: Options): Promise<Options> {
-    const own = options.filter((option) => !isTreeOption(option));
+    const own = options.filter((option) => !isBundleOption(option));
     if (readFileSources({ options }).sources.length === 0)
       return own.length === options.length ? options : own;
     const { FileSourceResolver: Resolver } = await import('./file-source-resolver.ts');
     this.#binder ??= new Resolver(this.#options, {
-      addTree: (tree) => this.#addTree(tree),
+      addBundle: (bundle) => this.#addBundle(bundle),
       refuse: (place, message) => note(this.#problems, place, message),
       warn: (place, message) => note(this.#warnings, place, message),
     });
     return mergeDropInOptions([own, await this.#binder.linesFor(unit, { options })]);
   }
 
-  #addTree(tree: LocalTree): void {
-    const { digest } = tree.manifest;
-    const first = this.#trees.get(digest) ?? tree;
-    const downloads = new Set([...(first.downloads ?? []), ...(tree.downloads ?? [])]);
-    const isCredential = first.isCredential === true || tree.isCredential === true;
-    this.#trees.set(digest, { ...first, downloads: [...downloads], isCredential });
+  #addBundle(bundle: LocalBundle): void {
+    const { digest } = bundle.manifest;
+    const first = this.#bundles.get(digest) ?? bundle;
+    const downloads = new Set([...(first.downloads ?? []), ...(bundle.downloads ?? [])]);
+    const isCredential = first.isCredential === true || bundle.isCredential === true;
+    this.#bundles.set(digest, { ...first, downloads: [...downloads], isCredential });
   }
 }
 
 /** Loads the upload code on demand, because most commands have no trees to send. */
-export function importTreeUploader(): Promise<typeof Uploader> {
+export function importBundleUploader(): Promise<typeof Uploader> {
   return import('./upload-trees.ts');
 }
 
 /** Uploads the trees that the cluster lacks, if any, and then calls `store`. */
-export async function storeAfterTreeUpload<T>(
+export async function storeAfterBundleUpload<T>(
   sender: Uploader.UploadContext,
-  trees: LocalTrees | undefined,
+  bundles: LocalBundles | undefined,
   store: () => Promise<T>,
 ): Promise<T> {
-  if (trees === undefined || trees.size === 0) return store();
-  return (await importTreeUploader()).uploadTreesThenStore(sender, trees, store);
+  if (bundles === undefined || bundles.size === 0) return store();
+  return (await importBundleUploader()).uploadBundlesThenStore(sender, bundles, store);
 }
 
 function note(

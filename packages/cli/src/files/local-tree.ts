@@ -2,7 +2,7 @@ import type { Digest, Manifest } from '@muster/core/files';
 import type { FileChunkReader } from '@muster/files';
 
 /** The content of a source, as musterctl has read it. */
-export interface LocalTree {
+export interface LocalBundle {
   readonly manifest: Manifest;
   /** Reads a file again for the upload. It may have changed since the manifest was made. */
   readonly read: FileChunkReader;
@@ -16,7 +16,7 @@ export interface LocalTree {
   readonly isCredential?: boolean;
 }
 
-export type LocalTrees = ReadonlyMap<Digest, LocalTree>;
+export type LocalBundles = ReadonlyMap<Digest, LocalBundle>;
 
 /** A source of files cannot be read, or is not allowed in a tree. */
 export class FileSourceError extends Error {

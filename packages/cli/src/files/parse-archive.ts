@@ -3,7 +3,7 @@ import { createGunzip } from 'node:zlib';
 import { Parser } from 'tar/parse';
 import type { ReadEntry } from 'tar/read-entry';
 import { formatBytes } from '@muster/core';
-import { treeLimits } from '@muster/core/files';
+import { bundleLimits } from '@muster/core/files';
 import { FileSourceError } from './local-tree.ts';
 
 export type ByteChunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
@@ -20,7 +20,7 @@ interface Handlers {
 const blockBytes = 512;
 const maxMetaBytes = 1024 ** 2;
 /** The size limit of a tree, plus an allowance for tar headers and padding. */
-const maxArchiveBytes = treeLimits.bytes + 1024 ** 3;
+const maxArchiveBytes = bundleLimits.bytes + 1024 ** 3;
 const gzipMagic = '1f8b';
 const otherFormats: Readonly<Record<string, string>> = {
   '504b0304': 'zip',
@@ -83,7 +83,7 @@ export async function parseArchive(pieces: ByteChunks, handlers: Handlers): Prom
       bytes += piece.length;
       if (bytes > maxArchiveBytes) {
         throw new FileSourceError(
-          `${label} has more than ${formatBytes(treeLimits.bytes)}: divide it`,
+          `${label} has more than ${formatBytes(bundleLimits.bytes)}: divide it`,
         );
       }
       // Keep reading after the end of the tar data, because the gzip checksum comes last.

@@ -12,14 +12,14 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { treeLimits } from '@muster/core/files';
+import { bundleLimits } from '@muster/core/files';
 import { namesIn, quietTerminal, readSource } from '../testing/read-source.ts';
 import { writeFiles } from '../testing/write-files.ts';
 import type { Files } from '../testing/write-files.ts';
 import { listDiskSource } from './disk-listing.ts';
 import { emptySourceEntry } from './listing.ts';
 import type { FileSourceEntry, FileSourceListing } from './listing.ts';
-import { readTree } from './read-tree.ts';
+import { readBundle } from './read-tree.ts';
 import { TransferProgress } from './transfer-progress.ts';
 
 let root: string;
@@ -35,7 +35,7 @@ const read = (files: Files = {}) => {
   return readSource(at('units'), '../dist');
 };
 const readListing = (listing: FileSourceListing) =>
-  readTree(listing, {
+  readBundle(listing, {
     label: 'dist',
     progress: new TransferProgress(quietTerminal),
     warn: () => {},
@@ -64,11 +64,11 @@ test.each([0, 1, 1024 ** 2 - 1, 1024 ** 2, 2 * 1024 ** 2 + 1])(
   async (size) => {
     const content = Buffer.alloc(size, 'abcdefg');
     writeFileSync(at('units/file'), content);
-    const tree = await readSource(at('units'), 'file', { sha256: sha256(content) });
+    const bundle = await readSource(at('units'), 'file', { sha256: sha256(content) });
     const file = { type: 'file', path: '', size, sha256: sha256(content), isExecutable: false };
-    expect(tree.manifest.entries).toEqual([file]);
+    expect(bundle.manifest.entries).toEqual([file]);
     const pieces = [];
-    for await (const piece of tree.read({ ...file, type: 'file' })) pieces.push(piece);
+    for await (const piece of bundle.read({ ...file, type: 'file' })) pieces.push(piece);
     expect(Buffer.concat(pieces).equals(content)).toBe(true);
   },
 );
@@ -77,8 +77,16 @@ test('.musterignore has the syntax of git, and .gitignore does not count', async
   const rules = '\uFEFF*.log\r\n!keep.log\r\n/top\r\ncache/\r\n# note\r\n.musterignore';
   const names = ['a.log', 'A.LOG', 'keep.log', 'top', 'x/top', 'x/cache/y', 'cache', '...'];
   const files = Object.fromEntries(names.map((name) => [name, '']));
-  const tree = await read({ ...files, '.musterignore': rules, '.gitignore': '*' });
-  expect(namesIn(tree)).toEqual(['...', '.gitignore', 'A.LOG', 'cache', 'keep.log', 'x/', 'x/top']);
+  const bundle = await read({ ...files, '.musterignore': rules, '.gitignore': '*' });
+  expect(namesIn(bundle)).toEqual([
+    '...',
+    '.gitignore',
+    'A.LOG',
+    'cache',
+    'keep.log',
+    'x/',
+    'x/top',
+  ]);
 });
 
 describe('secrets', () => {
@@ -202,7 +210,7 @@ describe('before anything is read', () => {
 
   test('a folder that is too large is refused', async () => {
     writeFiles(at('dist'), { big: '' });
-    truncateSync(at('dist/big'), treeLimits.bytes + 1);
+    truncateSync(at('dist/big'), bundleLimits.bytes + 1);
     await expect(read()).rejects.toThrow('../dist has more than 16G: divide it, or leave some out');
   });
 

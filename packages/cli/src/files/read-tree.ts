@@ -1,7 +1,7 @@
 import { createHash, hash } from 'node:crypto';
 import { posix } from 'node:path';
 import { formatBytes, InvalidInputError } from '@muster/core';
-import { makeManifest, symlinkLeavesTree, treeLimits } from '@muster/core/files';
+import { makeManifest, symlinkLeavesBundle, bundleLimits } from '@muster/core/files';
 import type { Manifest, ManifestEntry } from '@muster/core/files';
 import { describeFsError } from '../args/file-problem.ts';
 import {
@@ -17,16 +17,16 @@ import type { IgnoreRules } from './ignore-rules.ts';
 import { ignoreFileName, isUtf8Name, readChunkBytes } from './listing.ts';
 import type { ChunkReader, FileSourceEntry, FileSourceListing } from './listing.ts';
 import { changedWhileReadMessage, displayPath, FileSourceError } from './local-tree.ts';
-import type { LocalTree } from './local-tree.ts';
+import type { LocalBundle } from './local-tree.ts';
 import type { TransferProgress } from './transfer-progress.ts';
 
-interface ReadTreeOptions {
+interface ReadBundleOptions {
   readonly label: string;
   readonly progress: TransferProgress;
   readonly warn: (text: string) => void;
 }
 
-interface Reading extends ReadTreeOptions {
+interface Reading extends ReadBundleOptions {
   readonly listing: FileSourceListing;
   readonly rules: IgnoreRules;
   readonly refusals: SourceErrorCollector;
@@ -36,10 +36,10 @@ interface Reading extends ReadTreeOptions {
  * Lists, checks and hashes a source. The same files give the same digest from any listing.
  * @throws {FileSourceError}
  */
-export async function readTree(
+export async function readBundle(
   listing: FileSourceListing,
-  options: ReadTreeOptions,
-): Promise<LocalTree> {
+  options: ReadBundleOptions,
+): Promise<LocalBundle> {
   const { label } = options;
   const refusals = new SourceErrorCollector(listing, label, options.warn);
   const reading = { ...options, listing, refusals, rules: await readRules(listing, refusals) };
@@ -77,9 +77,9 @@ export function manifestOf(entries: readonly ManifestEntry[], label: string): Ma
 }
 
 /** Returns the exceeded tree limit as text, such as `4G`, or null if none is exceeded. */
-export function exceededTreeLimit(entries: number, bytes: number): string | null {
-  if (entries > treeLimits.entries) return `${treeLimits.entries} entries`;
-  return bytes > treeLimits.bytes ? formatBytes(treeLimits.bytes) : null;
+export function exceededBundleLimit(entries: number, bytes: number): string | null {
+  if (entries > bundleLimits.entries) return `${bundleLimits.entries} entries`;
+  return bytes > bundleLimits.bytes ? formatBytes(bundleLimits.bytes) : null;
 }
 
 async function readRules(
@@ -102,7 +102,7 @@ async function listAll(reading: Reading): Promise<FileSourceEntry[]> {
     if (entry.type === 'device' && entry.path.startsWith('dev/')) continue;
     listed.push(entry);
     bytes += entry.size;
-    const limit = exceededTreeLimit(listed.length, bytes);
+    const limit = exceededBundleLimit(listed.length, bytes);
     if (limit !== null) {
       const remedy =
         listing.fileName === null ? `, or leave some out in ${refusals.rulesFile}` : '';
@@ -202,7 +202,7 @@ function assertSame(before: FileSourceEntry[], after: FileSourceEntry[], label: 
     throw new FileSourceError(changedWhileReadMessage(label, changed.path));
 }
 
-function readAgain(read: ChunkReader, label: string): LocalTree['read'] {
+function readAgain(read: ChunkReader, label: string): LocalBundle['read'] {
   return function* (file) {
     try {
       yield* read(file);
@@ -250,7 +250,7 @@ class SourceErrorCollector {
     } else if (type === 'link') {
       if (!isUtf8Name(target))
         this.#add(path, 'is a link to a name that is not UTF-8', 'rename that');
-      else if (symlinkLeavesTree(path, target)) {
+      else if (symlinkLeavesBundle(path, target)) {
         const problem = `is a link to ${target}, outside of the source`;
         // In node_modules, do not suggest ignoring the link, because the program needs the library.
         if (!/(?:^|\/)node_modules\//.test(path))

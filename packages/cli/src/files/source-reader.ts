@@ -6,7 +6,7 @@ import type { ApiClient } from '@muster/client';
 import { templateOrName } from '@muster/core';
 import { downloadKey, makeManifest, buildSelection } from '@muster/core/files';
 import type { Digest, FileEntry, FileSource } from '@muster/core/files';
-import type { TreesBody } from '@muster/protocol';
+import type { BundlesBody } from '@muster/protocol';
 import type { Terminal } from '../output/terminal.ts';
 import type { TarListingOptions } from './archive-listing.ts';
 import { diskSourceLocator } from './disk-listing.ts';
@@ -15,9 +15,9 @@ import { isFinderMetadata } from './ignore-rules.ts';
 import { emptySourceEntry } from './listing.ts';
 import type { FileSourceListing, FileSourceLocator } from './listing.ts';
 import { changedWhileReadMessage, FileSourceError } from './local-tree.ts';
-import type { LocalTree } from './local-tree.ts';
+import type { LocalBundle } from './local-tree.ts';
 import type { ByteChunks } from './parse-archive.ts';
-import { readTree } from './read-tree.ts';
+import { readBundle } from './read-tree.ts';
 import { SpoolFile } from './spool.ts';
 import { TransferProgress } from './transfer-progress.ts';
 import { nullIfForbidden } from './upload-trees.ts';
@@ -40,7 +40,7 @@ export interface FileSourceOptions {
 
 /** A tree, with the warnings that came up while it was read. */
 interface ReadSource {
-  readonly tree: LocalTree;
+  readonly bundle: LocalBundle;
   readonly warnings: readonly string[];
 }
 
@@ -51,7 +51,7 @@ export class FileSourceReader {
   readonly #progress: TransferProgress;
   readonly #spool = new SpoolFile();
   readonly #read = new Map<string, Promise<ReadSource>>();
-  #stored: Promise<TreesBody | null> | undefined;
+  #stored: Promise<BundlesBody | null> | undefined;
 
   constructor(options: FileSourceOptions) {
     this.#options = options;
@@ -67,23 +67,23 @@ export class FileSourceReader {
    */
   async readUrl(source: FileSource, key: string): Promise<ReadSource | null> {
     if (this.#options.connect === null) return null;
-    const stored = (await this.storedTrees()).filter(({ keepers }) => keepers.length > 0);
+    const stored = (await this.storedBundles()).filter(({ keepers }) => keepers.length > 0);
     const plainKey = downloadKey(source);
     const known =
       stored.find(({ downloads }) => downloads.includes(key)) ??
       stored.find(({ downloads }) => downloads.includes(plainKey));
-    const { tree, warnings } = await this.#once(known?.digest ?? plainKey, async (warn) => {
-      const found = known && (await this.storedTree(known.digest, labelOf(source)));
+    const { bundle, warnings } = await this.#once(known?.digest ?? plainKey, async (warn) => {
+      const found = known && (await this.storedBundle(known.digest, labelOf(source)));
       return found ?? this.#download(source, warn);
     });
-    return { tree: { ...tree, downloads: [key] }, warnings };
+    return { bundle: { ...bundle, downloads: [key] }, warnings };
   }
 
   /** @param folder - the base directory for a relative path @throws {FileSourceError} */
   async readPath(source: FileSource, folder: string): Promise<ReadSource> {
     const { path, listing } = this.origin.find(folder, source.source);
     // This throws if musterd is too old for files, before anything large is read.
-    await this.storedTrees();
+    await this.storedBundles();
     const key = JSON.stringify([path, source.sha256, source.unpack]);
     return this.#once(key, async (warn) => ({
       ...(await this.#readListing(source, listing, warn)),
@@ -92,7 +92,7 @@ export class FileSourceReader {
   }
 
   /** Returns a tree of one empty file, which replaces a missing optional file. */
-  emptyFile(label: string): Promise<LocalTree> {
+  emptyFile(label: string): Promise<LocalBundle> {
     const listing: FileSourceListing = {
       kind: 'commit',
       fileName: 'empty',
@@ -100,25 +100,29 @@ export class FileSourceReader {
       list: () => [emptySourceEntry('', 'file')],
       open: async () => () => [],
     };
-    return readTree(listing, { label, progress: this.#progress, warn: () => {} });
+    return readBundle(listing, { label, progress: this.#progress, warn: () => {} });
   }
 
   /** Fetches a tree from the cluster, even an unrecorded one of a kept unit. Null if not found. */
-  async storedTree(digest: Digest, label: string): Promise<LocalTree | null> {
+  async storedBundle(digest: Digest, label: string): Promise<LocalBundle | null> {
     const { connect, signal } = this.#options;
     if (connect === null) return null;
     // This throws a clear error if musterd is too old for files.
-    await this.storedTrees();
+    await this.storedBundles();
     const client = connect();
     const manifest = await client
-      .treeManifest(digest, signal)
+      .bundleManifest(digest, signal)
       .catch(nullOnErrorCode('not-found'))
       .catch(nullIfForbidden);
     if (manifest === null) return null;
     const read = ({ path }: FileEntry): AsyncIterable<Uint8Array> => {
       const selection = buildSelection(manifest, (each) => each.path === path);
       // The callback can ignore errors, because they destroy the stream and reach its reader.
-      return pipeline(client.readTree(digest, selection, signal), createGunzip(), () => undefined);
+      return pipeline(
+        client.readBundle(digest, selection, signal),
+        createGunzip(),
+        () => undefined,
+      );
     };
     return { manifest, label, read };
   }
@@ -127,38 +131,42 @@ export class FileSourceReader {
    * Keeps a unit's stored tree if the new one differs only in macOS Finder metadata, which earlier
    * versions uploaded. That way, upgrading musterctl restarts no service and repeats no job.
    */
-  async unlessOnlyFinderDiffers(tree: LocalTree, unit: string, place: string): Promise<LocalTree> {
-    const isUsed = ({ usedBy }: TreesBody['trees'][number]): boolean =>
+  async unlessOnlyFinderDiffers(
+    bundle: LocalBundle,
+    unit: string,
+    place: string,
+  ): Promise<LocalBundle> {
+    const isUsed = ({ usedBy }: BundlesBody['trees'][number]): boolean =>
       usedBy.some(
         (user) => templateOrName(user.unit) === templateOrName(unit) && user.destination === place,
       );
-    const used = (await this.storedTrees()).filter(isUsed);
-    const { digest, files } = tree.manifest;
-    if (used.some((each) => each.digest === digest)) return tree;
+    const used = (await this.storedBundles()).filter(isUsed);
+    const { digest, files } = bundle.manifest;
+    if (used.some((each) => each.digest === digest)) return bundle;
     for (const candidate of used.filter((each) => each.files > files)) {
-      const stored = await this.storedTree(candidate.digest, tree.label).catch(() => null);
+      const stored = await this.storedBundle(candidate.digest, bundle.label).catch(() => null);
       const kept = stored?.manifest.entries.filter(
         (e) => e.type === 'folder' || !isFinderMetadata(e.path),
       );
-      if (stored && kept && makeManifest(kept).digest === digest) return { ...tree, ...stored };
+      if (stored && kept && makeManifest(kept).digest === digest) return { ...bundle, ...stored };
     }
-    return tree;
+    return bundle;
   }
 
   /** Lists the cluster's trees. Empty for the `reader` role. @throws {ApiError} `older-version` */
-  async storedTrees(): Promise<TreesBody['trees']> {
+  async storedBundles(): Promise<BundlesBody['trees']> {
     const { connect } = this.#options;
     if (connect === null) return [];
-    this.#stored ??= connect().trees().catch(nullIfForbidden);
+    this.#stored ??= connect().bundles().catch(nullIfForbidden);
     return (await this.#stored)?.trees ?? [];
   }
 
-  #once(key: string, read: (warn: Warn) => Promise<LocalTree>): Promise<ReadSource> {
+  #once(key: string, read: (warn: Warn) => Promise<LocalBundle>): Promise<ReadSource> {
     const warnings: string[] = [];
     const result =
       this.#read.get(key) ??
       read((text) => void warnings.push(text))
-        .then((tree) => ({ tree, warnings }))
+        .then((bundle) => ({ bundle, warnings }))
         .finally(() => this.#progress.close());
     this.#read.set(key, result);
     return result;
@@ -168,7 +176,7 @@ export class FileSourceReader {
     source: FileSource,
     listing: FileSourceListing,
     warn: Warn,
-  ): Promise<LocalTree> {
+  ): Promise<LocalBundle> {
     const { source: label, sha256, unpack } = source;
     if (listing.fileName === null && (sha256 !== null || unpack !== null)) {
       const option = unpack === null ? 'sha256=' : 'unpack';
@@ -177,14 +185,14 @@ export class FileSourceReader {
       );
     }
     const options = { label, warn, progress: this.#progress };
-    const tree = await readTree(listing, options);
-    const [top] = tree.manifest.entries;
-    if (top?.type !== 'file') return tree;
+    const bundle = await readBundle(listing, options);
+    const [top] = bundle.manifest.entries;
+    if (top?.type !== 'file') return bundle;
     assertChecksum(source, top.sha256);
-    if (unpack === null) return tree;
+    if (unpack === null) return bundle;
     const hash = createHash('sha256');
     const pieces = (async function* () {
-      for await (const piece of tree.read(top)) {
+      for await (const piece of bundle.read(top)) {
         hash.update(piece);
         yield piece;
       }
@@ -192,10 +200,10 @@ export class FileSourceReader {
     const unpacked = await this.#unpack(pieces, { kind: 'archive', label, folder: unpack });
     if (hash.digest('hex') !== top.sha256)
       throw new FileSourceError(changedWhileReadMessage(label, ''));
-    return readTree(unpacked, options);
+    return readBundle(unpacked, options);
   }
 
-  async #download(source: FileSource, warn: Warn): Promise<LocalTree> {
+  async #download(source: FileSource, warn: Warn): Promise<LocalBundle> {
     const label = labelOf(source);
     const [progress, { signal }] = [this.#progress, this.#options];
     const file = await download(source.source, { label, progress, signal, spool: this.#spool });
@@ -204,7 +212,7 @@ export class FileSourceReader {
       source.unpack === null
         ? listDownloadedFile(file)
         : await this.#unpack(file.read(), { kind: 'download', label, folder: source.unpack });
-    return readTree(listing, { label, warn, progress });
+    return readBundle(listing, { label, warn, progress });
   }
 
   async #unpack(

@@ -4,16 +4,16 @@ import type { ApiClient } from '@muster/client';
 import { FilesMismatchError, selectedFiles, buildSelection } from '@muster/core/files';
 import type { Digest, FileEntry, FileSelection } from '@muster/core/files';
 import { gzipFileStream } from '@muster/files';
-import type { TreeStoredBody } from '@muster/protocol';
+import type { BundleStoredBody } from '@muster/protocol';
 import { CommandFailedError } from '../args/errors.ts';
 import { pluralize, escapeControls, formatByteSize } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { changedWhileReadMessage, FileSourceError } from './local-tree.ts';
-import type { LocalTree, LocalTrees } from './local-tree.ts';
+import type { LocalBundle, LocalBundles } from './local-tree.ts';
 import { TransferProgress } from './transfer-progress.ts';
 
 /** For each tree, the files that the cluster lacks. */
-export type FilesToUploadByTree = ReadonlyMap<Digest, FileSelection>;
+export type FilesToUploadByBundle = ReadonlyMap<Digest, FileSelection>;
 
 export interface UploadContext {
   readonly terminal: Terminal;
@@ -22,29 +22,29 @@ export interface UploadContext {
   readonly isText: boolean;
   readonly signal?: AbortSignal;
   /** The missing files found while planning, reused to avoid uploading the manifests again. */
-  readonly missing?: FilesToUploadByTree | undefined;
+  readonly missing?: FilesToUploadByBundle | undefined;
 }
 
 /** The number of upload attempts. A retry is needed only after a race with a tree's removal. */
 const maxAttempts = 3;
 
 /** Returns the trees that the cluster needs uploaded, or whose URL it has not cached. */
-export async function treesNeedingUpload(
+export async function bundlesNeedingUpload(
   client: ApiClient,
-  trees: LocalTrees,
-): Promise<LocalTree[]> {
-  const records = await fetchUploadedTrees(client);
-  return [...trees.values()].filter(({ manifest, downloads = [] }) => {
+  bundles: LocalBundles,
+): Promise<LocalBundle[]> {
+  const records = await fetchUploadedBundles(client);
+  return [...bundles.values()].filter(({ manifest, downloads = [] }) => {
     const known = records.get(manifest.digest);
     return known === undefined || !downloads.every((key) => known.includes(key));
   });
 }
 
 /** Returns the stored trees that need no upload, each with the cache keys of its URLs. */
-export async function fetchUploadedTrees(
+export async function fetchUploadedBundles(
   client: ApiClient,
 ): Promise<Map<Digest, readonly string[]>> {
-  const safe = (await client.trees()).trees.filter(({ needsUpload }) => !needsUpload);
+  const safe = (await client.bundles()).trees.filter(({ needsUpload }) => !needsUpload);
   return new Map(safe.map(({ digest, downloads }) => [digest, downloads]));
 }
 
@@ -57,11 +57,11 @@ export function nullIfForbidden(error: unknown): null {
 /** Finds the files that an upload would send, and stores nothing. Finds none for a `reader`. */
 export async function findFilesToUpload(
   client: ApiClient,
-  trees: LocalTrees,
-): Promise<{ bytes: number; missing: FilesToUploadByTree }> {
+  bundles: LocalBundles,
+): Promise<{ bytes: number; missing: FilesToUploadByBundle }> {
   const sizes = new Map<string, number>();
   const missing = new Map<Digest, FileSelection>();
-  for (const { manifest } of (await treesNeedingUpload(client, trees).catch(nullIfForbidden)) ??
+  for (const { manifest } of (await bundlesNeedingUpload(client, bundles).catch(nullIfForbidden)) ??
     []) {
     const selection = await client.missingFiles(manifest);
     missing.set(manifest.digest, selection);
@@ -76,35 +76,35 @@ function contentOf({ sha256, isExecutable }: FileEntry): string {
 }
 
 /** Uploads the missing trees and calls `store`. Both are retried if a tree is reported missing. */
-export function uploadTreesThenStore<T>(
+export function uploadBundlesThenStore<T>(
   sender: UploadContext,
-  trees: LocalTrees,
+  bundles: LocalBundles,
   store: () => Promise<T>,
 ): Promise<T> {
   return whileMissing(async (isAgain) => {
     // A retry sends all trees, because the cluster's list of trees may be stale.
-    if (isAgain) await sendAll({ ...sender, missing: undefined }, [...trees.values()]);
-    else await sendAll(sender, await treesToSend(sender, trees));
+    if (isAgain) await sendAll({ ...sender, missing: undefined }, [...bundles.values()]);
+    else await sendAll(sender, await bundlesToSend(sender, bundles));
     return store();
   });
 }
 
 /** Picks the trees to upload, including recorded ones that turn out to be unreadable. */
-async function treesToSend(sender: UploadContext, trees: LocalTrees): Promise<LocalTree[]> {
-  const unsent = new Set(await treesNeedingUpload(sender.client, trees));
-  for (const tree of trees.values()) {
-    if (!unsent.has(tree) && !(await isOnSomeDisk(sender, tree))) unsent.add(tree);
+async function bundlesToSend(sender: UploadContext, bundles: LocalBundles): Promise<LocalBundle[]> {
+  const unsent = new Set(await bundlesNeedingUpload(sender.client, bundles));
+  for (const bundle of bundles.values()) {
+    if (!unsent.has(bundle) && !(await isOnSomeDisk(sender, bundle))) unsent.add(bundle);
   }
   return [...unsent];
 }
 
 async function isOnSomeDisk(
   { client, signal }: UploadContext,
-  { manifest }: LocalTree,
+  { manifest }: LocalBundle,
 ): Promise<boolean> {
   const nothing = buildSelection(manifest, () => false);
   try {
-    await buffer(client.readTree(manifest.digest, nothing, signal));
+    await buffer(client.readBundle(manifest.digest, nothing, signal));
     return true;
   } catch (error) {
     if (error instanceof ApiError) return error.code === 'busy';
@@ -117,25 +117,25 @@ async function whileMissing<T>(attempt: (isAgain: boolean) => Promise<T>): Promi
     try {
       return await attempt(number > 1);
     } catch (error) {
-      if (number === maxAttempts || !isTreeMissing(error)) throw error;
+      if (number === maxAttempts || !isBundleMissing(error)) throw error;
     }
   }
 }
 
-function isTreeMissing(error: unknown): boolean {
+function isBundleMissing(error: unknown): boolean {
   if (!(error instanceof ApiError)) return false;
   return [error, ...error.units].some(({ code }) => code === 'tree-missing');
 }
 
-async function sendAll(sender: UploadContext, trees: readonly LocalTree[]): Promise<void> {
-  if (trees.length === 0) return;
+async function sendAll(sender: UploadContext, bundles: readonly LocalBundle[]): Promise<void> {
+  if (bundles.length === 0) return;
   const { terminal, client, isText, missing, signal } = sender;
   const progress = new TransferProgress(terminal);
   const results: Sent[] = [];
   const contents = new Set<string>();
   try {
-    for (const tree of trees) {
-      const { manifest } = tree;
+    for (const bundle of bundles) {
+      const { manifest } = bundle;
       const planned = missing?.get(manifest.digest);
       const isCurrent =
         planned !== undefined &&
@@ -143,8 +143,8 @@ async function sendAll(sender: UploadContext, trees: readonly LocalTree[]): Prom
       const sent = await whileMissing(async (isAgain) => {
         const selection =
           isCurrent && !isAgain ? planned : await client.missingFiles(manifest, signal);
-        return sendTree(sender, tree, selection, progress);
-      }).catch((error: unknown) => explain(error, tree));
+        return sendBundle(sender, bundle, selection, progress);
+      }).catch((error: unknown) => explain(error, bundle));
       results.push(sent);
       for (const file of sent.files) contents.add(contentOf(file));
     }
@@ -160,11 +160,11 @@ async function sendAll(sender: UploadContext, trees: readonly LocalTree[]): Prom
     terminal.printError(escapeControls(`warning: ${warning}`));
 }
 
-type Sent = TreeStoredBody & { readonly bytes: number; readonly files: readonly FileEntry[] };
+type Sent = BundleStoredBody & { readonly bytes: number; readonly files: readonly FileEntry[] };
 
-async function sendTree(
+async function sendBundle(
   { client, signal }: UploadContext,
-  { manifest, read, label, downloads = [] }: LocalTree,
+  { manifest, read, label, downloads = [] }: LocalBundle,
   selection: FileSelection,
   progress: TransferProgress,
 ): Promise<Sent> {
@@ -183,14 +183,14 @@ async function sendTree(
     const chunks = (async function* () {
       yield* gzipFileStream(files, read, (count) => (done = count));
     })();
-    const stored = await client.putTree(manifest, { selection, chunks }, { downloads, signal });
+    const stored = await client.putBundle(manifest, { selection, chunks }, { downloads, signal });
     return { ...stored, bytes, files };
   } finally {
     clearInterval(timer);
   }
 }
 
-function explain(error: unknown, { label }: LocalTree): never {
+function explain(error: unknown, { label }: LocalBundle): never {
   if (error instanceof UnreachableError) {
     throw new UnreachableError(
       `${error.message}; no unit was changed, and the same command goes on sending ${escapeControls(label)}`,

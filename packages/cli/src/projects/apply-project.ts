@@ -5,7 +5,7 @@ import type { ProjectAppliedBody, RolloutBody } from '@muster/protocol';
 import { InterruptedError, CommandFailedError } from '../args/errors.ts';
 import { isUnavailableError } from '../connection/api-errors.ts';
 import type { CommandContext } from '../connection/context.ts';
-import { storeAfterTreeUpload } from '../files/files-resolver.ts';
+import { storeAfterBundleUpload } from '../files/files-resolver.ts';
 import { confirm } from '../output/confirm.ts';
 import { shortNameList } from '../output/fold-names.ts';
 import { labelAndEscape } from '../output/machine-label.ts';
@@ -58,12 +58,12 @@ export async function applyProject(
   const sender = { terminal, client, missing: planned.missing, isText: options.output === 'text' };
   if (!plan.hasChanges) {
     // Re-upload trees that the cluster has lost. No unit changes, so no confirmation is needed.
-    await storeAfterTreeUpload(sender, change.trees, async () => {});
+    await storeAfterBundleUpload(sender, change.bundles, async () => {});
     return followUnfinished(apply);
   }
   await ask(apply);
   const beganAt = performance.now();
-  const applied = await storeAfterTreeUpload(sender, change.trees, () => store(apply)).catch(
+  const applied = await storeAfterBundleUpload(sender, change.bundles, () => store(apply)).catch(
     (error: unknown) => refused(apply, error),
   );
   for (const warning of applied.warnings ?? [])

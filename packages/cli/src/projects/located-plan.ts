@@ -1,5 +1,5 @@
 import type { ProjectPlanBody, PlannedUnitChangeBody } from '@muster/protocol';
-import type { TreeChange, TreeDigestPair } from '../file-changes/compare-trees.ts';
+import type { BundleChange, BundleDigestPair } from '../file-changes/compare-trees.ts';
 
 /** A position in the user's files. */
 interface PlanFileLocation {
@@ -26,14 +26,14 @@ export interface UnitChangeWithPath extends Omit<PlannedUnitChangeBody, 'options
   readonly path: string | null;
   readonly options: readonly OptionChangeWithLine[];
   /** The destinations whose files change, if any. The plan's `trees` has the details. */
-  readonly trees?: readonly TreeDigestPair[];
+  readonly trees?: readonly BundleDigestPair[];
 }
 
 /** A plan as `-o json` prints it. */
 export interface PlanWithLocations extends Omit<ProjectPlanBody, 'changes'> {
   readonly changes: readonly UnitChangeWithPath[];
   /** The file changes. Absent if no files change. */
-  readonly trees?: readonly TreeChange[];
+  readonly trees?: readonly BundleChange[];
   /** The size of the files to upload. Absent if there are none, or if it is unknown. */
   readonly bytesToSend?: number;
   /** With --atomic: why the undo would be refused once the plan is carried out. */

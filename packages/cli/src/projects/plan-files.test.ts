@@ -13,7 +13,12 @@ function fileTree(text: string) {
 }
 
 const [older, newer] = [fileTree('workers: 2\n'), fileTree('workers: 4\n')];
-const treeOption = { section: 'X-Files', name: 'Tree', before: [older.line], after: [newer.line] };
+const bundleOption = {
+  section: 'X-Files',
+  name: 'Tree',
+  before: [older.line],
+  after: [newer.line],
+};
 
 const change = (unit: string, more: Partial<UnitChangeWithPath> = {}): UnitChangeWithPath => ({
   unit,
@@ -25,7 +30,7 @@ const change = (unit: string, more: Partial<UnitChangeWithPath> = {}): UnitChang
   isGlobal: false,
   atOnce: 1,
   isFirst: false,
-  options: [{ ...treeOption, needsRestart: true, path: null, line: null }],
+  options: [{ ...bundleOption, needsRestart: true, path: null, line: null }],
   byHand: null,
   placement: null,
   warnings: [],
@@ -58,8 +63,8 @@ test('a plan shows the files of new and of changed units, and each diff once', a
     throw new Error('both trees are local');
   };
   const whole = await withFileChanges(plan, request, {
-    local: new Map([older, newer].map((tree) => [tree.manifest.digest, tree])),
-    cluster: { treeManifest: unasked, readTree: unasked },
+    local: new Map([older, newer].map((bundle) => [bundle.manifest.digest, bundle])),
+    cluster: { bundleManifest: unasked, readBundle: unasked },
   });
   expect(whole.trees).toHaveLength(2);
   const lines = planLines(whole, { machineOf: String, hasColour: false, isFull: false });

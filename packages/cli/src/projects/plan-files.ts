@@ -1,9 +1,9 @@
 import { tryParseUnitFile, templateOf } from '@muster/core';
-import { xFilesSectionName, mayHaveTrees, readTreeLine } from '@muster/core/files';
+import { xFilesSectionName, mayHaveBundles, readBundleLine } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import type { ProjectApplyRequest } from '@muster/protocol';
-import type { TreeDigestPair } from '../file-changes/compare-trees.ts';
-import type { PlanTreeSources } from '../file-changes/read-changes.ts';
+import type { BundleDigestPair } from '../file-changes/compare-trees.ts';
+import type { PlanBundleSources } from '../file-changes/read-changes.ts';
 import type { UnitChangeWithPath, PlanWithLocations } from './located-plan.ts';
 
 /** The timeout for fetching file diffs. It is short, because an undo may be an emergency. */
@@ -13,27 +13,27 @@ const detailsMs = 10_000;
 export async function withFileChanges(
   plan: PlanWithLocations,
   { units = [] }: ProjectApplyRequest,
-  access: Omit<PlanTreeSources, 'signal'>,
+  access: Omit<PlanBundleSources, 'signal'>,
 ): Promise<PlanWithLocations> {
   const texts = new Map(units.map(({ name, file }) => [name, file]));
-  const ofText = new Map<string, TreeDigestPair[]>();
-  const pairsOf = ({ unit, action, options }: UnitChangeWithPath): TreeDigestPair[] => {
-    if (action !== 'create') return changedTreePairs(options);
+  const ofText = new Map<string, BundleDigestPair[]>();
+  const pairsOf = ({ unit, action, options }: UnitChangeWithPath): BundleDigestPair[] => {
+    if (action !== 'create') return changedBundlePairs(options);
     const text = texts.get(unit) ?? texts.get(templateOf(unit) ?? '') ?? '';
-    if (!mayHaveTrees(text)) return [];
+    if (!mayHaveBundles(text)) return [];
     const pairs = ofText.get(text) ?? pairsOfNew(text);
     ofText.set(text, pairs);
     return pairs;
   };
   const changes = plan.changes.map((change): UnitChangeWithPath => {
-    const trees = pairsOf(change);
-    return trees.length === 0 ? change : { ...change, trees };
+    const bundles = pairsOf(change);
+    return bundles.length === 0 ? change : { ...change, trees: bundles };
   });
   const pairs = changes.flatMap(({ trees = [] }) => trees);
   if (pairs.length === 0) return plan;
-  const { readTreeChanges } = await import('../file-changes/read-changes.ts');
+  const { readBundleChanges } = await import('../file-changes/read-changes.ts');
   const signal = AbortSignal.timeout(detailsMs);
-  return { ...plan, changes, trees: await readTreeChanges(pairs, { ...access, signal }) };
+  return { ...plan, changes, trees: await readBundleChanges(pairs, { ...access, signal }) };
 }
 
 /** Redacts option values and file diffs from a plan for --no-diff, and keeps their names. */
@@ -46,19 +46,19 @@ export function redactPlanContents(plan: PlanWithLocations): PlanWithLocations {
       after: option.after.length === 0 ? [] : ['(new value)'],
     })),
   }));
-  const trees = plan.trees?.map(({ comparison, ...tree }) => ({
-    ...tree,
+  const bundles = plan.trees?.map(({ comparison, ...bundle }) => ({
+    ...bundle,
     comparison: comparison && {
       ...comparison,
       files: comparison.files.map(({ diff: _diff, ...file }) => file),
     },
   }));
-  return { ...plan, changes, ...(trees && { trees }) };
+  return { ...plan, changes, ...(bundles && { trees: bundles }) };
 }
 
-function pairsOfNew(text: string): TreeDigestPair[] {
+function pairsOfNew(text: string): BundleDigestPair[] {
   const options = tryParseUnitFile(text)?.options ?? [];
-  return changedTreePairs(
+  return changedBundlePairs(
     options.map(({ section, value }) => ({ section, before: [], after: [value] })),
   );
 }
@@ -70,7 +70,7 @@ interface OptionValues {
 }
 
 /** Extracts the old and new tree of each destination from the changed options of a unit. */
-export function changedTreePairs(options: readonly OptionValues[]): TreeDigestPair[] {
+export function changedBundlePairs(options: readonly OptionValues[]): BundleDigestPair[] {
   const lines = options.filter(({ section }) => section === xFilesSectionName);
   const olds = byPlace(lines.flatMap(({ before }) => before));
   const news = byPlace(lines.flatMap(({ after }) => after));
@@ -80,6 +80,6 @@ export function changedTreePairs(options: readonly OptionValues[]): TreeDigestPa
 }
 
 function byPlace(values: readonly string[]): Map<string, Digest> {
-  const lines = values.flatMap((value) => readTreeLine(value) ?? []);
+  const lines = values.flatMap((value) => readBundleLine(value) ?? []);
   return new Map(lines.map(({ place, digest }) => [place, digest]));
 }

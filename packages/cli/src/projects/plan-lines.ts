@@ -1,8 +1,8 @@
 import { parseUnitName, templateOf } from '@muster/core';
 import { xFilesSectionName } from '@muster/core/files';
-import { treeChangeLines } from '../file-changes/change-lines.ts';
-import { treePairKey } from '../file-changes/compare-trees.ts';
-import type { TreeChange } from '../file-changes/compare-trees.ts';
+import { bundleChangeLines } from '../file-changes/change-lines.ts';
+import { bundlePairKey } from '../file-changes/compare-trees.ts';
+import type { BundleChange } from '../file-changes/compare-trees.ts';
 import { foldInstanceNames, groupInOrder, shortNameList } from '../output/fold-names.ts';
 import { labelAndEscape, withMachineLabels } from '../output/machine-label.ts';
 import { pluralize, escapeControls, formatByteSize } from '../output/plain-text.ts';
@@ -27,7 +27,7 @@ interface Style extends PlanStyle {
   /** Whether long lists and values are shown in full. Units with equal changes may still merge. */
   readonly isWhole: boolean;
   /** The tree changes not yet printed, by `treePairKey`. Repeated ones are shown as "as above". */
-  readonly unshownTrees: Map<string, TreeChange>;
+  readonly unshownBundles: Map<string, BundleChange>;
 }
 
 /** Units with the same change, which are shown as one. */
@@ -42,8 +42,8 @@ const lineWidth = 78;
 export function planLines(plan: PlanWithLocations, style: PlanStyle): string[] {
   const sections = planSections(plan.changes);
   const partsOf = (isWhole: boolean): string[][] => {
-    const unshownTrees = new Map(plan.trees?.map((tree) => [treePairKey(tree), tree]));
-    const own = { ...style, isWhole, unshownTrees };
+    const unshownBundles = new Map(plan.trees?.map((bundle) => [bundlePairKey(bundle), bundle]));
+    const own = { ...style, isWhole, unshownBundles };
     return [
       ...sections.map((section) => sectionLines(section, own)),
       ...(plan.others.length === 0 ? [] : [otherLines(plan.others, own)]),
@@ -146,7 +146,7 @@ function entryLines(entry: Entry, style: Style, namesAll: boolean): string[] {
   const details = [
     ...shown.flatMap((option) => optionChangeLines(option, { isFull: isWhole, isRestarted })),
     ...(more === 0 ? [] : [`… and ${pluralize(more, 'more option')}`]),
-    ...treeLines(first, style),
+    ...bundleLines(first, style),
     ...heirLines(entry, style),
     ...dependentLines(entry, style),
     ...placementLines(entry, style),
@@ -171,11 +171,14 @@ function sharedOptions(entry: Entry): OptionChangeWithLine[] {
     .sort((a, b) => Number(b.needsRestart) - Number(a.needsRestart));
 }
 
-function treeLines({ trees = [] }: UnitChangeWithPath, { unshownTrees, isWhole }: Style): string[] {
+function bundleLines(
+  { trees = [] }: UnitChangeWithPath,
+  { unshownBundles, isWhole }: Style,
+): string[] {
   return trees.flatMap((pair) => {
-    const change = unshownTrees.get(treePairKey(pair));
-    unshownTrees.delete(treePairKey(pair));
-    return change === undefined ? `${pair.place}: as above` : treeChangeLines(change, isWhole);
+    const change = unshownBundles.get(bundlePairKey(pair));
+    unshownBundles.delete(bundlePairKey(pair));
+    return change === undefined ? `${pair.place}: as above` : bundleChangeLines(change, isWhole);
   });
 }
 

@@ -4,9 +4,9 @@ import { parseUnitName, templateOf } from '@muster/core';
 import type { ProjectApplyRequest, ProjectPlanBody } from '@muster/protocol';
 import { CommandFailedError } from '../args/errors.ts';
 import { throwUpgradeHint } from '../connection/api-errors.ts';
-import { importTreeUploader } from '../files/files-resolver.ts';
-import type { LocalTrees } from '../files/local-tree.ts';
-import type { FilesToUploadByTree } from '../files/upload-trees.ts';
+import { importBundleUploader } from '../files/files-resolver.ts';
+import type { LocalBundles } from '../files/local-tree.ts';
+import type { FilesToUploadByBundle } from '../files/upload-trees.ts';
 import { labelAndEscape, machineLabeler } from '../output/machine-label.ts';
 import { escapeControls } from '../output/plain-text.ts';
 import type { Terminal } from '../output/terminal.ts';
@@ -23,12 +23,12 @@ export interface DesiredProject {
   readonly request: ProjectApplyRequest;
   readonly locator: SourceLineMapper;
   /** The trees that the request's unit files refer to. Absent if there are none. */
-  readonly trees?: LocalTrees;
+  readonly bundles?: LocalBundles;
 }
 
 export interface FetchedPlan {
   readonly plan: PlanWithLocations;
-  readonly missing: FilesToUploadByTree;
+  readonly missing: FilesToUploadByBundle;
   readonly machineOf: (id: string) => string;
 }
 
@@ -36,19 +36,19 @@ export interface FetchedPlan {
 export async function fetchPlan(
   terminal: Terminal,
   client: ApiClient,
-  { project, request, locator, trees }: DesiredProject,
+  { project, request, locator, bundles }: DesiredProject,
   { diff = true, atomic = false }: Pick<PlanOptions, 'diff' | 'atomic'>,
 ): Promise<FetchedPlan> {
   terminal.progress(`Planning the changes of ${project}`);
   try {
     const answer = withIdleTemplateWarnings(await client.planProject(project, request), request);
     const located = addFileLocations(answer, locator);
-    const local = trees ?? new Map();
+    const local = bundles ?? new Map();
     const whole = await withFileChanges(located, request, { local, cluster: client });
     const described = diff ? whole : redactPlanContents(whole);
-    const isSent = trees !== undefined && located.refusals.length === 0;
+    const isSent = bundles !== undefined && located.refusals.length === 0;
     const { bytes, missing } = isSent
-      ? await (await importTreeUploader()).findFilesToUpload(client, trees)
+      ? await (await importBundleUploader()).findFilesToUpload(client, bundles)
       : { bytes: 0, missing: new Map() };
     const undoRefusal =
       atomic && (await foreseeUndoRefusal({ client, project, request, plan: located }));

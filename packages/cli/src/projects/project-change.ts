@@ -33,8 +33,8 @@ export async function readDesiredProject(
   ]);
   const selected = selectDeployment(directory, options, paths);
   const change = await buildDesiredProject(selected, commit, options, { terminal, connect });
-  if (commit === null || change.trees === undefined) return change;
-  const sources = [...change.trees.values()].flatMap(({ path }) => path ?? []);
+  if (commit === null || change.bundles === undefined) return change;
+  const sources = [...change.bundles.values()].flatMap(({ path }) => path ?? []);
   const marked = await markDirtyIfSourcesChanged(commit, paths[0] ?? '.', sources);
   return { ...change, request: { ...change.request, commit: marked } };
 }
@@ -61,7 +61,7 @@ export async function buildDesiredProject(
   const binder = new XFilesDigestWriter({ ...reading, isProject: true });
   const bound: DirectoryUnit[] = [];
   for (const unit of directory.units) bound.push(await binder.unit(unit));
-  const trees = binder.finish();
+  const bundles = binder.finish();
   if (environment !== null) {
     const problems = await findEnvironmentProblems(environment, directory.units, binder);
     if (problems.length > 0) throw new DirectoryError(problems);
@@ -74,7 +74,7 @@ export async function buildDesiredProject(
     ...(commit === null ? {} : { commit }),
   };
   const change = { project, request, locator: directoryLocator(bound) };
-  return trees.size === 0 ? change : { ...change, trees };
+  return bundles.size === 0 ? change : { ...change, bundles };
 }
 
 export function requestedUnits(

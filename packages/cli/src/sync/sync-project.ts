@@ -3,14 +3,14 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { treesNamedIn } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files';
 import type { ProjectsBody, RolloutBody } from '@muster/protocol';
 import { InterruptedError, CommandFailedError } from '../args/errors.ts';
 import { assertFreshResponse, throwUpgradeHint } from '../connection/api-errors.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { readUnitDirectories } from '../directory/read-directory.ts';
 import { selectDeployment } from '../environments/select-environment.ts';
-import { importTreeUploader, storeAfterTreeUpload } from '../files/files-resolver.ts';
+import { importBundleUploader, storeAfterBundleUpload } from '../files/files-resolver.ts';
 import type { UploadContext } from '../files/upload-trees.ts';
 import { machineLabeler, withMachineLabels } from '../output/machine-label.ts';
 import { escapeControls } from '../output/plain-text.ts';
@@ -121,7 +121,7 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
   let drift: Drift | null = null;
   if (cached !== null) {
     drift = await readDrift(sync, cached);
-    if (!needsApply(drift, options) && !(await lacksTrees(client, cached)))
+    if (!needsApply(drift, options) && !(await lacksBundles(client, cached)))
       return report(sync, cached, { plan: null, drift });
   }
   const { id, subject, tree } = await fetchCommit(git, options, head);
@@ -147,7 +147,7 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
     drift = isKnown(content) ? (drift ?? (await readDrift(sync, content))) : null;
     const isDue = !isKnown(content) || needsApply(drift, options);
     // Re-upload trees that the cluster has lost, even if there is nothing to apply.
-    if (!isDue) await storeAfterTreeUpload(senderOf(sync), change.trees, async () => {});
+    if (!isDue) await storeAfterBundleUpload(senderOf(sync), change.bundles, async () => {});
     await report(sync, content, { plan: isDue ? await apply(sync, change, content) : null, drift });
   } catch (error) {
     if (isHeldError(error)) throw error;
@@ -158,10 +158,10 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
   }
 }
 
-async function lacksTrees(client: ApiClient, { units }: UnitsFromCommit): Promise<boolean> {
-  const named = units.flatMap(({ file = '' }) => treesNamedIn(file));
+async function lacksBundles(client: ApiClient, { units }: UnitsFromCommit): Promise<boolean> {
+  const named = units.flatMap(({ file = '' }) => bundlesNamedIn(file));
   if (named.length === 0) return false;
-  const safe = await (await importTreeUploader()).fetchUploadedTrees(client);
+  const safe = await (await importBundleUploader()).fetchUploadedBundles(client);
   return named.some((digest) => !safe.has(digest));
 }
 
@@ -204,7 +204,7 @@ async function apply(
   // Apply even without changes, so that the cluster records the hash in case of a later undo.
   const store = () => client.applyProject(change.project, request);
   const sender = { ...senderOf(sync), missing: planned.missing };
-  await storeAfterTreeUpload(sender, change.trees, store).catch((error: unknown) =>
+  await storeAfterBundleUpload(sender, change.bundles, store).catch((error: unknown) =>
     throwUnitErrors(terminal, change.locator, error),
   );
   return planned.plan;

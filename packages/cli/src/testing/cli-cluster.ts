@@ -6,7 +6,7 @@ import { createApiServer } from '@muster/api';
 import type { ApiServer, BackupStreamFactory } from '@muster/api';
 import { createApiClient } from '@muster/client';
 import type { UnitInspector } from '@muster/core';
-import { TestKeepers } from '../../../api/src/testing/keepers.ts';
+import { TestBundleReplicas } from '../../../api/src/testing/keepers.ts';
 import { KeptCopies } from '../../../api/src/testing/kept-copies.ts';
 import { ProcessRunner, until } from '../../../api/src/testing/process-runner.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
@@ -51,7 +51,7 @@ export interface Ended {
 export class CliCluster {
   readonly cluster = new PlacedCluster();
   /** After `keepers.pick(m1)`, the cluster takes uploads. */
-  readonly keepers = new TestKeepers(this.cluster);
+  readonly bundleReplicas = new TestBundleReplicas(this.cluster);
   readonly kept = new KeptCopies(this.cluster);
   readonly runner = new ProcessRunner();
   readonly dir: string;
@@ -100,7 +100,7 @@ export class CliCluster {
       log,
       runner: this.runner,
       keptFiles: this.kept,
-      trees: this.keepers.storeOf(machineId),
+      bundles: this.bundleReplicas.storeOf(machineId),
       ...(this.backups === null ? {} : { backups: this.backups }),
     });
   }
@@ -125,7 +125,7 @@ export class CliCluster {
   async close(): Promise<void> {
     await this.runner.stop();
     await this.server.close();
-    await this.keepers.close();
+    await this.bundleReplicas.close();
     await this.cluster.close();
     rmSync(this.dir, { recursive: true });
   }

@@ -1,6 +1,6 @@
 import type { FileSource, Manifest } from '@muster/core/files';
 import type { FileSourceLocator } from '../files/listing.ts';
-import type { LocalTree } from '../files/local-tree.ts';
+import type { LocalBundle } from '../files/local-tree.ts';
 import { FileSourceReader } from '../files/source-reader.ts';
 import type { Terminal } from '../output/terminal.ts';
 
@@ -25,7 +25,7 @@ export async function readSource(
   folder: string,
   source: string,
   { sha256 = null, unpack = null, isProject = false, ...rest }: Options = {},
-): Promise<LocalTree> {
+): Promise<LocalBundle> {
   const reader = new FileSourceReader({
     terminal: quietTerminal,
     connect: null,
@@ -34,7 +34,7 @@ export async function readSource(
   });
   const line = { index: 0, option: 'Files', destination: '/opt/x', architecture: null };
   const read = await reader.readPath({ ...line, source, isUrl: false, sha256, unpack }, folder);
-  return read.tree;
+  return read.bundle;
 }
 
 /** Lists a tree like `ls -F`, without its top. */

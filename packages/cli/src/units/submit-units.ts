@@ -8,7 +8,7 @@ import {
   tryOrNull,
   tryParseUnitFile,
 } from '@muster/core';
-import { treesNamedIn } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files';
 import type { UnitWriteRequest, UnitWriteResultBody } from '@muster/protocol';
 import { alreadyReportedError, CommandFailedError, UsageError } from '../args/errors.ts';
 import { behaviourByCliName } from '../args/program-name.ts';
@@ -20,10 +20,10 @@ import { locationOfMergedLine } from '../directory/merge-options.ts';
 import { formatProblem } from '../directory/problems.ts';
 import {
   XFilesDigestWriter,
-  importTreeUploader,
-  storeAfterTreeUpload,
+  importBundleUploader,
+  storeAfterBundleUpload,
 } from '../files/files-resolver.ts';
-import type { LocalTrees } from '../files/local-tree.ts';
+import type { LocalBundles } from '../files/local-tree.ts';
 import { createUnitReporter, waitTimeoutMs } from '../progress/change-options.ts';
 import type { UnitWaitOptions } from '../progress/change-options.ts';
 import { splitWaitedAndTriggered, throwOnConflicts } from './change-units.ts';
@@ -73,8 +73,8 @@ export async function submitUnits(
   results: (UnitWriteResultBody & { isStoredOnly: boolean })[];
   loadedOnly: ReadonlySet<string>;
 }> {
-  const send = (requests: readonly UnitWriteRequest[], trees: LocalTrees) =>
-    writeUnits(context, submission, requests, trees);
+  const send = (requests: readonly UnitWriteRequest[], bundles: LocalBundles) =>
+    writeUnits(context, submission, requests, bundles);
   const { answer, storedOnly, loadedOnly } = await sendUnits(context, submission, send);
   const { revision, units } = answer;
   const replaced = units.filter(({ isNewContent }) => isNewContent);
@@ -92,18 +92,18 @@ async function writeUnits(
   { terminal, connect }: CommandContext,
   { output = 'text' }: UnitSubmission,
   requests: readonly UnitWriteRequest[],
-  read: LocalTrees,
+  read: LocalBundles,
 ): ReturnType<ApiClient['writeUnits']> {
   const client = connect();
   if (read.size === 0) return client.writeUnits(requests);
   // Upload only trees still in use, because fleetctl drops files that differ from stored ones.
-  const named = new Set(requests.flatMap(({ file = '' }) => treesNamedIn(file)));
-  const trees = new Map([...read].filter(([digest]) => named.has(digest)));
+  const named = new Set(requests.flatMap(({ file = '' }) => bundlesNamedIn(file)));
+  const bundles = new Map([...read].filter(([digest]) => named.has(digest)));
   // Do a dry run first, so that invalid units are rejected before their files are uploaded.
-  const unsent = await (await importTreeUploader()).treesNeedingUpload(client, trees);
+  const unsent = await (await importBundleUploader()).bundlesNeedingUpload(client, bundles);
   if (unsent.length > 0) await client.planUnits({ units: requests, destroy: [] });
   const sender = { terminal, client, isText: output === 'text' };
-  return storeAfterTreeUpload(sender, trees, () => client.writeUnits(requests));
+  return storeAfterBundleUpload(sender, bundles, () => client.writeUnits(requests));
 }
 
 /** The API's response to a request that was built from unit files and names. */
@@ -124,7 +124,7 @@ export async function sendUnits<
 >(
   context: CommandContext,
   { args, replace = false, rolling = false, force = false, desiredState }: UnitSubmission,
-  send: (requests: readonly UnitWriteRequest[], trees: LocalTrees) => Promise<T>,
+  send: (requests: readonly UnitWriteRequest[], bundles: LocalBundles) => Promise<T>,
 ): Promise<SendUnitsResult<T>> {
   const client = context.connect();
   const found = readSources(context, await replacePatterns(client, args));
@@ -136,7 +136,7 @@ export async function sendUnits<
     ? addTemplatesOfInstances(found)
     : await copyTemplates(client, found, replace);
   const loadedOnly = await findLoadedOnly(client, desiredState === 'launched' ? sources : []);
-  const { texts, trees } = await readTexts(context, sources, replace);
+  const { texts, bundles } = await readTexts(context, sources, replace);
   const requests = sources.map((source) =>
     requestFor(source, texts.get(source), {
       replace,
@@ -145,7 +145,7 @@ export async function sendUnits<
       desiredState: loadedOnly.has(source.name) ? 'loaded' : desiredState,
     }),
   );
-  const answer = await sendOrExplain(context, (each) => send(each, trees), { requests, sources });
+  const answer = await sendOrExplain(context, (each) => send(each, bundles), { requests, sources });
   printUnitWarnings(context, answer.units);
   // This is only a warning, because the machines may have a newer podman.
   const refusals = checkQuadlets(requests.map(({ name, file = '' }) => [name, file]));
@@ -240,7 +240,7 @@ async function readTexts(
   { terminal, connect }: CommandContext,
   sources: readonly UnitArgumentSource[],
   replace: boolean,
-): Promise<{ texts: Map<UnitArgumentSource, string>; trees: LocalTrees }> {
+): Promise<{ texts: Map<UnitArgumentSource, string>; bundles: LocalBundles }> {
   const options = { terminal, connect, isProject: false, ...(replace && { isUnchanged: false }) };
   const binder = new XFilesDigestWriter(options);
   const texts = new Map<UnitArgumentSource, string>();
@@ -250,7 +250,7 @@ async function readTexts(
     if (merged === undefined) texts.set(source, await binder.text(name, path, readUnitFile(path)));
     else texts.set(source, serializeUnitFile(await binder.unit(merged)));
   }
-  return { texts, trees: binder.finish() };
+  return { texts, bundles: binder.finish() };
 }
 
 function requestFor(

@@ -2,13 +2,13 @@ import type { ApiClient } from '@muster/client';
 import { groupBy } from '@muster/core';
 import { xFilesSectionName } from '@muster/core/files';
 import type { PlannedUnitChangeBody as Change } from '@muster/protocol';
-import { treeChangeLines } from '../file-changes/change-lines.ts';
-import { treePairKey } from '../file-changes/compare-trees.ts';
-import { readTreeChanges } from '../file-changes/read-changes.ts';
+import { bundleChangeLines } from '../file-changes/change-lines.ts';
+import { bundlePairKey } from '../file-changes/compare-trees.ts';
+import { readBundleChanges } from '../file-changes/read-changes.ts';
 import { groupInOrder, shortNameList } from '../output/fold-names.ts';
 import { unknownLocation } from '../projects/located-plan.ts';
 import { optionChangeLines } from '../projects/option-lines.ts';
-import { changedTreePairs } from '../projects/plan-files.ts';
+import { changedBundlePairs } from '../projects/plan-files.ts';
 
 /*
  * The API does not return the files of a revision. It does plan an undo, which compares a revision
@@ -18,7 +18,7 @@ import { changedTreePairs } from '../projects/plan-files.ts';
 type Options = Change['options'];
 type Changes = ReadonlyMap<string, Change>;
 
-const treesTimeoutMs = 5000;
+const bundlesTimeoutMs = 5000;
 
 /** Describes what changes from one revision of a project to another. Nothing is written. */
 export async function compareRevisions(
@@ -42,19 +42,19 @@ export async function compareRevisions(
     const [a, b] = [older.get(unit), newer.get(unit)];
     return { unit, ...differenceOf(a, b, stored?.get(unit)?.options ?? []) };
   });
-  const pairs = differences.flatMap(({ options }) => changedTreePairs(options));
-  const signal = AbortSignal.timeout(treesTimeoutMs);
+  const pairs = differences.flatMap(({ options }) => changedBundlePairs(options));
+  const signal = AbortSignal.timeout(bundlesTimeoutMs);
   const sources = { local: new Map(), cluster: client, signal };
-  const trees = groupBy(await readTreeChanges(pairs, sources), treePairKey);
+  const bundles = groupBy(await readBundleChanges(pairs, sources), bundlePairKey);
   const linesOf = ({ notes, options }: (typeof differences)[number]): string[] => [
     ...notes,
     ...options
       .filter(({ section }) => section !== xFilesSectionName)
       .map((option) => ({ ...option, ...unknownLocation }))
       .flatMap((option) => optionChangeLines(option, { isFull: true, isRestarted: false })),
-    ...changedTreePairs(options)
-      .flatMap((pair) => trees.get(treePairKey(pair)) ?? [])
-      .flatMap((tree) => treeChangeLines(tree, false)),
+    ...changedBundlePairs(options)
+      .flatMap((pair) => bundles.get(bundlePairKey(pair)) ?? [])
+      .flatMap((bundle) => bundleChangeLines(bundle, false)),
   ];
   const changed = differences.filter(({ notes, options }) => notes.length + options.length > 0);
   return groupInOrder(changed, (each) => linesOf(each).join('\n')).flatMap((group) => {

@@ -1,6 +1,6 @@
 import { directorySpecifiers, pathBelow } from '../files/paths.ts';
 import { readFileSources } from '../files/sources.ts';
-import { ownTreePrefix, readTreeLine } from '../files/tree-lines.ts';
+import { ownBundlePrefix, readBundleLine } from '../files/tree-lines.ts';
 import { autoPort } from '../model/route.ts';
 import { readHealthCheck } from '../options/health-check.ts';
 import { fleetSection, lastFleetLine } from '../options/option-values.ts';
@@ -328,8 +328,8 @@ const files: Rule = (value, context) => {
   return destinationFault(source?.destination ?? '', context);
 };
 
-const tree: Rule = (value, context) => {
-  const place = readTreeLine(value.replace(`:${ownTreePrefix}`, ':'))?.place ?? '';
+const bundle: Rule = (value, context) => {
+  const place = readBundleLine(value.replace(`:${ownBundlePrefix}`, ':'))?.place ?? '';
   if (context.environmentSources.includes(place)) return null;
   return destinationFault(place.replace(/:arch=[\w-]+$/, ''), context);
 };
@@ -410,7 +410,7 @@ const table: Readonly<Record<string, readonly (readonly [names: string, rule: Ru
     ['Files', files],
     ['Assets', any],
   ],
-  'X-Files': [['Tree', tree]],
+  'X-Files': [['Tree', bundle]],
 };
 
 /** The rule for each option that confined units may use, by section and then by option. */

@@ -1,10 +1,10 @@
 import { optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
-import { makeManifest, symlinkLeavesTree } from './manifest.ts';
+import { makeManifest, symlinkLeavesBundle } from './manifest.ts';
 import type { Manifest } from './manifest.ts';
-import { indexEntriesByPath, resolvePathInTree } from './mount-points.ts';
+import { indexEntriesByPath, resolvePathInBundle } from './mount-points.ts';
 import { mountLayoutOf } from './mounts.ts';
-import type { TreePath } from './mounts.ts';
+import type { BundlePath } from './mounts.ts';
 import { hasSpecifier, joinPaths, pathBelow, pathExpander } from './paths.ts';
 
 /** Returns the values of `Assets=`, which are paths as the unit sees them. */
@@ -13,7 +13,7 @@ export function assetPathsOf(file: UnitFile): string[] {
 }
 
 /** Finds a path of `Assets=` in a unit's trees. Null if it lies in no destination of `Files=`. */
-export function locateAssetPath(file: UnitFile, path: string): TreePath | null {
+export function locateAssetPath(file: UnitFile, path: string): BundlePath | null {
   const found = mountLayoutOf(file, pathExpander(null)).locate(path);
   if (found === null || hasSpecifier(found.inside)) return null;
   return { place: found.place, inside: found.inside.replaceAll('%%', '%') };
@@ -36,8 +36,8 @@ interface EarlierAssets {
 export function mergeEarlierAssets(own: Manifest, earlier: readonly EarlierAssets[]): Manifest {
   const entries = new Map(indexEntriesByPath(own.entries));
   for (const { manifest, ...folders } of earlier) {
-    const from = resolvePathInTree(indexEntriesByPath(manifest.entries), '', folders.from);
-    const to = resolvePathInTree(entries, '', folders.to);
+    const from = resolvePathInBundle(indexEntriesByPath(manifest.entries), '', folders.from);
+    const to = resolvePathInBundle(entries, '', folders.to);
     if (from === null || to === null) continue;
     for (const entry of manifest.entries) {
       const inside = pathBelow(joinPaths('top', from), joinPaths('top', entry.path));
@@ -45,7 +45,7 @@ export function mergeEarlierAssets(own: Manifest, earlier: readonly EarlierAsset
       const path = joinPaths(to, inside);
       const parent = entries.get(path.slice(0, Math.max(path.lastIndexOf('/'), 0)));
       if (entries.has(path) || parent?.type !== 'folder') continue;
-      if (entry.type === 'link' && symlinkLeavesTree(path, entry.target)) continue;
+      if (entry.type === 'link' && symlinkLeavesBundle(path, entry.target)) continue;
       entries.set(path, { ...entry, path });
     }
   }

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
 import fc from 'fast-check';
 import { InvalidInputError } from '../runtime/errors.ts';
-import { comparePaths, makeManifest, parseManifest, treeLimits } from './manifest.ts';
+import { comparePaths, makeManifest, parseManifest, bundleLimits } from './manifest.ts';
 import type { Manifest, ManifestEntry } from './manifest.ts';
 import { selectedFiles, buildSelection } from './selection.ts';
 
@@ -24,7 +24,7 @@ const texts = fc.string({
   maxLength: 3,
 });
 const names = texts.filter((name) => !['', '.', '..'].includes(name));
-const trees = fc.array(fc.tuple(names, fc.nat(), fc.nat(3), fc.nat(1e6))).map((picks) => {
+const bundles = fc.array(fc.tuple(names, fc.nat(), fc.nat(3), fc.nat(1e6))).map((picks) => {
   const entries = new Map([['', folder('')]]);
   for (const [name, parent, kind, size] of picks) {
     const folders = [...entries.values()].filter(({ type }) => type === 'folder');
@@ -43,7 +43,7 @@ test('paths are ordered by their bytes', () => {
 });
 
 test('a manifest is read as it was made, in whatever order its entries came', () => {
-  const property = fc.property(trees, (entries) => {
+  const property = fc.property(bundles, (entries) => {
     const manifest = makeManifest(entries);
     expect(read(manifest.encoded)).toEqual(manifest);
     expect(new Set(manifest.entries)).toEqual(new Set(entries));
@@ -77,7 +77,7 @@ test('a mutated manifest is refused, or is the only form of a tree that stays in
     maxLength: 2,
   });
   let accepted = 0;
-  const property = fc.property(trees, edits, (entries, changes) => {
+  const property = fc.property(bundles, edits, (entries, changes) => {
     let text = Buffer.from(makeManifest(entries).encoded).toString('latin1');
     for (const [place, cut, piece] of changes) {
       const at = place % text.length;
@@ -118,7 +118,7 @@ test.each<[string, ManifestEntry[]]>([
   ['"a" is a link without a valid target', [link('a', '')]],
   ['"a" has no valid size and checksum', [file('a', 0.5)]],
   ['has a name of more than 255 bytes', [file('é'.repeat(128))]],
-  ['more than 16G in all', [file('a', treeLimits.bytes), file('b')]],
+  ['more than 16G in all', [file('a', bundleLimits.bytes), file('b')]],
 ])('refused: %s', (problem, entries) => {
   expect(() => makeManifest([folder(''), ...entries])).toThrow(problem);
 });

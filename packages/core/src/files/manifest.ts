@@ -1,9 +1,9 @@
 import { isUtf8 } from 'node:buffer';
 import { hash } from 'node:crypto';
-import type { Digest, TreeSize } from '../model/tree.ts';
+import type { Digest, BundleSize } from '../model/tree.ts';
 import { InvalidInputError, tryOrNull } from '../runtime/errors.ts';
 
-export const treeLimits = {
+export const bundleLimits = {
   entries: 200_000,
   bytes: 16 * 1024 ** 3,
   manifestBytes: 64 * 1024 ** 2,
@@ -28,7 +28,7 @@ export type ManifestEntry =
   | { readonly type: 'link'; readonly path: string; readonly target: string };
 
 /** The validated listing of a tree. Only `makeManifest` and `parseManifest` create one. */
-export interface Manifest extends TreeSize {
+export interface Manifest extends BundleSize {
   readonly digest: Digest;
   /** The entries, sorted bytewise by path. The first is the root folder, or the only file. */
   readonly entries: readonly ManifestEntry[];
@@ -92,7 +92,7 @@ function entriesIn(encoded: Uint8Array): ManifestEntry[] {
   if (!text.startsWith(heading)) refuse('it is not a manifest of a known version');
   if (!isUtf8(encoded) || !text.endsWith('\n')) refuse('the manifest is not in its normal form');
   const entries: ManifestEntry[] = [];
-  for (let at = heading.length; at < text.length && entries.length <= treeLimits.entries;) {
+  for (let at = heading.length; at < text.length && entries.length <= bundleLimits.entries;) {
     const end = text.indexOf('\n', at) + 1;
     plainFileLine.lastIndex = at;
     const match = plainFileLine.exec(text);
@@ -130,8 +130,9 @@ function fieldsOf(line: string): readonly unknown[] {
 
 function checked(entries: readonly ManifestEntry[], encoded: Uint8Array, digest: Digest): Manifest {
   const [top] = entries;
-  if (entries.length > treeLimits.entries) refuse(`it has more than ${treeLimits.entries} entries`);
-  if (encoded.length > treeLimits.manifestBytes) refuse('its paths are longer than 64M in all');
+  if (entries.length > bundleLimits.entries)
+    refuse(`it has more than ${bundleLimits.entries} entries`);
+  if (encoded.length > bundleLimits.manifestBytes) refuse('its paths are longer than 64M in all');
   if (top?.path !== '' || top.type === 'link') refuse('it begins with neither a folder nor a file');
   const folders = new Set<string>();
   let previous: string | null = null;
@@ -145,7 +146,7 @@ function checked(entries: readonly ManifestEntry[], encoded: Uint8Array, digest:
     if (entry.type === 'file') [bytes, files] = [bytes + entry.size, files + 1];
     previous = entry.path;
   }
-  if (bytes > treeLimits.bytes) refuse('its files have more than 16G in all');
+  if (bytes > bundleLimits.bytes) refuse('its files have more than 16G in all');
   return { digest, entries, encoded, bytes, files };
 }
 
@@ -158,11 +159,11 @@ function pathProblem(path: string, previous: string, folders: ReadonlySet<string
     return 'is not a valid path';
   }
   if (!folders.has(path.slice(0, Math.max(slash, 0)))) return 'is not in a folder of the tree';
-  if (isLonger(name, treeLimits.nameBytes)) {
-    return `has a name of more than ${treeLimits.nameBytes} bytes`;
+  if (isLonger(name, bundleLimits.nameBytes)) {
+    return `has a name of more than ${bundleLimits.nameBytes} bytes`;
   }
-  return isLonger(path, treeLimits.pathBytes)
-    ? `is longer than ${treeLimits.pathBytes} bytes`
+  return isLonger(path, bundleLimits.pathBytes)
+    ? `is longer than ${bundleLimits.pathBytes} bytes`
     : null;
 }
 
@@ -173,9 +174,9 @@ function contentProblem(entry: ManifestEntry): string | null {
     return isValid ? null : 'has no valid size and checksum';
   }
   const { path, target } = entry;
-  if (target === '' || !isText(target) || isLonger(target, treeLimits.pathBytes))
+  if (target === '' || !isText(target) || isLonger(target, bundleLimits.pathBytes))
     return 'is a link without a valid target';
-  return symlinkLeavesTree(path, target)
+  return symlinkLeavesBundle(path, target)
     ? `is a link to ${JSON.stringify(target)}, outside of it`
     : null;
 }
@@ -184,7 +185,7 @@ function contentProblem(entry: ManifestEntry): string | null {
  * Whether a relative symlink points outside of its tree, and so would mean something else at the
  * destination. This is not a security check, since muster never follows links.
  */
-export function symlinkLeavesTree(path: string, target: string): boolean {
+export function symlinkLeavesBundle(path: string, target: string): boolean {
   if (target.startsWith('/')) return false;
   let depth = path.split('/').length - 1;
   for (const part of target.split('/')) {

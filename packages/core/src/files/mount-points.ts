@@ -3,13 +3,13 @@ import { InvalidInputError } from '../runtime/errors.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import type { ManifestEntry } from './manifest.ts';
 import { mountLayoutOf, enclosingMount } from './mounts.ts';
-import type { MountLayout, TreePath, UnitMount } from './mounts.ts';
+import type { MountLayout, BundlePath, UnitMount } from './mounts.ts';
 import { hasSpecifier, joinPaths, pathBelow, pathExpander } from './paths.ts';
 import { fileSourceName, readFileSources } from './sources.ts';
 import type { FileSource } from './sources.ts';
 
 /** The entries of one tree, by their paths. */
-export type TreeEntriesByPath = ReadonlyMap<string, ManifestEntry>;
+export type BundleEntriesByPath = ReadonlyMap<string, ManifestEntry>;
 
 type Kind = 'file' | 'folder';
 
@@ -41,7 +41,7 @@ export function mountPointsToAdd(
   });
 }
 
-export function indexEntriesByPath(entries: readonly ManifestEntry[]): TreeEntriesByPath {
+export function indexEntriesByPath(entries: readonly ManifestEntry[]): BundleEntriesByPath {
   return new Map(entries.map((entry) => [entry.path, entry]));
 }
 
@@ -49,7 +49,7 @@ export function indexEntriesByPath(entries: readonly ManifestEntry[]): TreeEntri
 export function missingMountPoints(
   layout: MountLayout,
   place: string,
-  entriesAt: (place: string) => TreeEntriesByPath,
+  entriesAt: (place: string) => BundleEntriesByPath,
 ): ManifestEntry[] {
   const wanted = layout.mounts.flatMap((mount) => {
     const around = enclosingMount(layout, mount);
@@ -65,7 +65,7 @@ export function missingMountPoints(
   if (root?.option === 'RootDirectory' && root.place === place) addBase(entries, root.inside);
   for (const { mount, around, top, rest } of wanted) {
     const kind = kindOf(mount, entriesAt);
-    const path = resolvePathInTree(entries, top, rest, around.target === '/');
+    const path = resolvePathInBundle(entries, top, rest, around.target === '/');
     const problem =
       path === null
         ? 'a link leads out of it'
@@ -83,13 +83,13 @@ export function missingMountPoints(
  * @param isRoot - `from` is the unit's `/`, so that absolute links begin there
  * @returns the path inside the tree, or null if it leaves `from` or the links form a loop
  */
-export function resolvePathInTree(
-  entries: TreeEntriesByPath,
+export function resolvePathInBundle(
+  entries: BundleEntriesByPath,
   from: string,
   rest: string,
   isRoot = false,
 ): string | null {
-  const top = from === '' ? '' : resolvePathInTree(entries, '', from);
+  const top = from === '' ? '' : resolvePathInBundle(entries, '', from);
   if (top === null) return null;
   const open = rest.split('/');
   let done: string[] = [];
@@ -110,17 +110,17 @@ export function resolvePathInTree(
 }
 
 /** Returns whether a tree path is a file or a folder. Null if it is missing or links outside. */
-export function entryKindInTree(
-  entries: TreeEntriesByPath,
-  { inside }: Pick<TreePath, 'inside'>,
+export function entryKindInBundle(
+  entries: BundleEntriesByPath,
+  { inside }: Pick<BundlePath, 'inside'>,
 ): Kind | null {
-  const path = resolvePathInTree(entries, '', inside.replaceAll('%%', '%'));
+  const path = resolvePathInBundle(entries, '', inside.replaceAll('%%', '%'));
   const type = path === null ? undefined : entries.get(path)?.type;
   return type === 'file' || type === 'folder' ? type : null;
 }
 
-function kindOf({ what }: UnitMount, entriesAt: (place: string) => TreeEntriesByPath): Kind {
-  if (typeof what === 'object') return entryKindInTree(entriesAt(what.place), what) ?? 'folder';
+function kindOf({ what }: UnitMount, entriesAt: (place: string) => BundleEntriesByPath): Kind {
+  if (typeof what === 'object') return entryKindInBundle(entriesAt(what.place), what) ?? 'folder';
   return what === 'file' ? what : 'folder';
 }
 
@@ -154,7 +154,7 @@ function emptyEntry(type: Kind, path: string): ManifestEntry {
 
 /** Adds the folders and links that systemd's base_filesystem_create() would create in a root. */
 function addBase(entries: Map<string, ManifestEntry>, inside: string): void {
-  const top = resolvePathInTree(entries, '', inside);
+  const top = resolvePathInBundle(entries, '', inside);
   if (top === null || entries.get(top)?.type !== 'folder') return;
   const addLink = (name: string, target: string | undefined): void => {
     const path = joinPaths(top, name);

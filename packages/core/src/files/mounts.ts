@@ -9,7 +9,7 @@ import type { ExpandPath } from './paths.ts';
 import { fileSourceName, readFileSources } from './sources.ts';
 
 /** A path inside the tree of one `Files=` source. */
-export interface TreePath {
+export interface BundlePath {
   /** The name of the source, as returned by `fileSourceName`. */
   readonly place: string;
   /** The path relative to the root of the tree, or '' for the root itself. */
@@ -26,7 +26,7 @@ export interface UnitMount {
    * What is mounted. `directory` is the host's folder of the same name, as with `StateDirectory=`.
    * `link` means that systemd creates a symlink instead of a mount.
    */
-  readonly what: TreePath | 'folder' | 'file' | 'directory' | 'link';
+  readonly what: BundlePath | 'folder' | 'file' | 'directory' | 'link';
   /** The expanded source of a bind mount, else ''. With a source, `what` is a tree or a guess. */
   readonly from?: string;
   /** Only for a line `Files=`: the destination as it is written. */
@@ -37,11 +37,11 @@ export interface UnitMount {
 export interface MountLayout {
   readonly mounts: readonly UnitMount[];
   /** The host paths that lead into trees. */
-  readonly paths: readonly (HostResolvedPath & TreePath)[];
+  readonly paths: readonly (HostResolvedPath & BundlePath)[];
   /** The entry of `paths` that is the unit's `RootDirectory=` or `RootImage=`, if any. */
-  readonly root: (HostResolvedPath & TreePath) | null;
+  readonly root: (HostResolvedPath & BundlePath) | null;
   /** Finds the tree that contains an absolute path, as the unit sees it. */
-  readonly locate: (path: string) => TreePath | null;
+  readonly locate: (path: string) => BundlePath | null;
   readonly expand: ExpandPath;
 }
 
@@ -62,7 +62,7 @@ export function mountLayoutOf(file: UnitFile, expand: ExpandPath): MountLayout {
     const what = { place: destination, inside: '' };
     return { line: optionLineAt(file, index), target: expand(destination), what, destination };
   });
-  const locate = (written: string): TreePath | null => {
+  const locate = (written: string): BundlePath | null => {
     const path = expand(written);
     const found = nearest(destinations, path);
     return found && { ...found.what, inside: pathBelow(found.target, path) ?? '' };

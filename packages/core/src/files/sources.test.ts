@@ -3,8 +3,8 @@ import { readFileSources } from './sources.ts';
 import {
   sourcesWithDigests,
   sourcesForArchitecture,
-  treeLineFor,
-  treesNamedIn,
+  bundleLineFor,
+  bundlesNamedIn,
 } from './tree-lines.ts';
 
 const sum = 'ab'.repeat(32);
@@ -92,10 +92,10 @@ test('a text binds its sources only with one line for each, in their order', () 
     ...each,
     digest: `${i}`.repeat(64),
   }));
-  const lines = bound.map(treeLineFor);
+  const lines = bound.map(bundleLineFor);
   const withLines = (options: typeof lines) => ({ options: [...file.options, ...options] });
   expect(sourcesWithDigests(withLines(lines))).toEqual(bound);
-  expect(treesNamedIn(serializeUnitFile(withLines(lines)))).toEqual([
+  expect(bundlesNamedIn(serializeUnitFile(withLines(lines)))).toEqual([
     '0'.repeat(64),
     '1'.repeat(64),
   ]);

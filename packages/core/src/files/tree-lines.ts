@@ -10,7 +10,7 @@ import type { FileSource } from './sources.ts';
 export const xFilesSectionName = 'X-Files';
 
 /** Whether a normalised unit file may name trees. This quick test avoids parsing it. */
-export function mayHaveTrees(text: string): boolean {
+export function mayHaveBundles(text: string): boolean {
   return text.includes(`[${xFilesSectionName}]\n`);
 }
 
@@ -18,14 +18,14 @@ export function mayHaveTrees(text: string): boolean {
  * With `Assets=`, the line of a source names a tree that also has files of earlier versions. A second
  * line, whose place has this prefix, then names the tree that musterctl has sent.
  */
-export const ownTreePrefix = 'own:';
+export const ownBundlePrefix = 'own:';
 
 export interface SourceWithDigest extends FileSource {
   readonly digest: Digest;
 }
 
 /** Returns the `Tree=` line that records the digest of a source. */
-export function treeLineFor(bound: SourceWithDigest): UnitOption {
+export function bundleLineFor(bound: SourceWithDigest): UnitOption {
   const { digest, destination, source, architecture } = bound;
   const only = architecture === null ? '' : `:arch=${architecture}`;
   const value = `sha256:${digest}:${destination ?? source}${only}`;
@@ -33,7 +33,7 @@ export function treeLineFor(bound: SourceWithDigest): UnitOption {
 }
 
 /** Parses the value of a `Tree=` line. `place` is everything after the digest. */
-export function readTreeLine(value: string): { digest: Digest; place: string } | null {
+export function readBundleLine(value: string): { digest: Digest; place: string } | null {
   const [, digest, place] = /^sha256:([0-9a-f]{64}):(.*)$/s.exec(value) ?? [];
   return digest === undefined || place === undefined ? null : { digest, place };
 }
@@ -44,74 +44,75 @@ export function readTreeLine(value: string): { digest: Digest; place: string } |
  */
 export function sourcesWithDigests(file: UnitFile): SourceWithDigest[] | null {
   const lines = file.options.filter(
-    (option) => option.section === xFilesSectionName && !isOwnTreeLine(option),
+    (option) => option.section === xFilesSectionName && !isOwnBundleLine(option),
   );
   const bound = readFileSources(file).sources.flatMap((source, i) => {
     const line = lines[i];
-    const digest = readTreeLine(line?.name === 'Tree' ? line.value : '')?.digest;
-    const fits = digest !== undefined && treeLineFor({ ...source, digest }).value === line?.value;
+    const digest = readBundleLine(line?.name === 'Tree' ? line.value : '')?.digest;
+    const fits = digest !== undefined && bundleLineFor({ ...source, digest }).value === line?.value;
     return [fits ? { ...source, digest } : null];
   });
   return bound.length === lines.length && bound.every((each) => each !== null) ? bound : null;
 }
 
-function isOwnTreeLine(option: UnitOption): boolean {
+function isOwnBundleLine(option: UnitOption): boolean {
   return (
-    isTreeOption(option) && readTreeLine(option.value)?.place.startsWith(ownTreePrefix) === true
+    isBundleOption(option) &&
+    readBundleLine(option.value)?.place.startsWith(ownBundlePrefix) === true
   );
 }
 
 /** Gives the sources of a file other trees, in their order, and records the trees that they had. */
-export function withMergedTrees(file: UnitFile, digests: readonly Digest[]): UnitFile {
-  const lines = file.options.filter(isTreeOption);
+export function withMergedBundles(file: UnitFile, digests: readonly Digest[]): UnitFile {
+  const lines = file.options.filter(isBundleOption);
   return {
     options: file.options.flatMap((option) => {
-      const [own, digest] = [readTreeLine(option.value), digests[lines.indexOf(option)]];
+      const [own, digest] = [readBundleLine(option.value), digests[lines.indexOf(option)]];
       if (own === null || digest === undefined || digest === own.digest) return option;
       return [
         { ...option, value: `sha256:${digest}:${own.place}` },
-        { ...option, value: `sha256:${own.digest}:${ownTreePrefix}${own.place}` },
+        { ...option, value: `sha256:${own.digest}:${ownBundlePrefix}${own.place}` },
       ];
     }),
   };
 }
 
 /** Reverses `withMergedTrees`, so that the file names the trees that musterctl has sent. */
-export function withOwnTrees({ options }: UnitFile): UnitFile {
+export function withOwnBundles({ options }: UnitFile): UnitFile {
   return {
     options: options.flatMap((option, i) => {
       const next = options[i + 1];
-      if (next !== undefined && isTreeOption(option) && isOwnTreeLine(next)) return [];
-      if (!isOwnTreeLine(option)) return option;
-      return { ...option, value: option.value.replace(`:${ownTreePrefix}`, ':') };
+      if (next !== undefined && isBundleOption(option) && isOwnBundleLine(next)) return [];
+      if (!isOwnBundleLine(option)) return option;
+      return { ...option, value: option.value.replace(`:${ownBundlePrefix}`, ':') };
     }),
   };
 }
 
-export function isTreeOption({ section, name }: UnitOption): boolean {
+export function isBundleOption({ section, name }: UnitOption): boolean {
   return section === xFilesSectionName && name === 'Tree';
 }
 
 /** Returns the digest that a `Tree=` line anywhere in the file gives for this source, or null. */
-export function recordedTreeDigest(file: UnitFile, source: FileSource): Digest | null {
-  for (const { value } of file.options.filter(isTreeOption)) {
-    const digest = readTreeLine(value)?.digest;
-    if (digest !== undefined && treeLineFor({ ...source, digest }).value === value) return digest;
+export function recordedBundleDigest(file: UnitFile, source: FileSource): Digest | null {
+  for (const { value } of file.options.filter(isBundleOption)) {
+    const digest = readBundleLine(value)?.digest;
+    if (digest !== undefined && bundleLineFor({ ...source, digest }).value === value) return digest;
   }
   return null;
 }
 
 /** Returns the trees that a normalised text names for any architecture, which must be retained. */
-export function treesNamedIn(text: string): Digest[] {
-  if (!mayHaveTrees(text)) return [];
+export function bundlesNamedIn(text: string): Digest[] {
+  if (!mayHaveBundles(text)) return [];
   return [...new Set(text.match(/(?<=^Tree=sha256:)[0-9a-f]{64}/gm))];
 }
 
 /** Returns the source name and digest of each `Tree=` line, also in an installed unit file. */
-export function treeDigestsBySource(text: string): [place: string, digest: Digest][] {
+export function bundleDigestsBySource(text: string): [place: string, digest: Digest][] {
   const lines = text.matchAll(/^Tree=sha256:([0-9a-f]{64}):(.*?)(?::arch=[\w-]+)?$/gm);
   return [...lines].flatMap(([, digest = '', place = '']) =>
-    place.startsWith(ownTreePrefix) ? [] : [[place, digest]],
+    place.startsWith(ownBundlePrefix) ? [] : [[place, digest]],
   );
 }
 

@@ -5,24 +5,24 @@ import { lastOption } from '../unit-file/parser.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
 import { isServiceOptionOn } from './mounts.ts';
-import type { MountLayout, TreePath } from './mounts.ts';
+import type { MountLayout, BundlePath } from './mounts.ts';
 import { joinPaths } from './paths.ts';
 
 /** A container image inside a tree. podman cannot look it up by path, so it is given a name. */
-export interface ImageInTree {
+export interface ImageInBundle {
   /** `oci:PATH` or `oci-archive:PATH`, perhaps with a reference. */
   readonly source: string;
   /** The name for podman, whose tag begins with the digest of the tree. */
   readonly name: string;
 }
 
-export const treeImageRepository = 'localhost/muster-files';
+export const bundleImageRepository = 'localhost/muster-files';
 
 /** The machine-specific values that are needed to mount `Files=` into a unit. */
-export interface TreeMountSettings {
+export interface BundleMountSettings {
   readonly unit: string;
   /** Returns the digest of a source's tree, and the tree's path in the local store. */
-  readonly treeAt: (place: string) => { readonly digest: Digest; readonly path: string };
+  readonly bundleAt: (place: string) => { readonly digest: Digest; readonly path: string };
   readonly isUserManager: boolean;
   /** The tree store is on a file system that is mounted `noexec`. */
   readonly isNoexec: boolean;
@@ -31,13 +31,13 @@ export interface TreeMountSettings {
 }
 
 /** Rewrites a stored unit file so that systemd or podman mounts its trees from the local store. */
-export function addTreeMounts(
+export function addBundleMounts(
   file: UnitFile,
   layout: MountLayout,
-  placement: TreeMountSettings,
-): { file: UnitFile; image: ImageInTree | null } {
+  placement: BundleMountSettings,
+): { file: UnitFile; image: ImageInBundle | null } {
   const options = [...file.options];
-  let image: ImageInTree | null = null;
+  let image: ImageInBundle | null = null;
   // Paths are replaced back to front, so that the offsets of others in the line stay valid.
   for (const found of layout.paths.toReversed()) {
     const option = options[found.index];
@@ -62,8 +62,8 @@ export function addTreeMounts(
 
 type Line = readonly [option: string, value: string];
 
-function storePath({ place, inside }: TreePath, { treeAt }: TreeMountSettings): string {
-  return joinPaths(treeAt(place).path.replaceAll('%', '%%'), inside);
+function storePath({ place, inside }: BundlePath, { bundleAt }: BundleMountSettings): string {
+  return joinPaths(bundleAt(place).path.replaceAll('%', '%%'), inside);
 }
 
 /** Makes a volume's SELinux label shared, as a private one would lock other containers out. */
@@ -76,22 +76,22 @@ export function withSharedSelinuxLabel(option: string, value: string): string {
 
 function storedImage(
   transport: string,
-  { place, inside }: TreePath,
+  { place, inside }: BundlePath,
   reference: string,
-  { treeAt }: TreeMountSettings,
-): ImageInTree {
-  const { digest, path } = treeAt(place);
+  { bundleAt }: BundleMountSettings,
+): ImageInBundle {
+  const { digest, path } = bundleAt(place);
   // One tree can contain several images, so the tag also identifies the image within the tree.
   const part = createHash('sha256').update(`${inside} ${reference}`).digest('hex').slice(0, 12);
   return {
     source: transport + joinPaths(path, inside.replaceAll('%%', '%')) + reference,
-    name: `${treeImageRepository}:${digest}${inside + reference === '' ? '' : `-${part}`}`,
+    name: `${bundleImageRepository}:${digest}${inside + reference === '' ? '' : `-${part}`}`,
   };
 }
 
 function destinationsOf(
   { mounts }: MountLayout,
-  placement: TreeMountSettings,
+  placement: BundleMountSettings,
 ): { from: string; to: string }[] {
   return mounts.flatMap(({ what, destination }) =>
     typeof what === 'object' && destination !== undefined
@@ -102,7 +102,7 @@ function destinationsOf(
 
 function containerLines(
   layout: MountLayout,
-  placement: TreeMountSettings,
+  placement: BundleMountSettings,
   hasImage: boolean,
 ): Line[] {
   const flags = placement.isNoexec ? 'ro,z,exec' : 'ro,z';
@@ -113,7 +113,7 @@ function containerLines(
   return lines;
 }
 
-function serviceLines(file: UnitFile, layout: MountLayout, placement: TreeMountSettings): Line[] {
+function serviceLines(file: UnitFile, layout: MountLayout, placement: BundleMountSettings): Line[] {
   const destinations = destinationsOf(layout, placement);
   const lines = destinations.map(({ from, to }): Line => ['BindReadOnlyPaths', `${from}:${to}`]);
   lines.push(...rootLines(file, layout, placement));
@@ -127,7 +127,11 @@ function serviceLines(file: UnitFile, layout: MountLayout, placement: TreeMountS
   return lines;
 }
 
-function rootLines(file: UnitFile, layout: MountLayout, { hostsFile }: TreeMountSettings): Line[] {
+function rootLines(
+  file: UnitFile,
+  layout: MountLayout,
+  { hostsFile }: BundleMountSettings,
+): Line[] {
   const { root, mounts } = layout;
   if (root === null) return [];
   // `ProtectSystem=strict` would leave /root and /home writable, in spite of `ReadOnlyPaths=+/`.

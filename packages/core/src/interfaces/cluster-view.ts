@@ -14,7 +14,7 @@ import type { AlertState, NotifySettings } from '../model/notify.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { AcmeAccount, ProxyReport, RouteHost } from '../model/route.ts';
 import type { TimerRecord } from '../model/timer.ts';
-import type { Digest, Keepers, Tree, TreeReplicaRecord } from '../model/tree.ts';
+import type { Digest, BundleReplicas, Bundle, BundleCopyRecord } from '../model/tree.ts';
 import type { Revision, Unit } from '../model/unit.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import type { UpdateGroup } from '../model/update.ts';
@@ -67,11 +67,11 @@ export interface ClusterSnapshot {
   readonly notify: NotifySettings | null;
   /** The delivery state of alerts. Null if no cause has begun since alerts were turned on. */
   readonly notified: AlertState | null;
-  readonly trees: ReadonlyMap<Digest, Tree>;
+  readonly bundles: ReadonlyMap<Digest, Bundle>;
   /** The trees that each machine has on disk, by machine id and then by digest. */
-  readonly treeCopies: ReadonlyMap<string, ReadonlyMap<Digest, TreeReplicaRecord>>;
+  readonly bundleCopies: ReadonlyMap<string, ReadonlyMap<Digest, BundleCopyRecord>>;
   /** Null if no leader has chosen keepers yet. */
-  readonly keepers: Keepers | null;
+  readonly bundleReplicas: BundleReplicas | null;
   /** Null if muster has never restored this cluster. */
   readonly restore: Restore | null;
   readonly releases: ByUnitAndMachine<KeptCopyRelease>;

@@ -1,4 +1,4 @@
-import type { ImageInTree } from '../files/tree-mounts.ts';
+import type { ImageInBundle } from '../files/tree-mounts.ts';
 import type { Digest } from '../model/tree.ts';
 import type { RunningContainer } from '../model/unit-state.ts';
 
@@ -9,7 +9,7 @@ export interface QuadletSource {
   readonly text: string;
   /** The image in the unit's own files, if any. It stays while `isKept` holds for its tree. */
   readonly storedImage?:
-    (ImageInTree & { readonly isKept: (tree: Digest) => Promise<boolean> }) | null;
+    (ImageInBundle & { readonly isKept: (bundle: Digest) => Promise<boolean> }) | null;
 }
 
 /**

@@ -1,16 +1,16 @@
-import type { Digest, Tree, TreeReplicationStatus } from '../model/tree.ts';
+import type { Digest, Bundle, BundleReplicationStatus } from '../model/tree.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
 
-export interface ClusterTreeRecords {
+export interface ClusterBundleRecords {
   /** The ids of the keepers. */
-  readonly keepers: readonly string[];
-  readonly trees: ReadonlyMap<Digest, Tree>;
+  readonly bundleReplicas: readonly string[];
+  readonly bundles: ReadonlyMap<Digest, Bundle>;
   /** One of these records is corrupt. The other fields then contain its last readable version. */
   readonly hasUnreadable: boolean;
 }
 
 /** A present machine that other machines can ask for a tree. */
-export interface TreeSourceMachine {
+export interface BundleSourceMachine {
   readonly machine: string;
   readonly apiUrl: string;
   /** The machine has announced the tree under `copy/`. A keeper may have it slightly earlier. */
@@ -22,20 +22,20 @@ export interface TreeSourceMachine {
  * copies of other machines only on request. All methods but `onChange` and `isRegistered` throw
  * {StoreUnavailableError} and {StoreUntrustedError}.
  */
-export interface TreeReplicaRegistry {
+export interface BundleCopyRegistry {
   /** Returns the cached records, even during an outage of etcd. */
-  snapshot(): ClusterTreeRecords;
+  snapshot(): ClusterBundleRecords;
   /** Calls back when the snapshot, the trust in etcd or this machine's lease has changed. */
   onChange(listener: () => void): Unsubscribe;
   isRegistered(): boolean;
   /** Returns the keepers other than this machine, including those that lack the tree. */
-  keepers(digest: Digest): Promise<readonly TreeSourceMachine[]>;
+  bundleReplicas(digest: Digest): Promise<readonly BundleSourceMachine[]>;
   /**
    * Yields the other machines that have the tree. Each step scans a few dozen machines, so that its
    * cost does not grow with the cluster.
    * @param from - the machine id at which the scan starts; it wraps around once
    */
-  holders(digest: Digest, from: string): AsyncIterable<readonly TreeSourceMachine[]>;
+  holders(digest: Digest, from: string): AsyncIterable<readonly BundleSourceMachine[]>;
   /**
    * Publishes the trees of this machine as `copy/` keys on its lease, or does nothing without a
    * lease. Most calls that change nothing skip etcd. Calls must not overlap each other or
@@ -43,11 +43,11 @@ export interface TreeReplicaRegistry {
    */
   announce(digests: readonly Digest[]): Promise<void>;
   /** Reads which keepers have a tree. Throws {ConflictError} if `keepers` cannot be parsed. */
-  standing(digest: Digest): Promise<TreeReplicationStatus>;
+  standing(digest: Digest): Promise<BundleReplicationStatus>;
   /**
    * Removes this machine's `copy/` key, unless one of the given records has changed. This keeps two
    * machines from deleting a tree at once, each relying on the other's copy.
    * @returns false if the tree has to stay
    */
-  withdraw(digest: Digest, standing: TreeReplicationStatus): Promise<boolean>;
+  withdraw(digest: Digest, standing: BundleReplicationStatus): Promise<boolean>;
 }

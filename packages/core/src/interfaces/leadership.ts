@@ -135,7 +135,7 @@ export interface Leadership {
   /** Replaces the list of moves. An empty list removes the record. */
   writeMoves(moves: readonly RequestedMove[], expect: Revision): Promise<CommitResult>;
   /** Writes the list of keepers. `expect` is as in `writeBrake`. */
-  writeKeepers(machines: readonly string[], expect: Revision): Promise<CommitResult>;
+  writeBundleReplicas(machines: readonly string[], expect: Revision): Promise<CommitResult>;
   /**
    * Writes the record if its mod revision is unchanged, and that of `notify` equals `settings`.
    * @returns the revision of the write, or null if either record or the leader has changed
@@ -189,7 +189,7 @@ export interface Leadership {
    */
   removeFiles(files: ReadonlyMap<string, Revision>): Promise<number>;
   /** Does for `tree/<digest>` what `removeFiles` does for unit files. */
-  removeTrees(trees: ReadonlyMap<Digest, Revision>): Promise<number>;
+  removeBundles(bundles: ReadonlyMap<Digest, Revision>): Promise<number>;
   /** Compacts etcd's history up to this revision. `refused` means that permission was denied. */
   compact(revision: Revision): Promise<'compacted' | 'refused'>;
   /** Sets `Leader.isCompactionRefused`. */

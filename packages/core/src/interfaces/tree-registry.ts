@@ -1,20 +1,20 @@
-import type { Digest, Tree } from '../model/tree.ts';
+import type { Digest, Bundle } from '../model/tree.ts';
 import type { Revision } from '../model/unit.ts';
 
 /** The API's access to the records of trees. */
-export interface TreeRegistry {
+export interface BundleRegistry {
   /**
    * Creates or updates the record of a tree, and returns it. An existing record keeps its latest
    * `downloads` and its `isSafe`.
    * @throws {ConflictError} if others keep changing it
    */
-  note(tree: Omit<Tree, 'modRevision'>): Promise<Tree>;
+  note(bundle: Omit<Bundle, 'modRevision'>): Promise<Bundle>;
   /**
    * Marks a tree as safe, unless its record has changed since its copies were counted. That
    * suffices, because a keeper deletes its copy only while there is no record.
    * @returns the revision of the write, or null if the record has changed or is gone
    */
-  markSafe(tree: Tree): Promise<Revision | null>;
+  markSafe(bundle: Bundle): Promise<Revision | null>;
   /**
    * Stores unit files ahead of the units or the revision that will use them. The same transaction
    * compares and rewrites the records of their trees, so it cannot race with a tree's removal.

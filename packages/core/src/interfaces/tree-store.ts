@@ -4,19 +4,19 @@ import type { Digest } from '../model/tree.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
 
 /** The contents of the selected files, concatenated in manifest order as one gzip stream. */
-export interface TreeContentStream {
+export interface BundleContentStream {
   readonly selection: FileSelection;
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
-export interface AddTreeOptions {
+export interface AddBundleOptions {
   readonly signal: AbortSignal;
   /** Reports how many bytes of the tree are on disk, including files that were there before. */
   readonly progress?: (bytes: number) => void;
 }
 
 /** The trees on one machine's disk. It knows nothing of the cluster, and decides nothing. */
-export interface TreeStore {
+export interface BundleStore {
   /** Lists the complete trees, or throws if it cannot. The first call cleans up after a crash. */
   list(): Promise<readonly Digest[]>;
   /** Calls back when the result of `list` changes. */
@@ -34,8 +34,8 @@ export interface TreeStore {
    */
   add(
     manifest: Manifest,
-    open: (missing: FileSelection) => Promise<TreeContentStream>,
-    options: AddTreeOptions,
+    open: (missing: FileSelection) => Promise<BundleContentStream>,
+    options: AddBundleOptions,
   ): Promise<void>;
   /**
    * Returns the chunks of a `TreeContentStream`, and hashes what it reads. After a mismatch, all trees
@@ -70,7 +70,7 @@ export interface TreeStore {
 }
 
 /** The local file system and settings that the agent needs to mount `Files=` into units. */
-export interface TreeMountHost {
+export interface BundleMountHost {
   readonly isUserManager: boolean;
   /** The values of the specifiers that do not depend on the unit, such as `%S`. */
   readonly specifiers: Readonly<Record<string, string>>;
@@ -87,7 +87,7 @@ export interface TreeMountHost {
   /** Whether the path is, or would be, on a file system that is mounted `noexec`. */
   isNoexec(path: string): boolean;
   /** Lets systemd run the programs in a tree of the store, if SELinux would forbid that. */
-  allowPrograms?(tree: string): Promise<void>;
+  allowPrograms?(bundle: string): Promise<void>;
   /** Returns the unit file as muster has written it. Null if there is none. */
   writtenText(unit: string): string | null;
   /** Tags a rewritten unit file so that `Systemd.writeFile` accepts it with the original's hash. */
@@ -95,7 +95,7 @@ export interface TreeMountHost {
 }
 
 /** Fetches the trees that the units of this machine need. */
-export interface TreeProvider {
+export interface BundleProvider {
   /** This machine's CPU architecture, in systemd's spelling. */
   readonly architecture: string;
   /** Returns where the tree's file or folder is, or will be. */
@@ -111,7 +111,7 @@ export interface TreeProvider {
     progress: (bytes: number, totalBytes: number) => void,
     signal: AbortSignal,
   ): Promise<Manifest>;
-  readonly touchChanged: TreeStore['touchChanged'];
+  readonly touchChanged: BundleStore['touchChanged'];
   /** Calls back when a tree is added or removed, or an unavailable one may now be available. */
   onChange(listener: () => void): Unsubscribe;
 }

@@ -2,7 +2,7 @@ import type { CredentialRegistry } from './discovery.ts';
 import type { RemovalAuditEntry, RecordHistory } from './history.ts';
 import type { AlertSettingsRegistry } from './notify-registry.ts';
 import type { ProjectRegistry } from './projects.ts';
-import type { TreeRegistry } from './tree-registry.ts';
+import type { BundleRegistry } from './tree-registry.ts';
 import type { Rebalance, RequestedMove } from '../model/move.ts';
 import type { Assignment, RescheduleHistory } from '../model/assignment.ts';
 import type { RollingChange, ChangeWrite } from '../model/change.ts';
@@ -161,5 +161,5 @@ export interface UnitRegistry {
   readonly history: RecordHistory;
   readonly notify: AlertSettingsRegistry;
   readonly projects: ProjectRegistry;
-  readonly trees: TreeRegistry;
+  readonly bundles: BundleRegistry;
 }

@@ -3,7 +3,7 @@ import type { Revision } from './unit.ts';
 /** The hex SHA-256 of a tree's manifest. A tree is the content of one `Files=` source. */
 export type Digest = string;
 
-export interface TreeSize {
+export interface BundleSize {
   /** The total size of the tree's files. */
   readonly bytes: number;
   /** The number of regular files in the tree. */
@@ -14,7 +14,7 @@ export interface TreeSize {
  * Records that the cluster has a tree, stored under `tree/<digest>`. The API writes the record, and
  * rewrites it with each unit file that names the tree. The leader removes it.
  */
-export interface Tree extends TreeSize {
+export interface Bundle extends BundleSize {
   readonly digest: Digest;
   /** Two keepers, or the only present one, have stored the tree. Units may name only safe trees. */
   readonly isSafe: boolean;
@@ -24,7 +24,7 @@ export interface Tree extends TreeSize {
 }
 
 /** The machines that hold every tree, stored under `keepers`. The leader writes it. */
-export interface Keepers {
+export interface BundleReplicas {
   /** The machine ids of the keepers, sorted. */
   readonly machines: readonly string[];
   readonly modRevision: Revision;
@@ -34,19 +34,19 @@ export interface Keepers {
  * Says that a machine has a whole tree on its disk, stored under `copy/<machine>/<digest>`. The
  * machine writes it on its lease.
  */
-export interface TreeReplicaRecord {
+export interface BundleCopyRecord {
   readonly machine: string;
   readonly digest: Digest;
   readonly modRevision: Revision;
 }
 
 /** The replication status of a tree on the keepers, at one revision of etcd. */
-export interface TreeReplicationStatus {
+export interface BundleReplicationStatus {
   /** The mod revision of `tree/<digest>`. 0 if there is no such record. */
   readonly record: Revision;
   /** The mod revision of `keepers`. 0 if there is no such record. */
-  readonly keepersRecord: Revision;
-  readonly keepers: readonly {
+  readonly replicasRecord: Revision;
+  readonly bundleReplicas: readonly {
     readonly machine: string;
     /** The keeper is registered, its musterd runs, and its agent is not being retired. */
     readonly isPresent: boolean;
@@ -56,13 +56,15 @@ export interface TreeReplicationStatus {
 }
 
 /** Whether the cluster can spare this machine's copy of a tree. Local units may still use it. */
-export function isSpareTreeCopy(
+export function isSpareBundleCopy(
   machine: string,
-  { record, keepers }: TreeReplicationStatus,
+  { record, bundleReplicas }: BundleReplicationStatus,
 ): boolean {
   if (record === 0) return true;
   return (
-    keepers.length > 0 &&
-    keepers.every((keeper) => keeper.machine !== machine && keeper.isPresent && keeper.copy > 0)
+    bundleReplicas.length > 0 &&
+    bundleReplicas.every(
+      (replica) => replica.machine !== machine && replica.isPresent && replica.copy > 0,
+    )
   );
 }

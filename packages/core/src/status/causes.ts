@@ -3,7 +3,7 @@ import { isRestorePending } from '../recovery/restore.ts';
 import { shortList } from '../text/first-few.ts';
 import { findFailedChanges } from './change-causes.ts';
 import { findDifferingImages, findUnkeptVolumes, findUnsupportedKeys } from './container-causes.ts';
-import { findLostTrees, findUnderReplicatedTrees } from './file-causes.ts';
+import { findLostBundles, findUnderReplicatedBundles } from './file-causes.ts';
 import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
 import {
   findAbsentMachines,
@@ -109,8 +109,8 @@ const finders = {
   'machine-absent': findAbsentMachines,
   'disk-unwritable': findUnwritableDisks,
   'clock-skew': findSkewedClocks,
-  'files-lost': findLostTrees,
-  'files-few-copies': findUnderReplicatedTrees,
+  'files-lost': findLostBundles,
+  'files-few-copies': findUnderReplicatedBundles,
   'proxy-down': findMissingProxy,
   'proxy-unattended': findProxiesWithoutMusterd,
   'proxy-problem': findProxyProblems,

@@ -1,4 +1,4 @@
-import { mayHaveTrees } from '../files/tree-lines.ts';
+import { mayHaveBundles } from '../files/tree-lines.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Digest } from '../model/tree.ts';
 import { shortList } from '../text/first-few.ts';
@@ -17,7 +17,7 @@ const fetchingMs = (bytes: number): number => 60_000 + bytes / 2000;
  * A tree that a unit names, or that one of its copies still runs with. Trees of earlier revisions
  * are not reported, because nobody could repair them.
  */
-interface UsedTree {
+interface UsedBundle {
   readonly digest: Digest;
   readonly units: Set<string>;
   /** Where the tree is mounted, such as `web@.service:/opt/shop`. */
@@ -26,15 +26,15 @@ interface UsedTree {
   since: number;
 }
 
-export const findLostTrees: CauseFinder = (evidence) => {
-  const { keepers } = evidence.snapshot;
-  if (keepers?.machines.some((id) => mayHaveMore(evidence, id))) return [];
-  const lost = usedTrees(evidence.snapshot).filter((tree) => !hasCopy(evidence, tree));
+export const findLostBundles: CauseFinder = (evidence) => {
+  const { bundleReplicas } = evidence.snapshot;
+  if (bundleReplicas?.machines.some((id) => mayHaveMore(evidence, id))) return [];
+  const lost = usedBundles(evidence.snapshot).filter((bundle) => !hasCopy(evidence, bundle));
   if (lost.length === 0) return [];
-  const units = [...new Set(lost.flatMap((tree) => [...tree.units]))].sort();
+  const units = [...new Set(lost.flatMap((bundle) => [...bundle.units]))].sort();
   const groups = [...new Set(units.map(templateOrName))];
   const started = shortList(units.filter((unit) => !parseUnitName(unit).isTemplate));
-  const absent = keepers?.machines.filter((id) => !evidence.snapshot.machines.has(id)) ?? [];
+  const absent = bundleReplicas?.machines.filter((id) => !evidence.snapshot.machines.has(id)) ?? [];
   const again = 'the same files again: musterctl apply DIRECTORY, or musterctl start FILE';
   return {
     title: `No machine has the files of ${shortList(groups)}`,
@@ -47,20 +47,20 @@ export const findLostTrees: CauseFinder = (evidence) => {
 };
 
 /** Finds under-replicated trees. It lists no `units`, so it is not blamed for their failures. */
-export const findUnderReplicatedTrees: CauseFinder = (evidence) => {
-  const { keepers, treeCopies, trees, machines } = evidence.snapshot;
-  const used = usedTrees(evidence.snapshot).filter((tree) => hasCopy(evidence, tree));
-  const lacks = (keepers?.machines ?? []).flatMap((id) => {
+export const findUnderReplicatedBundles: CauseFinder = (evidence) => {
+  const { bundleReplicas, bundleCopies, bundles, machines } = evidence.snapshot;
+  const used = usedBundles(evidence.snapshot).filter((bundle) => hasCopy(evidence, bundle));
+  const lacks = (bundleReplicas?.machines ?? []).flatMap((id) => {
     if (mayHaveMore(evidence, id)) return [];
     const machine = machines.get(id);
-    const isFetching = ({ digest, since }: UsedTree): boolean =>
+    const isFetching = ({ digest, since }: UsedBundle): boolean =>
       machine !== undefined &&
       machine.lacksRoomForTrees !== true &&
       [since, machine.at].some((at) =>
-        isRecent(evidence, at, fetchingMs(trees.get(digest)?.bytes ?? 0)),
+        isRecent(evidence, at, fetchingMs(bundles.get(digest)?.bytes ?? 0)),
       );
     const lacked = used.filter(
-      (tree) => !treeCopies.get(id)?.has(tree.digest) && !isFetching(tree),
+      (bundle) => !bundleCopies.get(id)?.has(bundle.digest) && !isFetching(bundle),
     );
     return lacked.length === 0 ? [] : [{ id, lacked, ...reasonOf(evidence.snapshot, id) }];
   });
@@ -96,29 +96,29 @@ function mayHaveMore(evidence: CauseEvidence, id: string): boolean {
   return isRecent(evidence, evidence.snapshot.machines.get(id)?.at, announcingMs);
 }
 
-function hasCopy({ snapshot }: CauseEvidence, { digest }: UsedTree): boolean {
-  for (const copies of snapshot.treeCopies.values()) if (copies.has(digest)) return true;
+function hasCopy({ snapshot }: CauseEvidence, { digest }: UsedBundle): boolean {
+  for (const copies of snapshot.bundleCopies.values()) if (copies.has(digest)) return true;
   return false;
 }
 
-function placesOf(trees: readonly UsedTree[]): string {
-  return shortList([...new Set(trees.flatMap(({ places }) => [...places]))].sort());
+function placesOf(bundles: readonly UsedBundle[]): string {
+  return shortList([...new Set(bundles.flatMap(({ places }) => [...places]))].sort());
 }
 
-function usedTrees(snapshot: ClusterSnapshot): UsedTree[] {
-  if (snapshot.trees.size === 0) return [];
+function usedBundles(snapshot: ClusterSnapshot): UsedBundle[] {
+  if (snapshot.bundles.size === 0) return [];
   const hashes = new Set(
-    [...snapshot.files].flatMap(([hash, text]) => (mayHaveTrees(text) ? hash : [])),
+    [...snapshot.files].flatMap(([hash, text]) => (mayHaveBundles(text) ? hash : [])),
   );
-  const found = new Map<Digest, UsedTree>();
+  const found = new Map<Digest, UsedBundle>();
   const note = (name: string, hash: string, since = 0): void => {
     if (!hashes.has(hash)) return;
-    for (const { digest, destination, source } of unitFactsIn(snapshot, name, hash).trees) {
-      const tree = found.get(digest) ?? { digest, units: new Set(), places: new Set(), since };
-      tree.units.add(name);
-      tree.places.add(`${templateOrName(name)}:${destination ?? source}`);
-      tree.since = Math.min(tree.since, since);
-      found.set(digest, tree);
+    for (const { digest, destination, source } of unitFactsIn(snapshot, name, hash).bundles) {
+      const bundle = found.get(digest) ?? { digest, units: new Set(), places: new Set(), since };
+      bundle.units.add(name);
+      bundle.places.add(`${templateOrName(name)}:${destination ?? source}`);
+      bundle.since = Math.min(bundle.since, since);
+      found.set(digest, bundle);
     }
   };
   for (const { name, hash, origin } of snapshot.units.values()) {

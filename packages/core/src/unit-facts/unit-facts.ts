@@ -1,6 +1,6 @@
 import { readConfinedMark } from '../confinement/mark.ts';
 import { withoutSandbox } from '../confinement/sandbox.ts';
-import { sourcesWithDigests, xFilesSectionName, mayHaveTrees } from '../files/tree-lines.ts';
+import { sourcesWithDigests, xFilesSectionName, mayHaveBundles } from '../files/tree-lines.ts';
 import type { SourceWithDigest } from '../files/tree-lines.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { triggeredCompanion } from '../options/companions.ts';
@@ -183,9 +183,9 @@ export class UnitFacts {
   }
 
   /** The unit's `Files=` sources with their trees, for all architectures. */
-  get trees(): readonly SourceWithDigest[] {
-    if (!mayHaveTrees(this.#source.text)) return [];
-    return this.#read(this.#name.replace(/@.+\./, '@.')).trees;
+  get bundles(): readonly SourceWithDigest[] {
+    if (!mayHaveBundles(this.#source.text)) return [];
+    return this.#read(this.#name.replace(/@.+\./, '@.')).bundles;
   }
 
   get isOneshot(): boolean {
@@ -254,7 +254,7 @@ function read(name: string, text: string) {
   return {
     requirements: parseRequirements(file, name).requirements,
     credentials: namedCredentials(file, name),
-    trees: hasTrees ? (sourcesWithDigests(file) ?? []) : [],
+    bundles: hasTrees ? (sourcesWithDigests(file) ?? []) : [],
     data: localDataMounts(file, name).map(({ source }) => source),
     jobContent: options && runtimeOptionsHash({ options }),
     ownContent: mark && runtimeOptionsHash(withoutSandbox(mark.project, { options })),

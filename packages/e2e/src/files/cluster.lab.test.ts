@@ -35,7 +35,7 @@ async function seen(): Promise<string> {
 }
 const thrice = (text: string): string => apps.map(() => text).join();
 
-const keepersOfApp = (via: number): Promise<string> =>
+const replicasOfApp = (via: number): Promise<string> =>
   lab.sh(
     via,
     'musterctl files --no-legend --fields keepers,used-by | grep app@ | cut -c-6 | xargs',
@@ -170,7 +170,7 @@ test('with all stores emptied, status names the units, and the same apply repair
   await untilText(status, /No machine has the files of app@\.service\n.*\n.*app@1\.service/);
 
   expect(await lab.sh(1, apply)).toContain('to send');
-  await untilText(() => keepersOfApp(1), '3 of 3 3 of 3');
+  await untilText(() => replicasOfApp(1), '3 of 3 3 of 3');
   const mounted = async (): Promise<string> => {
     const read = (await cluster.running(apps)).map(({ machine, mainPid }) =>
       lab.sh(machine, `cat /proc/${mainPid}/root/opt/data/value`),
@@ -184,25 +184,25 @@ test('with all stores emptied, status names the units, and the same apply repair
 });
 
 test('a keeper is destroyed right after an apply: its units move, and the copies are made anew [nightly]', async () => {
-  const { keepers } = await (await cluster.api()).trees();
+  const { keepers } = await (await cluster.api()).bundles();
   const numbers = keepers.map(({ machine }) => cluster.numbers.get(machine));
   const lost = (await cluster.running(apps)).find(({ machine }) => numbers.includes(machine));
-  const keeper = lost?.machine ?? 0;
-  const other = keeper === 1 ? 2 : 1;
-  await putFiles(lab, keeper, {
+  const replica = lost?.machine ?? 0;
+  const other = replica === 1 ? 2 : 1;
+  await putFiles(lab, replica, {
     '/srv/shop/units/muster.yaml': 'project: shop\nunits:\n  app@: 3\n',
     '/srv/shop/units/app@.service': appUnit('../data:/opt/data'),
     '/srv/shop/data/value': 'newest',
     '/srv/shop/dist/run': program('third'),
   });
   await lab.sh(
-    keeper,
+    replica,
     'cd /srv/shop && chmod +x dist/run && musterctl apply --yes --no-block units',
   );
-  await lab.kill(keeper);
+  await lab.kill(replica);
   await untilText(() => seen().catch(String), thrice('third newest'));
 
   // Otherwise the leader would wait 10 minutes for the keeper.
-  await lab.sh(other, `musterctl machine forget --yes ${cluster.at(keeper).id}`);
-  await untilText(() => keepersOfApp(other), '3 of 3 3 of 3');
+  await lab.sh(other, `musterctl machine forget --yes ${cluster.at(replica).id}`);
+  await untilText(() => replicasOfApp(other), '3 of 3 3 of 3');
 });

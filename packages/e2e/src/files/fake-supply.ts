@@ -1,10 +1,10 @@
 import { Listeners } from '@muster/core';
 import type { Clock, Unsubscribe } from '@muster/core';
 import { FilesUnavailableError } from '@muster/core/files';
-import type { Digest, Manifest, TreeProvider } from '@muster/core/files';
+import type { Digest, Manifest, BundleProvider } from '@muster/core/files';
 
 /** Gives an agent trees without a store or another machine. A fetch takes 1 s for each MiB. */
-export class FakeSupply implements TreeProvider {
+export class FakeSupply implements BundleProvider {
   readonly architecture = 'x86-64';
   /** The trees on the machine's disk. */
   readonly present = new Map<Digest, Manifest>();
@@ -35,7 +35,7 @@ export class FakeSupply implements TreeProvider {
   }
 
   async provide(
-    ...[digest, progress, signal]: Parameters<TreeProvider['provide']>
+    ...[digest, progress, signal]: Parameters<BundleProvider['provide']>
   ): Promise<Manifest> {
     const found = this.present.get(digest) ?? this.#elsewhere.get(digest);
     if (found === undefined) throw new FilesUnavailableError('no machine with it answers');

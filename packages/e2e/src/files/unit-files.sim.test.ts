@@ -1,17 +1,17 @@
 import { requestDrain } from '@muster/api';
 import { describeDownload, FilesNoSpaceError, makeManifest } from '@muster/core/files';
-import type { Manifest, TreeMountHost } from '@muster/core/files';
+import type { Manifest, BundleMountHost } from '@muster/core/files';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import { offlineMs } from '@muster/sim/in-memory/musterd';
 import { FakeContainers } from '@muster/systemd';
 import { FakeSupply } from './fake-supply.ts';
 
-const tree = (size: number): Manifest =>
+const bundle = (size: number): Manifest =>
   makeManifest([
     { type: 'folder', path: '' },
     { type: 'file', path: 'web', size, sha256: 'a'.repeat(64), isExecutable: true },
   ]);
-const [v1, v2, large] = [tree(1), tree(2), tree(31 * 2 ** 20)];
+const [v1, v2, large] = [bundle(1), bundle(2), bundle(31 * 2 ** 20)];
 const sleeper = '[Service]\nExecStart=/bin/sleep infinity\nRestart=always\n';
 const web = ({ digest }: Manifest, fleet = '', body = sleeper): string =>
   `${body}[X-Fleet]\nFiles=dist:/opt/shop\n${fleet}\n[X-Files]\nTree=sha256:${digest}:/opt/shop\n`;
@@ -19,7 +19,7 @@ const bind = ({ digest }: Manifest): string => `BindReadOnlyPaths=/store/${diges
 
 let cluster: MemoryCluster;
 let supply: FakeSupply;
-let atDestination: Awaited<ReturnType<TreeMountHost['look']>>;
+let atDestination: Awaited<ReturnType<BundleMountHost['look']>>;
 let isStatFailing: boolean;
 let mountPoint: string;
 
@@ -39,7 +39,7 @@ async function begin(machines = 1): Promise<void> {
     const written = new Map<string, string>();
     const write = machine.systemd.writeFile.bind(machine.systemd);
     machine.systemd.writeFile = (unit, file) => (written.set(unit, file.text), write(unit, file));
-    const unitHost: TreeMountHost = {
+    const unitHost: BundleMountHost = {
       isUserManager: false,
       specifiers: {},
       ownDirectories: [],
@@ -54,7 +54,7 @@ async function begin(machines = 1): Promise<void> {
       writtenText: (unit) => written.get(unit) ?? null,
       markAdapted: (text) => text,
     };
-    machine.files = { trees: supply, unitHost };
+    machine.files = { bundles: supply, unitHost };
   }
   await cluster.start();
 }

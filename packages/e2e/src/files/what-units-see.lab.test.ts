@@ -2,7 +2,7 @@
 // needs: root:podman
 // suite: nightly
 import { parseUnitFile, serializeUnitFile } from '@muster/core';
-import { mountLayoutOf, pathExpander, addTreeMounts } from '@muster/core/files';
+import { mountLayoutOf, pathExpander, addBundleMounts } from '@muster/core/files';
 import { Cluster } from '@muster/lab/cluster';
 import { countReloads, putFiles, untilPrinted } from '@muster/lab/fixtures/podman-cluster';
 import { labSystems, longLease } from '@muster/lab/lab';
@@ -197,9 +197,9 @@ describe.each(labSystems.map((each) => (each === 'trixie' ? 'podman' : each)))(
           'Files=dist:/tmp/shop',
         ),
       );
-      const placed = addTreeMounts(file, mountLayoutOf(file, pathExpander(null)), {
+      const placed = addBundleMounts(file, mountLayoutOf(file, pathExpander(null)), {
         unit: 'own.service',
-        treeAt: () => ({ digest: '', path: '/srv/dist' }),
+        bundleAt: () => ({ digest: '', path: '/srv/dist' }),
         isUserManager: true,
         isNoexec: false,
         hostsFile: '',

@@ -172,8 +172,8 @@ test('a run outlasts its unit with its files, credential and lease, until it is 
   const pid = await there("systemctl show -P MainPID 'muster-run-gone-*'");
   expect(await there(`cat /proc/${pid}/root/srv/own/page`)).toBe('kept');
   // The store removes no tree that a file in this directory names.
-  const tree = await there("grep -o '/[^=:]*/tree\\b' /run/systemd/system/muster-run-gone-*");
-  expect(await there(`cat ${tree}/page`)).toBe('kept');
+  const bundle = await there("grep -o '/[^=:]*/tree\\b' /run/systemd/system/muster-run-gone-*");
+  expect(await there(`cat ${bundle}/page`)).toBe('kept');
   expect((await run('--stop gone')).stdout).toMatch(/^Stopped muster-run-gone-/);
   expect((await ended).status).toBe(143);
   await until('find /run/credstore -name key', '');

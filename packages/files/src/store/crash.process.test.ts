@@ -5,13 +5,15 @@ import { chmodSync, readdirSync, watch } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { storeScript } from '../testing/store-script.ts';
-import { add, digestAt, noise, treeOf, useStores } from '../testing/test-store.ts';
+import { add, digestAt, noise, bundleOf, useStores } from '../testing/test-store.ts';
 
 const stores = useStores();
 
 test('a process that is killed at random moments leaves only whole trees and files', async () => {
   const sizes = Array.from({ length: 12 }, (_, i) => (i % 6 === 1 ? 600_000 : 100 + i));
-  const tree = treeOf(Object.fromEntries(sizes.map((size, i) => [`${i}/${i}`, noise(i, size)])));
+  const bundle = bundleOf(
+    Object.fromEntries(sizes.map((size, i) => [`${i}/${i}`, noise(i, size)])),
+  );
   const script = storeScript(
     `const sizes = ${JSON.stringify(sizes)};
     const tree = treeOf(Object.fromEntries(sizes.map((size, i) => [i + '/' + i, noise(i, size)])));
@@ -28,7 +30,7 @@ test('a process that is killed at random moments leaves only whole trees and fil
     const directory = join(stores.folder(), `${round}`);
     const namesIn = (name: string): string[] => readdirSync(join(directory, name));
     const first = stores.open(`${round}`);
-    await add(first, treeOf({ '': '' }));
+    await add(first, bundleOf({ '': '' }));
     const before = await first.list();
     await first.close();
     let changes = 0;
@@ -47,10 +49,10 @@ test('a process that is killed at random moments leaves only whole trees and fil
     expect(namesIn('trees')).toEqual(expect.arrayContaining([...before]));
     expect(namesIn('incoming')).toEqual([]);
     for (const digest of namesIn('trees')) expect(digestAt(store.pathOf(digest))).toBe(digest);
-    tree.asked.length = 0;
-    await add(store, tree);
-    expect(tree.asked.flat()).toHaveLength(sizes.length - arrived);
-    expect(digestAt(store.pathOf(tree.digest))).toBe(tree.digest);
+    bundle.asked.length = 0;
+    await add(store, bundle);
+    expect(bundle.asked.flat()).toHaveLength(sizes.length - arrived);
+    expect(digestAt(store.pathOf(bundle.digest))).toBe(bundle.digest);
     await store.close();
   }
   expect(seen.size).toBe(2);

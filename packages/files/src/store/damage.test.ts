@@ -1,7 +1,15 @@
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { makeManifest, selectedFiles, buildSelection } from '@muster/core/files';
-import { add, collect, digestAt, never, noise, treeOf, useStores } from '../testing/test-store.ts';
+import {
+  add,
+  collect,
+  digestAt,
+  never,
+  noise,
+  bundleOf,
+  useStores,
+} from '../testing/test-store.ts';
 
 const stores = useStores();
 const shared = { 'lib/big': noise(1, 700_000), 'lib/small': 'small', link: '-> lib' };
@@ -13,9 +21,9 @@ function overwrite(path: string, content: string, flag = 'r+'): void {
 
 test.each(['send', 'verify'])('after %s has found a rotten file, no tree gets it', async (call) => {
   let store = stores.open();
-  const [a, b] = [treeOf({ ...shared, a: 'a' }), treeOf({ other: shared['lib/big'] })];
-  const [sound, later] = [treeOf({ small: 'small' }), treeOf({ ...shared, c: 'c' })];
-  for (const tree of [a, b, sound]) await add(store, tree);
+  const [a, b] = [bundleOf({ ...shared, a: 'a' }), bundleOf({ other: shared['lib/big'] })];
+  const [sound, later] = [bundleOf({ small: 'small' }), bundleOf({ ...shared, c: 'c' })];
+  for (const bundle of [a, b, sound]) await add(store, bundle);
   let changes = 0;
   store.onChange(() => (changes += 1));
   overwrite(`${store.pathOf(a.digest)}/lib/big`, 'rot');
@@ -39,20 +47,20 @@ test.each(['send', 'verify'])('after %s has found a rotten file, no tree gets it
   const inodes = (): number[] =>
     ['', '/lib', '/lib/small'].map((path) => fs.statSync(store.pathOf(a.digest) + path).ino);
   const before = inodes();
-  for (const tree of [a, b]) await add(store, tree);
+  for (const bundle of [a, b]) await add(store, bundle);
   expect([inodes(), a.asked.length, await store.damaged()]).toEqual([before, 1, []]);
   for (const { digest } of [a, b, later]) expect(digestAt(store.pathOf(digest))).toBe(digest);
 });
 
 test('a repair asks for all rotten files at once, though a sender has met only the first', async () => {
-  const [store, tree] = [stores.open(), treeOf(shared)];
-  await add(store, tree);
-  for (const name of ['big', 'small']) overwrite(`${store.pathOf(tree.digest)}/lib/${name}`, 'x');
-  const first = buildSelection(tree.manifest, ({ path }) => path === 'lib/big');
-  await expect(collect(store.send(tree.digest, first))).rejects.toThrow('"lib/big" differs');
-  expect(selectedFiles(tree.manifest, await store.missing(tree.manifest))).toHaveLength(2);
-  await Promise.all([add(store, tree), add(store, tree)]);
-  expect(digestAt(store.pathOf(tree.digest))).toBe(tree.digest);
+  const [store, bundle] = [stores.open(), bundleOf(shared)];
+  await add(store, bundle);
+  for (const name of ['big', 'small']) overwrite(`${store.pathOf(bundle.digest)}/lib/${name}`, 'x');
+  const first = buildSelection(bundle.manifest, ({ path }) => path === 'lib/big');
+  await expect(collect(store.send(bundle.digest, first))).rejects.toThrow('"lib/big" differs');
+  expect(selectedFiles(bundle.manifest, await store.missing(bundle.manifest))).toHaveLength(2);
+  await Promise.all([add(store, bundle), add(store, bundle)]);
+  expect(digestAt(store.pathOf(bundle.digest))).toBe(bundle.digest);
 });
 
 const outside = (): string => join(stores.folder(), 'outside');
@@ -71,47 +79,47 @@ test.each<[string, (top: string) => void]>([
   ['a file is a link', (top) => swap(`${top}/lib/small`, (at) => fs.symlinkSync(outside(), at))],
   ['a folder is a link', (top) => swap(`${top}/lib`, (at) => fs.symlinkSync(outside(), at))],
 ])('a tree in which %s is damaged, and is repaired', async (_, harm) => {
-  const [store, tree] = [stores.open(), treeOf(shared)];
-  await add(store, tree);
-  harm(store.pathOf(tree.digest));
+  const [store, bundle] = [stores.open(), bundleOf(shared)];
+  await add(store, bundle);
+  harm(store.pathOf(bundle.digest));
   const lookOutside = (): string | null => (fs.existsSync(outside()) ? digestAt(outside()) : null);
   const before = lookOutside();
-  await store.verify(tree.digest, never);
-  expect([await store.list(), await store.damaged()]).toEqual([[], [tree.digest]]);
-  await add(store, tree);
-  expect([await store.list(), lookOutside()]).toEqual([[tree.digest], before]);
-  expect(digestAt(store.pathOf(tree.digest))).toBe(tree.digest);
+  await store.verify(bundle.digest, never);
+  expect([await store.list(), await store.damaged()]).toEqual([[], [bundle.digest]]);
+  await add(store, bundle);
+  expect([await store.list(), lookOutside()]).toEqual([[bundle.digest], before]);
+  expect(digestAt(store.pathOf(bundle.digest))).toBe(bundle.digest);
 });
 
 test('a tree is whole again, without any sender, once all its files can be read', async () => {
-  const [store, tree] = [stores.open(), treeOf(shared)];
-  await add(store, tree);
-  const path = `${store.pathOf(tree.digest)}/lib/small`;
+  const [store, bundle] = [stores.open(), bundleOf(shared)];
+  await add(store, bundle);
+  const path = `${store.pathOf(bundle.digest)}/lib/small`;
   overwrite(path, 'x');
-  for (const _ of [1, 2]) await store.verify(tree.digest, never);
-  expect([await store.list(), await store.damaged()]).toEqual([[], [tree.digest]]);
+  for (const _ of [1, 2]) await store.verify(bundle.digest, never);
+  expect([await store.list(), await store.damaged()]).toEqual([[], [bundle.digest]]);
   overwrite(path, 'small');
   fs.chmodSync(path, 0o444);
-  await store.verify(tree.digest, never);
-  expect([await store.list(), await store.damaged()]).toEqual([[tree.digest], []]);
-  expect(fs.readdirSync(`${store.pathOf(tree.digest)}/..`).sort()).toEqual(['manifest', 'tree']);
+  await store.verify(bundle.digest, never);
+  expect([await store.list(), await store.damaged()]).toEqual([[bundle.digest], []]);
+  expect(fs.readdirSync(`${store.pathOf(bundle.digest)}/..`).sort()).toEqual(['manifest', 'tree']);
 });
 
 test('a tree that has lost all but its manifest is not whole after half a repair', async () => {
-  const [store, tree] = [stores.open(), treeOf(shared)];
-  await add(store, tree);
-  fs.rmSync(store.pathOf(tree.digest), { recursive: true });
+  const [store, bundle] = [stores.open(), bundleOf(shared)];
+  await add(store, bundle);
+  fs.rmSync(store.pathOf(bundle.digest), { recursive: true });
   const objects = join(stores.folder(), 'files/objects');
   const progress = (): void => fs.readdirSync(objects).forEach((n) => fs.rmSync(join(objects, n)));
-  const repair = store.add(tree.manifest, tree.open, { signal: never, progress });
+  const repair = store.add(bundle.manifest, bundle.open, { signal: never, progress });
   await expect(repair).rejects.toMatchObject({ code: 'files-mismatch' });
-  expect([await store.list(), await store.damaged()]).toEqual([[], [tree.digest]]);
-  await add(store, tree);
-  expect(digestAt(store.pathOf(tree.digest))).toBe(tree.digest);
+  expect([await store.list(), await store.damaged()]).toEqual([[], [bundle.digest]]);
+  await add(store, bundle);
+  expect(digestAt(store.pathOf(bundle.digest))).toBe(bundle.digest);
 });
 
 test('an object of the wrong size is fetched again, and its trees are marked', async () => {
-  const [store, old, next] = [stores.open(), treeOf({ a: 'text' }), treeOf({ b: 'text' })];
+  const [store, old, next] = [stores.open(), bundleOf({ a: 'text' }), bundleOf({ b: 'text' })];
   await add(store, old);
   overwrite(`${store.pathOf(old.digest)}/a`, '', 'w');
   await add(store, next);
@@ -122,7 +130,7 @@ test('an object of the wrong size is fetched again, and its trees are marked', a
 });
 
 test('a rotten object is not copied to the other mode', async () => {
-  const [store, old, next] = [stores.open(), treeOf({ a: 'text' }), treeOf({ 'a*': 'text' })];
+  const [store, old, next] = [stores.open(), bundleOf({ a: 'text' }), bundleOf({ 'a*': 'text' })];
   await add(store, old);
   overwrite(`${store.pathOf(old.digest)}/a`, 'n');
   await expect(add(store, next)).rejects.toMatchObject({ code: 'files-mismatch' });
@@ -131,23 +139,25 @@ test('a rotten object is not copied to the other mode', async () => {
 });
 
 test('a manifest with a wrong size gets no object, and harms no tree', async () => {
-  const [store, tree] = [stores.open(), treeOf({ a: 'text' })];
-  await add(store, tree);
+  const [store, bundle] = [stores.open(), bundleOf({ a: 'text' })];
+  await add(store, bundle);
   const manifest = makeManifest(
-    tree.manifest.entries.map((entry) => (entry.type === 'file' ? { ...entry, size: 3 } : entry)),
+    bundle.manifest.entries.map((entry) => (entry.type === 'file' ? { ...entry, size: 3 } : entry)),
   );
-  await expect(add(store, { ...tree, manifest })).rejects.toMatchObject({ code: 'files-mismatch' });
-  expect([await store.list(), await store.damaged()]).toEqual([[tree.digest], []]);
+  await expect(add(store, { ...bundle, manifest })).rejects.toMatchObject({
+    code: 'files-mismatch',
+  });
+  expect([await store.list(), await store.damaged()]).toEqual([[bundle.digest], []]);
 });
 
 test('a tree that is removed while it is sent counts as not found', async () => {
-  const [store, tree] = [stores.open(), treeOf({ a: noise(1, 20_000_000) })];
-  await add(store, tree);
-  const all = buildSelection(tree.manifest, () => true);
-  const chunks = store.send(tree.digest, all)[Symbol.asyncIterator]();
+  const [store, bundle] = [stores.open(), bundleOf({ a: noise(1, 20_000_000) })];
+  await add(store, bundle);
+  const all = buildSelection(bundle.manifest, () => true);
+  const chunks = store.send(bundle.digest, all)[Symbol.asyncIterator]();
   await chunks.next();
-  await store.remove(tree.digest, () => Promise.resolve(true));
+  await store.remove(bundle.digest, () => Promise.resolve(true));
   const rest = collect({ [Symbol.asyncIterator]: () => chunks });
   await expect(rest).rejects.toMatchObject({ code: 'not-found' });
-  expect(selectedFiles(tree.manifest, await store.missing(tree.manifest))).toEqual([]);
+  expect(selectedFiles(bundle.manifest, await store.missing(bundle.manifest))).toEqual([]);
 });

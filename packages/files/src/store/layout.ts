@@ -5,7 +5,7 @@ import { isDigest } from '@muster/core/files';
 import type { Digest, FileEntry } from '@muster/core/files';
 
 /** The paths of the folders and files in a tree store. */
-export class TreeStorePaths {
+export class BundleStorePaths {
   readonly top: string;
   readonly trees: string;
   readonly objects: string;
@@ -48,6 +48,6 @@ export function withExecBitFlipped(file: FileEntry): FileEntry {
   return { ...file, isExecutable: !file.isExecutable };
 }
 
-export function pathInTree(home: string, { path }: { readonly path: string }): string {
+export function pathInBundle(home: string, { path }: { readonly path: string }): string {
   return path === '' ? `${home}/tree` : `${home}/tree/${path}`;
 }

@@ -1,13 +1,13 @@
 import { linkSync, mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasErrorCode } from '../disk/disk.ts';
-import { add, digestAt, treeOf, useStores } from '../testing/test-store.ts';
+import { add, digestAt, bundleOf, useStores } from '../testing/test-store.ts';
 
 const stores = useStores();
 
 test('at the limit of links, a file is copied', async () => {
   const store = stores.open();
-  const [old, tree] = [treeOf({ '': 'text' }), treeOf({ a: 'text', b: 'text' })];
+  const [old, bundle] = [bundleOf({ '': 'text' }), bundleOf({ a: 'text', b: 'text' })];
   await add(store, old);
   const links = join(stores.folder(), 'links');
   mkdirSync(links);
@@ -19,7 +19,7 @@ test('at the limit of links, a file is copied', async () => {
     if (!hasErrorCode(error, 'EMLINK')) throw error;
     isAtLimit = true;
   }
-  await add(store, tree);
-  expect([digestAt(store.pathOf(tree.digest)), tree.asked]).toEqual([tree.digest, []]);
-  expect(statSync(`${store.pathOf(tree.digest)}/b`).nlink).toBe(isAtLimit ? 3 : 66_004);
+  await add(store, bundle);
+  expect([digestAt(store.pathOf(bundle.digest)), bundle.asked]).toEqual([bundle.digest, []]);
+  expect(statSync(`${store.pathOf(bundle.digest)}/b`).nlink).toBe(isAtLimit ? 3 : 66_004);
 }, 120_000);

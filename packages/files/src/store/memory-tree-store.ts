@@ -2,8 +2,8 @@ import { Listeners, NotFoundError } from '@muster/core';
 import type { Clock, Unsubscribe } from '@muster/core';
 import { FilesMismatchError, FilesNoSpaceError } from '@muster/core/files';
 import { selectedFiles, buildSelection } from '@muster/core/files';
-import type { AddTreeOptions, Digest, FileEntry, TreeContentStream } from '@muster/core/files';
-import type { Manifest, FileSelection, TreeStore } from '@muster/core/files';
+import type { AddBundleOptions, Digest, FileEntry, BundleContentStream } from '@muster/core/files';
+import type { Manifest, FileSelection, BundleStore } from '@muster/core/files';
 
 const hashBytes = 64;
 const pieceBytes = 64 * 1024;
@@ -13,12 +13,12 @@ const pieceBytes = 64 * 1024;
  * many zeros as its size, followed by its checksum. Like a disk, it can serve one musterd after the
  * other.
  */
-export class MemoryTreeStore implements TreeStore {
+export class MemoryBundleStore implements BundleStore {
   /** How many bytes of files it can hold. */
   capacity = Infinity;
   readonly #clock: Pick<Clock, 'monotonic'>;
   readonly #changed = new Listeners();
-  readonly #trees = new Map<Digest, Manifest>();
+  readonly #bundles = new Map<Digest, Manifest>();
   readonly #damaged = new Set<Digest>();
   readonly #objects = new Map<string, { size: number; usedAt: number; isRotten: boolean }>();
   /** Settles when no tree is being removed. */
@@ -30,8 +30,8 @@ export class MemoryTreeStore implements TreeStore {
   }
 
   /** Returns the stream that a store with these files would send. */
-  static stream(manifest: Manifest, selection: FileSelection): TreeContentStream {
-    const store = new MemoryTreeStore({ monotonic: () => 0 });
+  static stream(manifest: Manifest, selection: FileSelection): BundleContentStream {
+    const store = new MemoryBundleStore({ monotonic: () => 0 });
     store.put(manifest);
     return { selection, chunks: store.send(manifest.digest, selection) };
   }
@@ -42,7 +42,7 @@ export class MemoryTreeStore implements TreeStore {
 
   /** Whether the tree is at its path, damaged or not. */
   has(digest: Digest): boolean {
-    return this.#trees.has(digest);
+    return this.#bundles.has(digest);
   }
 
   /** Whether the tree is listed and intact, without even undetected corruption. */
@@ -58,7 +58,7 @@ export class MemoryTreeStore implements TreeStore {
   /** Adds a tree at once. */
   put(manifest: Manifest): void {
     for (const file of filesOf(manifest)) this.#keep(file);
-    this.#trees.set(manifest.digest, manifest);
+    this.#bundles.set(manifest.digest, manifest);
     this.#damaged.delete(manifest.digest);
     this.#changed.call();
   }
@@ -72,11 +72,11 @@ export class MemoryTreeStore implements TreeStore {
 
   /** Removes everything without calling a listener, as if somebody had deleted the directory. */
   wipe(): void {
-    for (const each of [this.#trees, this.#damaged, this.#objects]) each.clear();
+    for (const each of [this.#bundles, this.#damaged, this.#objects]) each.clear();
   }
 
   async list(): Promise<readonly Digest[]> {
-    return [...this.#trees.keys()].filter((digest) => !this.#damaged.has(digest));
+    return [...this.#bundles.keys()].filter((digest) => !this.#damaged.has(digest));
   }
 
   onChange(listener: () => void): Unsubscribe {
@@ -84,7 +84,7 @@ export class MemoryTreeStore implements TreeStore {
   }
 
   async manifest(digest: Digest): Promise<Manifest | null> {
-    return this.#damaged.has(digest) ? null : (this.#trees.get(digest) ?? null);
+    return this.#damaged.has(digest) ? null : (this.#bundles.get(digest) ?? null);
   }
 
   async missing(manifest: Manifest): Promise<FileSelection> {
@@ -94,8 +94,8 @@ export class MemoryTreeStore implements TreeStore {
 
   async add(
     manifest: Manifest,
-    open: (missing: FileSelection) => Promise<TreeContentStream>,
-    options: AddTreeOptions,
+    open: (missing: FileSelection) => Promise<BundleContentStream>,
+    options: AddBundleOptions,
   ): Promise<void> {
     const work = this.#removal.then(() => this.#add(manifest, open, options));
     this.#adding.set(work, manifest);
@@ -126,14 +126,14 @@ export class MemoryTreeStore implements TreeStore {
 
   remove(digest: Digest, mayRemove: () => Promise<boolean>): Promise<boolean> {
     const work = this.#removal.then(async () => {
-      const manifest = this.#trees.get(digest);
+      const manifest = this.#bundles.get(digest);
       if (manifest === undefined) return true;
       if (!(await mayRemove())) return false;
       for (const { sha256 } of filesOf(manifest)) {
         const object = this.#objects.get(sha256);
         if (object !== undefined) object.usedAt = this.#clock.monotonic();
       }
-      this.#trees.delete(digest);
+      this.#bundles.delete(digest);
       this.#damaged.delete(digest);
       this.#changed.call();
       return true;
@@ -143,7 +143,7 @@ export class MemoryTreeStore implements TreeStore {
   }
 
   async prune(unusedMs: number): Promise<void> {
-    const files = [...this.#trees.values(), ...this.#adding.values()].flatMap(filesOf);
+    const files = [...this.#bundles.values(), ...this.#adding.values()].flatMap(filesOf);
     const used = new Set(files.map(({ sha256 }) => sha256));
     for (const [sha256, { usedAt }] of this.#objects) {
       const isOld = this.#clock.monotonic() - usedAt >= unusedMs;
@@ -155,8 +155,8 @@ export class MemoryTreeStore implements TreeStore {
 
   async #add(
     manifest: Manifest,
-    open: (missing: FileSelection) => Promise<TreeContentStream>,
-    { signal, progress }: AddTreeOptions,
+    open: (missing: FileSelection) => Promise<BundleContentStream>,
+    { signal, progress }: AddBundleOptions,
   ): Promise<void> {
     if ((await this.manifest(manifest.digest)) !== null) return;
     const missing = await this.missing(manifest);
@@ -188,15 +188,15 @@ export class MemoryTreeStore implements TreeStore {
   #check({ sha256 }: FileEntry): boolean {
     if (this.#objects.get(sha256)?.isRotten === false) return true;
     this.#objects.delete(sha256);
-    for (const tree of this.#trees.values()) {
-      if (filesOf(tree).some((file) => file.sha256 === sha256)) this.#damaged.add(tree.digest);
+    for (const bundle of this.#bundles.values()) {
+      if (filesOf(bundle).some((file) => file.sha256 === sha256)) this.#damaged.add(bundle.digest);
     }
     this.#changed.call();
     return false;
   }
 
   #get(digest: Digest): Manifest {
-    const manifest = this.#trees.get(digest);
+    const manifest = this.#bundles.get(digest);
     if (manifest === undefined) throw new NotFoundError(`this machine has no tree ${digest}`);
     return manifest;
   }

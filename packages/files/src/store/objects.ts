@@ -8,12 +8,12 @@ import { corruptStreamError, streamTooLongError } from '../stream/inflate.ts';
 import { fileMismatchError } from '../stream/pack.ts';
 import { MtimeAllocator } from './mtime-allocator.ts';
 import { fileContentKey, contentFileName, withExecBitFlipped } from './layout.ts';
-import type { TreeStorePaths } from './layout.ts';
+import type { BundleStorePaths } from './layout.ts';
 import { readVerifiedFiles } from './read-files.ts';
 import type { CorruptFile } from './read-files.ts';
 import type { SpaceNeeded } from './disk-space-guard.ts';
 
-export interface MissingTreeFiles {
+export interface MissingBundleFiles {
   /** The files to download: one for each content that the store does not have. */
   readonly toFetch: readonly FileEntry[];
   /** The files to copy locally, as the store has or gets their content with the other mode. */
@@ -25,15 +25,15 @@ export interface MissingTreeFiles {
 /** The folder `objects`, which stores files by content. They enter it only verified and synced. */
 export class ContentAddressedStore {
   readonly #disk: DiskIoThread;
-  readonly #layout: TreeStorePaths;
+  readonly #layout: BundleStorePaths;
   readonly #times = new MtimeAllocator();
 
-  constructor(disk: DiskIoThread, layout: TreeStorePaths) {
+  constructor(disk: DiskIoThread, layout: BundleStorePaths) {
     this.#disk = disk;
     this.#layout = layout;
   }
 
-  async findMissing(files: readonly FileEntry[]): Promise<MissingTreeFiles> {
+  async findMissing(files: readonly FileEntry[]): Promise<MissingBundleFiles> {
     const corruptFiles: CorruptFile[] = [];
     const absent = withoutDuplicates(await this.#absent(files, corruptFiles));
     const absentTwins = await this.#absent(absent.map(withExecBitFlipped), corruptFiles);

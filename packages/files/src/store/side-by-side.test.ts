@@ -2,14 +2,14 @@ import { readdirSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { makeManifest } from '@muster/core/files';
-import type { Manifest, TreeStore } from '@muster/core/files';
-import { add, digestAt, gate, treeOf, useStores } from '../testing/test-store.ts';
+import type { Manifest, BundleStore } from '@muster/core/files';
+import { add, digestAt, gate, bundleOf, useStores } from '../testing/test-store.ts';
 
 const stores = useStores();
 const yes = (): Promise<boolean> => Promise.resolve(true);
 
 /** Begins an add whose sender delivers `first`, and `rest` only when it is resumed. */
-async function stalledAdd(store: TreeStore, manifest: Manifest, first: string, rest = '') {
+async function stalledAdd(store: BundleStore, manifest: Manifest, first: string, rest = '') {
   const [stalled, resumed, abort] = [gate(), gate(), new AbortController()];
   const whole = gzipSync(first + rest, { level: 0 });
   // The trailer of gzip has 8 bytes.
@@ -26,21 +26,21 @@ async function stalledAdd(store: TreeStore, manifest: Manifest, first: string, r
 }
 
 test('a stalled sender holds up no removal and no other add, and prune spares its files', async () => {
-  const [store, old] = [stores.open(), treeOf({ old: 'old' })];
-  const tree = treeOf({ a: 'first', b: 'second', 'c*': 'old' });
+  const [store, old] = [stores.open(), bundleOf({ old: 'old' })];
+  const bundle = bundleOf({ a: 'first', b: 'second', 'c*': 'old' });
   await add(store, old);
-  const { done, resume } = await stalledAdd(store, tree.manifest, 'firstsec', 'ond');
+  const { done, resume } = await stalledAdd(store, bundle.manifest, 'firstsec', 'ond');
   expect(await store.remove(old.digest, yes)).toBe(true);
   await store.prune(0);
-  await add(store, treeOf({ other: 'other' }));
+  await add(store, bundleOf({ other: 'other' }));
   resume();
   await done;
-  expect(digestAt(store.pathOf(tree.digest))).toBe(tree.digest);
+  expect(digestAt(store.pathOf(bundle.digest))).toBe(bundle.digest);
 });
 
 test.each(['abort', 'close'])('%s ends a stalled add, and its whole files stay', async (how) => {
-  const [store, tree] = [stores.open(), treeOf({ a: 'first', b: 'second' })];
-  const { done, abort } = await stalledAdd(store, tree.manifest, 'firstsec', 'ond');
+  const [store, bundle] = [stores.open(), bundleOf({ a: 'first', b: 'second' })];
+  const { done, abort } = await stalledAdd(store, bundle.manifest, 'firstsec', 'ond');
   const failure = done.catch((error: unknown) => error);
   if (how === 'abort') abort();
   else await store.close();
@@ -48,14 +48,14 @@ test.each(['abort', 'close'])('%s ends a stalled add, and its whole files stay',
     how === 'abort' ? { message: 'given up' } : { name: 'AbortError' },
   );
   expect(readdirSync(join(stores.folder(), 'files/incoming'))).toEqual([]);
-  await add(stores.open(), tree);
-  expect(tree.asked).toEqual([['b']]);
+  await add(stores.open(), bundle);
+  expect(bundle.asked).toEqual([['b']]);
 });
 
 test('no tree is added during a removal, and the removed one can come back', async () => {
-  const [store, old, tree] = [stores.open(), treeOf({ old: 'old' }), treeOf({ a: 'new' })];
+  const [store, old, bundle] = [stores.open(), bundleOf({ old: 'old' }), bundleOf({ a: 'new' })];
   await add(store, old);
-  const arriving = await stalledAdd(store, tree.manifest, 'ne', 'w');
+  const arriving = await stalledAdd(store, bundle.manifest, 'ne', 'w');
   const [asked, answered] = [gate(), gate()];
   const order: string[] = [];
   const removal = store.remove(old.digest, async () => {
@@ -67,11 +67,11 @@ test('no tree is added during a removal, and the removed one can come back', asy
   const again = add(store, old).then(() => order.push('added again'));
   arriving.resume();
   // Another store does the same work meanwhile, so this one has had the time for it.
-  await add(stores.open('other'), tree);
+  await add(stores.open('other'), bundle);
   expect([await store.list(), order]).toEqual([[old.digest], []]);
   answered.open();
   await Promise.all([removal, again, arriving.done]);
-  expect(await store.list()).toEqual([old.digest, tree.digest].sort());
+  expect(await store.list()).toEqual([old.digest, bundle.digest].sort());
 });
 
 describe('the reserve', () => {
@@ -86,9 +86,9 @@ describe('the reserve', () => {
     ]);
 
   test('is checked before the stream is opened', async () => {
-    const [store, tree] = [stores.open('files', leaving(-gib)), treeOf({ a: 'a' })];
-    await expect(add(store, tree)).rejects.toMatchObject({ code: 'files-no-space' });
-    expect(tree.asked).toEqual([]);
+    const [store, bundle] = [stores.open('files', leaving(-gib)), bundleOf({ a: 'a' })];
+    await expect(add(store, bundle)).rejects.toMatchObject({ code: 'files-no-space' });
+    expect(bundle.asked).toEqual([]);
   });
 
   test('counts what other transfers are going to write', async () => {
@@ -105,12 +105,12 @@ describe('the reserve', () => {
   test('is checked again while others fill the disk', async () => {
     let reserve = 0;
     const store = stores.open('files', () => reserve);
-    const tree = treeOf({ a: Buffer.alloc(20 << 20) });
-    const open: typeof tree.open = (selection) => {
+    const bundle = bundleOf({ a: Buffer.alloc(20 << 20) });
+    const open: typeof bundle.open = (selection) => {
       reserve = Number.MAX_SAFE_INTEGER;
-      return tree.open(selection);
+      return bundle.open(selection);
     };
-    await expect(add(store, { ...tree, open })).rejects.toMatchObject({ code: 'files-no-space' });
+    await expect(add(store, { ...bundle, open })).rejects.toMatchObject({ code: 'files-no-space' });
     expect(readdirSync(join(stores.folder(), 'files/incoming'))).toEqual([]);
   });
 });

@@ -5,11 +5,11 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { InvalidInputError } from '@muster/core';
 import { parseManifest, selectedFiles, buildSelection } from '@muster/core/files';
-import type { Manifest, TreeStore } from '@muster/core/files';
+import type { Manifest, BundleStore } from '@muster/core/files';
 import { gzipFileStream } from '../index.ts';
 import { add, chunksOf, collect, digestAt, never, noise } from '../testing/test-store.ts';
-import { treeOf, useStores } from '../testing/test-store.ts';
-import type { TestTree } from '../testing/test-store.ts';
+import { bundleOf, useStores } from '../testing/test-store.ts';
+import type { TestBundle } from '../testing/test-store.ts';
 
 const stores = useStores();
 const yes = (): Promise<boolean> => Promise.resolve(true);
@@ -18,10 +18,10 @@ const sizes = fc.oneof(
   { weight: 8, arbitrary: fc.nat(40) },
   { weight: 1, arbitrary: fc.constantFrom(131_072, 262_143, 262_144, 524_289) },
 );
-const trees = fc
+const bundles = fc
   .array(fc.tuple(sizes, fc.nat(2), fc.boolean()), { minLength: 1, maxLength: 6 })
   .map((files) =>
-    treeOf(
+    bundleOf(
       Object.fromEntries(
         files.map(([size, seed, isExecutable], i) => [
           `${i}${isExecutable ? '*' : ''}`,
@@ -32,11 +32,12 @@ const trees = fc
   );
 const cuts = fc.array(fc.nat(), { maxLength: 5 });
 
-const everything = ({ manifest }: TestTree) => buildSelection(manifest, () => true);
-const streamOf = async (tree: TestTree) => collect((await tree.open(everything(tree))).chunks);
+const everything = ({ manifest }: TestBundle) => buildSelection(manifest, () => true);
+const streamOf = async (bundle: TestBundle) =>
+  collect((await bundle.open(everything(bundle))).chunks);
 
-function addFrom(store: TreeStore, tree: TestTree, chunks: AsyncIterable<Uint8Array>) {
-  return add(store, { ...tree, open: async () => ({ selection: everything(tree), chunks }) });
+function addFrom(store: BundleStore, bundle: TestBundle, chunks: AsyncIterable<Uint8Array>) {
+  return add(store, { ...bundle, open: async () => ({ selection: everything(bundle), chunks }) });
 }
 
 function cut(bytes: Buffer, places: readonly number[]): AsyncIterable<Uint8Array> {
@@ -44,19 +45,19 @@ function cut(bytes: Buffer, places: readonly number[]): AsyncIterable<Uint8Array
   return chunksOf(...ends.map((end, i) => bytes.subarray(ends[i - 1] ?? 0, end)));
 }
 
-async function empty(store: TreeStore): Promise<void> {
+async function empty(store: BundleStore): Promise<void> {
   for (const digest of await store.list()) await store.remove(digest, yes);
   await store.prune(0);
 }
 
 test('a stream gives its tree however it is cut, and the store sends the same', async () => {
   const store = stores.open();
-  const property = fc.asyncProperty(trees, cuts, async (tree, places) => {
+  const property = fc.asyncProperty(bundles, cuts, async (bundle, places) => {
     await empty(store);
-    const stream = await streamOf(tree);
-    await addFrom(store, tree, cut(stream, places));
-    expect(digestAt(store.pathOf(tree.digest))).toBe(tree.digest);
-    const sent = await collect(store.send(tree.digest, everything(tree)));
+    const stream = await streamOf(bundle);
+    await addFrom(store, bundle, cut(stream, places));
+    expect(digestAt(store.pathOf(bundle.digest))).toBe(bundle.digest);
+    const sent = await collect(store.send(bundle.digest, everything(bundle)));
     expect(gunzipSync(sent).equals(gunzipSync(stream))).toBe(true);
   });
   await fc.assert(property, { numRuns: 25 });
@@ -79,22 +80,22 @@ test('a stream that is shorter, longer or changed gives no tree, and no wrong ob
   const store = stores.open();
   const harm = fc.tuple(fc.constantFrom(...Object.entries(harms)), fc.nat(), fc.boolean());
   const property = fc.asyncProperty(
-    trees,
+    bundles,
     harm,
     cuts,
-    async (tree, [[, spoil], at, isInside], places) => {
-      fc.pre(tree.manifest.bytes > 10);
+    async (bundle, [[, spoil], at, isInside], places) => {
+      fc.pre(bundle.manifest.bytes > 10);
       await empty(store);
-      const good = await streamOf(tree);
+      const good = await streamOf(bundle);
       const bad = isInside ? gzipSync(spoil(gunzipSync(good), at)) : spoil(good, at);
-      const adding = addFrom(store, tree, cut(bad, places));
+      const adding = addFrom(store, bundle, cut(bad, places));
       await expect(adding).rejects.toMatchObject({ code: 'files-mismatch' });
       expect([await store.list(), readdirSync(join(stores.folder(), 'files/incoming'))]).toEqual([
         [],
         [],
       ]);
-      await add(store, tree);
-      expect(digestAt(store.pathOf(tree.digest))).toBe(tree.digest);
+      await add(store, bundle);
+      expect(digestAt(store.pathOf(bundle.digest))).toBe(bundle.digest);
     },
   );
   await fc.assert(property, { numRuns: 50 });
@@ -114,27 +115,29 @@ test.each([
       isClosed = true;
     }
   }
-  const adding = addFrom(stores.open(), treeOf({ a: 'text' }), endless());
+  const adding = addFrom(stores.open(), bundleOf({ a: 'text' }), endless());
   await expect(adding).rejects.toThrow('it is longer than its manifest says');
   expect([count < 5, isClosed]).toEqual([true, true]);
 });
 
 test('a stream that lacks a file is refused, and a failed source keeps its error', async () => {
-  const [store, tree] = [stores.open(), treeOf({ a: 'a', b: 'b', c: 'c' })];
-  const onlyA = buildSelection(tree.manifest, ({ path }) => path === 'a');
-  await expect(add(store, { ...tree, open: () => tree.open(onlyA) })).rejects.toThrow('lacks "b"');
+  const [store, bundle] = [stores.open(), bundleOf({ a: 'a', b: 'b', c: 'c' })];
+  const onlyA = buildSelection(bundle.manifest, ({ path }) => path === 'a');
+  await expect(add(store, { ...bundle, open: () => bundle.open(onlyA) })).rejects.toThrow(
+    'lacks "b"',
+  );
   async function* failing(): AsyncGenerator<Uint8Array> {
     yield gzipSync('abc', { level: 0 }).subarray(0, -9);
     throw new Error('cable cut');
   }
-  await expect(addFrom(store, tree, failing())).rejects.toThrow('cable cut');
-  await add(store, tree);
-  expect(tree.asked.at(-1)).toEqual(['c']);
+  await expect(addFrom(store, bundle, failing())).rejects.toThrow('cable cut');
+  await add(store, bundle);
+  expect(bundle.asked.at(-1)).toEqual(['c']);
 });
 
 test.each(['tex', 'texts', 'test'])('packFiles refuses %j for "text"', async (content) => {
-  const tree = treeOf({ a: 'text' });
-  const chunks = gzipFileStream(selectedFiles(tree.manifest, everything(tree)), () => [
+  const bundle = bundleOf({ a: 'text' });
+  const chunks = gzipFileStream(selectedFiles(bundle.manifest, everything(bundle)), () => [
     Buffer.from(content),
   ]);
   await expect(collect(chunks)).rejects.toMatchObject({ code: 'files-mismatch', path: 'a' });
@@ -183,7 +186,7 @@ test('no generated manifest writes outside its tree', async () => {
       );
       if (manifest === null) return;
       accepted += 1;
-      const open: TestTree['open'] = async (selection) => ({
+      const open: TestBundle['open'] = async (selection) => ({
         selection,
         chunks: gzipFileStream(selectedFiles(manifest, selection), () => [Buffer.from('x')]),
       });

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { selectedFiles, buildSelection } from '@muster/core/files';
-import { add, digestAt, never, noise, treeOf, useStores } from '../testing/test-store.ts';
+import { add, digestAt, never, noise, bundleOf, useStores } from '../testing/test-store.ts';
 
 const stores = useStores();
 const inStore = (...parts: string[]): string => join(stores.folder(), 'files', ...parts);
@@ -18,8 +18,8 @@ const shop = {
 test('a store without trees creates nothing', async () => {
   const store = stores.open();
   expect([await store.list(), await store.damaged()]).toEqual([[], []]);
-  expect(await store.manifest(treeOf(shop).digest)).toBeNull();
-  await store.missing(treeOf(shop).manifest);
+  expect(await store.manifest(bundleOf(shop).digest)).toBeNull();
+  await store.missing(bundleOf(shop).manifest);
   await store.prune(0);
   expect(readdirSync(stores.folder())).toEqual([]);
 });
@@ -30,12 +30,12 @@ test.each([
   ['one empty file', { '': '' }],
   ['many files', Object.fromEntries([...Array(150).keys()].map((i) => [`d${i % 3}/${i}`, `${i}`]))],
 ])('%s travels from store to store', async (_, contents) => {
-  const [first, second, tree] = [stores.open(), stores.open('second'), treeOf(contents)];
-  const { digest, manifest } = tree;
+  const [first, second, bundle] = [stores.open(), stores.open('second'), bundleOf(contents)];
+  const { digest, manifest } = bundle;
   const seen: number[] = [];
   let changes = 0;
   second.onChange(() => (changes += 1));
-  await add(first, tree);
+  await add(first, bundle);
   await second.add(
     manifest,
     (selection) => Promise.resolve({ selection, chunks: first.send(digest, selection) }),
@@ -53,7 +53,7 @@ test.each([
 test('the same bytes travel once, also with another path or mode', async () => {
   const store = stores.open();
   const { 'bin/web*': web, ...rest } = shop;
-  const [old, next] = [treeOf(shop), treeOf({ ...rest, web, 'etc/a.yaml': 'workers: 4\n' })];
+  const [old, next] = [bundleOf(shop), bundleOf({ ...rest, web, 'etc/a.yaml': 'workers: 4\n' })];
   await add(store, old);
   await add(store, old);
   const missing = selectedFiles(next.manifest, await store.missing(next.manifest));
@@ -70,10 +70,13 @@ test('the same bytes travel once, also with another path or mode', async () => {
 });
 
 test('a stream may bring more files than are missing', async () => {
-  const [store, tree] = [stores.open(), treeOf(shop)];
-  await add(store, treeOf({ a: 'workers: 2\n' }));
-  await add(store, { ...tree, open: () => tree.open(buildSelection(tree.manifest, () => true)) });
-  expect(digestAt(store.pathOf(tree.digest))).toBe(tree.digest);
+  const [store, bundle] = [stores.open(), bundleOf(shop)];
+  await add(store, bundleOf({ a: 'workers: 2\n' }));
+  await add(store, {
+    ...bundle,
+    open: () => bundle.open(buildSelection(bundle.manifest, () => true)),
+  });
+  expect(digestAt(store.pathOf(bundle.digest))).toBe(bundle.digest);
 });
 
 test('the first list clears what a crash has left', async () => {
@@ -90,26 +93,26 @@ test('a store that cannot be read is not empty', async () => {
 });
 
 test.each(['list', 'manifest'] as const)('%s notices a store that was emptied', async (call) => {
-  const [store, tree] = [stores.open(), treeOf(shop)];
-  await add(store, tree);
-  await store.manifest(tree.digest);
+  const [store, bundle] = [stores.open(), bundleOf(shop)];
+  await add(store, bundle);
+  await store.manifest(bundle.digest);
   let changes = 0;
   store.onChange(() => (changes += 1));
   rmSync(inStore(), { recursive: true });
-  expect((await store[call](tree.digest)) ?? []).toEqual([]);
+  expect((await store[call](bundle.digest)) ?? []).toEqual([]);
   expect(changes).toBe(1);
-  await add(store, tree);
-  expect(digestAt(store.pathOf(tree.digest))).toBe(tree.digest);
+  await add(store, bundle);
+  expect(digestAt(store.pathOf(bundle.digest))).toBe(bundle.digest);
 });
 
 test('a removed tree leaves its files until they are pruned', async () => {
-  const [store, tree, other] = [stores.open(), treeOf(shop), treeOf({ a: 'workers: 2\n' })];
-  await Promise.all([add(store, tree), add(store, tree)]);
+  const [store, bundle, other] = [stores.open(), bundleOf(shop), bundleOf({ a: 'workers: 2\n' })];
+  await Promise.all([add(store, bundle), add(store, bundle)]);
   await add(store, other);
-  expect(await store.remove(tree.digest, () => Promise.resolve(false))).toBe(false);
-  expect(await store.list()).toContain(tree.digest);
-  expect(await store.remove(tree.digest, () => Promise.resolve(true))).toBe(true);
-  expect([await store.list(), existsSync(store.pathOf(tree.digest))]).toEqual([
+  expect(await store.remove(bundle.digest, () => Promise.resolve(false))).toBe(false);
+  expect(await store.list()).toContain(bundle.digest);
+  expect(await store.remove(bundle.digest, () => Promise.resolve(true))).toBe(true);
+  expect([await store.list(), existsSync(store.pathOf(bundle.digest))]).toEqual([
     [other.digest],
     false,
   ]);
@@ -123,11 +126,11 @@ test('a removed tree leaves its files until they are pruned', async () => {
 test('a path never has the size and second that it had with another content', async () => {
   const store = stores.open();
   const began = Math.floor(Date.now() / 1_000);
-  const [a, swapped] = [treeOf({ p: 'one', q: 'two' }), treeOf({ p: 'two', q: 'one' })];
+  const [a, swapped] = [bundleOf({ p: 'one', q: 'two' }), bundleOf({ p: 'two', q: 'one' })];
   const times: number[] = [];
-  for (const tree of [a, swapped, treeOf({ p: 'new' }), a]) {
-    await add(store, tree);
-    times.push(Math.floor(statSync(`${store.pathOf(tree.digest)}/p`).mtimeMs / 1_000));
+  for (const bundle of [a, swapped, bundleOf({ p: 'new' }), a]) {
+    await add(store, bundle);
+    times.push(Math.floor(statSync(`${store.pathOf(bundle.digest)}/p`).mtimeMs / 1_000));
   }
   expect([new Set(times).size, times[3]]).toEqual([3, times[0]]);
   expect(times[0]).toBeGreaterThanOrEqual(began);
@@ -140,10 +143,13 @@ test('a digest cannot be a path', async () => {
 
 test('content that comes back is newer than what it replaces, and other files keep their time', async () => {
   const store = stores.open();
-  const [good, bad] = [treeOf({ style: 'good', logo: 'x' }), treeOf({ style: 'evil', logo: 'x' })];
+  const [good, bad] = [
+    bundleOf({ style: 'good', logo: 'x' }),
+    bundleOf({ style: 'evil', logo: 'x' }),
+  ];
   const timeOf = ({ digest }: typeof good, name: string): number =>
     statSync(join(store.pathOf(digest), name)).mtimeMs;
-  for (const tree of [good, bad]) await add(store, tree);
+  for (const bundle of [good, bad]) await add(store, bundle);
   const logo = timeOf(good, 'logo');
   await store.touchChanged(good.digest, bad.digest);
   expect(timeOf(good, 'style')).toBeGreaterThanOrEqual(

@@ -8,29 +8,29 @@ import {
   buildSelection,
 } from '@muster/core/files';
 import type {
-  AddTreeOptions,
+  AddBundleOptions,
   Digest,
   FileEntry,
-  TreeContentStream,
+  BundleContentStream,
   Manifest,
   ManifestEntry,
   FileSelection,
-  TreeStore,
+  BundleStore,
 } from '@muster/core/files';
 import { DiskIoThread, hasErrorCode } from '../disk/disk.ts';
 import { inflate } from '../stream/inflate.ts';
 import { fileMismatchError, gzipChunks } from '../stream/pack.ts';
-import { fileContentKey, pathInTree, TreeStorePaths, withExecBitFlipped } from './layout.ts';
+import { fileContentKey, pathInBundle, BundleStorePaths, withExecBitFlipped } from './layout.ts';
 import { ReadWriteLock } from './lock.ts';
 import { ContentAddressedStore } from './objects.ts';
-import type { MissingTreeFiles } from './objects.ts';
+import type { MissingBundleFiles } from './objects.ts';
 import { readVerifiedFiles } from './read-files.ts';
 import type { CorruptFile } from './read-files.ts';
 import { DiskSpaceGuard } from './disk-space-guard.ts';
 import type { SpaceNeeded } from './disk-space-guard.ts';
-import { fileEntriesOf, listFolder, TreesDirectoryStore } from './trees.ts';
+import { fileEntriesOf, listFolder, BundlesDirectoryStore } from './trees.ts';
 
-interface TreeStoreOptions {
+interface BundleStoreOptions {
   /** The directory of the store, which is created with the first tree. */
   readonly directory: string;
   /** Returns how many bytes have to stay free on the store's disk. */
@@ -38,21 +38,21 @@ interface TreeStoreOptions {
   readonly log: Log;
 }
 
-interface Plan extends MissingTreeFiles {
+interface Plan extends MissingBundleFiles {
   /** The entries that have to be placed: all, or those of a damaged tree that are wrong. */
   readonly entries: readonly ManifestEntry[];
 }
 
-type Open = (missing: FileSelection) => Promise<TreeContentStream>;
+type Open = (missing: FileSelection) => Promise<BundleContentStream>;
 
 /** Returns the store in a directory. Nothing is read or written yet. */
-export function openTreeStore(
-  options: TreeStoreOptions,
-): TreeStore & { pathOf(digest: Digest): string } {
-  return new DiskTreeStore(options);
+export function openBundleStore(
+  options: BundleStoreOptions,
+): BundleStore & { pathOf(digest: Digest): string } {
+  return new DiskBundleStore(options);
 }
 
-class DiskTreeStore implements TreeStore {
+class DiskBundleStore implements BundleStore {
   readonly #disk = new DiskIoThread();
   /**
    * Trees are built under the shared lock, and trees or objects are removed under the exclusive
@@ -62,9 +62,9 @@ class DiskTreeStore implements TreeStore {
   /** The calls of `add` in progress, whose files `prune` must not remove. */
   readonly #adds = new Set<{ readonly manifest: Manifest; readonly done: Promise<unknown> }>();
   readonly #closing = new AbortController();
-  readonly #layout: TreeStorePaths;
+  readonly #layout: BundleStorePaths;
   readonly #objects: ContentAddressedStore;
-  readonly #trees: TreesDirectoryStore;
+  readonly #bundles: BundlesDirectoryStore;
   readonly #room: DiskSpaceGuard;
   readonly #listeners: Listeners;
   readonly #log: Log;
@@ -72,10 +72,10 @@ class DiskTreeStore implements TreeStore {
   /** The trees that were intact when they were last checked. */
   readonly #listed = new Set<Digest>();
 
-  constructor({ directory, reserveBytes, log }: TreeStoreOptions) {
-    this.#layout = new TreeStorePaths(directory);
+  constructor({ directory, reserveBytes, log }: BundleStoreOptions) {
+    this.#layout = new BundleStorePaths(directory);
     this.#objects = new ContentAddressedStore(this.#disk, this.#layout);
-    this.#trees = new TreesDirectoryStore(this.#disk, this.#layout);
+    this.#bundles = new BundlesDirectoryStore(this.#disk, this.#layout);
     this.#room = new DiskSpaceGuard(this.#layout.top, reserveBytes);
     this.#listeners = new Listeners(log);
     this.#log = log;
@@ -84,20 +84,20 @@ class DiskTreeStore implements TreeStore {
   }
 
   pathOf(digest: Digest): string {
-    return pathInTree(this.#layout.home(digest), { path: '' });
+    return pathInBundle(this.#layout.home(digest), { path: '' });
   }
 
   async list(): Promise<readonly Digest[]> {
     await this.#clearOnce();
     const before = [...this.#listed];
-    const whole = await this.#trees.inState('whole');
+    const whole = await this.#bundles.inState('whole');
     for (const digest of whole) this.#listed.add(digest);
     this.#noteGone(before.filter((digest) => !whole.includes(digest)));
     return whole;
   }
 
   damaged(): Promise<readonly Digest[]> {
-    return this.#trees.inState('damaged');
+    return this.#bundles.inState('damaged');
   }
 
   onChange(listener: () => void): Unsubscribe {
@@ -106,7 +106,7 @@ class DiskTreeStore implements TreeStore {
 
   async manifest(digest: Digest): Promise<Manifest | null> {
     if (!(await this.#isWhole(digest))) return null;
-    const manifest = await this.#trees.readManifest(digest);
+    const manifest = await this.#bundles.readManifest(digest);
     // This takes no lock, because the caller may be `mayRemove`, which runs under the lock.
     if (manifest === null && (await this.#isWhole(digest))) await this.#markDamaged(digest);
     return manifest;
@@ -117,7 +117,7 @@ class DiskTreeStore implements TreeStore {
     return selectionOf(manifest, plan?.toFetch ?? []);
   }
 
-  async add(manifest: Manifest, open: Open, options: AddTreeOptions): Promise<void> {
+  async add(manifest: Manifest, open: Open, options: AddBundleOptions): Promise<void> {
     const { signal, unlink } = linkSignals([options.signal, this.#closing.signal]);
     const done = this.#add(manifest, open, { ...options, signal });
     const add = { manifest, done };
@@ -143,24 +143,24 @@ class DiskTreeStore implements TreeStore {
     const home = this.#layout.home(digest);
     const onCorrupt = async (corrupt: CorruptFile): Promise<never> => {
       await this.#quarantine([corrupt], manifest);
-      throw (await this.#trees.stateOf(digest)) === 'absent'
+      throw (await this.#bundles.stateOf(digest)) === 'absent'
         ? notFound(digest)
         : fileMismatchError(corrupt.file);
     };
     const files = selectedFiles(manifest, selection);
     yield* gzipChunks(
-      readVerifiedFiles(this.#disk, files, (file) => pathInTree(home, file), onCorrupt),
+      readVerifiedFiles(this.#disk, files, (file) => pathInBundle(home, file), onCorrupt),
     );
   }
 
   async verify(digest: Digest, signal: AbortSignal): Promise<void> {
     const manifest = await this.manifest(digest);
     if (manifest === null) {
-      if ((await this.#trees.stateOf(digest)) === 'absent') throw notFound(digest);
+      if ((await this.#bundles.stateOf(digest)) === 'absent') throw notFound(digest);
       return this.#repairLocally(digest, signal);
     }
     const linked = linkSignals([signal, this.#closing.signal]);
-    const survey = await this.#trees.survey(manifest, linked.signal).finally(linked.unlink);
+    const survey = await this.#bundles.survey(manifest, linked.signal).finally(linked.unlink);
     if (survey.wrong.length > 0) await this.#quarantine(survey.corruptFiles, manifest);
   }
 
@@ -172,17 +172,17 @@ class DiskTreeStore implements TreeStore {
     );
     const [home, oldHome] = [this.#layout.home(digest), before && this.#layout.home(before.digest)];
     await this.#objects.touch(changed, (file) => ({
-      path: pathInTree(home, file),
-      replaced: oldHome !== null && old.has(file.path) ? pathInTree(oldHome, file) : null,
+      path: pathInBundle(home, file),
+      replaced: oldHome !== null && old.has(file.path) ? pathInBundle(oldHome, file) : null,
     }));
   }
 
   async remove(digest: Digest, mayRemove: () => Promise<boolean>): Promise<boolean> {
     await this.#clearOnce();
     return this.#lock.exclusive(async () => {
-      if ((await this.#trees.stateOf(digest)) === 'absent') return true;
+      if ((await this.#bundles.stateOf(digest)) === 'absent') return true;
       if (!(await abortable(mayRemove(), this.#closing.signal))) return false;
-      const path = await this.#trees.withdraw(digest);
+      const path = await this.#bundles.withdraw(digest);
       this.#listed.add(digest);
       this.#noteGone([digest]);
       await this.#disk.run('remove', path);
@@ -206,7 +206,7 @@ class DiskTreeStore implements TreeStore {
 
   /** Repairs a damaged tree if that needs no download, as after a transient read error. */
   async #repairLocally(digest: Digest, signal: AbortSignal): Promise<void> {
-    const manifest = await this.#trees.readSuspect(digest);
+    const manifest = await this.#bundles.readSuspect(digest);
     if (manifest === null) return;
     const lacking = notFound(digest);
     await this.add(manifest, () => Promise.reject(lacking), { signal }).catch((error: unknown) => {
@@ -214,7 +214,11 @@ class DiskTreeStore implements TreeStore {
     });
   }
 
-  async #add(manifest: Manifest, open: Open, { signal, progress }: AddTreeOptions): Promise<void> {
+  async #add(
+    manifest: Manifest,
+    open: Open,
+    { signal, progress }: AddBundleOptions,
+  ): Promise<void> {
     await this.#clearOnce();
     // Wait for any earlier removal or prune, which would not spare the files of this add.
     await abortable(this.#lock.shared(nothing), signal);
@@ -244,9 +248,14 @@ class DiskTreeStore implements TreeStore {
         this.#objects.copy([file], (same) => same, onCorrupt, onWritten);
       await abortable(this.#lock.shared(nothing), signal);
       await this.#lock.shared(async () => {
-        const state = await this.#trees.stateOf(manifest.digest);
+        const state = await this.#bundles.stateOf(manifest.digest);
         if (state === 'whole') return;
-        await this.#trees.build(manifest, state === 'absent' ? null : plan.entries, renew, signal);
+        await this.#bundles.build(
+          manifest,
+          state === 'absent' ? null : plan.entries,
+          renew,
+          signal,
+        );
         this.#listed.add(manifest.digest);
         this.#listeners.call();
       });
@@ -290,8 +299,8 @@ class DiskTreeStore implements TreeStore {
   async #plan(manifest: Manifest, signal: AbortSignal): Promise<Plan | null> {
     if (await this.#isWhole(manifest.digest)) return null;
     let { entries } = manifest;
-    if ((await this.#trees.stateOf(manifest.digest)) === 'damaged') {
-      const survey = await this.#trees.survey(manifest, signal);
+    if ((await this.#bundles.stateOf(manifest.digest)) === 'damaged') {
+      const survey = await this.#bundles.survey(manifest, signal);
       await this.#quarantine(survey.corruptFiles, null);
       entries = survey.wrong;
     }
@@ -307,22 +316,22 @@ class DiskTreeStore implements TreeStore {
   async #quarantine(corruptFiles: readonly CorruptFile[], found: Manifest | null): Promise<void> {
     if (corruptFiles.length === 0 && found === null) return;
     await this.#lock.exclusive(async () => {
-      for (const digest of await this.#trees.removeCorruptObjects(corruptFiles))
+      for (const digest of await this.#bundles.removeCorruptObjects(corruptFiles))
         await this.#markDamaged(digest);
       if (found === null || !(await this.#isWhole(found.digest))) return;
       // Check again under the lock: the tree may have been removed and added again meanwhile.
-      if ((await this.#trees.misplaced(found)).size > 0) await this.#markDamaged(found.digest);
+      if ((await this.#bundles.misplaced(found)).size > 0) await this.#markDamaged(found.digest);
     });
   }
 
   async #markDamaged(digest: Digest): Promise<void> {
     this.#log.warn({ digest }, 'a stored tree differs from its manifest');
-    await this.#trees.markDamaged(digest);
+    await this.#bundles.markDamaged(digest);
     this.#noteGone([digest]);
   }
 
   async #isWhole(digest: Digest): Promise<boolean> {
-    const isWhole = (await this.#trees.stateOf(digest)) === 'whole';
+    const isWhole = (await this.#bundles.stateOf(digest)) === 'whole';
     if (isWhole) this.#listed.add(digest);
     else this.#noteGone([digest]);
     return isWhole;
@@ -333,7 +342,7 @@ class DiskTreeStore implements TreeStore {
   }
 
   #clearOnce(): Promise<void> {
-    return (this.#cleared ??= this.#trees.clearIncoming().catch((error: unknown) => {
+    return (this.#cleared ??= this.#bundles.clearIncoming().catch((error: unknown) => {
       this.#cleared = null;
       throw error;
     }));

@@ -6,17 +6,17 @@ import type { Digest, FileEntry, Manifest, ManifestEntry } from '@muster/core/fi
 import { splitDiskBatches, diskBatchLimits, hasErrorCode } from '../disk/disk.ts';
 import type { DiskIoThread } from '../disk/disk.ts';
 import type { FsEntryToCreate } from '../disk/operations.ts';
-import { pathInTree, withExecBitFlipped } from './layout.ts';
-import type { TreeStorePaths } from './layout.ts';
+import { pathInBundle, withExecBitFlipped } from './layout.ts';
+import type { BundleStorePaths } from './layout.ts';
 import { readVerifiedFiles } from './read-files.ts';
 import type { CorruptFile } from './read-files.ts';
 
 /** The manifest of a damaged tree is renamed to this. */
 const suspect = 'manifest.suspect';
 
-type TreeState = 'whole' | 'damaged' | 'absent';
+type BundleState = 'whole' | 'damaged' | 'absent';
 
-export interface DamagedTreeEntries {
+export interface DamagedBundleEntries {
   /** The entries that a repair has to replace, in the order of the manifest. */
   readonly wrong: readonly ManifestEntry[];
   readonly corruptFiles: readonly CorruptFile[];
@@ -26,22 +26,22 @@ export interface DamagedTreeEntries {
  * The folder `trees`. A tree is marked as damaged by renaming its manifest, or on a full disk by
  * removing it. Nothing is kept in memory that could be wrong after somebody has removed the folder.
  */
-export class TreesDirectoryStore {
+export class BundlesDirectoryStore {
   readonly #disk: DiskIoThread;
-  readonly #layout: TreeStorePaths;
+  readonly #layout: BundleStorePaths;
 
-  constructor(disk: DiskIoThread, layout: TreeStorePaths) {
+  constructor(disk: DiskIoThread, layout: BundleStorePaths) {
     this.#disk = disk;
     this.#layout = layout;
   }
 
-  async inState(state: TreeState): Promise<Digest[]> {
+  async inState(state: BundleState): Promise<Digest[]> {
     const digests = ((await listFolder(this.#layout.trees)) ?? []).filter(isDigest).sort();
     const states = await Promise.all(digests.map((digest) => this.stateOf(digest)));
     return digests.filter((_, i) => states[i] === state);
   }
 
-  async stateOf(digest: Digest): Promise<TreeState> {
+  async stateOf(digest: Digest): Promise<BundleState> {
     const names = await listFolder(this.#layout.home(digest));
     if (names === null) return 'absent';
     return names.includes('manifest') && names.includes('tree') ? 'whole' : 'damaged';
@@ -90,7 +90,7 @@ export class TreesDirectoryStore {
   }
 
   /** Compares a stored tree with its manifest. It reads nothing below a folder that is wrong. */
-  async survey(manifest: Manifest, signal: AbortSignal): Promise<DamagedTreeEntries> {
+  async survey(manifest: Manifest, signal: AbortSignal): Promise<DamagedBundleEntries> {
     const home = this.#layout.home(manifest.digest);
     const wrong = await this.misplaced(manifest);
     const files = fileEntriesOf(manifest.entries).filter(({ path }) => !wrong.has(path));
@@ -99,7 +99,7 @@ export class TreesDirectoryStore {
       corruptFiles.push(corrupt);
       wrong.add(corrupt.file.path);
     };
-    const pathOf = (file: FileEntry): string => pathInTree(home, file);
+    const pathOf = (file: FileEntry): string => pathInBundle(home, file);
     const reading = readVerifiedFiles(this.#disk, files, pathOf, onCorrupt);
     while ((await reading.next()).done !== true) signal.throwIfAborted();
     return { wrong: manifest.entries.filter(({ path }) => wrong.has(path)), corruptFiles };
@@ -128,7 +128,7 @@ export class TreesDirectoryStore {
         hashes.has(sha256),
       );
       const home = this.#layout.home(digest);
-      if ((await corruptPathsOf(files.map((file) => pathInTree(home, file)))).length > 0)
+      if ((await corruptPathsOf(files.map((file) => pathInBundle(home, file)))).length > 0)
         sharers.push(digest);
     }
     return sharers;
@@ -165,14 +165,14 @@ export class TreesDirectoryStore {
         const count = await this.#disk.run('place', batch, wrong === null ? null : `${work}/file`);
         const next = entries[(at += count)];
         if (count === batch.length || next?.type !== 'file') continue;
-        if (renewedAt === at) throw new Error(`cannot create ${pathInTree(site, next)}`);
+        if (renewedAt === at) throw new Error(`cannot create ${pathInBundle(site, next)}`);
         await renew(next);
         renewedAt = at;
       }
       const folders = manifest.entries.filter(({ type }) => type === 'folder');
       for (const batch of splitDiskBatches(folders, diskBatchLimits.files)) {
         signal.throwIfAborted();
-        const paths = batch.map((folder) => pathInTree(site, folder));
+        const paths = batch.map((folder) => pathInBundle(site, folder));
         await this.#disk.run('syncFolders', paths);
       }
       await writeSynced(`${work}/manifest`, manifest.encoded);
@@ -227,7 +227,7 @@ export class TreesDirectoryStore {
   #placements(home: string, entries: readonly ManifestEntry[]): FsEntryToCreate[] {
     return entries.map((entry) => {
       const { type } = entry;
-      const path = pathInTree(home, entry);
+      const path = pathInBundle(home, entry);
       if (type === 'folder') return { type, path, target: '' };
       return { type, path, target: type === 'link' ? entry.target : this.#layout.object(entry) };
     });

@@ -5,31 +5,31 @@ import { join } from 'node:path';
 import type { Log } from '@muster/core';
 import { makeManifest, selectedFiles } from '@muster/core/files';
 import type {
-  TreeContentStream,
+  BundleContentStream,
   Manifest,
   ManifestEntry,
   FileSelection,
-  TreeStore,
+  BundleStore,
 } from '@muster/core/files';
-import { openTreeStore, gzipFileStream } from '../index.ts';
+import { openBundleStore, gzipFileStream } from '../index.ts';
 
 /** Contents by path. A name that ends with `*` is executable, and a text `-> X` is a link. */
 export type Contents = Readonly<Record<string, string | Uint8Array>>;
 
-export interface TestTree {
+export interface TestBundle {
   readonly manifest: Manifest;
   readonly digest: string;
   /** The paths that each call of `open` has asked for. */
   readonly asked: string[][];
   readonly contentOf: (path: string) => Buffer;
-  readonly open: (selection: FileSelection) => Promise<TreeContentStream>;
+  readonly open: (selection: FileSelection) => Promise<BundleContentStream>;
 }
 
 const ignore = (): void => undefined;
 const silentLog: Log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 export const never = new AbortController().signal;
 
-export function treeOf(contents: Contents): TestTree {
+export function bundleOf(contents: Contents): TestBundle {
   const entries = new Map<string, ManifestEntry>();
   const bytes = new Map<string, Buffer>();
   for (const [name, content] of Object.entries(contents)) {
@@ -49,7 +49,7 @@ export function treeOf(contents: Contents): TestTree {
   const manifest = makeManifest([...entries.values()]);
   const contentOf = (path: string): Buffer => bytes.get(path) ?? Buffer.alloc(0);
   const asked: string[][] = [];
-  const open = (selection: FileSelection): Promise<TreeContentStream> => {
+  const open = (selection: FileSelection): Promise<BundleContentStream> => {
     const files = selectedFiles(manifest, selection);
     asked.push(files.map(({ path }) => path));
     return Promise.resolve({
@@ -60,7 +60,7 @@ export function treeOf(contents: Contents): TestTree {
   return { manifest, digest: manifest.digest, asked, contentOf, open };
 }
 
-export function add(store: TreeStore, { manifest, open }: TestTree): Promise<void> {
+export function add(store: BundleStore, { manifest, open }: TestBundle): Promise<void> {
   return store.add(manifest, open, { signal: never });
 }
 
@@ -95,10 +95,10 @@ export function noise(seed: string | number, bytes: number): Buffer {
 /** Gives each test a folder, and stores in it that are closed afterwards. */
 export function useStores(): {
   folder: () => string;
-  open: (name?: string, reserveBytes?: () => number) => ReturnType<typeof openTreeStore>;
+  open: (name?: string, reserveBytes?: () => number) => ReturnType<typeof openBundleStore>;
 } {
   let folder = '';
-  const stores: TreeStore[] = [];
+  const stores: BundleStore[] = [];
   beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), 'muster-store-'))));
   afterEach(async () => {
     for (const store of stores.splice(0)) await store.close();
@@ -107,7 +107,11 @@ export function useStores(): {
   return {
     folder: () => folder,
     open: (name = 'files', reserveBytes = () => 0) => {
-      const store = openTreeStore({ directory: join(folder, name), reserveBytes, log: silentLog });
+      const store = openBundleStore({
+        directory: join(folder, name),
+        reserveBytes,
+        log: silentLog,
+      });
       stores.push(store);
       return store;
     },

@@ -109,8 +109,8 @@ describe('the record of a refusal', () => {
 });
 
 test('a file with a unit that has trees gets a format that older versions ignore', async () => {
-  const withTrees = { ...noted, assignments: [{ ...assignment, hasTrees: true as const }] };
-  await open().save(withTrees);
+  const withBundles = { ...noted, assignments: [{ ...assignment, hasTrees: true as const }] };
+  await open().save(withBundles);
   expect(await readFile(join(directory, 'assignments.json'), 'utf8')).toContain('"format":3');
-  expect(await open().load()).toEqual(withTrees);
+  expect(await open().load()).toEqual(withBundles);
 });

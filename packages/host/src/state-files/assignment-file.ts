@@ -35,7 +35,7 @@ interface AssignmentFileOptions {
  * The versions of the file format. Files with another version are ignored. So a musterd that does
  * not know `Once=` or `Files=` starts nothing from a file that has such a unit.
  */
-const formats = { plain: 1, withOnce: 2, withTrees: 3 };
+const formats = { plain: 1, withOnce: 2, withBundles: 3 };
 
 interface Content {
   readonly format: number;
@@ -110,7 +110,7 @@ export class AssignmentFile implements AssignmentDiskStore {
 }
 
 function formatFor(assignments: readonly Assignment[]): number {
-  if (assignments.some(({ hasTrees }) => hasTrees)) return formats.withTrees;
+  if (assignments.some(({ hasTrees }) => hasTrees)) return formats.withBundles;
   return assignments.some(({ run }) => run !== undefined) ? formats.withOnce : formats.plain;
 }
 

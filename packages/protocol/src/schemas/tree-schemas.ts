@@ -4,13 +4,13 @@ import { enumOf, nullable, nullableString, stringList, uint } from './schema.ts'
 
 /** The digest that identifies a tree of `Files=`. */
 
-export const treeDigest = Type.String({
+export const bundleDigest = Type.String({
   description: 'The digest of a file bundle, as 64 hex digits.',
   pattern: '^[0-9a-f]{64}$',
   fault: () => 'must be 64 hex digits in lower case',
 });
 
-const treeFields = {
+const bundleFields = {
   digest: Type.String(),
   bytes: uint({ description: 'The sum of the sizes of its files.' }),
   files: uint(),
@@ -23,14 +23,14 @@ const treeFields = {
   ),
 };
 
-export const treesResponse = snapshotResponse('Trees', {
+export const bundlesResponse = snapshotResponse('Trees', {
   keepers: Type.Array(
     Type.Object({ machine, hostname: nullable(Type.String()), isPresent: Type.Boolean() }),
     { description: 'The machines that store a replica of every bundle.' },
   ),
   trees: Type.Array(
     Type.Object({
-      ...treeFields,
+      ...bundleFields,
       keepers: Type.Array(machine, { description: 'The keepers that have it.' }),
       machines: uint({ description: 'How many machines have it, keepers included.' }),
       usedBy: Type.Array(
@@ -47,8 +47,8 @@ export const treesResponse = snapshotResponse('Trees', {
   ),
 });
 
-export const treeResponse = snapshotResponse('Tree', {
-  ...treeFields,
+export const bundleResponse = snapshotResponse('Tree', {
+  ...bundleFields,
   holders: Type.Array(
     Type.Object({
       machine,
@@ -59,7 +59,7 @@ export const treeResponse = snapshotResponse('Tree', {
   ),
 });
 
-export const treeStoredResponse = Type.Object(
+export const bundleStoredResponse = Type.Object(
   {
     revision,
     digest: Type.String(),
@@ -75,12 +75,12 @@ const local = Type.Optional(
   }),
 );
 
-export const localTreeQuery = Type.Object({ local });
+export const localBundleQuery = Type.Object({ local });
 
 /** A download key is a hash, which a server prefixes with the project for a deployer. */
 const download = '([a-z0-9-]{1,63}:)?[0-9a-f]{64}';
 
-export const treeUploadQuery = Type.Object({
+export const bundleUploadQuery = Type.Object({
   local,
   downloads: Type.Optional(
     Type.String({
@@ -98,9 +98,9 @@ export const gzippedManifestBody = binary('The manifest, compressed with gzip.')
 export const fileSelectionBitmap = binary(
   'One bit for each entry of the manifest, the lowest first.',
 );
-export const treeContentStream = binary(
+export const bundleContentStream = binary(
   'The selected files, one after the other, in one gzip stream.',
 );
-export const treeUploadStream = binary(
+export const bundleUploadStream = binary(
   'The length of the compressed manifest in 4 bytes, big-endian; that manifest; a selection; the selected files in one gzip stream.',
 );

@@ -1,28 +1,28 @@
 import { Mutex, ReconcileLoop } from '@muster/core';
 import type { Digest } from '@muster/core/files';
-import type { MachineTreesOptions } from './tree-parts.ts';
+import type { MachineBundlesOptions } from './tree-parts.ts';
 
 /** How often a non-empty store is listed, to notice trees that someone has deleted by hand. */
 const listEveryMs = 10_000;
-export const treeResyncIntervalMs = 24 * 3600_000;
+export const bundleResyncIntervalMs = 24 * 3600_000;
 
 /** Keeps this machine's `copy/` keys in etcd in sync with the complete trees on its disk. */
-export class TreeAnnouncer {
+export class BundleAnnouncer {
   readonly loop: ReconcileLoop;
-  readonly #parts: MachineTreesOptions;
+  readonly #parts: MachineBundlesOptions;
   readonly #onListed: () => void;
   #listed: readonly Digest[] = [];
   readonly #mutex = new Mutex();
 
   /** @param onListed - is called when the set of stored trees has changed */
-  constructor(parts: MachineTreesOptions, onListed: () => void) {
+  constructor(parts: MachineBundlesOptions, onListed: () => void) {
     const { clock, log } = parts;
     this.#parts = parts;
     this.#onListed = onListed;
     this.loop = new ReconcileLoop({
       clock,
       pass: () => this.#mutex.run(() => this.#pass()),
-      resyncMs: treeResyncIntervalMs,
+      resyncMs: bundleResyncIntervalMs,
       maxBackoffMs: 5_000,
       onFailure: (err, failures) => {
         const level = failures === 5 && this.#listed.length > 0 ? 'warn' : 'debug';
@@ -53,7 +53,7 @@ export class TreeAnnouncer {
     if (listed.length > 0) this.loop.setResync(listEveryMs);
     if (!isSame) this.#onListed();
     await registry.announce(listed);
-    const sizes = listed.map((digest) => registry.snapshot().trees.get(digest)?.bytes ?? 0);
+    const sizes = listed.map((digest) => registry.snapshot().bundles.get(digest)?.bytes ?? 0);
     const bytes = sizes.reduce((sum, size) => sum + size, 0);
     observer?.stored(listed.length, bytes);
   }

@@ -2,17 +2,17 @@ import { getEventListeners } from 'node:events';
 import { StoreUnavailableError } from '@muster/core';
 import { selectedFiles } from '@muster/core/files';
 import { VirtualClock } from '@muster/core/testing';
-import { hour, minute, TreeCluster, treeOf } from '../testing/tree-cluster.ts';
+import { hour, minute, BundleCluster, bundleOf } from '../testing/tree-cluster.ts';
 import { TransferRateMonitor } from './tree-fetch.ts';
 
-const shop = treeOf('shop', [1_000_000, 1_000_000, 1_000_000]);
-let cluster: TreeCluster;
+const shop = bundleOf('shop', [1_000_000, 1_000_000, 1_000_000]);
+let cluster: BundleCluster;
 const wait = (ms: number): Promise<void> => cluster.clock.advance(ms);
 const filesOfLastStream = (): string[] =>
   cluster.streams.slice(-1).flatMap((s) => selectedFiles(shop, s.selection).map((f) => f.path));
 
 beforeEach(() => {
-  cluster = new TreeCluster();
+  cluster = new BundleCluster();
   cluster.keep('k');
   cluster.record(shop);
 });
@@ -57,7 +57,7 @@ describe('a tree for a unit', () => {
   test('needs no etcd if it is on the disk, and is unavailable without etcd otherwise', async () => {
     cluster.etcd.outage(true);
     const w = await cluster.add('w', shop);
-    const waits = [w.provide(shop), w.provide(treeOf('other'))];
+    const waits = [w.provide(shop), w.provide(bundleOf('other'))];
     await wait(0);
     expect(waits.map(({ end }) => end)).toEqual(['whole', 'files-unavailable']);
   });
@@ -101,7 +101,7 @@ describe('a tree for a unit', () => {
     await wait(5500);
     expect([seen.end, seen.message]).toEqual(['files-unavailable', 'no machine with it answers']);
     const listener = jest.fn();
-    w.process.trees.onChange(listener);
+    w.process.bundles.onChange(listener);
     cluster.record(shop);
     await wait(0);
     expect(listener).toHaveBeenCalled();
@@ -162,14 +162,14 @@ test('a holder is not blamed for the time that the disk takes', async () => {
 
 describe('a keeper', () => {
   test('fetches an upload at once, while it is busy with a backlog', async () => {
-    const backlog = ['a', 'b', 'c'].map((name) => treeOf(name, [100_000_000]));
+    const backlog = ['a', 'b', 'c'].map((name) => bundleOf(name, [100_000_000]));
     const k = await cluster.add('k', shop, ...backlog);
     k.bytesPerSecond = 1_000_000;
-    for (const tree of backlog) cluster.record(tree);
+    for (const bundle of backlog) cluster.record(bundle);
     cluster.keep('k', 'l');
     await cluster.add('l', shop);
     expect(cluster.streams).toHaveLength(2);
-    const upload = treeOf('upload');
+    const upload = bundleOf('upload');
     // The record may come before the copy.
     k.beforeCopyWrite = () => cluster.clock.sleep(minute, new AbortController().signal);
     k.store.put(upload);
@@ -179,16 +179,16 @@ describe('a keeper', () => {
   });
 
   test('that lacks many trees stays below the listeners of which Node warns, and stops', async () => {
-    const trees = Array.from({ length: 12 }, (_, i) => treeOf(`lost ${i}`));
-    for (const tree of trees) cluster.record(tree);
+    const bundles = Array.from({ length: 12 }, (_, i) => bundleOf(`lost ${i}`));
+    for (const bundle of bundles) cluster.record(bundle);
     const k = await cluster.add('k', shop);
     await wait(10 * minute);
     expect(getEventListeners(k.signal, 'abort').length).toBeLessThan(10);
-    const large = treeOf('large', [10_000_000]);
+    const large = bundleOf('large', [10_000_000]);
     (await cluster.add('w', large)).bytesPerSecond = 1_000_000;
     cluster.record(large, false);
     await wait(2000);
-    k.stopTrees();
+    k.stopBundles();
     await wait(minute);
     expect([cluster.routes(), k.store.has(large.digest)]).toEqual([['w>k'], false]);
   });
@@ -298,7 +298,7 @@ describe('damage', () => {
   });
 
   test('a worker whose store was emptied fetches what its unit files name', async () => {
-    const other = treeOf('other');
+    const other = bundleOf('other');
     cluster.record(other);
     await cluster.add('k', shop, other);
     const w = await cluster.add('w', shop, other);
@@ -310,10 +310,10 @@ describe('damage', () => {
 });
 
 test('a cluster without files makes no requests for them at rest', async () => {
-  cluster = new TreeCluster();
+  cluster = new BundleCluster();
   cluster.keep('k');
   const [k, bare] = [await cluster.add('k'), await cluster.add('bare')];
-  bare.stopTrees();
+  bare.stopBundles();
   await wait(minute);
   [k.transactions, bare.transactions] = [0, 0];
   await wait(2 * hour);

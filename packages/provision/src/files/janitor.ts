@@ -1,8 +1,8 @@
 import { Mutex, ReconcileLoop, untilAborted } from '@muster/core';
-import { isSpareTreeCopy } from '@muster/core/files';
+import { isSpareBundleCopy } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
-import type { TreeAnnouncer } from './announcer.ts';
-import type { MachineTreesOptions, TreeTimestamps } from './tree-parts.ts';
+import type { BundleAnnouncer } from './announcer.ts';
+import type { MachineBundlesOptions, BundleTimestamps } from './tree-parts.ts';
 
 const hourMs = 3600_000;
 const dayMs = 24 * hourMs;
@@ -16,20 +16,20 @@ const passEveryMs = 10 * 60_000;
 const claimMs = 60_000;
 
 /** Garbage-collects unneeded trees and files, and verifies the remaining trees once a week. */
-export class TreeJanitor {
-  readonly #parts: MachineTreesOptions;
-  readonly #announcer: TreeAnnouncer;
+export class BundleJanitor {
+  readonly #parts: MachineBundlesOptions;
+  readonly #announcer: BundleAnnouncer;
   readonly #loop: ReconcileLoop;
   readonly #startedAt: number;
   readonly #claims = new Map<Digest, { open: number; endedAt: number }>();
   readonly #removals = new Map<Digest, Promise<unknown>>();
-  #notes: Map<Digest, TreeTimestamps> | null = null;
+  #notes: Map<Digest, BundleTimestamps> | null = null;
   #saved = '{}';
   #surveyedAt = -Infinity;
   #prunedAt = -Infinity;
   readonly #surveys = new Mutex();
 
-  constructor(parts: MachineTreesOptions, announcer: TreeAnnouncer) {
+  constructor(parts: MachineBundlesOptions, announcer: BundleAnnouncer) {
     const { clock, log } = parts;
     this.#parts = parts;
     this.#announcer = announcer;
@@ -112,12 +112,14 @@ export class TreeJanitor {
   async #findSpare(digests: readonly Digest[]): Promise<Digest[]> {
     const { registry, machine } = this.#parts;
     if (digests.length === 0) return [];
-    const { keepers, trees } = registry.snapshot();
+    const { bundleReplicas, bundles } = registry.snapshot();
     // A keeper needs every tree that has a record. Skipping those here only saves reads of etcd.
-    const others = digests.filter((digest) => !(keepers.includes(machine) && trees.has(digest)));
+    const others = digests.filter(
+      (digest) => !(bundleReplicas.includes(machine) && bundles.has(digest)),
+    );
     const spare: Digest[] = [];
     for (const digest of await this.#unused(others)) {
-      if (isSpareTreeCopy(machine, await registry.standing(digest))) spare.push(digest);
+      if (isSpareBundleCopy(machine, await registry.standing(digest))) spare.push(digest);
     }
     return spare;
   }
@@ -143,7 +145,7 @@ export class TreeJanitor {
     const ended = untilAborted(over.signal);
     const withdraw = async (): Promise<boolean> => {
       const standing = await registry.standing(digest);
-      if (!isSpareTreeCopy(machine, standing) || this.#isClaimed(digest)) return false;
+      if (!isSpareBundleCopy(machine, standing) || this.#isClaimed(digest)) return false;
       if (!(await registry.withdraw(digest, standing)) || this.#isClaimed(digest)) return false;
       // From here on, a new claim cannot stop the removal, and waits until the tree is gone.
       this.#removals.set(digest, ended);
@@ -190,7 +192,7 @@ export class TreeJanitor {
   }
 
   /** Returns the timestamps of each tree in the store, also for the damaged ones. */
-  async #currentNotes(): Promise<Map<Digest, TreeTimestamps>> {
+  async #currentNotes(): Promise<Map<Digest, BundleTimestamps>> {
     const { store, clock, log } = this.#parts;
     const digests = new Set([...(await store.list()), ...(await store.damaged())]);
     if (this.#notes === null) {

@@ -1,36 +1,42 @@
 import { Listeners } from '@muster/core';
 import type { Unsubscribe } from '@muster/core';
 import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files';
-import type { Digest, FileSelection, Manifest, TreeProvider, TreeStore } from '@muster/core/files';
-import { TreeAnnouncer } from './announcer.ts';
-import { TreeJanitor } from './janitor.ts';
-import { TreeReplicator } from './replicator.ts';
-import { TreeDownloader } from './tree-fetch.ts';
+import type {
+  Digest,
+  FileSelection,
+  Manifest,
+  BundleProvider,
+  BundleStore,
+} from '@muster/core/files';
+import { BundleAnnouncer } from './announcer.ts';
+import { BundleJanitor } from './janitor.ts';
+import { BundleReplicator } from './replicator.ts';
+import { BundleDownloader } from './tree-fetch.ts';
 import type { ProgressCallback } from './tree-fetch.ts';
-import type { MachineTreesOptions } from './tree-parts.ts';
+import type { MachineBundlesOptions } from './tree-parts.ts';
 
 /**
  * Manages the trees of one machine: it fetches, announces, checks and removes them. Each of these
  * has a loop of its own, so that a long transfer or a refused write does not hold up the others.
  */
-export class LocalTreeManager implements TreeProvider {
+export class LocalBundleManager implements BundleProvider {
   readonly architecture: string;
   /** The store for the API. It protects an uploaded tree from removal until its record exists. */
-  readonly served: TreeStore;
-  readonly #parts: MachineTreesOptions;
-  readonly #announcer: TreeAnnouncer;
-  readonly #replicator: TreeReplicator;
-  readonly #janitor: TreeJanitor;
+  readonly served: BundleStore;
+  readonly #parts: MachineBundlesOptions;
+  readonly #announcer: BundleAnnouncer;
+  readonly #replicator: BundleReplicator;
+  readonly #janitor: BundleJanitor;
   readonly #transfers = new SharedTransfers((...call) => this.#fetch(...call));
   readonly #changed: Listeners;
 
-  constructor(parts: MachineTreesOptions) {
+  constructor(parts: MachineBundlesOptions) {
     this.architecture = parts.architecture;
     this.#parts = parts;
     this.#changed = new Listeners(parts.log);
-    this.#announcer = new TreeAnnouncer(parts, () => this.#mayBeAvailable());
-    this.#janitor = new TreeJanitor(parts, this.#announcer);
-    this.#replicator = new TreeReplicator(parts, (digest, signal) =>
+    this.#announcer = new BundleAnnouncer(parts, () => this.#mayBeAvailable());
+    this.#janitor = new BundleJanitor(parts, this.#announcer);
+    this.#replicator = new BundleReplicator(parts, (digest, signal) =>
       this.provide(digest, () => undefined, signal),
     );
     this.served = this.#serve(parts.store);
@@ -76,8 +82,8 @@ export class LocalTreeManager implements TreeProvider {
 
   async #fetch(digest: Digest, progress: ProgressCallback, signal: AbortSignal): Promise<Manifest> {
     const { log, observer } = this.#parts;
-    const store: Pick<TreeStore, 'add'> = { add: (...call) => this.#add(...call) };
-    const transfer = new TreeDownloader({ ...this.#parts, store }, digest, progress, signal);
+    const store: Pick<BundleStore, 'add'> = { add: (...call) => this.#add(...call) };
+    const transfer = new BundleDownloader({ ...this.#parts, store }, digest, progress, signal);
     try {
       const manifest = await transfer.run();
       log.info({ tree: digest, bytes: manifest.bytes }, 'fetched a tree');
@@ -91,7 +97,7 @@ export class LocalTreeManager implements TreeProvider {
   /**
    * Adds a tree. On a full disk it frees space, and retries unless the stream was already opened.
    */
-  async #add(...[manifest, open, options]: Parameters<TreeStore['add']>): Promise<void> {
+  async #add(...[manifest, open, options]: Parameters<BundleStore['add']>): Promise<void> {
     const { store, observer } = this.#parts;
     const stream = { isOpen: false };
     const openOnce: typeof open = (missing) => {
@@ -111,7 +117,7 @@ export class LocalTreeManager implements TreeProvider {
     }
   }
 
-  async #upload(...call: Parameters<TreeStore['add']>): Promise<void> {
+  async #upload(...call: Parameters<BundleStore['add']>): Promise<void> {
     try {
       await this.#add(...call);
     } catch (error) {
@@ -129,7 +135,7 @@ export class LocalTreeManager implements TreeProvider {
     }
   }
 
-  #serve(store: TreeStore): TreeStore {
+  #serve(store: BundleStore): BundleStore {
     const janitor = this.#janitor;
     return {
       list: () => store.list(),

@@ -1,24 +1,24 @@
 import { buildSelection } from '@muster/core/files';
 import type { Manifest } from '@muster/core/files';
-import { MemoryTreeStore } from '@muster/files';
-import { day, hour, minute, TreeCluster, treeOf } from '../testing/tree-cluster.ts';
-import type { TreeMachine } from '../testing/tree-cluster.ts';
+import { MemoryBundleStore } from '@muster/files';
+import { day, hour, minute, BundleCluster, bundleOf } from '../testing/tree-cluster.ts';
+import type { BundleMachine } from '../testing/tree-cluster.ts';
 
-const [shop, next] = [treeOf('shop'), treeOf('next')];
+const [shop, next] = [bundleOf('shop'), bundleOf('next')];
 const { signal } = new AbortController();
-let cluster: TreeCluster;
-let k: TreeMachine;
-let w: TreeMachine;
+let cluster: BundleCluster;
+let k: BundleMachine;
+let w: BundleMachine;
 
-const upload = (to: TreeMachine, tree: Manifest): Promise<void> => {
-  const all = buildSelection(tree, () => true);
-  const open = async () => MemoryTreeStore.stream(tree, all);
-  return to.process.trees.served.add(tree, open, { signal });
+const upload = (to: BundleMachine, bundle: Manifest): Promise<void> => {
+  const all = buildSelection(bundle, () => true);
+  const open = async () => MemoryBundleStore.stream(bundle, all);
+  return to.process.bundles.served.add(bundle, open, { signal });
 };
 
 /** Both keepers and the worker have the tree, and have found that out just now. */
 beforeEach(async () => {
-  cluster = new TreeCluster();
+  cluster = new BundleCluster();
   cluster.keep('k', 'l');
   cluster.record(shop);
   [k, , w] = [
@@ -105,7 +105,7 @@ test.each<[string, () => unknown]>([
 });
 
 describe('in the moment of the withdrawal', () => {
-  const once = (machine: TreeMachine, act: () => unknown): void => {
+  const once = (machine: BundleMachine, act: () => unknown): void => {
     machine.beforeCopyWrite = async () => {
       machine.beforeCopyWrite = () => undefined;
       await act();
@@ -170,10 +170,10 @@ describe('a machine that needs the room', () => {
   test('is not full because an upload is too large, but if nothing fits', async () => {
     const refusal = { code: 'files-no-space' };
     k.store.capacity = 2500;
-    await expect(upload(k, treeOf('large'))).rejects.toMatchObject(refusal);
+    await expect(upload(k, bundleOf('large'))).rejects.toMatchObject(refusal);
     expect(k.lacksRoom).toBe(false);
     k.store.capacity = 2000;
-    await expect(upload(k, treeOf('large'))).rejects.toMatchObject(refusal);
+    await expect(upload(k, bundleOf('large'))).rejects.toMatchObject(refusal);
     await cluster.clock.advance(20 * minute);
     expect(k.lacksRoom).toBe(true);
   });

@@ -1,8 +1,8 @@
 import { backoffMs, ReconcileLoop } from '@muster/core';
 import { FilesNoSpaceError } from '@muster/core/files';
-import type { Digest, Tree } from '@muster/core/files';
-import { treeResyncIntervalMs } from './announcer.ts';
-import type { MachineTreesOptions } from './tree-parts.ts';
+import type { Digest, Bundle } from '@muster/core/files';
+import { bundleResyncIntervalMs } from './announcer.ts';
+import type { MachineBundlesOptions } from './tree-parts.ts';
 
 /**
  * Concurrency limits. `unsafe` trees still lack enough copies, and an upload is waiting for them,
@@ -15,18 +15,21 @@ const transfersAtOnce = { safe: 2, unsafe: 4 };
  */
 const roomCheckMs = 10 * 60_000;
 
-type FetchTree = (digest: Digest, signal: AbortSignal) => Promise<unknown>;
+type FetchBundle = (digest: Digest, signal: AbortSignal) => Promise<unknown>;
 
 /**
  * Fetches trees in the background: all trees on a keeper, and on other machines the lost or damaged
  * ones that an installed unit file refers to. It also sets `Machine.lacksRoomForTrees`.
  */
-export class TreeReplicator {
+export class BundleReplicator {
   readonly loop: ReconcileLoop;
-  readonly #parts: MachineTreesOptions;
-  readonly #fetch: FetchTree;
+  readonly #parts: MachineBundlesOptions;
+  readonly #fetch: FetchBundle;
   /** The running transfers, and the failed ones that are waiting for their retry. */
-  readonly #attempts = new Map<Digest, { tree: Tree; isWaiting: boolean; stop: AbortController }>();
+  readonly #attempts = new Map<
+    Digest,
+    { tree: Bundle; isWaiting: boolean; stop: AbortController }
+  >();
   readonly #failures = new Map<Digest, number>();
   #whole = new Set<Digest>();
   #damaged = new Set<Digest>();
@@ -35,14 +38,14 @@ export class TreeReplicator {
   /** When the store was last found full, in ms of the monotonic clock. Null if it has room. */
   #fullAt: number | null = null;
 
-  constructor(parts: MachineTreesOptions, fetch: FetchTree) {
+  constructor(parts: MachineBundlesOptions, fetch: FetchBundle) {
     const { clock, log } = parts;
     this.#parts = parts;
     this.#fetch = fetch;
     this.loop = new ReconcileLoop({
       clock,
       pass: (signal) => this.#pass(signal),
-      resyncMs: treeResyncIntervalMs,
+      resyncMs: bundleResyncIntervalMs,
       maxBackoffMs: 2_000,
       onFailure: (err) => log.debug({ err }, 'cannot tell now which trees to fetch'),
     });
@@ -64,13 +67,13 @@ export class TreeReplicator {
 
   async #pass(signal: AbortSignal): Promise<void> {
     const { registry, inUse } = this.#parts;
-    const { trees, keepers } = registry.snapshot();
-    if (trees.size === 0 && this.#attempts.size === 0 && this.#fullAt === null) return;
+    const { bundles, bundleReplicas } = registry.snapshot();
+    if (bundles.size === 0 && this.#attempts.size === 0 && this.#fullAt === null) return;
     await this.#readStore();
-    const lacking = [...trees.values()].filter(({ digest }) => !this.#whole.has(digest));
+    const lacking = [...bundles.values()].filter(({ digest }) => !this.#whole.has(digest));
     // Only the list of keepers is checked, so a briefly disconnected keeper continues its
     // transfers.
-    const isListed = keepers.includes(this.#parts.machine);
+    const isListed = bundleReplicas.includes(this.#parts.machine);
     if (!isListed && lacking.length > 0) this.#installed ??= new Set(await inUse.installed());
     const wanted = lacking.filter(({ digest }) => isListed || this.#installed?.has(digest));
     const digests = new Set(wanted.map(({ digest }) => digest));
@@ -78,7 +81,7 @@ export class TreeReplicator {
       if (!digests.has(digest)) this.#failures.delete(digest);
     for (const [digest, { tree, isWaiting, stop }] of this.#attempts) {
       // A new upload rewrites the tree's record. The fetch is then retried without its backoff.
-      const isSentAgain = isWaiting && trees.get(digest)?.modRevision !== tree.modRevision;
+      const isSentAgain = isWaiting && bundles.get(digest)?.modRevision !== tree.modRevision;
       const isEnding = !isWaiting && this.#whole.has(digest);
       if ((!digests.has(digest) && !isEnding) || isSentAgain) stop.abort();
     }
@@ -96,23 +99,23 @@ export class TreeReplicator {
     this.#damaged = new Set(damaged);
   }
 
-  #begin(wanted: readonly Tree[]): void {
-    for (const tree of wanted.toSorted((a, b) => b.modRevision - a.modRevision)) {
-      if (this.#attempts.has(tree.digest)) continue;
+  #begin(wanted: readonly Bundle[]): void {
+    for (const bundle of wanted.toSorted((a, b) => b.modRevision - a.modRevision)) {
+      if (this.#attempts.has(bundle.digest)) continue;
       const running = [...this.#attempts.values()].filter(
-        (each) => !each.isWaiting && each.tree.isSafe === tree.isSafe,
+        (each) => !each.isWaiting && each.tree.isSafe === bundle.isSafe,
       );
-      const limit = transfersAtOnce[tree.isSafe ? 'safe' : 'unsafe'];
-      if (running.length < limit) void this.#attempt(tree);
+      const limit = transfersAtOnce[bundle.isSafe ? 'safe' : 'unsafe'];
+      if (running.length < limit) void this.#attempt(bundle);
     }
   }
 
-  async #attempt(tree: Tree): Promise<void> {
+  async #attempt(bundle: Bundle): Promise<void> {
     const { clock, log, registry, machine } = this.#parts;
-    const { digest } = tree;
-    const attempt = { tree, isWaiting: false, stop: new AbortController() };
+    const { digest } = bundle;
+    const attempt = { tree: bundle, isWaiting: false, stop: new AbortController() };
     const { signal } = attempt.stop;
-    const isKeeper = registry.snapshot().keepers.includes(machine);
+    const isBundleReplica = registry.snapshot().bundleReplicas.includes(machine);
     this.#attempts.set(digest, attempt);
     try {
       await this.#fetch(digest, signal);
@@ -121,7 +124,7 @@ export class TreeReplicator {
       this.#failures.set(digest, failures);
       const level = failures === 1 && !signal.aborted ? 'warn' : 'debug';
       log[level]({ err, tree: digest }, 'cannot fetch a tree that this machine should have');
-      if (err instanceof FilesNoSpaceError && isKeeper) this.foundFull();
+      if (err instanceof FilesNoSpaceError && isBundleReplica) this.foundFull();
       await this.#readAgain(digest, failures, signal);
       attempt.isWaiting = true;
       this.loop.kick();
@@ -147,7 +150,7 @@ export class TreeReplicator {
   /**
    * Clears `lacksRoomForTrees` once all missing trees would fit, because a keeper needs them all.
    */
-  async #checkRoom(lacking: readonly Tree[]): Promise<void> {
+  async #checkRoom(lacking: readonly Bundle[]): Promise<void> {
     const { clock, roomBytes, onRoom } = this.#parts;
     const fullAt = this.#fullAt;
     if (fullAt === null) return;

@@ -2,16 +2,16 @@ import { existsSync } from 'node:fs';
 import { readdir, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isJsonObject, StateFile, fallbackOnErrorCodes } from '@muster/host';
-import type { TreeTimestampsByDigest } from './tree-parts.ts';
+import type { BundleTimestampsByDigest } from './tree-parts.ts';
 
-export function treeStoreDirectory(state: string): string {
+export function bundleStoreDirectory(state: string): string {
   return join(state, 'files');
 }
 
 /** Lists the complete trees without opening the store, which would wipe musterd's transfers. */
-export async function listStoredTrees(state: string): Promise<string[]> {
-  const trees = join(treeStoreDirectory(state), 'trees');
-  return (await namesIn(trees)).filter((digest) => existsSync(join(trees, digest, 'manifest')));
+export async function listStoredBundles(state: string): Promise<string[]> {
+  const bundles = join(bundleStoreDirectory(state), 'trees');
+  return (await namesIn(bundles)).filter((digest) => existsSync(join(bundles, digest, 'manifest')));
 }
 
 function namesIn(path: string): Promise<string[]> {
@@ -22,25 +22,25 @@ function namesIn(path: string): Promise<string[]> {
  * Removes the tree store and its timestamps. Neither musterd nor any unit may be running.
  * @param mayHaveOnlyCopies - if true, a store that contains trees is kept
  */
-export async function removeTreeStore(
+export async function removeBundleStore(
   state: string,
   { mayHaveOnlyCopies }: { readonly mayHaveOnlyCopies: boolean },
 ): Promise<'kept' | 'removed'> {
-  const directory = treeStoreDirectory(state);
+  const directory = bundleStoreDirectory(state);
   if (mayHaveOnlyCopies && (await namesIn(join(directory, 'trees'))).length > 0) return 'kept';
   for (const name of await namesIn(directory))
     await rm(join(directory, name), { recursive: true, force: true });
   // The directory may be a mount point, or a link to another disk.
   await rmdir(directory).catch(fallbackOnErrorCodes(['ENOENT', 'EBUSY', 'ENOTDIR'], undefined));
-  await rm(openTreeTimestampsFile(state).path, { force: true });
+  await rm(openBundleTimestampsFile(state).path, { force: true });
   return 'removed';
 }
 
-export function openTreeTimestampsFile(state: string): StateFile<TreeTimestampsByDigest> {
+export function openBundleTimestampsFile(state: string): StateFile<BundleTimestampsByDigest> {
   return new StateFile(join(state, 'files.json'), (value) => (areNotes(value) ? value : null));
 }
 
-function areNotes(value: unknown): value is TreeTimestampsByDigest {
+function areNotes(value: unknown): value is BundleTimestampsByDigest {
   return isJsonObject(value) && Object.values(value).every(isNote);
 }
 

@@ -1,17 +1,19 @@
 import { createHash } from 'node:crypto';
 import { errorCodeOf, linkSignals, MusterError, tryOrNull } from '@muster/core';
 import type { Clock } from '@muster/core';
-import { FilesMismatchError, FilesUnavailableError, treeLimits } from '@muster/core/files';
+import { FilesMismatchError, FilesUnavailableError, bundleLimits } from '@muster/core/files';
 import type {
   Digest,
   Manifest,
   FileSelection,
-  TreeSourceMachine,
-  TreeStore,
+  BundleSourceMachine,
+  BundleStore,
 } from '@muster/core/files';
-import type { MachineTreesOptions, RemoteTreeReader } from './tree-parts.ts';
+import type { MachineBundlesOptions, RemoteBundleReader } from './tree-parts.ts';
 
-type FetchParts = Omit<MachineTreesOptions, 'store'> & { readonly store: Pick<TreeStore, 'add'> };
+type FetchParts = Omit<MachineBundlesOptions, 'store'> & {
+  readonly store: Pick<BundleStore, 'add'>;
+};
 
 export type ProgressCallback = (bytes: number, totalBytes: number) => void;
 
@@ -28,14 +30,14 @@ const busyTimeoutMs = { keeper: 30 * 60_000, other: 2 * 60_000 };
 const pauseMs = { first: 250, max: 5_000 };
 
 /** Downloads one tree, trying the machines that have it until one delivers. */
-export class TreeDownloader {
+export class BundleDownloader {
   readonly #parts: FetchParts;
   readonly #digest: Digest;
   readonly #progress: ProgressCallback;
   readonly #signal: AbortSignal;
   readonly #failed = new Set<string>();
   readonly #slow = new Set<string>();
-  #keepers: readonly TreeSourceMachine[] = [];
+  #bundleReplicas: readonly BundleSourceMachine[] = [];
   #manifest: Manifest | null = null;
 
   constructor(parts: FetchParts, digest: Digest, progress: ProgressCallback, signal: AbortSignal) {
@@ -60,12 +62,12 @@ export class TreeDownloader {
         if (source.hasCopy) seen.add(source.machine);
         const result = await this.#ask(source, usualMinRate);
         if (typeof result === 'object') return result;
-        const isKeeper = this.#keepers.includes(source);
+        const isBundleReplica = this.#bundleReplicas.includes(source);
         if (result === 'busy')
-          waitMs = Math.max(waitMs, busyTimeoutMs[isKeeper ? 'keeper' : 'other']);
+          waitMs = Math.max(waitMs, busyTimeoutMs[isBundleReplica ? 'keeper' : 'other']);
         else if (source.hasCopy) this.#failed.add(source.machine);
       }
-      if (clock.monotonic() - progressAt >= waitMs) return this.#askSlowKeepers();
+      if (clock.monotonic() - progressAt >= waitMs) return this.#askSlowReplicas();
       const spread = 0.5 + Number.parseInt(shuffleKey(machine, round).slice(0, 2), 16) / 512;
       await clock.sleep(Math.min(pauseMs.max, pauseMs.first * (round + 1)) * spread, this.#signal);
       this.#signal.throwIfAborted();
@@ -77,21 +79,26 @@ export class TreeDownloader {
    * with a copy comes before the keepers, which spreads the load. The whole cluster is searched
    * only if no source is busy.
    */
-  async *#sources(round: number, isAnyBusy: () => boolean): AsyncGenerator<TreeSourceMachine> {
+  async *#sources(round: number, isAnyBusy: () => boolean): AsyncGenerator<BundleSourceMachine> {
     const { registry, machine } = this.#parts;
-    const key = (source: TreeSourceMachine): string => shuffleKey(machine, round, source.machine);
-    const order = (sources: readonly TreeSourceMachine[]): TreeSourceMachine[] =>
+    const key = (source: BundleSourceMachine): string => shuffleKey(machine, round, source.machine);
+    const order = (sources: readonly BundleSourceMachine[]): BundleSourceMachine[] =>
       sources
         .filter((source) => !this.#failed.has(source.machine))
         .toSorted((a, b) => (key(a) < key(b) ? -1 : 1));
     try {
-      const keepers = (this.#keepers = await registry.keepers(this.#digest));
-      const withCopy = order(keepers.filter(({ hasCopy }) => hasCopy));
+      const bundleReplicas = (this.#bundleReplicas = await registry.bundleReplicas(this.#digest));
+      const withCopy = order(bundleReplicas.filter(({ hasCopy }) => hasCopy));
       // Keepers without a `copy/` key are asked too: after an upload, that key may be written last.
-      const later = [...(round > 0 ? withCopy : []), ...order(keepers.filter((k) => !k.hasCopy))];
+      const later = [
+        ...(round > 0 ? withCopy : []),
+        ...order(bundleReplicas.filter((k) => !k.hasCopy)),
+      ];
       if (round === 0) yield* withCopy;
       for await (const holders of registry.holders(this.#digest, shuffleKey(machine, round))) {
-        yield* order(holders.filter((each) => !keepers.some((k) => k.machine === each.machine)));
+        yield* order(
+          holders.filter((each) => !bundleReplicas.some((k) => k.machine === each.machine)),
+        );
         yield* later.splice(0);
         if (isAnyBusy()) return;
       }
@@ -101,9 +108,9 @@ export class TreeDownloader {
     }
   }
 
-  async #askSlowKeepers(): Promise<Manifest> {
-    for (const keeper of this.#keepers.filter(({ machine }) => this.#slow.has(machine))) {
-      const result = await this.#ask(keeper, lastResortMinRate);
+  async #askSlowReplicas(): Promise<Manifest> {
+    for (const replica of this.#bundleReplicas.filter(({ machine }) => this.#slow.has(machine))) {
+      const result = await this.#ask(replica, lastResortMinRate);
       if (typeof result === 'object') return result;
     }
     throw new FilesUnavailableError('no machine with it answers');
@@ -111,7 +118,7 @@ export class TreeDownloader {
 
   /** Tries one source. It throws only for local errors, which another source would not fix. */
   async #ask(
-    source: TreeSourceMachine,
+    source: BundleSourceMachine,
     pace: MinTransferRate,
   ): Promise<Manifest | 'busy' | 'failed'> {
     const { store, peers, clock, log, observer } = this.#parts;
@@ -127,7 +134,7 @@ export class TreeDownloader {
       const peer = await peers(machine, apiUrl).catch(blame);
       const manifest = (this.#manifest ??= await this.#readManifest(peer, watch).catch(blame));
       const open = async (selection: FileSelection) => {
-        const chunks = watch.stream(peer.readTree(manifest.digest, selection, signal));
+        const chunks = watch.stream(peer.readBundle(manifest.digest, selection, signal));
         return { selection, chunks: this.#bounded(chunks, manifest, blame) };
       };
       const progress = (bytes: number): void => this.#progress(bytes, manifest.bytes);
@@ -149,15 +156,15 @@ export class TreeDownloader {
     }
   }
 
-  #readManifest(peer: RemoteTreeReader, watch: TransferRateMonitor): Promise<Manifest> {
-    const call = peer.treeManifest(this.#digest, watch.signal);
+  #readManifest(peer: RemoteBundleReader, watch: TransferRateMonitor): Promise<Manifest> {
+    const call = peer.bundleManifest(this.#digest, watch.signal);
     return watch.answer(call, this.#countFiles() * manifestMsPerFile);
   }
 
   #countFiles(): number {
-    const trees = tryOrNull(() => this.#parts.registry.snapshot().trees);
+    const bundles = tryOrNull(() => this.#parts.registry.snapshot().bundles);
     // Until the trees' records have been read from etcd, the largest size is assumed.
-    return trees === null ? treeLimits.entries : (trees.get(this.#digest)?.files ?? 0);
+    return bundles === null ? bundleLimits.entries : (bundles.get(this.#digest)?.files ?? 0);
   }
 
   /**

@@ -1,17 +1,17 @@
 import type { ClockAndLog } from '@muster/core';
 import type {
-  TreeReplicaRegistry,
+  BundleCopyRegistry,
   Digest,
   Manifest,
   FileSelection,
-  TreeStore,
+  BundleStore,
 } from '@muster/core/files';
-import type { TreeMetricsRecorder } from '@muster/telemetry';
+import type { BundleMetricsRecorder } from '@muster/telemetry';
 
 /** Reads trees from another machine. At its limit of streams, calls fail with the code `busy`. */
-export interface RemoteTreeReader {
-  treeManifest(digest: Digest, signal: AbortSignal): Promise<Manifest>;
-  readTree(
+export interface RemoteBundleReader {
+  bundleManifest(digest: Digest, signal: AbortSignal): Promise<Manifest>;
+  readBundle(
     digest: Digest,
     selection: FileSelection,
     signal: AbortSignal,
@@ -19,7 +19,7 @@ export interface RemoteTreeReader {
 }
 
 /** Says which trees this machine needs. Each method throws if it cannot tell. */
-interface TreesInUse {
+interface BundlesInUse {
   /** Returns the trees that an assignment names, in etcd or on the disk, for any architecture. */
   assigned(): Promise<readonly Digest[]>;
   /** Returns the trees that a unit file on this machine refers to. */
@@ -32,30 +32,30 @@ interface TreesInUse {
  * The persisted timestamps of a tree. They are ms since the epoch, because they have to survive a
  * reboot. A wrong clock is harmless: it only shifts work that is safe at any time.
  */
-export interface TreeTimestamps {
+export interface BundleTimestamps {
   /** When the tree was added or last verified. */
   readonly checkedAt: number;
   /** Since when the tree has been unneeded on this machine. Null while it is needed. */
   readonly spareSince: number | null;
 }
 
-export type TreeTimestampsByDigest = Readonly<Record<Digest, TreeTimestamps>>;
+export type BundleTimestampsByDigest = Readonly<Record<Digest, BundleTimestamps>>;
 
 /** The dependencies of `LocalTreeManager` and its loops. */
-export interface MachineTreesOptions extends ClockAndLog {
+export interface MachineBundlesOptions extends ClockAndLog {
   readonly machine: string;
   readonly architecture: string;
-  readonly store: TreeStore & { pathOf(digest: Digest): string };
-  readonly registry: TreeReplicaRegistry;
-  readonly peers: (machine: string, apiUrl: string) => Promise<RemoteTreeReader>;
-  readonly inUse: TreesInUse;
+  readonly store: BundleStore & { pathOf(digest: Digest): string };
+  readonly registry: BundleCopyRegistry;
+  readonly peers: (machine: string, apiUrl: string) => Promise<RemoteBundleReader>;
+  readonly inUse: BundlesInUse;
   readonly notes: {
-    load(): Promise<TreeTimestampsByDigest | null>;
-    save(notes: TreeTimestampsByDigest): Promise<void>;
+    load(): Promise<BundleTimestampsByDigest | null>;
+    save(notes: BundleTimestampsByDigest): Promise<void>;
   };
   /** Returns how many more bytes the store may take. It is negative if the reserve is in use. */
   readonly roomBytes: () => Promise<number>;
   /** Called when `Machine.lacksRoomForTrees` changes. */
   readonly onRoom: (isLacking: boolean) => void;
-  readonly observer?: TreeMetricsRecorder;
+  readonly observer?: BundleMetricsRecorder;
 }

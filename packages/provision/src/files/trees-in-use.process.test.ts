@@ -6,14 +6,23 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Assignment } from '@muster/core';
 import { makeManifest, selectedFiles } from '@muster/core/files';
-import type { TreeStore } from '@muster/core/files';
+import type { BundleStore } from '@muster/core/files';
 import { VirtualClock } from '@muster/core/testing';
-import { openTreeStore, gzipFileStream } from '@muster/files';
+import { openBundleStore, gzipFileStream } from '@muster/files';
 import { MemoryAssignmentStore, MemoryStore, openFakeRegistry } from '@muster/registry';
-import { TreeAnnouncer } from './announcer.ts';
-import { TreeJanitor } from './janitor.ts';
-import { openTreeTimestampsFile, removeTreeStore, treeStoreDirectory } from './store-files.ts';
-import { assignedTrees, installedTrees, mountedTrees, treeDigestsInText } from './trees-in-use.ts';
+import { BundleAnnouncer } from './announcer.ts';
+import { BundleJanitor } from './janitor.ts';
+import {
+  openBundleTimestampsFile,
+  removeBundleStore,
+  bundleStoreDirectory,
+} from './store-files.ts';
+import {
+  assignedBundles,
+  installedBundles,
+  mountedBundles,
+  bundleDigestsInText,
+} from './trees-in-use.ts';
 
 const ignore = (): void => undefined;
 const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
@@ -26,7 +35,7 @@ beforeEach(() => {
 afterEach(() => fs.rmSync(state, { recursive: true }));
 
 /** Adds a folder with one file, and returns its digest. */
-async function add(store: TreeStore, text: string): Promise<string> {
+async function add(store: BundleStore, text: string): Promise<string> {
   const sha256 = createHash('sha256').update(text).digest('hex');
   const file = { type: 'file', path: 'a', size: text.length, sha256, isExecutable: false } as const;
   const manifest = makeManifest([{ type: 'folder', path: '' }, file]);
@@ -43,7 +52,11 @@ async function add(store: TreeStore, text: string): Promise<string> {
 
 test('a tree stays on the disk while a process has it mounted, or a unit file names it', async () => {
   const clock = new VirtualClock();
-  const store = openTreeStore({ directory: treeStoreDirectory(state), reserveBytes: () => 0, log });
+  const store = openBundleStore({
+    directory: bundleStoreDirectory(state),
+    reserveBytes: () => 0,
+    log,
+  });
   const [mounted, named] = [await add(store, state), await add(store, 'named')];
   await add(store, 'spare');
   const [units, destination] = [join(state, 'units'), join(state, 'opt')];
@@ -58,17 +71,17 @@ test('a tree stays on the disk while a process has it mounted, or a unit file na
     registry: registry.copies,
     peers: () => Promise.reject(new Error('there is no other machine')),
     inUse: {
-      assigned: () => assignedTrees(registry.agent, new MemoryAssignmentStore()),
-      installed: () => installedTrees(units),
-      mounted: mountedTrees,
+      assigned: () => assignedBundles(registry.agent, new MemoryAssignmentStore()),
+      installed: () => installedBundles(units),
+      mounted: mountedBundles,
     },
-    notes: openTreeTimestampsFile(state),
+    notes: openBundleTimestampsFile(state),
     roomBytes: async () => 0,
     onRoom: ignore,
     clock,
     log,
   };
-  const janitor = new TreeJanitor(parts, new TreeAnnouncer(parts, ignore));
+  const janitor = new BundleJanitor(parts, new BundleAnnouncer(parts, ignore));
   await clock.advance(120_000);
   // The mount exists only in the namespace of this process, as that of a unit does.
   const unshare = ['--mount', ...(process.getuid?.() === 0 ? [] : ['--map-root-user'])];
@@ -91,39 +104,39 @@ test('a tree stays on the disk while a process has it mounted, or a unit file na
     await closed;
     await janitor.makeRoom();
     expect(await store.list()).toEqual([named]);
-    expect(Object.keys((await openTreeTimestampsFile(state).load()) ?? {})).toEqual([named]);
+    expect(Object.keys((await openBundleTimestampsFile(state).load()) ?? {})).toEqual([named]);
   } finally {
     unit.kill();
     await Promise.all([store.close(), registry.close()]);
   }
-  await removeTreeStore(state, { mayHaveOnlyCopies: false });
-  await removeTreeStore(state, { mayHaveOnlyCopies: false });
+  await removeBundleStore(state, { mayHaveOnlyCopies: false });
+  await removeBundleStore(state, { mayHaveOnlyCopies: false });
   expect(fs.readdirSync(state)).toEqual(['opt', 'units']);
 });
 
 test('a store that may have the only copy of a tree is not removed, but an empty one is', async () => {
-  const directory = treeStoreDirectory(state);
-  const store = openTreeStore({ directory, reserveBytes: () => 0, log });
+  const directory = bundleStoreDirectory(state);
+  const store = openBundleStore({ directory, reserveBytes: () => 0, log });
   try {
     const digest = await add(store, 'last');
-    await removeTreeStore(state, { mayHaveOnlyCopies: true });
+    await removeBundleStore(state, { mayHaveOnlyCopies: true });
     expect(fs.readFileSync(join(store.pathOf(digest), 'a'), 'utf8')).toBe('last');
     await store.remove(digest, async () => true);
   } finally {
     await store.close();
   }
-  await removeTreeStore(state, { mayHaveOnlyCopies: true });
+  await removeBundleStore(state, { mayHaveOnlyCopies: true });
   expect(fs.readdirSync(state)).toEqual([]);
 });
 
 test('a process that has ended is skipped, but one that cannot be read is no answer', async () => {
-  await expect(mountedTrees(state)).rejects.toThrow('shows no processes');
+  await expect(mountedBundles(state)).rejects.toThrow('shows no processes');
   for (const pid of ['1', '2']) fs.mkdirSync(join(state, pid));
   const line = `51 40 8:3 /trees/${one}/tree /opt/shop ro,relatime - ext4 /dev/sda3 rw\n`;
   fs.writeFileSync(join(state, '2/mountinfo'), line);
-  expect(await mountedTrees(state)).toEqual([one]);
+  expect(await mountedBundles(state)).toEqual([one]);
   fs.mkdirSync(join(state, '1/mountinfo'));
-  await expect(mountedTrees(state)).rejects.toMatchObject({ code: 'EISDIR' });
+  await expect(mountedBundles(state)).rejects.toMatchObject({ code: 'EISDIR' });
 });
 
 test('assignments count in etcd and on the disk, and one that cannot be read is no answer', async () => {
@@ -146,15 +159,15 @@ test('assignments count in etcd and on the disk, and one that cannot be read is 
     snapshot: () => ({ revision: 1, assignments: [assignment], settings: null, unreadable }),
     unitFiles: async () => files,
   };
-  expect(await assignedTrees(registry, onDisk)).toEqual([one, two]);
+  expect(await assignedBundles(registry, onDisk)).toEqual([one, two]);
   files.clear();
-  await expect(assignedTrees(registry, onDisk)).rejects.toThrow('the file of a.service');
+  await expect(assignedBundles(registry, onDisk)).rejects.toThrow('the file of a.service');
   unreadable.push('b.service');
-  await expect(assignedTrees(registry, onDisk)).rejects.toThrow('b.service does not parse');
+  await expect(assignedBundles(registry, onDisk)).rejects.toThrow('b.service does not parse');
 });
 
 test('a container uses the trees of its image and its volumes', () => {
   const [a, b] = ['a'.repeat(64), 'b'.repeat(64)];
   const command = `podman run -v /files/trees/${a}/tree:/a localhost/muster-files:${b}-0123`;
-  expect(treeDigestsInText(command)).toEqual([a, b]);
+  expect(bundleDigestsInText(command)).toEqual([a, b]);
 });

@@ -1,12 +1,12 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { AgentRegistry, AssignmentDiskStore } from '@muster/core';
-import { treeImageRepository, treesNamedIn } from '@muster/core/files';
+import { bundleImageRepository, bundlesNamedIn } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import { fallbackOnErrorCodes } from '@muster/host';
 
 /** Returns the trees that the assignments in etcd or in the disk cache name. Throws if unsure. */
-export async function assignedTrees(
+export async function assignedBundles(
   registry: Pick<AgentRegistry, 'snapshot' | 'unitFiles'>,
   onDisk: Pick<AssignmentDiskStore, 'load'>,
 ): Promise<Digest[]> {
@@ -16,21 +16,21 @@ export async function assignedTrees(
   const lost = assignments.find(({ hash }) => !texts.has(hash));
   if (lost !== undefined) throw new Error(`etcd does not have the file of ${lost.unit}`);
   const cached = (await onDisk.load())?.files.values() ?? [];
-  return [...texts.values(), ...cached].flatMap(treesNamedIn);
+  return [...texts.values(), ...cached].flatMap(bundlesNamedIn);
 }
 
-const treeInUse = new RegExp(
-  `(?<=/)[0-9a-f]{64}(?=/tree)|(?<=${treeImageRepository}:)[0-9a-f]{64}`,
+const bundleInUse = new RegExp(
+  `(?<=/)[0-9a-f]{64}(?=/tree)|(?<=${bundleImageRepository}:)[0-9a-f]{64}`,
   'g',
 );
 
 /** Returns the digests of the trees whose store path or container image appears in a text. */
-export function treeDigestsInText(text: string): Digest[] {
-  return [...new Set(text.match(treeInUse))];
+export function bundleDigestsInText(text: string): Digest[] {
+  return [...new Set(text.match(bundleInUse))];
 }
 
 /** Returns the trees that the unit files in `directory` refer to. */
-export async function installedTrees(directory: string): Promise<Digest[]> {
+export async function installedBundles(directory: string): Promise<Digest[]> {
   const noneIfMissing = fallbackOnErrorCodes(['ENOENT'], []);
   const entries = await readdir(directory, { withFileTypes: true }).catch(noneIfMissing);
   const paths = entries.filter((entry) => entry.isFile()).map(({ name }) => join(directory, name));
@@ -43,7 +43,7 @@ export async function installedTrees(directory: string): Promise<Digest[]> {
  * zombie (EINVAL), or belong to another user, who cannot enter this musterd's store (EACCES,
  * EPERM).
  */
-export async function mountedTrees(proc = '/proc'): Promise<Digest[]> {
+export async function mountedBundles(proc = '/proc'): Promise<Digest[]> {
   const found = new Set<Digest>();
   const seen = new Set<string>();
   // List the processes twice, because one may pass its mounts to a child and exit in between.
@@ -62,7 +62,7 @@ async function findIn(paths: readonly string[], expected: readonly string[]): Pr
   const found = new Set<Digest>();
   for (const path of paths) {
     const text = await readFile(path, 'latin1').catch(fallbackOnErrorCodes(expected, ''));
-    for (const digest of treeDigestsInText(text)) found.add(digest);
+    for (const digest of bundleDigestsInText(text)) found.add(digest);
   }
   return [...found];
 }

@@ -28,7 +28,7 @@ machine: { reserve: { disk: "${disk}" } }`);
     const client = createApiClient({ endpoint: `unix:${daemon.socket}` });
     const selection = buildSelection(manifest, () => true);
     const upload = () =>
-      client.putTree(manifest, { selection, chunks: gzipFileStream([file], () => [content]) });
+      client.putBundle(manifest, { selection, chunks: gzipFileStream([file], () => [content]) });
     try {
       reserve('100%');
       await daemon.start();

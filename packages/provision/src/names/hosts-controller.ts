@@ -11,7 +11,7 @@ import type { Registry } from '@muster/registry';
 import type { Metrics } from '@muster/telemetry';
 import { HostsFile } from './hosts-file.ts';
 import { InotifyWatches } from './watches.ts';
-import { podmanRunDirectory, treeRootHostsPath, updateHostsFiles } from './write-names.ts';
+import { podmanRunDirectory, bundleRootHostsPath, updateHostsFiles } from './write-names.ts';
 
 interface HostsControllerOptions extends ClockAndLog {
   /** Returns the path of the hosts file, or null if `machine.hosts` is `off`. */
@@ -159,7 +159,7 @@ export function createHostsFileController(
   const controller = new HostsFileController({
     path: () => running.config.machine.hosts,
     run: podmanRunDirectory(config),
-    rootHosts: treeRootHostsPath(config),
+    rootHosts: bundleRootHostsPath(config),
     lines: () => {
       if (!mayWriteNames())
         throw new StoreUnavailableError('the names of the cluster are not known yet');

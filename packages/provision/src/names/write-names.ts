@@ -61,7 +61,7 @@ export async function removeNamesFromHostsFiles(config: Config): Promise<string 
 }
 
 /** Returns the hosts file for units whose root directory is a tree. The agent creates it. */
-export function treeRootHostsPath({ runtime }: Config): string {
+export function bundleRootHostsPath({ runtime }: Config): string {
   return join(runtime, 'hosts');
 }
 

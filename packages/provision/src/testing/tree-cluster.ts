@@ -3,7 +3,7 @@ import { NotFoundError, StoreUnavailableError } from '@muster/core';
 import { makeManifest } from '@muster/core/files';
 import type { Digest, Manifest, FileSelection } from '@muster/core/files';
 import { VirtualClock } from '@muster/core/testing';
-import { MemoryTreeStore } from '@muster/files';
+import { MemoryBundleStore } from '@muster/files';
 import {
   MemoryIdentityStore,
   MemoryLeaseStore,
@@ -11,15 +11,15 @@ import {
   openRegistryOn,
 } from '@muster/registry';
 import type { Registry, Store } from '@muster/registry';
-import { LocalTreeManager } from '../files/machine-trees.ts';
-import type { TreeTimestampsByDigest, RemoteTreeReader } from '../files/tree-parts.ts';
+import { LocalBundleManager } from '../files/machine-trees.ts';
+import type { BundleTimestampsByDigest, RemoteBundleReader } from '../files/tree-parts.ts';
 
 export const [minute, hour, day] = [60_000, 3600_000, 24 * 3600_000];
 const ignore = (): void => undefined;
 const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 
 /** Returns a tree with a file of each size. Files with the same name and place are equal. */
-export function treeOf(name: string, sizes: readonly number[] = [1000]): Manifest {
+export function bundleOf(name: string, sizes: readonly number[] = [1000]): Manifest {
   const files = sizes.map((size, i) => {
     const sha256 = createHash('sha256').update(`${name} ${i}`).digest('hex');
     return { type: 'file', path: `f${i}`, size, sha256, isExecutable: false } as const;
@@ -28,18 +28,18 @@ export function treeOf(name: string, sizes: readonly number[] = [1000]): Manifes
 }
 
 /** Machines that run `LocalTreeManager` on stores and an etcd in memory. Leases end only on request. */
-export class TreeCluster {
+export class BundleCluster {
   readonly clock = new VirtualClock({ turns: 1 });
   readonly etcd = new MemoryStore();
-  readonly machines = new Map<string, TreeMachine>();
+  readonly machines = new Map<string, BundleMachine>();
   /** Each stream that was sent, as `from>to`, with the files that it was asked for. */
   readonly streams: { route: string; selection: FileSelection }[] = [];
 
   /** @param trees - are on its disk before musterd starts */
-  async add(id: string, ...trees: readonly Manifest[]): Promise<TreeMachine> {
-    const machine = new TreeMachine(this, id);
+  async add(id: string, ...bundles: readonly Manifest[]): Promise<BundleMachine> {
+    const machine = new BundleMachine(this, id);
     this.machines.set(id, machine);
-    for (const tree of trees) machine.store.put(tree);
+    for (const bundle of bundles) machine.store.put(bundle);
     await machine.start();
     return machine;
   }
@@ -76,8 +76,8 @@ export class TreeCluster {
   }
 }
 
-export class TreeMachine {
-  readonly store: MemoryTreeStore;
+export class BundleMachine {
+  readonly store: MemoryBundleStore;
   readonly uses: Record<'assigned' | 'installed' | 'mounted', Digest[] | Error> = {
     assigned: [],
     installed: [],
@@ -90,21 +90,22 @@ export class TreeMachine {
   /** Is called before each transaction that writes a `copy/` key. It may delay or refuse it. */
   beforeCopyWrite: () => Promise<void> | void = ignore;
   transactions = 0;
-  readonly #cluster: TreeCluster;
+  readonly #cluster: BundleCluster;
   readonly #id: string;
   readonly #knownStore = new MemoryIdentityStore();
   readonly #leaseStore = new MemoryLeaseStore();
-  #notes: TreeTimestampsByDigest | null = null;
+  #notes: BundleTimestampsByDigest | null = null;
   #sending = 0;
-  #process: { trees: LocalTreeManager; registry: Registry; stop: AbortController } | null = null;
+  #process: { bundles: LocalBundleManager; registry: Registry; stop: AbortController } | null =
+    null;
 
-  constructor(cluster: TreeCluster, id: string) {
+  constructor(cluster: BundleCluster, id: string) {
     this.#cluster = cluster;
     this.#id = id;
-    this.store = new MemoryTreeStore(cluster.clock);
+    this.store = new MemoryBundleStore(cluster.clock);
   }
 
-  get process(): { trees: LocalTreeManager; registry: Registry } {
+  get process(): { bundles: LocalBundleManager; registry: Registry } {
     if (this.#process === null) throw new Error(`musterd does not run on ${this.#id}`);
     return this.#process;
   }
@@ -114,12 +115,12 @@ export class TreeMachine {
     const id = this.#id;
     const options = { prefix: '/muster', machineId: id, clock, log, knownStore: this.#knownStore };
     const registry = openRegistryOn(this.#connect(), options);
-    const use = (kind: keyof TreeMachine['uses']) => async () => {
+    const use = (kind: keyof BundleMachine['uses']) => async () => {
       const used = this.uses[kind];
       if (!Array.isArray(used)) throw used;
       return used;
     };
-    const trees = new LocalTreeManager({
+    const bundles = new LocalBundleManager({
       machine: id,
       architecture: 'x86-64',
       store: this.store,
@@ -133,8 +134,8 @@ export class TreeMachine {
       log,
     });
     const stop = new AbortController();
-    this.#process = { trees, registry, stop };
-    void trees.run(stop.signal);
+    this.#process = { bundles, registry, stop };
+    void bundles.run(stop.signal);
     const place = { hostname: id, address: null, apiUrl: `http://${id}`, metadata: {} };
     const capacity = { cpus: 1, memoryBytes: 1 };
     const facts = { ...place, id, bootId: 'boot', capacity, version: '1' };
@@ -149,13 +150,13 @@ export class TreeMachine {
     return this.#process?.stop.signal ?? AbortSignal.abort();
   }
 
-  stopTrees(): void {
+  stopBundles(): void {
     this.#process?.stop.abort();
   }
 
   /** Ends musterd as a crash does. Its lease stays. */
   async stop(): Promise<void> {
-    this.stopTrees();
+    this.stopBundles();
     await this.#process?.registry.close();
     this.#process = null;
   }
@@ -163,7 +164,7 @@ export class TreeMachine {
   /** Asks for a tree. `end` becomes `whole`, or the code of the error. */
   provide({ digest }: Manifest, signal = new AbortController().signal) {
     const seen = { end: 'waits', message: '', bytes: 0 };
-    void this.process.trees
+    void this.process.bundles
       .provide(digest, (bytes) => (seen.bytes = bytes), signal)
       .then(
         () => (seen.end = this.store.has(digest) ? 'whole' : 'not there'),
@@ -186,16 +187,16 @@ export class TreeMachine {
     };
   }
 
-  #peerFor(caller: string): RemoteTreeReader {
+  #peerFor(caller: string): RemoteBundleReader {
     return {
-      treeManifest: async (digest, signal) => {
+      bundleManifest: async (digest, signal) => {
         if (this.manner === 'dead') throw new StoreUnavailableError('connection refused');
         if (this.manner === 'hung') await this.#sleep(day, signal);
-        const manifest = await this.process.trees.served.manifest(digest);
+        const manifest = await this.process.bundles.served.manifest(digest);
         if (manifest === null) throw new NotFoundError('no such tree');
         return manifest;
       },
-      readTree: (digest, selection, signal) => this.#send(caller, digest, selection, signal),
+      readBundle: (digest, selection, signal) => this.#send(caller, digest, selection, signal),
     };
   }
 
@@ -208,7 +209,7 @@ export class TreeMachine {
     this.#sending += 1;
     try {
       let files = 0;
-      for await (const chunk of this.process.trees.served.send(digest, selection)) {
+      for await (const chunk of this.process.bundles.served.send(digest, selection)) {
         const ms = (1000 * chunk.length) / this.bytesPerSecond;
         if (ms > 0) await this.#sleep(ms, signal);
         const isSecondHash = chunk[0] !== 0 && (files += 1) === 2;

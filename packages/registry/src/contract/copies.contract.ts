@@ -5,7 +5,7 @@ import { facts, until } from '../testing/fixture.ts';
 import type { StoreFixture } from '../testing/fixture.ts';
 
 const [one, two] = ['1'.repeat(64), '2'.repeat(64)];
-const tree = JSON.stringify({ bytes: 5, files: 1, isSafe: true, downloads: [] });
+const bundle = JSON.stringify({ bytes: 5, files: 1, isSafe: true, downloads: [] });
 const options = () => ({ ttlSeconds: 4, leaseStore: new MemoryLeaseStore() });
 
 /** Tests a machine's records about trees. Every implementation of the store has to pass. */
@@ -30,9 +30,9 @@ export function describeCopiesContract(name: string, make: () => Promise<StoreFi
 
     test('keepers and trees are watched, and a record that does not parse is reported', async () => {
       await keep('a');
-      await fixture.put(`tree/${one}`, tree);
-      await until('the tree', () => b.copies.snapshot().trees.has(one));
-      await until('the keeper', () => b.copies.snapshot().keepers.includes('a'));
+      await fixture.put(`tree/${one}`, bundle);
+      await until('the tree', () => b.copies.snapshot().bundles.has(one));
+      await until('the keeper', () => b.copies.snapshot().bundleReplicas.includes('a'));
       expect(b.copies.snapshot().hasUnreadable).toBe(false);
       await fixture.put('keepers', '{');
       await until('the problem', () => b.copies.snapshot().hasUnreadable);
@@ -59,7 +59,7 @@ export function describeCopiesContract(name: string, make: () => Promise<StoreFi
       await keep('a');
       await a.copies.announce([one]);
       await a.presence.park(60);
-      expect((await b.copies.standing(one)).keepers).toMatchObject([{ isPresent: false }]);
+      expect((await b.copies.standing(one)).bundleReplicas).toMatchObject([{ isPresent: false }]);
       await fixture.expire('a');
       expect(await copies()).toEqual([]);
     });
@@ -79,7 +79,7 @@ export function describeCopiesContract(name: string, make: () => Promise<StoreFi
       await keep('a');
       await Promise.all([a.copies.announce([one]), b.copies.announce([one])]);
       for (const change of [
-        () => fixture.put(`tree/${one}`, tree),
+        () => fixture.put(`tree/${one}`, bundle),
         () => keep('a'),
         () => a.copies.announce([]),
       ]) {
@@ -105,13 +105,13 @@ export function describeCopiesContract(name: string, make: () => Promise<StoreFi
       const steps: string[][] = [];
       for await (const step of b.copies.holders(one, 'm12')) steps.push(step.map((h) => h.machine));
       expect(steps).toEqual([['m12'], ['m49', 'm11']]);
-      expect(await b.copies.keepers(one)).toEqual([
+      expect(await b.copies.bundleReplicas(one)).toEqual([
         { machine: 'a', apiUrl: 'http://a', hasCopy: false },
       ]);
     });
 
     test('a store that was emptied does not say that a record is gone', async () => {
-      await fixture.put(`tree/${one}`, tree);
+      await fixture.put(`tree/${one}`, bundle);
       await fixture.remove('');
       await expect(b.copies.standing(one)).rejects.toMatchObject({ code: 'store-untrusted' });
     });

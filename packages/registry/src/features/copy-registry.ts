@@ -1,15 +1,15 @@
 import { ConflictError, StoreUnavailableError } from '@muster/core';
 import type { Machine, Revision, Unsubscribe } from '@muster/core';
 import type {
-  TreeReplicaRegistry,
+  BundleCopyRegistry,
   Digest,
-  ClusterTreeRecords,
-  TreeSourceMachine,
-  TreeReplicationStatus,
+  ClusterBundleRecords,
+  BundleSourceMachine,
+  BundleReplicationStatus,
 } from '@muster/core/files';
 import type { PresenceHeartbeat } from '../presence/presence.ts';
 import { parseMachine } from '../records/codec.ts';
-import { parseKeepers } from '../records/tree-codec.ts';
+import { parseBundleReplicas } from '../records/tree-codec.ts';
 import { inChunks, singleKeyRange, put, remove, unchanged } from '../store/store.ts';
 import type { Compare, KeyRange, StoredKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
@@ -20,7 +20,7 @@ import { recordOrNull } from '../records/kind.ts';
 interface CopyRegistryOptions extends StoreContext {
   readonly machineId: string;
   readonly presence: Pick<PresenceHeartbeat, 'session' | 'onChange'>;
-  readonly watched: Pick<SharedRecordsView, 'keepers' | 'trees'>;
+  readonly watched: Pick<SharedRecordsView, 'bundleReplicas' | 'bundles'>;
 }
 
 const keysPerTxn = 100;
@@ -30,9 +30,9 @@ const machinesPerStep = 32;
 const recheckMs = 5 * 60_000;
 
 /** Records in etcd which trees this machine has, and finds other machines that have a tree. */
-export class EtcdTreeCopyRegistry implements TreeReplicaRegistry {
+export class EtcdBundleCopyRegistry implements BundleCopyRegistry {
   readonly #options: CopyRegistryOptions;
-  #hasHadTrees = false;
+  #hasHadBundles = false;
   /** Caches which trees etcd lists for this machine. Null if that has to be read again. */
   #announced: { lease: string; digests: string; until: number } | null = null;
 
@@ -40,19 +40,21 @@ export class EtcdTreeCopyRegistry implements TreeReplicaRegistry {
     this.#options = options;
   }
 
-  snapshot(): ClusterTreeRecords {
-    const keepers = this.#options.watched.keepers.snapshot();
-    const trees = this.#options.watched.trees.snapshot();
+  snapshot(): ClusterBundleRecords {
+    const bundleReplicas = this.#options.watched.bundleReplicas.snapshot();
+    const bundles = this.#options.watched.bundles.snapshot();
     return {
-      keepers: [...keepers.records.values()].flatMap(({ machines }) => machines),
-      trees: trees.records,
-      hasUnreadable: keepers.unreadable.length + trees.unreadable.length > 0,
+      bundleReplicas: [...bundleReplicas.records.values()].flatMap(({ machines }) => machines),
+      bundles: bundles.records,
+      hasUnreadable: bundleReplicas.unreadable.length + bundles.unreadable.length > 0,
     };
   }
 
   onChange(listener: () => void): Unsubscribe {
     const { watched, presence } = this.#options;
-    const ends = [watched.keepers, watched.trees, presence].map((each) => each.onChange(listener));
+    const ends = [watched.bundleReplicas, watched.bundles, presence].map((each) =>
+      each.onChange(listener),
+    );
     return () => ends.forEach((end) => end());
   }
 
@@ -60,17 +62,20 @@ export class EtcdTreeCopyRegistry implements TreeReplicaRegistry {
     return this.#options.presence.session() !== null;
   }
 
-  async keepers(digest: Digest): Promise<readonly TreeSourceMachine[]> {
+  async bundleReplicas(digest: Digest): Promise<readonly BundleSourceMachine[]> {
     // This reads etcd directly, as the watch may not be running when the first unit needs files.
     const [stored] = await this.#read([this.#options.keys.keepers]);
-    return this.#sources(recordOrNull(stored && parseKeepers(stored))?.machines ?? [], digest);
+    return this.#sources(
+      recordOrNull(stored && parseBundleReplicas(stored))?.machines ?? [],
+      digest,
+    );
   }
 
-  async *holders(digest: Digest, from: string): AsyncGenerator<readonly TreeSourceMachine[]> {
+  async *holders(digest: Digest, from: string): AsyncGenerator<readonly BundleSourceMachine[]> {
     const { keys } = this.#options;
     const [all, middle] = [keys.range('machine'), keys.machine(from)];
     const machines: string[] = [];
-    const take = async (): Promise<TreeSourceMachine[]> => {
+    const take = async (): Promise<BundleSourceMachine[]> => {
       const sources = await this.#sources(machines.splice(0, machinesPerStep), digest);
       return sources.filter(({ hasCopy }) => hasCopy);
     };
@@ -97,7 +102,7 @@ export class EtcdTreeCopyRegistry implements TreeReplicaRegistry {
     if (known?.lease === lease && known.digests === joined && clock.monotonic() < known.until)
       return;
     this.#announced = null;
-    this.#hasHadTrees ||= digests.length > 0;
+    this.#hasHadBundles ||= digests.length > 0;
     const missing = new Set(digests.map((digest) => keys.copy(machineId, digest)));
     const stale: string[] = [];
     for await (const page of this.#pages(keys.range('copy', machineId))) {
@@ -113,29 +118,29 @@ export class EtcdTreeCopyRegistry implements TreeReplicaRegistry {
       const { succeeded } = await store.txn({ compare: this.#isOwner(lease), success });
       if (!succeeded) throw new StoreUnavailableError('this machine is not registered in etcd now');
     }
-    const until = clock.monotonic() + (this.#hasHadTrees ? recheckMs : Infinity);
+    const until = clock.monotonic() + (this.#hasHadBundles ? recheckMs : Infinity);
     this.#announced = { lease, digests: joined, until };
   }
 
-  async standing(digest: Digest): Promise<TreeReplicationStatus> {
+  async standing(digest: Digest): Promise<BundleReplicationStatus> {
     const { keys } = this.#options;
     const [record, stored] = await this.#read([keys.tree(digest), keys.keepers]);
-    const parsed = stored === undefined ? null : parseKeepers(stored);
+    const parsed = stored === undefined ? null : parseBundleReplicas(stored);
     if (parsed?.type === 'malformed') {
       throw new ConflictError(`the record of the keepers does not parse: ${parsed.problem}`);
     }
-    const keepers = await this.#copies(parsed?.record.machines ?? [], digest);
+    const bundleReplicas = await this.#copies(parsed?.record.machines ?? [], digest);
     return {
       record: record?.modRevision ?? 0,
-      keepersRecord: stored?.modRevision ?? 0,
-      keepers: keepers.map(({ machine, presence, copy }) => {
+      replicasRecord: stored?.modRevision ?? 0,
+      bundleReplicas: bundleReplicas.map(({ machine, presence, copy }) => {
         const isPresent = presence?.awaySince === null && presence.isRetiring !== true;
         return { machine, isPresent, copy };
       }),
     };
   }
 
-  async withdraw(digest: Digest, standing: TreeReplicationStatus): Promise<boolean> {
+  async withdraw(digest: Digest, standing: BundleReplicationStatus): Promise<boolean> {
     const { store, identity, keys, machineId, presence } = this.#options;
     await identity.ensure();
     this.#announced = null;
@@ -143,8 +148,8 @@ export class EtcdTreeCopyRegistry implements TreeReplicaRegistry {
       compare: [
         ...this.#isOwner(presence.session()),
         unchanged(keys.tree(digest), standing.record),
-        unchanged(keys.keepers, standing.keepersRecord),
-        ...standing.keepers
+        unchanged(keys.keepers, standing.replicasRecord),
+        ...standing.bundleReplicas
           .filter(({ machine }) => machine !== machineId)
           .map(({ machine, copy }) => unchanged(keys.copy(machine, digest), copy)),
       ],
@@ -159,7 +164,7 @@ export class EtcdTreeCopyRegistry implements TreeReplicaRegistry {
     return [identity.fence(), { target: 'lease', key: keys.machine(machineId), equals: lease }];
   }
 
-  async #sources(machines: readonly string[], digest: Digest): Promise<TreeSourceMachine[]> {
+  async #sources(machines: readonly string[], digest: Digest): Promise<BundleSourceMachine[]> {
     const others = machines.filter((machine) => machine !== this.#options.machineId);
     return (await this.#copies(others, digest)).flatMap(({ machine, presence, copy }) => {
       const apiUrl = presence?.apiUrl ?? null;

@@ -3,11 +3,11 @@ import { unitWrite } from '../testing/fixture.ts';
 import { PlacedCluster } from '../testing/placed-cluster.ts';
 import { commitWritesInBatches } from '../records/conditional-writes.ts';
 import { get, singleKeyRange, remove } from '../store/store.ts';
-import { EtcdTreeRegistry } from './tree-registry.ts';
+import { EtcdBundleRegistry } from './tree-registry.ts';
 
 const keys = createKeyBuilder('/muster');
 const digest = 'd'.repeat(64);
-const tree = { digest, bytes: 1, files: 1, isSafe: true, downloads: [] };
+const bundle = { digest, bytes: 1, files: 1, isSafe: true, downloads: [] };
 const texts = new Map([['hash', `[X-Files]\nTree=sha256:${digest}:/opt/shop\n`]]);
 
 let cluster: PlacedCluster;
@@ -17,9 +17,9 @@ beforeEach(() => {
 afterEach(() => cluster.close());
 
 test('a text is not stored if its tree is removed between the read and the write', async () => {
-  await cluster.units.trees.note(tree);
+  await cluster.units.bundles.note(bundle);
   const store = cluster.store.connect('test');
-  const registry = new EtcdTreeRegistry({
+  const registry = new EtcdBundleRegistry({
     keys,
     read: async (wanted) => {
       const { gets } = await store.txn({ success: wanted.map((key) => get(singleKeyRange(key))) });
@@ -42,22 +42,25 @@ test('a text is not stored if its tree is removed between the read and the write
 });
 
 test('a tree is marked as safe only if its record has not changed or gone', async () => {
-  const { trees } = cluster.units;
-  const old = await trees.note({ ...tree, isSafe: false });
+  const { bundles } = cluster.units;
+  const old = await bundles.note({ ...bundle, isSafe: false });
   await cluster.store.connect('leader').txn({ success: [remove(keys.tree(digest))] });
-  expect([await trees.markSafe(old), cluster.store.value(keys.tree(digest))]).toEqual([null, null]);
-  const current = await trees.note({ ...tree, isSafe: false });
-  expect([await trees.markSafe(old), await trees.storeTexts(texts)]).toEqual([null, [digest]]);
-  expect(await trees.markSafe(current)).toBe(cluster.store.revision);
-  expect(await trees.storeTexts(texts)).toEqual([]);
+  expect([await bundles.markSafe(old), cluster.store.value(keys.tree(digest))]).toEqual([
+    null,
+    null,
+  ]);
+  const current = await bundles.note({ ...bundle, isSafe: false });
+  expect([await bundles.markSafe(old), await bundles.storeTexts(texts)]).toEqual([null, [digest]]);
+  expect(await bundles.markSafe(current)).toBe(cluster.store.revision);
+  expect(await bundles.storeTexts(texts)).toEqual([]);
 });
 
 test('an upload replaces a record that does not parse, and a later one leaves it safe', async () => {
   cluster.store.put(keys.tree(digest), 'damaged');
-  expect(await cluster.units.trees.storeTexts(texts)).toEqual([digest]);
-  await cluster.units.trees.note(tree);
-  await cluster.units.trees.note({ ...tree, isSafe: false });
-  expect(await cluster.units.trees.storeTexts(texts)).toEqual([]);
+  expect(await cluster.units.bundles.storeTexts(texts)).toEqual([digest]);
+  await cluster.units.bundles.note(bundle);
+  await cluster.units.bundles.note({ ...bundle, isSafe: false });
+  expect(await cluster.units.bundles.storeTexts(texts)).toEqual([]);
 });
 
 test('a unit does not bring back a text that was swept after it was stored ahead', async () => {

@@ -1,11 +1,11 @@
 import { ConflictError } from '@muster/core';
 import type { Revision, UnitWriteResult } from '@muster/core';
-import { treesNamedIn } from '@muster/core/files';
-import type { Digest, Tree, TreeRegistry } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files';
+import type { Digest, Bundle, BundleRegistry } from '@muster/core/files';
 import { etcdTxnLimits, recordWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import type { EtcdKeyBuilder } from '../records/keys.ts';
-import { encodeTree, parseTree } from '../records/tree-codec.ts';
+import { encodeBundle, parseBundle } from '../records/tree-codec.ts';
 import { newNonce } from '../store/nonce.ts';
 import { put } from '../store/store.ts';
 import type { StoredKey } from '../store/store.ts';
@@ -27,39 +27,39 @@ const maxDownloads = 32;
 /** Each conflict means that another writer has succeeded, so this allows 50 concurrent writers. */
 const maxAttempts = 50;
 
-export class EtcdTreeRegistry implements TreeRegistry {
+export class EtcdBundleRegistry implements BundleRegistry {
   readonly #options: Options;
 
   constructor(options: Options) {
     this.#options = options;
   }
 
-  async note(tree: Omit<Tree, 'modRevision'>): Promise<Tree> {
+  async note(bundle: Omit<Bundle, 'modRevision'>): Promise<Bundle> {
     const { keys, read, write } = this.#options;
-    const key = keys.tree(tree.digest);
+    const key = keys.tree(bundle.digest);
     for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
       const stored = (await read([key])).get(key);
-      const before = treeIn(tree.digest, stored);
-      const earlier = before?.downloads.filter((each) => !tree.downloads.includes(each)) ?? [];
-      const downloads = [...new Set([...earlier, ...tree.downloads])].slice(-maxDownloads);
-      const merged = { ...tree, isSafe: tree.isSafe || before?.isSafe === true, downloads };
-      const result = await write(recordWrite(key, stored?.modRevision ?? 0, merged, encodeTree));
+      const before = bundleIn(bundle.digest, stored);
+      const earlier = before?.downloads.filter((each) => !bundle.downloads.includes(each)) ?? [];
+      const downloads = [...new Set([...earlier, ...bundle.downloads])].slice(-maxDownloads);
+      const merged = { ...bundle, isSafe: bundle.isSafe || before?.isSafe === true, downloads };
+      const result = await write(recordWrite(key, stored?.modRevision ?? 0, merged, encodeBundle));
       if (result.type === 'written') return { ...merged, modRevision: result.revision };
     }
     throw contended();
   }
 
-  async markSafe(tree: Tree): Promise<Revision | null> {
+  async markSafe(bundle: Bundle): Promise<Revision | null> {
     const { keys, write } = this.#options;
-    const key = keys.tree(tree.digest);
-    const safe = { ...tree, isSafe: true };
-    const result = await write(recordWrite(key, tree.modRevision, safe, encodeTree));
+    const key = keys.tree(bundle.digest);
+    const safe = { ...bundle, isSafe: true };
+    const result = await write(recordWrite(key, bundle.modRevision, safe, encodeBundle));
     return result.type === 'written' ? result.revision : null;
   }
 
   async storeTexts(files: ReadonlyMap<string, string>): Promise<readonly Digest[]> {
     const texts = [...files].map(([hash, text]) => {
-      return { key: this.#options.keys.file(hash), text, digests: treesNamedIn(text) };
+      return { key: this.#options.keys.file(hash), text, digests: bundlesNamedIn(text) };
     });
     const missing: Digest[] = [];
     for (const group of inTransactions(texts)) missing.push(...(await this.#store(group)));
@@ -69,21 +69,23 @@ export class EtcdTreeRegistry implements TreeRegistry {
   async #store(texts: readonly Text[]): Promise<readonly Digest[]> {
     const { keys, read, write } = this.#options;
     const digests = [...new Set(texts.flatMap((each) => each.digests))];
-    const treeKeys = digests.map((digest) => keys.tree(digest));
+    const bundleKeys = digests.map((digest) => keys.tree(digest));
     for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
-      const found = await read([...texts.map(({ key }) => key), ...treeKeys]);
-      const trees = digests.flatMap((digest) => treeIn(digest, found.get(keys.tree(digest))) ?? []);
-      const safe = new Set(trees.filter(({ isSafe }) => isSafe).map(({ digest }) => digest));
+      const found = await read([...texts.map(({ key }) => key), ...bundleKeys]);
+      const bundles = digests.flatMap(
+        (digest) => bundleIn(digest, found.get(keys.tree(digest))) ?? [],
+      );
+      const safe = new Set(bundles.filter(({ isSafe }) => isSafe).map(({ digest }) => digest));
       if (safe.size < digests.length) return digests.filter((digest) => !safe.has(digest));
       // A stored unit file already protects its trees from removal. Only new files rewrite the tree
       // records, so that the instances of one template do not conflict.
       const fresh = new Set(texts.flatMap((each) => (found.has(each.key) ? [] : each.digests)));
-      const held = trees.filter(({ digest }) => fresh.has(digest));
+      const held = bundles.filter(({ digest }) => fresh.has(digest));
       const nonce = newNonce();
       const { type } = await write({
-        expect: new Map(trees.map((tree) => [keys.tree(tree.digest), tree.modRevision])),
+        expect: new Map(bundles.map((bundle) => [keys.tree(bundle.digest), bundle.modRevision])),
         ops: [
-          ...held.map((tree) => put(keys.tree(tree.digest), encodeTree(tree, nonce))),
+          ...held.map((bundle) => put(keys.tree(bundle.digest), encodeBundle(bundle, nonce))),
           ...texts.map(({ key, text }) => put(key, text)),
         ],
         nonce: held.length === 0 ? null : nonce,
@@ -95,8 +97,8 @@ export class EtcdTreeRegistry implements TreeRegistry {
 }
 
 /** Parses a tree's record. A malformed one counts as missing, so the next upload replaces it. */
-function treeIn(digest: Digest, stored: StoredKey | undefined): Tree | null {
-  return recordOrNull(stored && parseTree(digest, stored));
+function bundleIn(digest: Digest, stored: StoredKey | undefined): Bundle | null {
+  return recordOrNull(stored && parseBundle(digest, stored));
 }
 
 /** Groups unit files so that each group fits into one transaction with the records of its trees. */

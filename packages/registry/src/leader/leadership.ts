@@ -42,7 +42,7 @@ import { encodeRestore, keptCopyReleaseWrite } from '../records/restore-codec.ts
 import { machineLossWrite, unitRecordWrite } from '../records/unit-writes.ts';
 import { encodeRouteHost } from '../records/route-codec.ts';
 import { encodeTimer } from '../records/timer-codec.ts';
-import { encodeKeepers } from '../records/tree-codec.ts';
+import { encodeBundleReplicas } from '../records/tree-codec.ts';
 import { newNonce } from '../store/nonce.ts';
 import { leaseRenewIntervalMs } from '../store/renewal-times.ts';
 import { isPermissionDenied, put, remove } from '../store/store.ts';
@@ -147,8 +147,10 @@ export class EtcdLeadership implements Leadership {
     return this.#one(recordWrite(this.#options.keys.moves, expect, record, encodeRequestedMoves));
   }
 
-  async writeKeepers(machines: readonly string[], expect: Revision): Promise<CommitResult> {
-    return this.#one(recordWrite(this.#options.keys.keepers, expect, { machines }, encodeKeepers));
+  async writeBundleReplicas(machines: readonly string[], expect: Revision): Promise<CommitResult> {
+    return this.#one(
+      recordWrite(this.#options.keys.keepers, expect, { machines }, encodeBundleReplicas),
+    );
   }
 
   async writeNotified(record: AlertState, settings: Revision): Promise<Revision | null> {
@@ -250,9 +252,11 @@ export class EtcdLeadership implements Leadership {
     return this.#remove([...files].map(([id, revision]) => removalWrite(keys.file(id), revision)));
   }
 
-  async removeTrees(trees: ReadonlyMap<Digest, Revision>): Promise<number> {
+  async removeBundles(bundles: ReadonlyMap<Digest, Revision>): Promise<number> {
     const { keys } = this.#options;
-    return this.#remove([...trees].map(([id, revision]) => removalWrite(keys.tree(id), revision)));
+    return this.#remove(
+      [...bundles].map(([id, revision]) => removalWrite(keys.tree(id), revision)),
+    );
   }
 
   async #remove(changes: readonly ConditionalWrite[]): Promise<number> {

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { StoreUnavailableError } from '@muster/core';
 import type { ParseResult } from '@muster/core';
-import { treesNamedIn } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import type { Restore } from '@muster/core/recovery';
 import type { Etcd3, ISnapshotResponse } from 'etcd3';
@@ -93,7 +93,7 @@ export class MemberDataReader {
   }
 
   /** Returns the digests of all trees that have a record. */
-  async trees(): Promise<Digest[]> {
+  async bundles(): Promise<Digest[]> {
     const digests: Digest[] = [];
     for await (const { key } of this.#read(this.#keys.range('tree'), 'keys')) {
       const path = this.#keys.path(key);
@@ -108,11 +108,11 @@ export class MemberDataReader {
    */
   async usersOf(digests: readonly Digest[]): Promise<ReadonlyMap<Digest, ReadonlySet<string>>> {
     const users = new Map<Digest, Set<string>>();
-    const treesByText = new Map<string, Digest[]>();
+    const bundlesByText = new Map<string, Digest[]>();
     for await (const { key, value } of this.#read(this.#keys.range('file'), 'values')) {
       const path = this.#keys.path(key);
-      const named = treesNamedIn(value).filter((digest) => digests.includes(digest));
-      if (path.type === 'file' && named.length > 0) treesByText.set(path.hash, named);
+      const named = bundlesNamedIn(value).filter((digest) => digests.includes(digest));
+      if (path.type === 'file' && named.length > 0) bundlesByText.set(path.hash, named);
       for (const digest of named) users.set(digest, new Set());
     }
     for (const kind of ['unit', 'assignment'] as const) {
@@ -122,7 +122,7 @@ export class MemberDataReader {
         const parsed =
           path.type === 'unit' ? parseUnit(path.unit, stored) : parseAssignment(path, stored);
         if (parsed.type !== 'parsed') continue;
-        for (const digest of treesByText.get(parsed.record.hash) ?? [])
+        for (const digest of bundlesByText.get(parsed.record.hash) ?? [])
           users.get(digest)?.add(path.unit);
       }
     }

@@ -30,7 +30,7 @@ import type { StoredKey } from '../store/store.ts';
 import {
   encodeDesiredState,
   isOnceRecord,
-  isRecordWithTrees,
+  isRecordWithBundles,
   readDesiredState,
   readOnceJobRun,
 } from './run-codec.ts';
@@ -80,9 +80,9 @@ export function encodeUnit(
 ): string {
   const { hash: fileHash, desiredState, restarts, perMachine, rolling, project, origin } = set;
   // Only services can have `Once=` and `Files=`, so any service name will do for parsing them.
-  const { isOnce, trees } = unitFactsOf('job.service', set.file);
+  const { isOnce, bundles } = unitFactsOf('job.service', set.file);
   const hasRouting = unitFactsOf(name, set.file).routing.routingOption !== undefined;
-  const hasTrees = trees.length > 0;
+  const hasTrees = bundles.length > 0;
   return JSON.stringify({
     hash: fileHash,
     desiredState: encodeDesiredState(desiredState, { isOnce, hasTrees, hasRouting }),
@@ -171,7 +171,7 @@ export function parseAssignment(
       ...f.optionalTexts('restartOf'),
       ...f.optionalCounts('stamp'),
       ...(f.isMarked('wasUp') ? { wasUp: true } : {}),
-      ...(isRecordWithTrees(f) ? { hasTrees: true } : {}),
+      ...(isRecordWithBundles(f) ? { hasTrees: true } : {}),
       ...(isOnceRecord(f) ? { run: null, ...f.optionalPart('run', readOnceJobRun) } : {}),
       ...field.readTimestampField(f),
     };

@@ -22,7 +22,7 @@ import {
 import { parseRuns } from './run-codec.ts';
 import { parseUnitState } from './state-codec.ts';
 import { parseTimer } from './timer-codec.ts';
-import { parseTreeCopy, parseKeepers, parseTree } from './tree-codec.ts';
+import { parseBundleCopy, parseBundleReplicas, parseBundle } from './tree-codec.ts';
 import { parseUpdateGroup } from './update-codec.ts';
 
 const hasEvents = true;
@@ -115,9 +115,11 @@ export const recordKinds = {
     changed: 'states',
   }),
   serverTurn: singletonRecordKind('roster/turn', parseServerTurn, { field: 'serverTurn' }),
-  keepers: singletonRecordKind('keepers', parseKeepers, { field: 'keepers' }),
-  tree: namedRecordKind(['tree', 'digest'], parseTree, { field: 'trees' }),
-  copy: twoPartRecordKind(['copy', 'machine', 'digest'], parseTreeCopy, { field: 'treeCopies' }),
+  keepers: singletonRecordKind('keepers', parseBundleReplicas, { field: 'bundleReplicas' }),
+  tree: namedRecordKind(['tree', 'digest'], parseBundle, { field: 'bundles' }),
+  copy: twoPartRecordKind(['copy', 'machine', 'digest'], parseBundleCopy, {
+    field: 'bundleCopies',
+  }),
   route: namedRecordKind(['route', 'host'], parseRouteHost, { field: 'routes' }),
   acme: singletonRecordKind('acme', parseAcmeAccount, { field: 'acme' }),
   notify: singletonRecordKind('notify', parseNotify, { field: 'notify' }),

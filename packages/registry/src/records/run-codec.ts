@@ -42,7 +42,7 @@ export function encodeDesiredState(
   return state + routes + (hasTrees ? filesSuffix : '') + (isOnce ? onceSuffix : '');
 }
 
-export function isRecordWithTrees(f: JsonFields): boolean {
+export function isRecordWithBundles(f: JsonFields): boolean {
   return f.text('desiredState').includes(filesSuffix);
 }
 

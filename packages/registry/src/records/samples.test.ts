@@ -19,7 +19,7 @@ import { encodeAcmeAccount, encodeRouteHost } from './route-codec.ts';
 import { encodeRuns } from './run-codec.ts';
 import { encodeUnitState } from './state-codec.ts';
 import { encodeTimer } from './timer-codec.ts';
-import { encodeKeepers, encodeTree } from './tree-codec.ts';
+import { encodeBundleReplicas, encodeBundle } from './tree-codec.ts';
 import { encodeUpdateGroup } from './update-codec.ts';
 import type { Delete, Put } from '../store/store.ts';
 
@@ -76,8 +76,8 @@ const encoders: {
     return valueOf(write.ops[0]).replace(String(write.nonce), nonce);
   },
   serverTurn: encodeServerTurn,
-  keepers: encodeKeepers,
-  tree: encodeTree,
+  keepers: encodeBundleReplicas,
+  tree: encodeBundle,
   copy: () => '{}',
   route: encodeRouteHost,
   acme: encodeAcmeAccount,

@@ -115,7 +115,7 @@ export class PlacedCluster {
       projects: units.projects,
       credentials: units.credentials,
       notify: units.notify,
-      trees: units.trees,
+      bundles: units.bundles,
       writeHomes: (homes) => units.writeHomes(homes),
     };
   }

@@ -9,13 +9,13 @@ import type {
   RecordCacheSnapshot,
 } from '@muster/core';
 import type { StoredLimits } from '@muster/core/confinement';
-import type { Keepers, Tree } from '@muster/core/files';
+import type { BundleReplicas, Bundle } from '@muster/core/files';
 import type { AcmeAccount, RouteHost } from '@muster/core/routes';
 import { parseMachine } from '../records/codec.ts';
 import { parseAddress, parseCredential, parseHome } from '../records/discovery-codec.ts';
 import { parseLimits } from '../records/project-codec.ts';
 import { parseAcmeAccount, parseRouteHost } from '../records/route-codec.ts';
-import { parseKeepers, parseTree } from '../records/tree-codec.ts';
+import { parseBundleReplicas, parseBundle } from '../records/tree-codec.ts';
 import { singleKeyRange } from '../store/store.ts';
 import type { KeyRange } from '../store/store.ts';
 import type { KeyChange } from './diff.ts';
@@ -38,8 +38,8 @@ export class SharedRecordsView {
   readonly #addresses = new RecordSet<Address>();
   readonly #credentials = new RecordSet<Credential>();
   readonly #homes = new RecordSet<StickyHome>();
-  readonly #keepers = new RecordSet<Keepers>();
-  readonly #trees = new RecordSet<Tree>();
+  readonly #bundleReplicas = new RecordSet<BundleReplicas>();
+  readonly #bundles = new RecordSet<Bundle>();
   readonly #routes = new RecordSet<RouteHost>();
   readonly #acme = new RecordSet<AcmeAccount>();
   readonly #limits = new RecordSet<StoredLimits>();
@@ -50,8 +50,8 @@ export class SharedRecordsView {
   readonly credentials: WatchedRecords<Credential>;
   readonly homes: WatchedRecords<StickyHome>;
   /** Holds at most one record, which lists the keepers. */
-  readonly keepers: WatchedRecords<Keepers>;
-  readonly trees: WatchedRecords<Tree>;
+  readonly bundleReplicas: WatchedRecords<BundleReplicas>;
+  readonly bundles: WatchedRecords<Bundle>;
   readonly routes: WatchedRecords<RouteHost>;
   readonly acme: WatchedRecords<AcmeAccount>;
   readonly #options: WatchContext;
@@ -75,8 +75,8 @@ export class SharedRecordsView {
     this.addresses = common.add(this.#addresses, keys.range('address'));
     this.credentials = common.add(this.#credentials, keys.range('credential'));
     this.homes = common.add(this.#homes, keys.range('home'));
-    this.keepers = common.add(this.#keepers, singleKeyRange(keys.keepers));
-    this.trees = common.add(this.#trees, keys.range('tree'));
+    this.bundleReplicas = common.add(this.#bundleReplicas, singleKeyRange(keys.keepers));
+    this.bundles = common.add(this.#bundles, keys.range('tree'));
     this.routes = entry.add(this.#routes, keys.range('route'));
     this.acme = entry.add(this.#acme, singleKeyRange(keys.acme));
   }
@@ -97,9 +97,9 @@ export class SharedRecordsView {
     } else if (path.type === 'home') {
       problem = this.#homes.put(path.unit, stored && parseHome(path.unit, stored));
     } else if (path.type === 'keepers') {
-      problem = this.#keepers.put('keepers', stored && parseKeepers(stored));
+      problem = this.#bundleReplicas.put('keepers', stored && parseBundleReplicas(stored));
     } else if (path.type === 'tree') {
-      problem = this.#trees.put(path.digest, stored && parseTree(path.digest, stored));
+      problem = this.#bundles.put(path.digest, stored && parseBundle(path.digest, stored));
     } else if (path.type === 'route') {
       problem = this.#routes.put(path.host, stored && parseRouteHost(path.host, stored));
     } else if (path.type === 'acme') {

@@ -6,8 +6,8 @@ import { PlannedCluster } from '../testing/planned-cluster.ts';
 /** @param places - each is a destination, and may end with `:arch=…` */
 function textWith(places: readonly string[], fleet = ''): string {
   const files = places.map((place) => `Files=a:${place}\n`).join('');
-  const trees = places.map((place) => `Tree=sha256:${'a'.repeat(64)}:${place}\n`).join('');
-  return `[Service]\nExecStart=/bin/a\n[X-Fleet]\n${files}${fleet}\n[X-Files]\n${trees}`;
+  const bundles = places.map((place) => `Tree=sha256:${'a'.repeat(64)}:${place}\n`).join('');
+  return `[Service]\nExecStart=/bin/a\n[X-Fleet]\n${files}${fleet}\n[X-Files]\n${bundles}`;
 }
 
 function scene(machines: Readonly<Record<string, Partial<Machine>>>) {

@@ -1,31 +1,31 @@
 import type { Machine } from '@muster/core';
-import type { Keepers } from '@muster/core/files';
+import type { BundleReplicas } from '@muster/core/files';
 import { VirtualClock } from '@muster/core/testing';
 import { PlannedCluster } from '../testing/planned-cluster.ts';
-import { KeeperController } from './keeper-controller.ts';
-import type { KeeperOptions } from './keeper-controller.ts';
+import { BundleReplicaController } from './keeper-controller.ts';
+import type { ReplicaOptions } from './keeper-controller.ts';
 
 const minute = 60_000;
 const say = (): void => undefined;
 
 /** Each machine has a disk of as many bytes as its number says. */
-function scene(numbers: readonly number[], options: KeeperOptions = {}) {
+function scene(numbers: readonly number[], options: ReplicaOptions = {}) {
   const clock = new VirtualClock({ turns: 0 });
   const cluster = new PlannedCluster();
   const etcd = { since: -minute as number | null, writes: 0, isFull: false };
-  let keepers: Keepers | null = null;
-  const updates = new KeeperController({
+  let bundleReplicas: BundleReplicas | null = null;
+  const updates = new BundleReplicaController({
     ...options,
     clock,
     log: { debug: say, info: say, warn: say, error: say },
     machineTtlMs: 8_000,
     contact: { unbrokenSince: () => etcd.since, answeredAt: () => null },
     leadership: {
-      writeKeepers: async (machines, expected) => {
+      writeBundleReplicas: async (machines, expected) => {
         if (etcd.isFull) throw new Error('etcd is full');
-        expect(expected).toBe(keepers?.modRevision ?? 0);
+        expect(expected).toBe(bundleReplicas?.modRevision ?? 0);
         etcd.writes += 1;
-        keepers = { machines, modRevision: etcd.writes };
+        bundleReplicas = { machines, modRevision: etcd.writes };
         return 'committed';
       },
     },
@@ -39,11 +39,11 @@ function scene(numbers: readonly number[], options: KeeperOptions = {}) {
   const after = async (ms = 0): Promise<string> => {
     const end = clock.monotonic() + ms;
     for (;;) {
-      const step = updates.decide({ ...cluster.snapshot(), keepers });
+      const step = updates.decide({ ...cluster.snapshot(), bundleReplicas });
       await updates.write(step);
       const next = step.wakeAt ?? Infinity;
       await clock.advance(Math.min(next, end) - clock.monotonic());
-      if (next > end) return keepers?.machines.join(' ') ?? '';
+      if (next > end) return bundleReplicas?.machines.join(' ') ?? '';
     }
   };
   const lose = (machine: string, marks: object): void => {

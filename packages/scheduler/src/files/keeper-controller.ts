@@ -5,7 +5,7 @@ import { absenceMarginMs } from '../liveness/failure-detector.ts';
 import type { FailureDetectorOptions } from '../liveness/failure-detector.ts';
 import type { FailedMachineTimes } from '../placement/plan.ts';
 
-export interface KeeperOptions {
+export interface ReplicaOptions {
   /**
    * Returns the ids of the servers of muster's own etcd, or null until they have been read. Absent
    * if etcd is external.
@@ -14,12 +14,12 @@ export interface KeeperOptions {
 }
 
 interface Parts
-  extends KeeperOptions, Pick<FailureDetectorOptions, 'contact' | 'clock' | 'machineTtlMs'> {
-  readonly leadership: Pick<Leadership, 'writeKeepers'>;
+  extends ReplicaOptions, Pick<FailureDetectorOptions, 'contact' | 'clock' | 'machineTtlMs'> {
+  readonly leadership: Pick<Leadership, 'writeBundleReplicas'>;
   readonly log: Log;
 }
 
-export interface KeeperListPlan {
+export interface BundleReplicaPlan {
   /** The new list of keepers. Null if the record is unchanged. */
   readonly write: { readonly machines: readonly string[]; readonly expect: Revision } | null;
   /** When to decide again even if no record changes, in boot-clock ms. Null if there is no need. */
@@ -31,7 +31,7 @@ const maxAbsenceMs = 10 * 60_000;
 const retryMs = 1_000;
 
 /** Keeps the record `keepers` up to date, for one term of a leader. */
-export class KeeperController {
+export class BundleReplicaController {
   readonly #parts: Parts;
   #absentSince: FailedMachineTimes = new Map();
   /** The last write. Its retry is delayed, because the snapshot may just not show it yet. */
@@ -41,13 +41,13 @@ export class KeeperController {
     this.#parts = parts;
   }
 
-  decide(snapshot: ClusterSnapshot): KeeperListPlan {
+  decide(snapshot: ClusterSnapshot): BundleReplicaPlan {
     const now = this.#parts.clock.monotonic();
     const servers = this.#parts.servers?.();
     if (servers === null) return { write: null, wakeAt: now + retryMs };
     const { overdue, wakeAt } = this.#timeAbsences(snapshot, now);
-    const machines = chooseKeepers({ snapshot, servers: servers ?? null, overdue });
-    const { machines: stored = [], modRevision: expect = 0 } = snapshot.keepers ?? {};
+    const machines = chooseReplicas({ snapshot, servers: servers ?? null, overdue });
+    const { machines: stored = [], modRevision: expect = 0 } = snapshot.bundleReplicas ?? {};
     if (machines.join() === stored.join()) return { write: null, wakeAt };
     const tried = this.#tried;
     if (tried?.expect === expect && now < tried.until) return { write: null, wakeAt: tried.until };
@@ -55,13 +55,13 @@ export class KeeperController {
   }
 
   /** Never rejects, so that units are placed even if this write fails. */
-  async write({ write }: KeeperListPlan): Promise<void> {
+  async write({ write }: BundleReplicaPlan): Promise<void> {
     if (write === null) return;
     const { leadership, clock, log } = this.#parts;
     const { machines, expect } = write;
     const level = this.#tried?.expect === expect ? 'debug' : 'warn';
     try {
-      if ((await leadership.writeKeepers(machines, expect)) === 'committed')
+      if ((await leadership.writeBundleReplicas(machines, expect)) === 'committed')
         log.info({ machines }, 'these machines keep the files of all units');
     } catch (err) {
       log[level]({ err }, 'cannot store which machines keep files, will try again');
@@ -70,11 +70,11 @@ export class KeeperController {
   }
 
   #timeAbsences(
-    { keepers, machines }: ClusterSnapshot,
+    { bundleReplicas, machines }: ClusterSnapshot,
     now: number,
   ): { readonly overdue: ReadonlySet<string>; readonly wakeAt: number | null } {
     const { contact, machineTtlMs } = this.#parts;
-    const absent = new Set(keepers?.machines.filter((id) => !machines.has(id)));
+    const absent = new Set(bundleReplicas?.machines.filter((id) => !machines.has(id)));
     const matureMs = machineTtlMs + absenceMarginMs;
     this.#absentSince = updateFailedMachineTimes(this.#absentSince, {
       absent,
@@ -98,8 +98,8 @@ export class KeeperController {
 /** The number of keepers with an external etcd. With a managed one, all servers are keepers. */
 const wanted = 3;
 
-interface KeeperInput {
-  readonly snapshot: Pick<ClusterSnapshot, 'keepers' | 'machines' | 'losses'>;
+interface ReplicaInput {
+  readonly snapshot: Pick<ClusterSnapshot, 'bundleReplicas' | 'machines' | 'losses'>;
   /** The ids of the servers of muster's own etcd. Null if etcd is external. */
   readonly servers: readonly string[] | null;
   /** The keepers that have been absent for too long. */
@@ -110,10 +110,10 @@ interface KeeperInput {
  * Returns the sorted ids of the machines that are to hold every tree. Working keepers are never
  * replaced, because a new one has to fetch everything.
  */
-function chooseKeepers(input: KeeperInput): string[] {
+function chooseReplicas(input: ReplicaInput): string[] {
   const { snapshot, servers, overdue } = input;
   const { machines, losses } = snapshot;
-  const current = snapshot.keepers?.machines ?? [];
+  const current = snapshot.bundleReplicas?.machines ?? [];
   const awaited = current.filter(
     (id) =>
       !machines.has(id) &&

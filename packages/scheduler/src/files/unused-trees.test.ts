@@ -1,24 +1,31 @@
-import type { Tree } from '@muster/core/files';
-import { UnusedTreeTracker } from './unused-trees.ts';
+import type { Bundle } from '@muster/core/files';
+import { UnusedBundleTracker } from './unused-trees.ts';
 
 const hour = 3_600_000;
 
 function scene() {
-  const unused = new UnusedTreeTracker();
-  const trees = new Map<string, Tree>();
+  const unused = new UnusedBundleTracker();
+  const bundles = new Map<string, Bundle>();
   const files = new Map<string, string>();
   let revision = 0;
   const write = (letter: string, isSafe = true): void => {
     const digest = letter.repeat(64);
     revision += 1;
-    trees.set(digest, { digest, bytes: 1, files: 1, downloads: [], isSafe, modRevision: revision });
+    bundles.set(digest, {
+      digest,
+      bytes: 1,
+      files: 1,
+      downloads: [],
+      isSafe,
+      modRevision: revision,
+    });
   };
   const name = (letter: string): void => {
     write(letter);
     files.set(letter, `[X-Files]\nTree=sha256:${letter.repeat(64)}:/a\n`);
   };
   const dueAt = (hours: number): string[] =>
-    [...unused.due({ trees, files, revision }, hours * hour)].map(([id, at]) => `${id[0]}@${at}`);
+    [...unused.due({ bundles, files, revision }, hours * hour)].map(([id, at]) => `${id[0]}@${at}`);
   return { files, write, name, dueAt };
 }
 

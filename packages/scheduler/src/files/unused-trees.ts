@@ -1,5 +1,5 @@
 import type { ClusterSnapshot, Revision } from '@muster/core';
-import { treesNamedIn } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 
 const unusedMs = 3_600_000;
@@ -7,7 +7,7 @@ const unusedMs = 3_600_000;
 const maxUploadMs = 24 * 3_600_000;
 
 /** Tracks since when no stored unit file has referred to each tree, for one term of a leader. */
-export class UnusedTreeTracker {
+export class UnusedBundleTracker {
   #unused: ReadonlyMap<Digest, { readonly revision: Revision; readonly since: number }> = new Map();
   /** The revision of the previous snapshot. */
   #seen: Revision = Infinity;
@@ -21,11 +21,11 @@ export class UnusedTreeTracker {
    * @param now - boot-clock ms
    */
   due(
-    { trees, files, revision }: Pick<ClusterSnapshot, 'trees' | 'files' | 'revision'>,
+    { bundles, files, revision }: Pick<ClusterSnapshot, 'bundles' | 'files' | 'revision'>,
     now: number,
   ): Map<Digest, Revision> {
-    const named = new Set(trees.size === 0 ? [] : [...files.values()].flatMap(treesNamedIn));
-    const unnamed = [...trees.values()].filter(({ digest }) => !named.has(digest));
+    const named = new Set(bundles.size === 0 ? [] : [...files.values()].flatMap(bundlesNamedIn));
+    const unnamed = [...bundles.values()].filter(({ digest }) => !named.has(digest));
     if (unnamed.some(({ modRevision }) => modRevision > this.#seen)) this.#uploadedAt = now;
     this.#seen = revision;
     const isUploading = now - this.#uploadedAt < unusedMs;

@@ -1,7 +1,7 @@
 import { compactionRemedy } from '@muster/core';
 import type { Clock, ClusterSnapshot, ClusterView, Leadership, Log, Revision } from '@muster/core';
 import { isRestorePending, keptCopies } from '@muster/core/recovery';
-import { UnusedTreeTracker } from '../files/unused-trees.ts';
+import { UnusedBundleTracker } from '../files/unused-trees.ts';
 
 interface GarbageCollectorOptions {
   readonly view: ClusterView;
@@ -60,7 +60,7 @@ export function unusedUnitFiles(
 export class GarbageCollector {
   readonly #options: GarbageCollectorOptions;
   #unused: ReadonlyMap<string, Unused> = new Map();
-  readonly #trees = new UnusedTreeTracker();
+  readonly #bundles = new UnusedBundleTracker();
   #compacted: Revision = 0;
   /** The revision at each minute, oldest first. `at` is in boot-clock ms. */
   #history: { readonly revision: Revision; readonly at: number }[] = [];
@@ -91,9 +91,9 @@ export class GarbageCollector {
     const now = clock.monotonic();
     this.#unused = unusedUnitFiles(snapshot, this.#unused, now);
     const due = [...this.#unused].filter(([, { since }]) => now - since >= unusedMs);
-    const trees = this.#trees.due(snapshot, now);
-    if (trees.size > 0) {
-      const removed = await leadership.removeTrees(trees);
+    const bundles = this.#bundles.due(snapshot, now);
+    if (bundles.size > 0) {
+      const removed = await leadership.removeBundles(bundles);
       log.info({ removed }, 'removed the records of trees that no unit file names');
     }
     if (due.length === 0) return;

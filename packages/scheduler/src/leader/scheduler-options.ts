@@ -10,10 +10,10 @@ import type {
   ReconcilePassMetrics,
   StoreConnectivity,
 } from '@muster/core';
-import type { KeeperOptions } from '../files/keeper-controller.ts';
+import type { ReplicaOptions } from '../files/keeper-controller.ts';
 import type { SchedulerGauges } from './plan-counts.ts';
 
-export interface SchedulerOptions extends KeeperOptions {
+export interface SchedulerOptions extends ReplicaOptions {
   readonly campaign: LeaderCampaign;
   /** Opens a view of the cluster. The scheduler closes it when its leadership ends. */
   readonly openView: () => Promise<ClusterView>;

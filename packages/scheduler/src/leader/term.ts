@@ -1,8 +1,8 @@
 import { maxParallelMoves, ReconcileLoop } from '@muster/core';
 import type { UnitAddressesWrite, MachineLoss, PlacementChange, Revision } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
-import { KeeperController } from '../files/keeper-controller.ts';
-import type { KeeperListPlan } from '../files/keeper-controller.ts';
+import { BundleReplicaController } from '../files/keeper-controller.ts';
+import type { BundleReplicaPlan } from '../files/keeper-controller.ts';
 import { RouteHostController } from '../routes/route-host-controller.ts';
 import type { RouteHostWrites } from '../routes/route-host-controller.ts';
 import { TimerController } from '../timers/timer-controller.ts';
@@ -64,7 +64,7 @@ interface SchedulerState {
 interface Decisions {
   readonly plan: Plan;
   readonly addresses: readonly UnitAddressesWrite[];
-  readonly keepers: KeeperListPlan;
+  readonly bundleReplicas: BundleReplicaPlan;
   readonly routes: RouteHostWrites;
   readonly timers: TimerRecordWrites;
   readonly surges: SurgeWrites;
@@ -97,7 +97,7 @@ export class LeaderTerm {
   readonly #routes: RouteHostController;
   readonly #timers: TimerController;
   readonly #surges: SurgeController;
-  readonly #keepers: KeeperController;
+  readonly #bundleReplicas: BundleReplicaController;
   readonly #rebalancer = new Rebalancer();
   readonly #launches: LaunchPacer;
   /** The state that the previous plan hands on to the next one. */
@@ -123,7 +123,7 @@ export class LeaderTerm {
     this.#routes = new RouteHostController(context);
     this.#timers = new TimerController(context);
     this.#surges = new SurgeController(context);
-    this.#keepers = new KeeperController(context);
+    this.#bundleReplicas = new BundleReplicaController(context);
     this.#launches = new LaunchPacer(context);
     this.#wakeTimer = new WakeTimer(clock, () => this.#loop.kick(), signal);
     this.#loop = new ReconcileLoop({
@@ -178,7 +178,7 @@ export class LeaderTerm {
     if (signal.aborted) return;
 
     // Keepers come first, because ending a loss removes the record that says why one is replaced.
-    await this.#keepers.write(decided.keepers);
+    await this.#bundleReplicas.write(decided.bundleReplicas);
     await writeBrakeAndLosses(context, brake, decided.endedLosses, revisions.brake);
     await this.#timers.write(decided.timers);
     // The plan depends on the records of rolling changes and moves, so it is dropped without them.
@@ -244,18 +244,18 @@ export class LeaderTerm {
     const plan = this.#plan(report);
     const rebalance = this.#rebalancer.step(model, plan, { now, at: clock.now() });
     const moves = planNextMoves(model, plan, clock.now());
-    const keepers = this.#keepers.decide(snapshot);
+    const bundleReplicas = this.#bundleReplicas.decide(snapshot);
     const addresses = this.#planner.addresses.plan(model, plan, absentSince);
     const routes = this.#routes.decide(snapshot, this.#planner.addresses.routed, addresses);
     const timers = this.#timers.decide(snapshot, this.#planner.openTimers);
     const surges = this.#surges.decide(model, this.#planner.surges, absentSince);
-    const timed = [plan, report, rebalance, keepers, routes, timers, surges];
+    const timed = [plan, report, rebalance, bundleReplicas, routes, timers, surges];
     const deadlines = timed.map((each) => each.wakeAt);
     this.#launches.planned(report, plan);
     return {
       plan: { ...plan, wakeAt: earliestDeadline(deadlines) },
       addresses,
-      keepers,
+      bundleReplicas,
       routes,
       timers,
       surges,

@@ -69,8 +69,8 @@ export function addPlacementChange(plan: PlanState, name: string, wanted: Desire
       wanted.has(next.machine) && wasUp(plan, next) ? { ...next, wasUp: true as const } : next,
     )
     .map((next) => {
-      const { trees } = unitFactsIn(snapshot, name, next.hash);
-      return trees.length === 0 ? next : { ...next, hasTrees: true as const };
+      const { bundles } = unitFactsIn(snapshot, name, next.hash);
+      return bundles.length === 0 ? next : { ...next, hasTrees: true as const };
     });
   const removed = unwanted.filter((stored) => !leaving.includes(stored));
   const withdraw = removed.map((stored) => {

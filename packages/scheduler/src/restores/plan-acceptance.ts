@@ -99,12 +99,12 @@ function caughtUp(
   // A user stopped the unit during the hold. The counter for that is raised after the hold.
   if (wasStoppedDuringHold(snapshot, unit.name)) return stopped(stored);
   if (unit.rolling !== undefined && state?.hash !== unit.hash) return null;
-  const { trees, isOnce } = unitFactsIn(snapshot, unit.name, unit.hash);
+  const { bundles, isOnce } = unitFactsIn(snapshot, unit.name, unit.hash);
   if (isOnce || stored.run !== undefined || !specs.has(unit.name)) return null;
   const turn = { place: stored, stored, hasTurn: true, hasCredentialTurn: true };
   const next = assignmentFor(model, unit, turn);
   if (next.hash !== unit.hash || sameAssignment(stored, next)) return null;
-  return trees.length === 0 ? next : { ...next, hasTrees: true };
+  return bundles.length === 0 ? next : { ...next, hasTrees: true };
 }
 
 /**
@@ -120,7 +120,9 @@ function undone(
   if (stored.hash === hash) return desiredState === 'launched' ? null : stopped(stored);
   const { modRevision: _, createRevision: __, hasTrees: ___, ...rest } = stored;
   const next = { ...rest, hash, desiredState: 'loaded' as const };
-  return unitFactsIn(snapshot, name, hash).trees.length === 0 ? next : { ...next, hasTrees: true };
+  return unitFactsIn(snapshot, name, hash).bundles.length === 0
+    ? next
+    : { ...next, hasTrees: true };
 }
 
 function stopped(stored: Assignment): PlacementChange['assign'][number] | null {

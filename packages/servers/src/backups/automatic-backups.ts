@@ -7,7 +7,7 @@ import type { BackupHealth } from '@muster/core/recovery';
 import type { Config } from '@muster/host';
 import { backupDirectory, listBackups, saveBackup } from './backup-files.ts';
 import type { SavedBackup } from './backup-files.ts';
-import { missingDiskBytes, openSnapshotSource, packBackupWithoutTrees } from './backup-maker.ts';
+import { missingDiskBytes, openSnapshotSource, packBackupWithoutBundles } from './backup-maker.ts';
 import type { BackupDependencies } from './backup-maker.ts';
 
 interface AutomaticBackupOptions extends BackupDependencies {
@@ -103,7 +103,7 @@ export class AutomaticBackups {
         await assertDiskSpace(backupDirectory(state), origin.status.databaseBytes);
         const isEncrypted = recipients.length > 0;
         const encryption = isEncrypted ? await createBackupEncryption(recipients) : null;
-        const plain = packBackupWithoutTrees(this.#parts, origin, signal);
+        const plain = packBackupWithoutBundles(this.#parts, origin, signal);
         const chunks = encryption?.encrypt(plain) ?? plain;
         const name = await saveBackup(state, chunks, savedAt, { isEncrypted });
         this.#last = { name, fingerprint };

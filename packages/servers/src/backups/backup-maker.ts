@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { HttpError } from '@muster/api';
 import type { BackupStreamFactory } from '@muster/api';
 import { backupFormatVersion, verifySnapshotStream, packBackup } from '@muster/backup';
-import type { BackupManifest, MissingTree, TreeToPack } from '@muster/backup';
+import type { BackupManifest, MissingBundle, BundleToPack } from '@muster/backup';
 import { messageOf, StoreUnavailableError, version } from '@muster/core';
 import type { Clock, Log, Revision } from '@muster/core';
-import type { Digest, Manifest, TreeStore } from '@muster/core/files';
+import type { Digest, Manifest, BundleStore } from '@muster/core/files';
 import { diskBytesForBackup } from '@muster/core/recovery';
 import type { EtcdAdmin, EtcdSnapshot, MemberDataReader, MemberStatus } from '@muster/registry';
 
@@ -26,10 +26,10 @@ export interface BackupDependencies {
   readonly log: Log;
 }
 
-export interface BackupTreeSource {
+export interface BackupBundleSource {
   /** Ensures that a tree is on this machine's disk, and fetches it from another machine if not. */
   readonly provide: (digest: Digest, signal: AbortSignal) => Promise<Manifest>;
-  readonly send: TreeStore['send'];
+  readonly send: BundleStore['send'];
 }
 
 /** The member of etcd from which a backup is taken. The caller has to close `data`. */
@@ -83,13 +83,13 @@ export async function openSnapshotSource(parts: BackupDependencies): Promise<Sna
 }
 
 /** Streams a backup without trees. The reader must be fast, as etcd's snapshot stays open. */
-export async function* packBackupWithoutTrees(
+export async function* packBackupWithoutBundles(
   parts: BackupDependencies,
   origin: SnapshotSource,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   const manifest = await manifestOf(parts, origin);
-  yield* packBackup({ manifest, snapshot: await takeSnapshot(origin), trees: [] }, signal);
+  yield* packBackup({ manifest, snapshot: await takeSnapshot(origin), bundles: [] }, signal);
 }
 
 /**
@@ -98,7 +98,7 @@ export async function* packBackupWithoutTrees(
  */
 export function createBackupStreamer(
   parts: BackupDependencies,
-  trees: BackupTreeSource,
+  bundles: BackupBundleSource,
   onFullBackup: (savedAt: number) => Promise<void>,
 ): BackupStreamFactory {
   return async function* (files, signal) {
@@ -115,15 +115,15 @@ export function createBackupStreamer(
       }
       let present: readonly Digest[] = [];
       if (files !== 'none') {
-        const found = await gatherTrees(origin.data, trees, parts.log, signal);
+        const found = await gatherBundles(origin.data, bundles, parts.log, signal);
         if (files === 'all') assertNoneNeeded(found.missing);
         const more = found.missing.length === 0 ? {} : { missingTrees: found.missing };
         manifest = { ...manifest, parts: ['etcd', 'files'], ...more };
         present = found.present;
       }
-      yield* packBackup({ manifest, snapshot, trees: toPack(present, trees, signal) }, signal);
-      const lacksTrees = manifest.missingTrees?.some(({ units }) => units.length > 0) ?? false;
-      if (files !== 'none' && !lacksTrees) await onFullBackup(manifest.savedAt);
+      yield* packBackup({ manifest, snapshot, bundles: toPack(present, bundles, signal) }, signal);
+      const lacksBundles = manifest.missingTrees?.some(({ units }) => units.length > 0) ?? false;
+      if (files !== 'none' && !lacksBundles) await onFullBackup(manifest.savedAt);
     } finally {
       origin.data.close();
       await spool?.close();
@@ -166,15 +166,15 @@ async function openSpool(state: string, bytes: number): Promise<FileHandle | nul
  * Fetches all trees that the snapshot refers to. The record of a tree stays for an hour after its
  * last use, so the records that are read right after the snapshot include all of those trees.
  */
-async function gatherTrees(
+async function gatherBundles(
   data: MemberDataReader,
-  { provide }: BackupTreeSource,
+  { provide }: BackupBundleSource,
   log: Log,
   signal: AbortSignal,
-): Promise<{ present: Digest[]; missing: MissingTree[] }> {
+): Promise<{ present: Digest[]; missing: MissingBundle[] }> {
   const present: Digest[] = [];
   const lost: Digest[] = [];
-  for (const digest of await data.trees()) {
+  for (const digest of await data.bundles()) {
     try {
       await provide(digest, signal);
       present.push(digest);
@@ -189,7 +189,7 @@ async function gatherTrees(
   return { present, missing };
 }
 
-function assertNoneNeeded(missing: readonly MissingTree[]): void {
+function assertNoneNeeded(missing: readonly MissingBundle[]): void {
   const [first, ...more] = new Set(missing.flatMap(({ units }) => units));
   if (first === undefined) return;
   const units = more.length === 0 ? first : `${first} and ${more.length} more`;
@@ -200,9 +200,9 @@ function assertNoneNeeded(missing: readonly MissingTree[]): void {
 /** Yields the trees lazily, so that only one manifest is in memory at a time. */
 async function* toPack(
   digests: readonly Digest[],
-  { provide, send }: BackupTreeSource,
+  { provide, send }: BackupBundleSource,
   signal: AbortSignal,
-): AsyncGenerator<TreeToPack> {
+): AsyncGenerator<BundleToPack> {
   for (const digest of digests) {
     yield { manifest: await provide(digest, signal), send: (selection) => send(digest, selection) };
   }

@@ -4,15 +4,15 @@ import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { checkBackup, restoreTrees, unpackBackup } from '@muster/backup';
+import { checkBackup, restoreBundles, unpackBackup } from '@muster/backup';
 import { FilesUnavailableError } from '@muster/core/files';
 import type { BackupHealth, RestoreHoldState } from '@muster/core/recovery';
 import { openEtcdAdmin } from '@muster/registry';
 import type { EtcdAdmin } from '@muster/registry';
 import { createAuthorities } from '@muster/trust';
 import { add, collect, digestAt, never, noise } from '../../../files/src/testing/test-store.ts';
-import { treeOf, useStores } from '../../../files/src/testing/test-store.ts';
-import type { TestTree } from '../../../files/src/testing/test-store.ts';
+import { bundleOf, useStores } from '../../../files/src/testing/test-store.ts';
+import type { TestBundle } from '../../../files/src/testing/test-store.ts';
 import { encodeRestore } from '../../../registry/src/records/restore-codec.ts';
 import { put, remove } from '../../../registry/src/store/store.ts';
 import { startEtcdCluster } from '../../../registry/src/testing/etcd-cluster.ts';
@@ -22,7 +22,7 @@ import { backupApiOptions } from '../create-backups.ts';
 import { AutomaticBackups } from './automatic-backups.ts';
 import { backupDirectory, listBackups } from './backup-files.ts';
 import { createBackupStreamer } from './backup-maker.ts';
-import type { BackupDependencies, BackupTreeSource } from './backup-maker.ts';
+import type { BackupDependencies, BackupBundleSource } from './backup-maker.ts';
 import { trackFullBackupTime } from './full-backup-time.ts';
 
 const stores = useStores();
@@ -63,26 +63,26 @@ function parts(): BackupDependencies {
 }
 
 /** The store begins empty, and gets the trees that other machines have when it is asked to. */
-function treesFrom(...elsewhere: TestTree[]): BackupTreeSource {
+function bundlesFrom(...elsewhere: TestBundle[]): BackupBundleSource {
   const store = stores.open();
   return {
     provide: async (digest) => {
-      const tree = elsewhere.find((each) => each.digest === digest);
-      if (tree === undefined) throw new FilesUnavailableError('no machine with it answers');
-      await add(store, tree);
-      return tree.manifest;
+      const bundle = elsewhere.find((each) => each.digest === digest);
+      if (bundle === undefined) throw new FilesUnavailableError('no machine with it answers');
+      await add(store, bundle);
+      return bundle.manifest;
     },
     send: (digest, selection) => store.send(digest, selection),
   };
 }
 
-async function save(files: 'all' | 'available' | 'none', trees = treesFrom()) {
-  await writeFile(at('b'), createBackupStreamer(parts(), trees, onFullBackup)(files, never));
+async function save(files: 'all' | 'available' | 'none', bundles = bundlesFrom()) {
+  await writeFile(at('b'), createBackupStreamer(parts(), bundles, onFullBackup)(files, never));
   return checkBackup({ path: at('b'), identities: [] });
 }
 
-const used = treeOf({ 'run*': 'new', data: noise(1, 300_000) });
-const earlier = treeOf({ 'run*': 'old', data: noise(1, 300_000) });
+const used = bundleOf({ 'run*': 'new', data: noise(1, 300_000) });
+const earlier = bundleOf({ 'run*': 'old', data: noise(1, 300_000) });
 
 beforeAll(async () => {
   etcd = await startEtcdCluster(3);
@@ -112,7 +112,7 @@ afterAll(async () => {
 });
 
 test('a backup fills an empty store with the trees of all texts, and ordinary tools read it', async () => {
-  const { manifest } = await save('all', treesFrom(used, earlier));
+  const { manifest } = await save('all', bundlesFrom(used, earlier));
   expect(manifest).toEqual({
     format: 1,
     parts: ['etcd', 'files'],
@@ -122,7 +122,7 @@ test('a backup fills an empty store with the trees of all texts, and ordinary to
     versions: { muster: expect.any(String), etcd: expect.stringMatching(/^3\./) },
   });
   const empty = stores.open('empty');
-  await restoreTrees(
+  await restoreBundles(
     await unpackBackup({ path: at('b'), identities: [], directory: at('u') }),
     empty,
   );
@@ -135,16 +135,16 @@ test('a backup fills an empty store with the trees of all texts, and ordinary to
 });
 
 test('a tree that a unit needs is not left out silently', async () => {
-  await expect(save('all', treesFrom(earlier))).rejects.toMatchObject({
+  await expect(save('all', bundlesFrom(earlier))).rejects.toMatchObject({
     code: 'tree-missing',
     message: expect.stringContaining('cannot get the files of web.service'),
   });
-  const { manifest, trees } = await save('available', treesFrom(earlier));
+  const { manifest, bundles } = await save('available', bundlesFrom(earlier));
   expect(manifest?.missingTrees).toEqual([{ digest: used.digest, units: ['web.service'] }]);
-  expect(trees.map(({ digest }) => digest)).toEqual([earlier.digest]);
-  const withUsed = await save('all', treesFrom(used));
+  expect(bundles.map(({ digest }) => digest)).toEqual([earlier.digest]);
+  const withUsed = await save('all', bundlesFrom(used));
   expect(withUsed.manifest?.missingTrees).toEqual([{ digest: earlier.digest, units: [] }]);
-  expect(await save('none')).toMatchObject({ manifest: { parts: ['etcd'] }, trees: [] });
+  expect(await save('none')).toMatchObject({ manifest: { parts: ['etcd'] }, bundles: [] });
   // Only one of these backups had all that the units need.
   expect(onFullBackup.mock.calls).toEqual([[Date.UTC(2026, 2, 1)]]);
 });
@@ -162,10 +162,10 @@ test('a worker names the servers, and a cluster with its own etcd has no backups
   const cluster = { prefix: '/muster', servers: ['127.0.0.1'], machine: 'w', address: null };
   const accessWith = (own: EtcdConnectionConfig | null) => {
     const membership = { ...cluster, role: 'worker', by: 'join', etcd: own } as const;
-    const trees = { provide: () => Promise.reject(new Error('unused')), served: stores.open() };
+    const bundles = { provide: () => Promise.reject(new Error('unused')), served: stores.open() };
     return backupApiOptions(
       { config: { membership, state: stores.folder() }, clock, log: { ...log, child: () => log } },
-      { admin, registry: { revision: () => 1 }, files: { trees } },
+      { admin, registry: { revision: () => 1 }, files: { bundles } },
       { report: ignore },
     );
   };
@@ -317,7 +317,7 @@ describe('with a database that no buffer takes', () => {
   test('a client that stalls does not hold up etcd, and one that goes leaves nothing', async () => {
     const chunks = createBackupStreamer(
       parts(),
-      treesFrom(),
+      bundlesFrom(),
       onFullBackup,
     )('none', never)[Symbol.asyncIterator]();
     await chunks.next();
@@ -343,8 +343,8 @@ test('another member stands in for this one, also without a majority', async () 
   while ((await admin.maintenance.status(etcd.endpoints[2] ?? '')).leader !== null) {
     await new Promise((resolve) => setTimeout(resolve, 100));
   }
-  const { manifest, trees } = await save('all', treesFrom(used, earlier));
-  expect([manifest?.lacksMajority, trees.length]).toEqual([true, 2]);
+  const { manifest, bundles } = await save('all', bundlesFrom(used, earlier));
+  expect([manifest?.lacksMajority, bundles.length]).toEqual([true, 2]);
   await etcd.kill(2);
   await expect(save('none')).rejects.toThrow('no member of etcd can give a backup');
 }, 120_000);

@@ -1,6 +1,6 @@
 import type { UnpackedBackup } from '@muster/backup';
 import type { MachineInBackup, RestoredRevocations } from '@muster/core/recovery';
-import { listStoredTrees } from '@muster/provision';
+import { listStoredBundles } from '@muster/provision';
 import { LocalEtcd } from '@muster/servers';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
@@ -8,7 +8,7 @@ import {
   backupHeadline,
   formatHostnames,
   formatList,
-  missingTreesWarning,
+  missingBundlesWarning,
   revocationNotes,
 } from './describe.ts';
 import { evaluateRestore, highestSeenRevision } from './evaluate-restore.ts';
@@ -94,9 +94,9 @@ export async function printRestoreSummary(
   for (const line of revocationNotes(saved, found.revocations)) say(line);
   if (found.revocations.reported.length > 0 || !found.revocations.isComplete)
     say('With --revoke NAME, a login or machine gets no access at all.');
-  const stored = await listStoredTrees(config.state);
-  const trees = [...backup.trees.map(({ digest }) => digest), ...stored];
-  for (const line of missingTreesWarning(saved, trees)) say(line);
+  const stored = await listStoredBundles(config.state);
+  const bundles = [...backup.bundles.map(({ digest }) => digest), ...stored];
+  for (const line of missingBundlesWarning(saved, bundles)) say(line);
 }
 
 /** Returns a warning if the backup would replace local data that `recover` could use. */

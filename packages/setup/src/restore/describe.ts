@@ -36,12 +36,12 @@ export function backupHeadline(
 
 /** Returns the lines with which `--dry-run` describes a backup. */
 export function describeBackupContents(saved: BackupClusterInfo, backup: UnpackedBackup): string[] {
-  const { manifest, trees, snapshotBytes } = backup;
+  const { manifest, bundles, snapshotBytes } = backup;
   const valid = saved.holders.filter(({ revoked }) => revoked === undefined);
   const machines = (role: string): string[] =>
     valid.filter((each) => each.role === role).map(({ hostname, name }) => hostname ?? name);
   const people = valid.filter(({ role }) => !isMachineRole(role)).map(({ name }) => name);
-  const bytes = trees.reduce((sum, tree) => sum + tree.bytes, 0);
+  const bytes = bundles.reduce((sum, bundle) => sum + bundle.bytes, 0);
   const size = bytes < 1024 ? pluralize(bytes, 'byte') : formatBytes(bytes);
   const origin = manifest && {
     Saved: `${new Date(manifest.savedAt).toISOString()} by muster ${manifest.versions.muster}, etcd ${manifest.versions.etcd}`,
@@ -54,13 +54,13 @@ export function describeBackupContents(saved: BackupClusterInfo, backup: Unpacke
     Logins: formatList(people),
     Units: saved.counts.units,
     Credentials: saved.counts.credentials,
-    Files: trees.length === 0 ? '' : `${pluralize(trees.length, 'tree')}, ${size}`,
+    Files: bundles.length === 0 ? '' : `${pluralize(bundles.length, 'tree')}, ${size}`,
   };
   return Object.entries(rows).map(([name, value]) => `  ${name}: ${value || 'none'}`);
 }
 
 /** Returns a warning if units need trees that are not in `present`. */
-export function missingTreesWarning(
+export function missingBundlesWarning(
   { trees }: BackupClusterInfo,
   present: readonly string[],
 ): string[] {

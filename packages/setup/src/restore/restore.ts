@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { unpackBackup } from '@muster/backup';
 import type { MachineInBackup, RecoverRequest, RestoreRequest } from '@muster/core/recovery';
 import { readMembership, systemctl } from '@muster/host';
-import { listStoredTrees } from '@muster/provision';
+import { listStoredBundles } from '@muster/provision';
 import { RestoredEtcdEditor } from '@muster/registry';
 import { etcdProgram, etcdService } from '@muster/servers';
 import { etcdUserOf } from '@muster/trust';
@@ -22,7 +22,7 @@ import {
   describeBackupContents,
   describeReturnedMachines,
   formatHostnames,
-  missingTreesWarning,
+  missingBundlesWarning,
   revocationNotes,
 } from './describe.ts';
 import { newKeysWarning } from './new-keys.ts';
@@ -108,10 +108,10 @@ async function fromBackup(
   const now = clock.now();
   const { saved, close } = await stageSnapshot(place, { snapshot, prefix, server, above: 0, now });
   await close();
-  const trees = unpacked.trees.map(({ digest }) => digest);
+  const bundles = unpacked.bundles.map(({ digest }) => digest);
   say(backupHeadline(saved, unpacked, now));
   for (const line of describeBackupContents(saved, unpacked)) say(line);
-  for (const line of missingTreesWarning(saved, trees)) say(line);
+  for (const line of missingBundlesWarning(saved, bundles)) say(line);
   say('The backup is whole. Nothing was changed.');
 }
 
@@ -176,7 +176,9 @@ async function awaitAndReportRestore(setup: Setup): Promise<void> {
   }
   if (saved.restore.hasNewKeys === true) {
     await reportNewKeys(setup, membership);
-    return missingTreesWarning(saved, await listStoredTrees(state)).forEach((line) => say(line));
+    return missingBundlesWarning(saved, await listStoredBundles(state)).forEach((line) =>
+      say(line),
+    );
   }
   const { revocations } = saved.restore;
   const machines = saved.restore.machines.filter(({ id }) => !revocations?.carried.includes(id));
@@ -206,7 +208,7 @@ async function awaitAndReportRestore(setup: Setup): Promise<void> {
       `etcd is closed to ${formatHostnames(tooOld)}, where musterd may be too old to notice a restore. Upgrade muster there, and join with a new token.`,
     );
   }
-  for (const line of missingTreesWarning(saved, await listStoredTrees(state))) say(line);
+  for (const line of missingBundlesWarning(saved, await listStoredBundles(state))) say(line);
   for (const line of revocationNotes(saved, revocations)) say(line);
 }
 

@@ -3,7 +3,7 @@ import type { UnpackedBackup } from '@muster/backup';
 import type { Identity } from '@muster/core';
 import type { MachineInBackup, Restore } from '@muster/core/recovery';
 import { EtcdIdentityFile, writeMembership } from '@muster/host';
-import { treeStoreDirectory, listStoredTrees } from '@muster/provision';
+import { bundleStoreDirectory, listStoredBundles } from '@muster/provision';
 import { lastActedOnRevision } from '@muster/registry';
 import { trustRestoredEtcd, LocalEtcd, RevocationFile } from '@muster/servers';
 import { SetupError } from '../setup/setup.ts';
@@ -171,10 +171,10 @@ async function markReady(
   const cluster = { prefix, servers: [address], etcd: null };
   const own = { role: 'server', machine, address, by: 'init' } as const;
   await writeMembership(stagedStateDirectory(place), { ...own, ...cluster });
-  const stored = new Set(await listStoredTrees(state));
-  const lacking = backup?.trees.filter(({ digest }) => !stored.has(digest)) ?? [];
+  const stored = new Set(await listStoredBundles(state));
+  const lacking = backup?.bundles.filter(({ digest }) => !stored.has(digest)) ?? [];
   // The store of trees may be on another disk than the work directory.
-  const store = treeStoreDirectory(state);
+  const store = bundleStoreDirectory(state);
   const bytes = lacking.reduce((sum, { diskBytes }) => sum + diskBytes, 0);
   await assertDiskSpace(existsSync(store) ? { directory: store } : place, bytes);
   const ownQuota = await new LocalEtcd(state).quotaBytes();
@@ -185,7 +185,7 @@ async function markReady(
     hasNewKeys,
     revoke,
     member: { name: machine, address, peers: [], token: id, quotaBytes, isLarge },
-    unpacked: backup && { trees: backup.trees, treesDirectory: backup.treesDirectory },
+    unpacked: backup && { bundles: backup.bundles, bundlesDirectory: backup.bundlesDirectory },
   } satisfies PendingRestore);
 }
 

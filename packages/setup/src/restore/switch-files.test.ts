@@ -3,13 +3,13 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { unpackBackup } from '@muster/backup';
 import { writeBackup } from '../../../backup/src/testing/write-backup.ts';
-import { treeOf } from '../../../files/src/testing/test-store.ts';
+import { bundleOf } from '../../../files/src/testing/test-store.ts';
 import { loadConfig } from '../../../host/src/config/config.ts';
 import {
   pendingRestorePath,
   restoreInterruptedMessage,
 } from '../../../host/src/config/membership.ts';
-import { listStoredTrees } from '../../../provision/src/files/store-files.ts';
+import { listStoredBundles } from '../../../provision/src/files/store-files.ts';
 import { LocalEtcd } from '../../../servers/src/members/local-etcd.ts';
 import { writeFileAtomically } from '../../../host/src/state-files/atomic-file.ts';
 import { createLog } from '../../../telemetry/src/log.ts';
@@ -23,7 +23,7 @@ jest.setTimeout(60_000);
 const top = mkdtempSync(join(tmpdir(), 'muster-switch-'));
 afterAll(() => rmSync(top, { recursive: true }));
 
-const tree = treeOf({ page: 'hello' });
+const bundle = bundleOf({ page: 'hello' });
 const replaced = ['etcd/data/db', 'tls/key.pem', 'membership.json', 'known-store.json'];
 const untouched = ['assignments.json', 'lease.json', 'backups/one', 'restore/operator.backup'];
 const log = createLog('error', { write: () => undefined });
@@ -43,7 +43,7 @@ async function marked(name: string): Promise<string> {
   fill(state, ['etcd.old/data/db'], 'older');
   fill(stagedStateDirectory({ directory }), replaced, 'new');
   const file = join(top, 'backup');
-  await writeBackup(file, { trees: [tree] });
+  await writeBackup(file, { bundles: [bundle] });
   const unpacked = await unpackBackup({ path: file, identities: [], directory });
   const member = { name: 'm1', address: '10.0.0.1', peers: [], token: 'r1', quotaBytes: 2 ** 33 };
   const mark: PendingRestore = { file, member: { ...member, isLarge: true }, unpacked };
@@ -82,7 +82,7 @@ test('a switch that is killed at any step is completed, and deletes nothing', as
     const aside = replaced.map((name) => name.replace(/\/|$/, '.old$&'));
     expect(textsOf([...aside, ...untouched])).toEqual(['old']);
     expect(textsOf(['etcd.old.1/data/db'])).toEqual(['older']);
-    expect(await listStoredTrees(state)).toEqual([tree.manifest.digest]);
+    expect(await listStoredBundles(state)).toEqual([bundle.manifest.digest]);
     expect(await new LocalEtcd(state).token()).toBe('r1');
     expect(await new LocalEtcd(state).quotaBytes()).toBe(2 ** 33);
     expect(readFileSync(join(state, 'etcd/etcd.env'), 'utf8')).toContain(

@@ -1,10 +1,10 @@
 import { readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { restoreTrees } from '@muster/backup';
+import { restoreBundles } from '@muster/backup';
 import type { UnpackedBackup } from '@muster/backup';
-import { openTreeStore } from '@muster/files';
+import { openBundleStore } from '@muster/files';
 import { isJsonObject, pendingRestorePath, StateFile, syncDirectory } from '@muster/host';
-import { treeStoreDirectory } from '@muster/provision';
+import { bundleStoreDirectory } from '@muster/provision';
 import { LocalEtcd, renameToOld } from '@muster/servers';
 import type { EtcdMemberConfig } from '@muster/servers';
 import type { Setup } from '../setup/setup.ts';
@@ -19,7 +19,7 @@ export interface PendingRestore {
   /** The names of `--revoke`, which the staged data already have as revoked. */
   readonly revoke?: readonly string[];
   readonly member: EtcdMemberConfig;
-  readonly unpacked: Pick<UnpackedBackup, 'trees' | 'treesDirectory'> | null;
+  readonly unpacked: Pick<UnpackedBackup, 'bundles' | 'bundlesDirectory'> | null;
 }
 
 /** Stops, enables and starts musterd and etcd during the switch to the staged files. */
@@ -56,10 +56,10 @@ export async function switchToStagedFiles(
   if (mark.unpacked !== null) {
     // musterd has to be stopped first, because opening its tree store clears unfinished transfers.
     step('storing the files of units');
-    const directory = treeStoreDirectory(state);
-    const store = openTreeStore({ directory, reserveBytes: () => 0, log });
+    const directory = bundleStoreDirectory(state);
+    const store = openBundleStore({ directory, reserveBytes: () => 0, log });
     try {
-      await restoreTrees(mark.unpacked, store);
+      await restoreBundles(mark.unpacked, store);
     } finally {
       await store.close();
     }

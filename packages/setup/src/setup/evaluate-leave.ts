@@ -59,13 +59,17 @@ export function evaluateLeave(
  * Returns those trees of a machine that are in use and that no other keeper has. Copies on other
  * machines do not count, because a worker could claim to have any tree.
  */
-export function treesWithoutOtherCopy(
-  { trees, treeCopies, keepers }: Pick<ClusterSnapshot, 'trees' | 'treeCopies' | 'keepers'>,
+export function bundlesWithoutOtherCopy(
+  {
+    bundles,
+    bundleCopies,
+    bundleReplicas,
+  }: Pick<ClusterSnapshot, 'bundles' | 'bundleCopies' | 'bundleReplicas'>,
   machine: string,
   own: Iterable<Digest>,
 ): Digest[] {
-  const others = (keepers?.machines ?? []).filter((id) => id !== machine);
+  const others = (bundleReplicas?.machines ?? []).filter((id) => id !== machine);
   return [...own].filter(
-    (digest) => trees.has(digest) && !others.some((id) => treeCopies.get(id)?.has(digest)),
+    (digest) => bundles.has(digest) && !others.some((id) => bundleCopies.get(id)?.has(digest)),
   );
 }

@@ -1,27 +1,27 @@
-import type { TreeReplicaRecord } from '@muster/core/files';
+import type { BundleCopyRecord } from '@muster/core/files';
 import { VirtualClock } from '@muster/core/testing';
-import { handOverTrees } from './hand-over-trees.ts';
+import { handOverBundles } from './hand-over-trees.ts';
 
 /** `a` leaves, `b` is the other keeper, and `w` is a worker. Only the tree `t` has a record. */
 function scene(limitMs = Infinity, own = { announced: ['t', 'old'], onDisk: ['old'] }) {
   const clock = new VirtualClock({ turns: 1 });
-  const treeCopies = new Map<string, ReadonlyMap<string, TreeReplicaRecord>>();
+  const bundleCopies = new Map<string, ReadonlyMap<string, BundleCopyRecord>>();
   const machines = new Map<string, { lacksRoomForTrees?: true }>([['b', {}]]);
   const has = (machine: string, digests: readonly string[]): void =>
-    void treeCopies.set(
+    void bundleCopies.set(
       machine,
       new Map(digests.map((digest) => [digest, { machine, digest, modRevision: 1 }])),
     );
-  const tree = { digest: 't', bytes: 1, files: 1, isSafe: true, downloads: [], modRevision: 1 };
-  const keepers = { machines: ['a', 'b'], modRevision: 1 };
+  const bundle = { digest: 't', bytes: 1, files: 1, isSafe: true, downloads: [], modRevision: 1 };
+  const bundleReplicas = { machines: ['a', 'b'], modRevision: 1 };
   const view = {
-    snapshot: () => ({ trees: new Map([['t', tree]]), treeCopies, keepers, machines }),
+    snapshot: () => ({ bundles: new Map([['t', bundle]]), bundleCopies, bundleReplicas, machines }),
   };
   has('a', own.announced);
   has('w', ['t']);
   const seen = { end: 'waits', notes: [] as string[] };
   const note = (text: string): void => void seen.notes.push(text);
-  void handOverTrees({ facts: { id: 'a' }, clock, step: () => undefined, note }, view, {
+  void handOverBundles({ facts: { id: 'a' }, clock, step: () => undefined, note }, view, {
     limitMs,
     onDisk: own.onDisk,
   }).then(

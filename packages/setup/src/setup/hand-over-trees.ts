@@ -1,9 +1,9 @@
 import type { ClusterSnapshot, Machine } from '@muster/core';
-import { treesWithoutOtherCopy } from './evaluate-leave.ts';
+import { bundlesWithoutOtherCopy } from './evaluate-leave.ts';
 import { SetupError } from './setup.ts';
 import type { Setup } from './setup.ts';
 
-type Records = Pick<ClusterSnapshot, 'trees' | 'treeCopies' | 'keepers'> & {
+type Records = Pick<ClusterSnapshot, 'bundles' | 'bundleCopies' | 'bundleReplicas'> & {
   readonly machines: ReadonlyMap<string, Pick<Machine, 'lacksRoomForTrees'>>;
 };
 
@@ -15,7 +15,7 @@ const pollMs = 300;
  * them automatically, as long as this musterd runs.
  * @throws {SetupError} after `limitMs`, or if no keeper is there to take them
  */
-export async function handOverTrees(
+export async function handOverBundles(
   { facts, clock, step, note }: Pick<Setup, 'clock' | 'step' | 'note'> & { facts: { id: string } },
   view: { snapshot(): Records },
   { limitMs, onDisk }: { readonly limitMs: number; readonly onDisk: readonly string[] },
@@ -26,18 +26,18 @@ export async function handOverTrees(
   const seen = new Set(onDisk);
   for (let notes = 1; ; await clock.sleep(pollMs, never)) {
     const snapshot = view.snapshot();
-    for (const digest of snapshot.treeCopies.get(facts.id)?.keys() ?? []) seen.add(digest);
-    const count = treesWithoutOtherCopy(snapshot, facts.id, seen).length;
+    for (const digest of snapshot.bundleCopies.get(facts.id)?.keys() ?? []) seen.add(digest);
+    const count = bundlesWithoutOtherCopy(snapshot, facts.id, seen).length;
     if (count === 0) return;
-    const trees = count === 1 ? '1 tree' : `${count} trees`;
+    const bundles = count === 1 ? '1 tree' : `${count} trees`;
     const waitedMs = clock.monotonic() - began;
     const isNoteDue = waitedMs >= notes * noteEveryMs;
-    const problem = `no other keeper has the files of ${trees}`;
+    const problem = `no other keeper has the files of ${bundles}`;
     // Give the leader until the first progress note to replace a missing keeper.
     if (isNoteDue && !hasTaker(snapshot, facts.id))
       throw new SetupError(`${problem}, and none is present that has room; see musterctl files`);
     if (waitedMs > limitMs) throw new SetupError(problem);
-    const text = `waiting until another keeper has the files of ${trees}`;
+    const text = `waiting until another keeper has the files of ${bundles}`;
     step(text);
     if (!isNoteDue) continue;
     note(text);
@@ -45,8 +45,8 @@ export async function handOverTrees(
   }
 }
 
-function hasTaker({ keepers, machines }: Records, leaving: string): boolean {
-  return (keepers?.machines ?? []).some(
+function hasTaker({ bundleReplicas, machines }: Records, leaving: string): boolean {
+  return (bundleReplicas?.machines ?? []).some(
     (id) => id !== leaving && machines.has(id) && machines.get(id)?.lacksRoomForTrees !== true,
   );
 }

@@ -8,9 +8,9 @@ import { isOwnAddress, readApiTls, tlsPaths, serviceUrl, writeMembership } from 
 import type { Membership } from '@muster/host';
 import {
   removeNamesFromHostsFiles,
-  removeTreeStore,
-  treeStoreDirectory,
-  listStoredTrees,
+  removeBundleStore,
+  bundleStoreDirectory,
+  listStoredBundles,
 } from '@muster/provision';
 import type { EtcdAdmin, Roster } from '@muster/registry';
 import { isPermissionDenied } from '@muster/registry';
@@ -27,7 +27,7 @@ import { connectToEtcd } from './connection.ts';
 import type { EtcdConnection } from './connection.ts';
 import { drainSelf } from './drain-self.ts';
 import { findDuplicateMachine, ownEtcdAddress, hasDuplicateIdMarker } from './find-duplicate.ts';
-import { handOverTrees } from './hand-over-trees.ts';
+import { handOverBundles } from './hand-over-trees.ts';
 import { evaluateLeave } from './evaluate-leave.ts';
 import type { LeaveVerdict } from './evaluate-leave.ts';
 import {
@@ -69,7 +69,7 @@ export async function leave(setup: Setup, request: LeaveRequest): Promise<void> 
   if (problem !== null) setup.note(`warning: ${problem}; remove the lines with names in .muster`);
   // Only an unforced leave from a surviving cluster has verified that a keeper has the trees.
   const mayHaveOnlyCopies = isForced || leaving !== 'released';
-  const store = await removeTreeStore(config.state, { mayHaveOnlyCopies });
+  const store = await removeBundleStore(config.state, { mayHaveOnlyCopies });
   step('removing the certificates');
   const backups = await deleteOrArchiveBackups(config.state, { mayBeLast: leaving !== 'released' });
   if (leaving === 'released' && (await etcd.token()) !== null)
@@ -91,7 +91,7 @@ export async function leave(setup: Setup, request: LeaveRequest): Promise<void> 
     say(`${backups} has a cluster's backups and keys. Remove it when you no longer need it.`);
   }
   if (store === 'kept') {
-    const directory = treeStoreDirectory(config.state);
+    const directory = bundleStoreDirectory(config.state);
     say(
       `${directory} may have the only copy of units' files. Remove it when you no longer need it.`,
     );
@@ -149,9 +149,9 @@ async function signOff(
         if (!isForced) throw withForceHint(error);
         note(`warning: ${messageOf(error)}; the units here are stopped`);
       });
-      const reads = [connection.registry.units.cluster(), listStoredTrees(config.state)] as const;
+      const reads = [connection.registry.units.cluster(), listStoredBundles(config.state)] as const;
       const handed = Promise.all(reads).then(([view, onDisk]) =>
-        handOverTrees(setup, view, { limitMs, onDisk }),
+        handOverBundles(setup, view, { limitMs, onDisk }),
       );
       await handed.catch((error: unknown) => {
         if (!isForced) throw withForceHint(error);

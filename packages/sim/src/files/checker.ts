@@ -1,8 +1,8 @@
 import type { Digest } from '@muster/core/files';
-import { treeDigestsInText } from '@muster/provision';
+import { bundleDigestsInText } from '@muster/provision';
 import type { KeyEvent } from '@muster/registry';
 import type { Disk } from './disk.ts';
-import { shown, treesOf } from './releases.ts';
+import { shown, bundlesOf } from './releases.ts';
 import type { FilesScene } from './scene.ts';
 import { hourMs } from './skipping-clock.ts';
 
@@ -18,7 +18,7 @@ interface Run {
 }
 
 /** Checks T1, T3, T4 and T5 at the moment at which each could be broken. */
-export class TreeChecker {
+export class BundleChecker {
   readonly #scene: FilesScene;
   /** By `machine/unit`. */
   readonly #runs = new Map<string, Run>();
@@ -29,7 +29,7 @@ export class TreeChecker {
   readonly #wipedAt = new Map<string, number>();
   /** `machine/unit` → when the agent last asked for a job */
   readonly #askedAt = new Map<string, number>();
-  #keepersAt = 0;
+  #replicasAt = 0;
 
   constructor(scene: FilesScene) {
     this.#scene = scene;
@@ -44,13 +44,13 @@ export class TreeChecker {
     const keys = events.map((event) => records.apply(event));
     for (const key of keys) {
       const [kind = '', first = '', unit = ''] = key.split('/');
-      if (kind === 'keepers') this.#keepersAt = clock.monotonic();
+      if (kind === 'keepers') this.#replicasAt = clock.monotonic();
       if (kind === 'unit' && !records.isLaunched(first)) this.#mayEnd(first, null);
       if (kind === 'assignment') {
         const { text, isToRun } = records.order(first, unit);
         if (isToRun) this.#runs.get(`${first}/${unit}`)?.texts.add(text);
         const role = records.fields(key).role ?? 'withdrawn';
-        say('store', `${first}/${unit} ${role} ${treesOf(text).map(shown).join(' ')}`);
+        say('store', `${first}/${unit} ${role} ${bundlesOf(text).map(shown).join(' ')}`);
       }
       if (kind === 'tree' || kind === 'copy') {
         const what = kind === 'tree' ? `record of ${shown(first)}` : `${first} ${shown(unit)}`;
@@ -80,8 +80,8 @@ export class TreeChecker {
     const mayEnd = isDestroyed || (isElsewhere && !isGlobal(text));
     this.#runs.set(`${disk.id}/${unit}`, { texts: new Set([next]), mayEnd });
     if (!isGlobal(text)) this.#mayEnd(unit, disk);
-    const bound = treeDigestsInText(text);
-    const lacking = treesOf(text).find(
+    const bound = bundleDigestsInText(text);
+    const lacking = bundlesOf(text).find(
       (each) => !bound.includes(each) || !this.#has(disk, unit, each),
     );
     if (lacking !== undefined)
@@ -96,9 +96,10 @@ export class TreeChecker {
     const run = this.#runs.get(`${disk.id}/${unit}`);
     if (text === null || run === undefined || run.mayEnd) return;
     count('stops for another release');
-    const others = [...run.texts].map(treesOf).filter((trees) => trees.length > 0);
-    const isReady = (trees: readonly Digest[]): boolean =>
-      trees.join() !== treesOf(text).join() && trees.every((each) => this.#has(disk, unit, each));
+    const others = [...run.texts].map(bundlesOf).filter((bundles) => bundles.length > 0);
+    const isReady = (bundles: readonly Digest[]): boolean =>
+      bundles.join() !== bundlesOf(text).join() &&
+      bundles.every((each) => this.#has(disk, unit, each));
     if (others.some(isReady)) return;
     const seen = `${disk.id} stops ${unit}, which runs nowhere else, and lacks the files of its next release`;
     report('T4', [disk.id, unit], seen);
@@ -115,7 +116,7 @@ export class TreeChecker {
     const noted = cached?.assignments.find((each) => each.unit === unit);
     const { incarnation } = this.#scene.records.fields(`assignment/${id}/${unit}`);
     if (noted === undefined || noted.incarnation === incarnation) return false;
-    return treesOf(cached?.files.get(noted.hash) ?? '').join() === treesOf(text).join();
+    return bundlesOf(cached?.files.get(noted.hash) ?? '').join() === bundlesOf(text).join();
   }
 
   #mayEnd(unit: string, except: Disk | null): void {
@@ -128,7 +129,7 @@ export class TreeChecker {
   #checkRecords(keys: readonly string[]): void {
     const { records, days, report, count } = this.#scene;
     for (const digest of this.#named) this.#namedAt.set(digest, days.monotonic());
-    this.#named = records.namedTrees();
+    this.#named = records.namedBundles();
     for (const digest of this.#named) {
       if (records.fields(`tree/${digest}`).isSafe === true) continue;
       report('T5', [shown(digest)], `a stored text names ${shown(digest)}`);
@@ -144,18 +145,19 @@ export class TreeChecker {
   #needOf(disk: Disk, digest: Digest): string | null {
     const { records, disks, clock } = this.#scene;
     const names = (texts: Iterable<string>): boolean =>
-      [...texts].flatMap(treesOf).includes(digest);
+      [...texts].flatMap(bundlesOf).includes(digest);
     if (disk.mounted().includes(digest)) return 'a process has it mounted';
     if (names(disk.machine.systemd.texts.values())) return 'a unit file points to it';
     if (names(disk.cached?.files.values() ?? [])) return 'a boot without etcd needs it';
     if (!this.#named.has(digest)) return null;
-    const { keepers } = records;
-    if (keepers.includes(disk.id) && clock.monotonic() - this.#keepersAt >= noticeMs)
+    const { bundleReplicas } = records;
+    if (bundleReplicas.includes(disk.id) && clock.monotonic() - this.#replicasAt >= noticeMs)
       return 'it is a keeper, and a text names the tree';
     if (disks.some((each) => each !== disk && each.store.has(digest))) return null;
     // No machine can know that the stores of all keepers were emptied a moment ago.
     const isClaimed =
-      keepers.length > 0 && keepers.every((id) => records.has(`copy/${id}/${digest}`));
+      bundleReplicas.length > 0 &&
+      bundleReplicas.every((id) => records.has(`copy/${id}/${digest}`));
     return isClaimed ? null : 'it has the last copy, and a text names the tree';
   }
 }

@@ -1,11 +1,11 @@
 import {
   applyProject,
   destroyUnits,
-  storeAndReplicateTree,
-  rankKeepersForUpload,
+  storeAndReplicateBundle,
+  rankReplicasForUpload,
 } from '@muster/api';
 import type { Manifest } from '@muster/core/files';
-import { MemoryTreeStore } from '@muster/files';
+import { MemoryBundleStore } from '@muster/files';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import type { Registry } from '@muster/registry';
 import { createExplainer } from '@muster/scheduler';
@@ -74,13 +74,13 @@ export class FilesClient {
     const { disks, clock, say, count } = this.#scene;
     const { digest } = manifest;
     const snapshot = (await units.cluster()).snapshot();
-    const receivers = rankKeepersForUpload(snapshot, digest, via.id).map(({ id }) => id);
-    const isKept = receivers.some((id) => snapshot.treeCopies.get(id)?.has(digest));
-    if (isKept && snapshot.trees.get(digest)?.isSafe === true) return;
-    const keeper = receivers
+    const receivers = rankReplicasForUpload(snapshot, digest, via.id).map(({ id }) => id);
+    const isKept = receivers.some((id) => snapshot.bundleCopies.get(id)?.has(digest));
+    if (isKept && snapshot.bundles.get(digest)?.isSafe === true) return;
+    const replica = receivers
       .flatMap((id) => disks.filter((each) => each.id === id))
       .find(({ served }) => served !== null);
-    const { served = null, machine } = keeper ?? {};
+    const { served = null, machine } = replica ?? {};
     if (served === null || machine?.registry == null || machine.process === null)
       throw new Error('no keeper answers');
     const { id, process, registry } = machine;
@@ -93,7 +93,7 @@ export class FilesClient {
       process.killAtCall(random.below(40), random.pick(['before', 'after'] as const));
       clock.after(random.spread(300, 3_000), () => machine.start());
     }
-    const { selection, chunks: all } = MemoryTreeStore.stream(
+    const { selection, chunks: all } = MemoryBundleStore.stream(
       manifest,
       await served.missing(manifest),
     );
@@ -110,7 +110,7 @@ export class FilesClient {
       self,
       signal: gone.signal,
     };
-    await storeAndReplicateTree(context, served, {
+    await storeAndReplicateBundle(context, served, {
       manifest,
       files: { selection, chunks: chunks() },
       downloads: [],

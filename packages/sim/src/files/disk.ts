@@ -1,9 +1,9 @@
 import { setMaxListeners } from 'node:events';
 import type { CachedAssignments } from '@muster/core';
-import type { Digest, TreeStore } from '@muster/core/files';
-import { MemoryTreeStore } from '@muster/files';
-import { assignedTrees, LocalTreeManager, treeDigestsInText } from '@muster/provision';
-import type { TreeTimestampsByDigest, MachineTreesOptions } from '@muster/provision';
+import type { Digest, BundleStore } from '@muster/core/files';
+import { MemoryBundleStore } from '@muster/files';
+import { assignedBundles, LocalBundleManager, bundleDigestsInText } from '@muster/provision';
+import type { BundleTimestampsByDigest, MachineBundlesOptions } from '@muster/provision';
 import { factsOf } from '../in-memory/musterd.ts';
 import type { MusterdParts } from '../in-memory/musterd.ts';
 import { memoryUnitHost } from '../in-memory/unit-host.ts';
@@ -21,7 +21,7 @@ interface DiskOptions {
   readonly diskBytes: number;
   /** See `SchedulerOptions.servers`. null: the leader picks the keepers. */
   readonly servers: readonly string[] | null;
-  readonly peers: (process: SimProcess) => MachineTreesOptions['peers'];
+  readonly peers: (process: SimProcess) => MachineBundlesOptions['peers'];
   readonly onRemoved: (digest: Digest) => void;
   /** Makes the machine, whose musterd gets the parts that `extend` returns. */
   readonly machine: (extend: Disk['extend']) => SimMachine;
@@ -29,7 +29,7 @@ interface DiskOptions {
 
 /** The trees of a simulated machine, and all that uses them there. It outlives each musterd. */
 export class Disk {
-  readonly store: MemoryTreeStore;
+  readonly store: MemoryBundleStore;
   readonly machine: SimMachine;
   /** Trees that are mounted by a process that has outlived its unit. */
   readonly strays = new Set<Digest>();
@@ -38,12 +38,12 @@ export class Disk {
   /** The content of `assignments.json`. */
   cached: CachedAssignments | null = null;
   readonly #options: DiskOptions;
-  #notes: TreeTimestampsByDigest | null = null;
-  #served: TreeStore | null = null;
+  #notes: BundleTimestampsByDigest | null = null;
+  #served: BundleStore | null = null;
 
   constructor(options: DiskOptions) {
     this.#options = options;
-    this.store = new MemoryTreeStore(options.clock);
+    this.store = new MemoryBundleStore(options.clock);
     this.machine = options.machine((...run) => this.extend(...run));
   }
 
@@ -52,7 +52,7 @@ export class Disk {
   }
 
   /** The store as the machine's API has it. null: musterd does not run. */
-  get served(): TreeStore | null {
+  get served(): BundleStore | null {
     return this.machine.process === null ? null : this.#served;
   }
 
@@ -65,7 +65,7 @@ export class Disk {
 
   mounted(): Digest[] {
     const texts = unitNames.map((unit) => this.running(unit) ?? '');
-    return [...texts.flatMap(treeDigestsInText), ...this.strays];
+    return [...texts.flatMap(bundleDigestsInText), ...this.strays];
   }
 
   /** Adds the real loops for trees to a musterd that starts. */
@@ -84,20 +84,20 @@ export class Disk {
       load: async () => this.cached,
       save: async (cached: CachedAssignments) => void (this.cached = cached),
     });
-    const trees = new LocalTreeManager({
+    const bundles = new LocalBundleManager({
       machine: id,
       architecture: facts.architecture,
       store: this.#storeOf(process, ended),
       registry: registry.copies,
       peers: peers(process),
       inUse: ofProcess(process, {
-        assigned: () => assignedTrees(registry.agent, assignments),
-        installed: async () => [...systemd.texts.values()].flatMap(treeDigestsInText),
+        assigned: () => assignedBundles(registry.agent, assignments),
+        installed: async () => [...systemd.texts.values()].flatMap(bundleDigestsInText),
         mounted: async () => this.mounted(),
       }),
       notes: ofProcess(process, {
         load: async () => this.#notes,
-        save: async (notes: TreeTimestampsByDigest) => void (this.#notes = notes),
+        save: async (notes: BundleTimestampsByDigest) => void (this.#notes = notes),
       }),
       roomBytes: async () => this.store.roomBytes(),
       onRoom: (isLacking) => {
@@ -107,21 +107,21 @@ export class Disk {
       clock,
       log,
     });
-    this.#served = trees.served;
+    this.#served = bundles.served;
     const contact = this.#options.clock.timesOf(registry.contact);
     const scheduler = { clock, contact, servers: servers === null ? undefined : () => servers };
-    void trees.run(ended);
+    void bundles.run(ended);
     const unitHost = memoryUnitHost(() => this.machine.systemd);
-    return { ...parts, assignments, trees, unitHost, facts, scheduler, offlineMs };
+    return { ...parts, assignments, bundles, unitHost, facts, scheduler, offlineMs };
   }
 
-  #storeOf(process: SimProcess, ended: AbortSignal): MachineTreesOptions['store'] {
+  #storeOf(process: SimProcess, ended: AbortSignal): MachineBundlesOptions['store'] {
     const { store } = this;
     // A process that has died must not keep the store locked.
     const refusal = new Promise<boolean>((resolve) => {
       ended.addEventListener('abort', () => resolve(false));
     });
-    const remove: TreeStore['remove'] = (digest, mayRemove) =>
+    const remove: BundleStore['remove'] = (digest, mayRemove) =>
       process.call(() =>
         store.remove(digest, async () => {
           const isAllowed = await Promise.race([mayRemove(), refusal]);

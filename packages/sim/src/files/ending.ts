@@ -2,7 +2,7 @@ import type { Digest } from '@muster/core/files';
 import type { Invariant } from '../checks/invariants.ts';
 import { isGlobal } from './checker.ts';
 import type { Disk } from './disk.ts';
-import { allTrees, shown, treesOf } from './releases.ts';
+import { allBundles, shown, bundlesOf } from './releases.ts';
 import type { FilesScene } from './scene.ts';
 
 /** Something that is not yet as it has to be in the end. */
@@ -32,12 +32,12 @@ export class Ending {
   units(mayBeLost: boolean): Lack | null {
     const { records } = this.#scene;
     const isExcused = (text: string): boolean =>
-      mayBeLost && !treesOf(text).every((digest) => this.survives(digest));
+      mayBeLost && !bundlesOf(text).every((digest) => this.survives(digest));
     for (const disk of this.#disks) {
       for (const { unit, text, isToRun } of records.orders(disk.id)) {
-        const isRight = treesOf(disk.running(unit) ?? '').join() === treesOf(text).join();
+        const isRight = bundlesOf(disk.running(unit) ?? '').join() === bundlesOf(text).join();
         if (!isToRun || isRight || isExcused(text)) continue;
-        const seen = `${disk.id} does not run ${unit} with ${treesOf(text).map(shown).join(' and ')}`;
+        const seen = `${disk.id} does not run ${unit} with ${bundlesOf(text).map(shown).join(' and ')}`;
         return { invariant: 'T7', about: [disk.id, unit], seen };
       }
     }
@@ -72,14 +72,17 @@ export class Ending {
 
   copies(): Lack | null {
     const { records, servers } = this.#scene;
-    const keepers = this.#disks.filter(({ id }) => records.keepers.includes(id));
+    const bundleReplicas = this.#disks.filter(({ id }) => records.bundleReplicas.includes(id));
     const able = this.#disks.filter(({ id }) => servers?.includes(id) ?? true);
-    if (keepers.length !== Math.min(3, able.length) || keepers.length !== records.keepers.length) {
-      const seen = `the keepers are ${records.keepers.join(' ')}`;
+    if (
+      bundleReplicas.length !== Math.min(3, able.length) ||
+      bundleReplicas.length !== records.bundleReplicas.length
+    ) {
+      const seen = `the keepers are ${records.bundleReplicas.join(' ')}`;
       return { invariant: 'T6', about: ['keep'], seen };
     }
     for (const digest of records.names('tree').filter((each) => this.survives(each))) {
-      const lacking = keepers.find(
+      const lacking = bundleReplicas.find(
         ({ id, store }) => !store.isWhole(digest) || !records.has(`copy/${id}/${digest}`),
       );
       if (lacking === undefined) continue;
@@ -91,17 +94,17 @@ export class Ending {
 
   garbage(): Lack | null {
     const { records } = this.#scene;
-    const named = records.namedTrees();
+    const named = records.namedBundles();
     const hasUsers = records.names('unit').length + records.names('project').length > 0;
     const left = (digest: Digest, where: string): Lack => {
       return { invariant: 'T2', about: [shown(digest)], seen: `${shown(digest)} is left ${where}` };
     };
-    for (const { digest } of allTrees) {
+    for (const { digest } of allBundles) {
       const isNamed = hasUsers && named.has(digest);
       if (!isNamed && records.has(`tree/${digest}`)) return left(digest, 'in etcd');
       for (const { id, store } of this.#disks) {
-        const isUsed = records.orders(id).some(({ text }) => treesOf(text).includes(digest));
-        if (isUsed || (isNamed && records.keepers.includes(id))) continue;
+        const isUsed = records.orders(id).some(({ text }) => bundlesOf(text).includes(digest));
+        if (isUsed || (isNamed && records.bundleReplicas.includes(id))) continue;
         if (store.has(digest) || records.has(`copy/${id}/${digest}`))
           return left(digest, `on ${id}`);
       }

@@ -1,13 +1,13 @@
 import type { Random } from '../random.ts';
 import type { Revert } from '../scene.ts';
-import type { TreeChecker } from './checker.ts';
+import type { BundleChecker } from './checker.ts';
 import { offlineMs } from './disk.ts';
 import type { Disk } from './disk.ts';
-import { allTrees, shown, treesOf, unitNames } from './releases.ts';
+import { allBundles, shown, bundlesOf, unitNames } from './releases.ts';
 import type { FilesScene } from './scene.ts';
 
 /** The faults of the scenario `files`, with the relative frequency of each. */
-export const treeFaults = {
+export const bundleFaults = {
   'destroyed machine': 2,
   'emptied store': 3,
   'emptied stores of all keepers': 1,
@@ -28,7 +28,7 @@ export const treeFaults = {
   'boot without etcd': 2,
 } as const;
 
-export type TreeFault = keyof typeof treeFaults;
+export type BundleFault = keyof typeof bundleFaults;
 
 const noise = { loseRequest: 0.05, loseAnswer: 0.1, sendTwice: 0.1, delayMs: 200 };
 const watchNoise = { repeatEvent: 0.05, breakWatch: 0.05, loseEvent: 0 };
@@ -43,19 +43,19 @@ const nothing: Revert = () => undefined;
 export const offlineStartMs = offlineMs + 2_500;
 
 /** Makes faults happen. */
-export class TreeFaults {
+export class BundleFaults {
   /** These machines stay off for the rest of the run. */
   readonly destroyed = new Set<Disk>();
   readonly #scene: FilesScene;
-  readonly #checker: TreeChecker;
+  readonly #checker: BundleChecker;
   #outages = 0;
 
-  constructor(scene: FilesScene, checker: TreeChecker) {
+  constructor(scene: FilesScene, checker: BundleChecker) {
     this.#scene = scene;
     this.#checker = checker;
   }
 
-  inject(kind: TreeFault, disk: Disk, random: Random): Revert {
+  inject(kind: BundleFault, disk: Disk, random: Random): Revert {
     const { network, records, disks, say, count } = this.#scene;
     const { id, machine, store } = disk;
     say('fault', `${kind}: ${id}`);
@@ -68,14 +68,14 @@ export class TreeFaults {
         this.#wipe(disk);
         return nothing;
       case 'emptied stores of all keepers':
-        for (const each of disks) if (records.keepers.includes(each.id)) this.#wipe(each);
+        for (const each of disks) if (records.bundleReplicas.includes(each.id)) this.#wipe(each);
         return nothing;
       case 'full disk':
         store.capacity = 0;
         store.capacity = random.pick([-50, 0, 150]) - store.roomBytes();
         return () => (store.capacity = Infinity);
       case 'rot': {
-        const own = allTrees.filter(({ digest }) => store.has(digest));
+        const own = allBundles.filter(({ digest }) => store.has(digest));
         if (own.length > 0) store.rot(random.pick(own).digest);
         return nothing;
       }
@@ -149,7 +149,7 @@ export class TreeFaults {
   #claim({ id, store: own }: Disk, isOn: boolean): void {
     const { servers, store } = this.#scene;
     if (servers === null || servers.includes(id)) return;
-    const keys = allTrees.flatMap(({ digest }) =>
+    const keys = allBundles.flatMap(({ digest }) =>
       own.has(digest) ? [] : `/muster/copy/${id}/${digest}`,
     );
     const success = keys.map((key) =>
@@ -184,14 +184,14 @@ export class TreeFaults {
       const [had, has] = [await before, await store.list()];
       if (process === null || process !== machine.process || !network.isStoreDown) return;
       for (const { unit, hash, role, desiredState } of disk.cached?.assignments ?? []) {
-        const trees = treesOf(disk.cached?.files.get(hash) ?? '');
+        const bundles = bundlesOf(disk.cached?.files.get(hash) ?? '');
         if (role !== 'holder' || desiredState !== 'launched' || disk.running(unit) !== null)
           continue;
-        if (!trees.every((each) => had.includes(each) && has.includes(each))) continue;
+        if (!bundles.every((each) => had.includes(each) && has.includes(each))) continue;
         report(
           'T7',
           [id],
-          `${id} has ${trees.map(shown).join(' and ')}, but has not started ${unit} without etcd`,
+          `${id} has ${bundles.map(shown).join(' and ')}, but has not started ${unit} without etcd`,
         );
       }
     };

@@ -1,7 +1,7 @@
 import { NotFoundError } from '@muster/core';
 import type { Clock } from '@muster/core';
-import type { Digest, FileSelection, TreeStore } from '@muster/core/files';
-import type { MachineTreesOptions } from '@muster/provision';
+import type { Digest, FileSelection, BundleStore } from '@muster/core/files';
+import type { MachineBundlesOptions } from '@muster/provision';
 import type { SimProcess } from '../cluster/process.ts';
 import type { Random } from '../random.ts';
 import type { Disk } from './disk.ts';
@@ -17,7 +17,7 @@ interface Wire {
 const silenceMs = 600_000;
 
 /** Lets a musterd ask the others for trees, as their APIs would answer. */
-export function peersOf(wire: Wire, process: SimProcess): MachineTreesOptions['peers'] {
+export function peersOf(wire: Wire, process: SimProcess): MachineBundlesOptions['peers'] {
   const { clock, random, disks, count } = wire;
   /** Takes the time of one message. It does not end while the holder cannot answer. */
   const travel = async (disk: Disk, holder: SimProcess | null, signal: AbortSignal) => {
@@ -27,7 +27,7 @@ export function peersOf(wire: Wire, process: SimProcess): MachineTreesOptions['p
     signal.throwIfAborted();
     if (holder === null || holder.isDead) throw new Error(`${disk.id} has closed the connection`);
   };
-  const reach = async (disk: Disk, digest: Digest, signal: AbortSignal): Promise<TreeStore> => {
+  const reach = async (disk: Disk, digest: Digest, signal: AbortSignal): Promise<BundleStore> => {
     const { served, machine } = disk;
     await travel(disk, machine.process, signal);
     const hasIt = (await disk.store.list()).includes(digest);
@@ -38,13 +38,13 @@ export function peersOf(wire: Wire, process: SimProcess): MachineTreesOptions['p
     const disk = disks.find((each) => each.id === id);
     if (disk === undefined) throw new Error(`there is no machine ${id}`);
     return {
-      async treeManifest(digest, signal) {
+      async bundleManifest(digest, signal) {
         await reach(disk, digest, signal);
         const manifest = await disk.store.manifest(digest);
         if (manifest === null) throw new NotFoundError(`${id} does not have the tree`);
         return manifest;
       },
-      async *readTree(digest: Digest, selection: FileSelection, signal: AbortSignal) {
+      async *readBundle(digest: Digest, selection: FileSelection, signal: AbortSignal) {
         const holder = disk.machine.process;
         const store = await reach(disk, digest, signal);
         if (disk.manner === 'busy') throw Object.assign(new Error('it is busy'), { code: 'busy' });

@@ -1,7 +1,7 @@
 import type { Digest } from '@muster/core/files';
 import type { AcmeOrderRetryState, Route } from '@muster/core/routes';
 import type { KeyEvent } from '@muster/registry';
-import { treesOf } from './releases.ts';
+import { bundlesOf } from './releases.ts';
 
 /** The fields of records that the checkers read. Each kind has some of them. */
 interface Fields {
@@ -63,7 +63,7 @@ export class Records {
     return keys.map((key) => key.slice(folder.length + 1));
   }
 
-  get keepers(): readonly string[] {
+  get bundleReplicas(): readonly string[] {
     return this.fields('keepers').machines ?? [];
   }
 
@@ -73,9 +73,9 @@ export class Records {
   }
 
   /** Returns the trees of all stored texts. */
-  namedTrees(): Set<Digest> {
+  namedBundles(): Set<Digest> {
     const texts = this.names('file').map((hash) => this.#values.get(`file/${hash}`) ?? '');
-    return new Set(texts.flatMap(treesOf));
+    return new Set(texts.flatMap(bundlesOf));
   }
 
   order(machine: string, unit: string): Order {

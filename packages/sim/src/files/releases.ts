@@ -8,7 +8,7 @@ export interface Release {
   readonly manifests: readonly Manifest[];
 }
 
-function treeOf(...names: readonly string[]): Manifest {
+function bundleOf(...names: readonly string[]): Manifest {
   const files = names.map((path) => {
     const sha256 = createHash('sha256').update(path).digest('hex');
     return { type: 'file', path, size: 100, sha256, isExecutable: false } as const;
@@ -16,18 +16,18 @@ function treeOf(...names: readonly string[]): Manifest {
   return makeManifest([{ type: 'folder', path: '' }, ...files]);
 }
 
-const settings = treeOf('settings');
+const settings = bundleOf('settings');
 
 /** Some releases share a file, and two share a whole tree. Rot hits the first file of a tree. */
 export const releases: readonly Release[] = [
-  [treeOf('program-0', 'z-library')],
-  [treeOf('program-1', 'z-library'), settings],
-  [treeOf('a-library', 'program-2')],
-  [treeOf('a-library', 'program-3'), settings],
-  [treeOf('program-4')],
+  [bundleOf('program-0', 'z-library')],
+  [bundleOf('program-1', 'z-library'), settings],
+  [bundleOf('a-library', 'program-2')],
+  [bundleOf('a-library', 'program-3'), settings],
+  [bundleOf('program-4')],
 ].map((manifests, number) => ({ number, manifests }));
 
-export const allTrees: readonly Manifest[] = [
+export const allBundles: readonly Manifest[] = [
   ...new Set(releases.flatMap((each) => each.manifests)),
 ];
 
@@ -57,7 +57,7 @@ export function textOf({ number, manifests }: Release, isGlobal: boolean): strin
 }
 
 /** Returns the trees that the program of a text needs, whatever else the text says. */
-export function treesOf(text: string): Digest[] {
+export function bundlesOf(text: string): Digest[] {
   const release = releases[Number(/--release (\d+)/.exec(text)?.[1])];
   return release?.manifests.map(({ digest }) => digest) ?? [];
 }

@@ -9,16 +9,16 @@ import { Random } from '../random.ts';
 import type { Revert } from '../scene.ts';
 import type { Outcome, SimulationOptions } from '../run.ts';
 import { Trace } from '../trace.ts';
-import { TreeChecker } from './checker.ts';
+import { BundleChecker } from './checker.ts';
 import { fates, FilesClient } from './client.ts';
 import type { Request } from './client.ts';
 import { Disk } from './disk.ts';
 import { Ending } from './ending.ts';
 import type { Lack } from './ending.ts';
-import { offlineStartMs, TreeFaults, treeFaults } from './faults.ts';
+import { offlineStartMs, BundleFaults, bundleFaults } from './faults.ts';
 import { peersOf } from './peers.ts';
 import { Records } from './records.ts';
-import { allTrees, releases } from './releases.ts';
+import { allBundles, releases } from './releases.ts';
 import type { FilesScene } from './scene.ts';
 import { dayMs, hourMs, minuteMs, SkippingClock } from './skipping-clock.ts';
 
@@ -26,7 +26,7 @@ const stepMs = 250;
 /** How long the cluster gets for each state that it has to reach without faults. */
 const limitMs = 10 * minuteMs;
 /** In one of so many seeds the only fault is the loss of a keeper right after an apply. */
-const keeperLossEvery = 8;
+const replicaLossEvery = 8;
 const requestTypes = { apply: 8, undo: 2, destroy: 2, start: 3, remove: 2 } as const;
 /** Each is a little longer than one of muster's waits. */
 const skipsMs = [11 * minuteMs, hourMs + minuteMs, dayMs + minuteMs, dayMs + minuteMs];
@@ -38,7 +38,7 @@ export class FilesSimulation {
   readonly #random: Random;
   readonly #trace: Trace;
   readonly #scene: FilesScene;
-  readonly #faults: TreeFaults;
+  readonly #faults: BundleFaults;
   readonly #client: FilesClient;
   readonly #counts = new Map<string, number>();
   readonly #reverts = new Set<Revert>();
@@ -54,7 +54,7 @@ export class FilesSimulation {
     const { say } = this.#trace;
     const count = (what: string): void =>
       void this.#counts.set(what, (this.#counts.get(what) ?? 0) + 1);
-    const size = random.pick(this.#losesKeeper ? [3, 4, 4] : [2, 3, 4, 4, 4, 5]);
+    const size = random.pick(this.#losesReplica ? [3, 4, 4] : [2, 3, 4, 4, 4, 5]);
     const ids = Array.from({ length: size }, (_, i) => `m${i + 1}`);
     const servers = size > 3 && random.chance(0.4) ? ids.slice(0, 3) : null;
     const store = new MemoryStore({ clock, onCommit: (events) => checker.committed(events) });
@@ -66,7 +66,7 @@ export class FilesSimulation {
     };
     const common = { clock, store, network, say };
     this.#scene = { ...common, days, records: new Records(), disks, servers, count, report };
-    const checker = new TreeChecker(this.#scene);
+    const checker = new BundleChecker(this.#scene);
     const etcd = new SimEtcd({ ...common, servers: [], random, count, onOutage: () => nothing });
     const wire = { clock, random: random.fork('wire'), disks, count };
     for (const id of ids) {
@@ -92,7 +92,7 @@ export class FilesSimulation {
       });
       disks.push(disk);
     }
-    this.#faults = new TreeFaults(this.#scene, checker);
+    this.#faults = new BundleFaults(this.#scene, checker);
     this.#client = new FilesClient(this.#scene, random.chance(0.3));
   }
 
@@ -101,7 +101,7 @@ export class FilesSimulation {
     this.#endLeases();
     for (const { machine } of disks) machine.start();
     await this.#advance(stepMs);
-    await (this.#losesKeeper ? this.#loseKeeper() : this.#disturb());
+    await (this.#losesReplica ? this.#loseReplica() : this.#disturb());
     await this.#end();
     const violation = this.#violation;
     if (violation !== null) say('sim', `violation of ${violation.invariant}: ${violation.seen}`);
@@ -118,8 +118,8 @@ export class FilesSimulation {
     return outcome;
   }
 
-  get #losesKeeper(): boolean {
-    return this.#options.seed % keeperLossEvery === 0;
+  get #losesReplica(): boolean {
+    return this.#options.seed % replicaLossEvery === 0;
   }
 
   get #survivors(): Disk[] {
@@ -144,7 +144,7 @@ export class FilesSimulation {
     every('skips', 600, (random) => this.#skip(random.pick(skipsMs)));
     every('faults', this.#random.pick([1_200, 2_500, 5_000]), (random) => {
       if (clock.monotonic() === stepMs || this.#options.skip?.has(this.#drawn++) === true) return;
-      const kind = random.weighted(treeFaults);
+      const kind = random.weighted(bundleFaults);
       const revert = this.#faults.inject(kind, random.pick(disks), random);
       this.#reverts.add(revert);
       const lastsMs =
@@ -157,7 +157,7 @@ export class FilesSimulation {
     this.#reverts.clear();
   }
 
-  async #loseKeeper(): Promise<void> {
+  async #loseReplica(): Promise<void> {
     const { records, disks, say, count } = this.#scene;
     const random = this.#random.fork('loss');
     const [first, second] = [random.below(2), 2 + random.below(3)].map((n) => releases[n]);
@@ -168,10 +168,10 @@ export class FilesSimulation {
       await this.#reach(() => ending().rollout());
     }
     const destroy = (): void => {
-      const keeper = random.pick(disks.filter(({ id }) => records.keepers.includes(id)));
-      say('fault', `the keeper ${keeper.id} is destroyed`);
+      const replica = random.pick(disks.filter(({ id }) => records.bundleReplicas.includes(id)));
+      say('fault', `the keeper ${replica.id} is destroyed`);
       count('keepers destroyed right after an apply');
-      this.#faults.destroy(keeper);
+      this.#faults.destroy(replica);
     };
     await this.#succeed({ type: 'apply', ...(second && { release: second }) }, destroy);
     await this.#advance(1_000);
@@ -187,13 +187,16 @@ export class FilesSimulation {
     // The first skip of each round drops absent keepers, and the second has the stores read.
     await this.#reach(() => ending.units(true) ?? ending.copies(), [11 * minuteMs, weekMs]);
     const lost = () =>
-      allTrees.filter(({ digest }) => records.namedTrees().has(digest) && !ending.survives(digest));
+      allBundles.filter(
+        ({ digest }) => records.namedBundles().has(digest) && !ending.survives(digest),
+      );
     if (lost().length > 0) count('seeds in which all copies of a tree were lost');
     const sendLost = (): void => {
       const request = this.#request(random, {});
       const { registry } = request.via.machine;
       if (registry === null) return;
-      for (const tree of lost()) void this.#client.upload(registry, tree, request).catch(nothing);
+      for (const bundle of lost())
+        void this.#client.upload(registry, bundle, request).catch(nothing);
     };
     const anyLost = (): Lack | null =>
       lost().length === 0

@@ -35,7 +35,7 @@ export class MemoryMachine {
   /** The machine's podman, from the next start of musterd on. */
   containers: FakeContainers | undefined;
   /** Where its units get their files, from the next start of musterd on. */
-  files: Pick<MusterdParts, 'trees' | 'unitHost'> = {};
+  files: Pick<MusterdParts, 'bundles' | 'unitHost'> = {};
   /** As in `MusterdParts`, from the next start of musterd on. */
   planChecked: MusterdParts['planChecked'];
   /** As in `MusterdParts`, from the next start of musterd on. */

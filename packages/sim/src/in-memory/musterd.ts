@@ -23,7 +23,7 @@ import type {
   Prober,
   Systemd,
 } from '@muster/core';
-import type { TreeProvider, TreeMountHost } from '@muster/core/files';
+import type { BundleProvider, BundleMountHost } from '@muster/core/files';
 import type { KeptUnitFileStore } from '@muster/core/recovery';
 import type { LastAutoPortStore } from '@muster/core/routes';
 import { MemoryKeptFiles } from '@muster/registry';
@@ -44,9 +44,9 @@ export interface MusterdParts {
   /** Absent: the machine has no podman. */
   readonly containers?: (ContainerRuntime & { readonly version: string }) | undefined;
   /** Absent: units with files are not started. */
-  readonly trees?: TreeProvider | undefined;
+  readonly bundles?: BundleProvider | undefined;
   readonly proxy?: ProxyConfigUpdater;
-  readonly unitHost?: TreeMountHost | undefined;
+  readonly unitHost?: BundleMountHost | undefined;
   /** Absent: units start without credentials. */
   readonly credentialFiles?: CredentialDiskStore;
   readonly checkpoints: CheckpointStore;
@@ -116,7 +116,7 @@ export async function runMusterd(
     upHistoryStore: parts.upHistoryStore,
     containers: parts.containers,
     proxy: parts.proxy,
-    trees: parts.trees,
+    bundles: parts.bundles,
     unitHost: parts.unitHost,
     credentials: credentialsOf(parts, keptFiles),
     keptFiles,

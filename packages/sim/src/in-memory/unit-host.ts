@@ -1,8 +1,8 @@
-import type { TreeMountHost } from '@muster/core/files';
+import type { BundleMountHost } from '@muster/core/files';
 import type { FakeSystemd } from '@muster/systemd';
 
 /** Returns the host of a systemd in memory, on which trees can be mounted anywhere. */
-export function memoryUnitHost(systemd: () => Pick<FakeSystemd, 'texts'>): TreeMountHost {
+export function memoryUnitHost(systemd: () => Pick<FakeSystemd, 'texts'>): BundleMountHost {
   return {
     isUserManager: false,
     specifiers: {},

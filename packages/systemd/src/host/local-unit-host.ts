@@ -3,7 +3,7 @@ import { access, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { errorCodeOf } from '@muster/core';
 import { pathBelow } from '@muster/core/files';
-import type { TreeMountHost } from '@muster/core/files';
+import type { BundleMountHost } from '@muster/core/files';
 import { markAdapted } from '../files/generated-text.ts';
 import { defaultUnitDirectory, pathSpecifierValues } from '../files/locations.ts';
 import type { ManagerContext } from '../files/locations.ts';
@@ -21,7 +21,7 @@ interface UnitHostOptions extends ManagerContext {
 }
 
 /** Creates the `TreeMountHost` through which units with `Files=` inspect this machine. It is lazy. */
-export function createTreeMountHost(options: UnitHostOptions): TreeMountHost {
+export function createBundleMountHost(options: UnitHostOptions): BundleMountHost {
   const { manager, env, ownDirectories, hostsFile, namesFile } = options;
   return {
     isUserManager: manager === 'user',
@@ -33,10 +33,10 @@ export function createTreeMountHost(options: UnitHostOptions): TreeMountHost {
     markAdapted,
     isNoexec,
     identityOf,
-    allowPrograms: async (tree) => {
+    allowPrograms: async (bundle) => {
       if (!existsSync('/sys/fs/selinux/enforce')) return;
       // Files that podman has labelled for containers keep their label.
-      const programs = [tree, '-type', 'f', '-perm', '/111', '-context', '*:var_lib_t:*'];
+      const programs = [bundle, '-type', 'f', '-perm', '/111', '-context', '*:var_lib_t:*'];
       const command = ['find', ...programs, '-exec', 'chcon', '-t', 'bin_t', '{}', '+'];
       await runProgram(command, { env, timeoutMs: commandTimeoutMs });
     },
@@ -60,7 +60,7 @@ const obstacles: Readonly<Record<string, string>> = {
   EPERM: 'cannot be changed',
 };
 
-async function look(root: string, path: string): ReturnType<TreeMountHost['look']> {
+async function look(root: string, path: string): ReturnType<BundleMountHost['look']> {
   for (let at = path; ; at = dirname(at)) {
     try {
       const isFolder = (await stat(root + at)).isDirectory();

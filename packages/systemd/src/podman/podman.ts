@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import { Mutex, neededImages, parseUnitFile, quadletGeneratorPaths } from '@muster/core';
 import type { ContainerRuntime, NeededImage, QuadletSource, RunningContainer } from '@muster/core';
-import { treeImageRepository } from '@muster/core/files';
+import { bundleImageRepository } from '@muster/core/files';
 import { pathSpecifierValues } from '../files/locations.ts';
 import type { ManagerContext } from '../files/locations.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
@@ -154,7 +154,7 @@ class BundledImageLoader {
       // If a removal fails, as for an image that a container uses, the next load tries again.
       const listed = await image('list', '--format={{.Repository}}:{{.Tag}}');
       for (const each of listed.stdout.split('\n')) {
-        const digest = treeOf(each);
+        const digest = bundleOf(each);
         if (digest !== undefined && !(await isKept(digest))) await image('rm', '--', each);
       }
     });
@@ -162,8 +162,8 @@ class BundledImageLoader {
 }
 
 /** Returns the digest of the tree that an image came from, by its tag or by its source path. */
-function treeOf(name: string): string | undefined {
-  const tagged = new RegExp(`^${treeImageRepository}:([0-9a-f]{64})`);
+function bundleOf(name: string): string | undefined {
+  const tagged = new RegExp(`^${bundleImageRepository}:([0-9a-f]{64})`);
   return (tagged.exec(name) ??
     /^localhost\/.*files\/trees\/([0-9a-f]{64})\/tree\b/.exec(name))?.[1];
 }

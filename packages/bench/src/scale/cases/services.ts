@@ -3,7 +3,7 @@ import { selectedFiles } from '@muster/core/files';
 import { gzipFileStream } from '@muster/files';
 import { waitFor } from '@muster/lab/lab';
 import type { Row } from '../../row.ts';
-import { program, programTree } from '../member-parts.ts';
+import { program, programBundle } from '../member-parts.ts';
 import type { SimulatedCluster } from '../simulated-cluster.ts';
 import { launchAll, launchRows } from './launch.ts';
 
@@ -20,7 +20,7 @@ Check=/up
 Route=app${service}.invalid
 Files=app:/opt/app
 [X-Files]
-Tree=sha256:${programTree.digest}:/opt/app
+Tree=sha256:${programBundle.digest}:/opt/app
 `;
 }
 
@@ -28,9 +28,9 @@ Tree=sha256:${programTree.digest}:/opt/app
 export async function servicesRows(cluster: SimulatedCluster, count: number): Promise<Row[]> {
   const { api } = cluster.leader;
   await cluster.announceProgram();
-  const selection = await api.missingFiles(programTree);
-  const chunks = gzipFileStream(selectedFiles(programTree, selection), () => [program]);
-  await api.putTree(programTree, { selection, chunks });
+  const selection = await api.missingFiles(programBundle);
+  const chunks = gzipFileStream(selectedFiles(programBundle, selection), () => [program]);
+  await api.putBundle(programBundle, { selection, chunks });
   const units = Array.from({ length: count }, (_, i) => {
     const service = Math.floor(i / instances);
     return { name: `app${service}@${i % instances}.service`, file: textOf(service) };
