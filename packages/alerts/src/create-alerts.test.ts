@@ -159,7 +159,7 @@ test('reads of metrics, status and the web UI evaluate no settled unit again', a
   const evaluated: string[] = [];
   for (const view of views) {
     const has = (name: string): boolean => evaluated.push(name) < 0;
-    Object.assign(view.snapshot().homes, { has });
+    Object.assign(view.snapshot().pins, { has });
   }
   const paths = ['causes', 'states', 'projects', 'cluster', 'units/shop.service/explanation'];
   const readAfterNew = async (unit: string): Promise<string> => {

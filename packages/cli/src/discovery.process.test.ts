@@ -218,11 +218,11 @@ test('beside an older musterd, credentials and Sticky= are refused on every way 
 });
 
 describe('a sticky unit', () => {
-  const home = (): string | null => cli.cluster.store.value('/muster/home/db.service');
+  const pin = (): string | null => cli.cluster.store.value('/muster/home/db.service');
   beforeEach(async () => {
     await request('PUT', '/v1/units/db.service', { file: sticky, desiredState: 'launched' });
-    await cli.cluster.units.writeHomes([
-      { unit: 'db.service', home: { machine: m1, hostname: 'host-12' }, expect: 0 },
+    await cli.cluster.units.writePins([
+      { unit: 'db.service', pin: { machine: m1, hostname: 'host-12' }, expect: 0 },
     ]);
   });
 
@@ -246,8 +246,8 @@ describe('a sticky unit', () => {
 
   test.each([[['--dry-run']], [[]]])('scale %j names the machine with the data', async (flags) => {
     await request('PUT', '/v1/units/pg@1.service', { file: sticky, desiredState: 'inactive' });
-    await cli.cluster.units.writeHomes([
-      { unit: 'pg@1.service', home: { machine: m2, hostname: 'host-56' }, expect: 0 },
+    await cli.cluster.units.writePins([
+      { unit: 'pg@1.service', pin: { machine: m2, hostname: 'host-56' }, expect: 0 },
     ]);
     const { err } = await cli.musterctl('scale', 'pg@', '0', ...flags);
     expect(err).toContain('any data of pg@1.service stay on host-56');
@@ -264,12 +264,12 @@ describe('a sticky unit', () => {
       out: has('begin empty elsewhere: db.service'),
     });
     await forgetMachine({ units, clock, origin: { by: 'leave' }, signal: AbortSignal.abort() }, m1);
-    expect(home()).toContain(m1);
+    expect(pin()).toContain(m1);
     (await units.cluster()).onChange(() => {
-      if (home() === null && cli.cluster.loss(m1) !== null) void cli.cluster.endLoss(m1);
+      if (pin() === null && cli.cluster.loss(m1) !== null) void cli.cluster.endLoss(m1);
     });
     expect((await cli.musterctl('machine', 'forget', '--yes', '1234')).status).toBe(0);
-    expect(home()).toBeNull();
+    expect(pin()).toBeNull();
     expect((await cli.musterctl('events')).out).toContain('db.service no longer keeps its data on');
   });
 });

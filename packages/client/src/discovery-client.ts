@@ -3,7 +3,7 @@ import type {
   CredentialValueBody,
   CredentialWrittenBody,
   DataMovePlanBody,
-  StickyHomesBody,
+  StickyPinsBody,
   DnsNamesBody,
   CredentialRestartsBody,
   RouteCaBody,
@@ -22,8 +22,8 @@ export function discoveryClient({ json }: RequestFunctions) {
     routeAuthority: () => json<RouteCaBody>('GET', '/v1/routes/ca'),
     timers: () => json<TimersBody>('GET', '/v1/timers'),
     /** Lists the machines to which sticky units are bound. Empty for an older musterd. */
-    homes: async () =>
-      (await json<StickyHomesBody>('GET', '/v1/homes').catch(nullOnErrorCode('no-such-path')))
+    pins: async () =>
+      (await json<StickyPinsBody>('GET', '/v1/homes').catch(nullOnErrorCode('no-such-path')))
         ?.homes ?? [],
     dataMovePlan: (name: string, machine: string) =>
       json<DataMovePlanBody>(

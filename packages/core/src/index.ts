@@ -113,7 +113,7 @@ export {
 export type { ProcessExit } from './model/exit-status.ts';
 export { knowsFeature, machinesTooOldFor } from './model/feature-versions.ts';
 export type { VersionedFeature } from './model/feature-versions.ts';
-export type { StickyHome, StickyHomeFields } from './model/home.ts';
+export type { StickyPin, StickyPinFields } from './model/home.ts';
 export { dataMoveHelperPrefix } from './model/home.ts';
 export { stateDirectoriesOf } from './options/sticky.ts';
 export { unique } from './options/option-values.ts';
@@ -307,7 +307,7 @@ export type {
 } from './interfaces/systemd.ts';
 export type { UnitLinter } from './interfaces/unit-linter.ts';
 export type {
-  StickyHomeWrite,
+  StickyPinWrite,
   MachineLossWrite,
   StoredUnitDetail,
   UnitRegistry,
@@ -497,7 +497,7 @@ export {
 export type { DueUnitWrite, DueUnitWrites } from './projects/pending-writes.ts';
 export {
   renamedUnitsOf,
-  homesOfRenamedUnits,
+  pinsOfRenamedUnits,
   previousDataOwners,
 } from './projects/renamed-units.ts';
 export { environmentVariables, isFileOfEnvironment } from './projects/environment-variables.ts';

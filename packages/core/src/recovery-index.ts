@@ -15,7 +15,7 @@ export type {
   RestoreRequest,
   SetAddressRequest,
 } from './interfaces/setup.ts';
-export type { HomeNote, MachineNotes, RevisionNote } from './model/machine-notes.ts';
+export type { PinNote, MachineNotes, RevisionNote } from './model/machine-notes.ts';
 export type { KeptUnitInfo } from './model/unit-state.ts';
 export { keptUnitFileExcerpt } from './recovery/kept.ts';
 export type {
@@ -103,8 +103,8 @@ export type { EtcdMaintenanceInput, EtcdMaintenanceDecision } from './status/mai
 export {
   jobsWithForgottenRun,
   keptCredentials,
-  newerHomeNotes,
-  noteAgainstHome,
+  newerPinNotes,
+  noteAgainstPin,
 } from './status/noted-records.ts';
 export {
   keptCredentialRemedies,

@@ -149,7 +149,7 @@ export type KeptUnitFilesBody = BodyOf<typeof restores.keptUnitFilesResponse>;
 
 export type DnsNamesBody = BodyOf<typeof discovery.dnsNamesResponse>;
 export type PrometheusTargetsBody = BodyOf<typeof discovery.prometheusTargetsResponse>;
-export type StickyHomesBody = BodyOf<typeof discovery.stickyHomesResponse>;
+export type StickyPinsBody = BodyOf<typeof discovery.stickyPinsResponse>;
 export type CredentialListBody = BodyOf<typeof discovery.credentialsListResponse>;
 export type CredentialWrittenBody = BodyOf<typeof discovery.credentialWrittenResponse>;
 export type CredentialValueBody = BodyOf<typeof discovery.credentialValueResponse>;

@@ -14,7 +14,7 @@ import type {
   Machine,
   Maintenance,
   Revision,
-  StickyHome,
+  StickyPin,
   StoreConnectivity,
   EtcdIdentityRecord,
   EtcdIdentityStore,
@@ -61,7 +61,7 @@ export interface Registry {
   readonly addresses: WatchedRecords<Address>;
   /** The records of credentials without their values, which `units.credentials` reads. */
   readonly credentials: WatchedRecords<Credential>;
-  readonly homes: WatchedRecords<StickyHome>;
+  readonly pins: WatchedRecords<StickyPin>;
   readonly limits: WatchedRecords<StoredLimits>;
   readonly machines: WatchedRecords<Machine>;
   readonly copies: BundleCopyRegistry;
@@ -170,7 +170,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     agent,
     addresses: discovery.addresses,
     credentials: discovery.credentials,
-    homes: discovery.homes,
+    pins: discovery.pins,
     limits: discovery.limits,
     machines: discovery.machines,
     copies: new EtcdBundleCopyRegistry(own),

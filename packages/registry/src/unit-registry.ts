@@ -4,7 +4,7 @@ import type {
   ChangeWrite,
   ClusterView,
   RecordHistory,
-  StickyHomeWrite,
+  StickyPinWrite,
   MachineLossWrite,
   Machine,
   OperatorMetadata,
@@ -52,7 +52,7 @@ import { encodeMaintenance } from './records/maintenance-codec.ts';
 import { encodeRequestedMoves, encodeRebalance } from './records/move-codec.ts';
 import { projectRegistry } from './project-registry.ts';
 import { encodeRestore, keptCopyReleaseWrite } from './records/restore-codec.ts';
-import { homesWrite, machineLossWrite, unitRecordWrite } from './records/unit-writes.ts';
+import { pinsWrite, machineLossWrite, unitRecordWrite } from './records/unit-writes.ts';
 import { encodeUpdateGroup } from './records/update-codec.ts';
 import { CompactedError, get, inChunks, singleKeyRange, put } from './store/store.ts';
 import type { StoredKey } from './store/store.ts';
@@ -66,7 +66,7 @@ interface UnitRegistryOptions extends StoreContext {
 
 const getsPerTxn = 100;
 /** Each sticky unit's home takes up to two of a transaction's 128 compares. */
-const homesPerTxn = 60;
+const pinsPerTxn = 60;
 /** A read at a fixed revision is retried if a compaction removes that revision meanwhile. */
 const maxDetailAttempts = 3;
 
@@ -220,10 +220,10 @@ export class EtcdUnitRegistry implements UnitRegistry {
     return this.#one(recordWrite(key, expect, group, encodeUpdateGroup));
   }
 
-  async writeHomes(homes: readonly StickyHomeWrite[]): Promise<UnitWriteResult> {
-    const result = await this.#one(homesWrite(this.#options.keys, homes.slice(0, homesPerTxn)));
-    const rest = homes.slice(homesPerTxn);
-    return result.type === 'written' && rest.length > 0 ? this.writeHomes(rest) : result;
+  async writePins(pins: readonly StickyPinWrite[]): Promise<UnitWriteResult> {
+    const result = await this.#one(pinsWrite(this.#options.keys, pins.slice(0, pinsPerTxn)));
+    const rest = pins.slice(pinsPerTxn);
+    return result.type === 'written' && rest.length > 0 ? this.writePins(rest) : result;
   }
 
   async writePolicy(policy: Omit<Policy, 'modRevision'>, expect: number): Promise<UnitWriteResult> {

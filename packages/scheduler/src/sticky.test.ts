@@ -33,18 +33,18 @@ function move({ cluster }: MovingCluster, name: string, to: string): void {
   };
 }
 
-function homeOf({ cluster }: MovingCluster): string | undefined {
-  return cluster.homes.get(db)?.machine;
+function pinOf({ cluster }: MovingCluster): string | undefined {
+  return cluster.pins.get(db)?.machine;
 }
 
 test('the home is written with the first assignment, and later changes compare it', () => {
   const cluster = new PlannedCluster().machine('m1').unit(db, 'Sticky=yes');
   expect(cluster.applyPlan().changes).toMatchObject([
-    { assign: [{ machine: 'm1' }], homeRevision: 0, home: { machine: 'm1', hostname: 'm1' } },
+    { assign: [{ machine: 'm1' }], pinRevision: 0, pin: { machine: 'm1', hostname: 'm1' } },
   ]);
   const [change] = cluster.request(db, { restarts: 1 }).plan().changes;
-  expect(change?.homeRevision).toBe(cluster.homes.get(db)?.modRevision);
-  expect(change).not.toHaveProperty('home');
+  expect(change?.pinRevision).toBe(cluster.pins.get(db)?.modRevision);
+  expect(change).not.toHaveProperty('pin');
 });
 
 const otherDisk = 'Sticky=yes\nMachineMetadata=disk=hdd';
@@ -72,7 +72,7 @@ test.each<[string, (cluster: PlannedCluster) => unknown]>([
   const world = start();
   disturb(world.cluster);
   expect(visited(world).filter((machine) => machine !== 'm1')).toEqual([]);
-  expect(homeOf(world)).toBe('m1');
+  expect(pinOf(world)).toBe('m1');
 });
 
 test('a rebalance leaves it', () => {
@@ -117,7 +117,7 @@ test('after destroy it waits for its machine, says so, and comes back to it', ()
 
 test('it waits if its home cannot be read', () => {
   const world = start();
-  world.cluster.homes.delete(db);
+  world.cluster.pins.delete(db);
   world.cluster.corrupt.push({ key: `/muster/home/${db}`, problem: 'not JSON' });
   expect(world.cluster.lose('m1').plan().changes).toEqual([]);
 });
@@ -132,14 +132,14 @@ test.each<[string, (cluster: PlannedCluster) => unknown]>([
   const world = start('');
   change(world.cluster);
   world.finish();
-  expect(homeOf(world)).toBe('m1');
+  expect(pinOf(world)).toBe('m1');
 });
 
 test('a unit that loses the option loses its home', () => {
   const world = start();
   world.cluster.unit(db, 'Sticky=no');
   expect(world.history(db)).toEqual(['m1']);
-  expect(homeOf(world)).toBeUndefined();
+  expect(pinOf(world)).toBeUndefined();
 });
 
 test.each([true, false])(
@@ -148,9 +148,9 @@ test.each([true, false])(
     const world = start('Sticky=yes\nOnPartition=stop');
     world.cluster.lose('m1').accept('m1', true);
     expect(acts ? visited(world) : []).not.toContain('m2');
-    world.cluster.homes.delete(db);
+    world.cluster.pins.delete(db);
     world.finish();
-    expect([world.cluster.where(), homeOf(world)]).toEqual([{ [db]: ['m2'] }, 'm2']);
+    expect([world.cluster.where(), pinOf(world)]).toEqual([{ [db]: ['m2'] }, 'm2']);
   },
 );
 
@@ -161,7 +161,7 @@ test('a user moves it, stop first and with its follower, but not by naming the f
   expect(() => move(world, 'side.service', 'm3')).toThrow('db.service has Sticky=yes');
   move(world, db, 'm3');
   expect(world.history(db)).toEqual(['m1', 'none', 'm3']);
-  expect([homeOf(world), world.copies('side.service')]).toEqual(['m3', ['m3']]);
+  expect([pinOf(world), world.copies('side.service')]).toEqual(['m3', ['m3']]);
 });
 
 test('it returns to its data if it fails where a user has moved it', () => {
@@ -169,7 +169,7 @@ test('it returns to its data if it fails where a user has moved it', () => {
   world.badMachine = 'm3';
   move(world, db, 'm3');
   expect(world.history(db)).toEqual(['m1', 'none', 'm1']);
-  expect(homeOf(world)).toBe('m1');
+  expect(pinOf(world)).toBe('m1');
 });
 
 test('it returns to its data if the target of its move vanishes', () => {
@@ -185,11 +185,11 @@ test.each([true, false])(
   (isBack) => {
     const world = start();
     const { cluster } = world;
-    cluster.lose('m1').homes.set(db, { unit: db, machine: 'm3', modRevision: cluster.revision++ });
+    cluster.lose('m1').pins.set(db, { unit: db, machine: 'm3', modRevision: cluster.revision++ });
     cluster.applyPlan(false);
     if (isBack) cluster.machine('m1');
     world.finish();
-    expect([cluster.where(), homeOf(world)]).toEqual([{ [db]: ['m3'] }, 'm3']);
+    expect([cluster.where(), pinOf(world)]).toEqual([{ [db]: ['m3'] }, 'm3']);
   },
 );
 
@@ -199,7 +199,7 @@ test('without a home, the unit goes to the machine that has a note of its data',
   for (const [id, machine] of cluster.machines)
     if (id === 'm2') cluster.machines.set(id, { ...machine, notes });
   expect(cluster.plan().changes).toMatchObject([
-    { assign: [{ machine: 'm2', reason: 'its data are there' }], home: { machine: 'm2' } },
+    { assign: [{ machine: 'm2', reason: 'its data are there' }], pin: { machine: 'm2' } },
   ]);
 });
 

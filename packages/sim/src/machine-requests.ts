@@ -53,7 +53,7 @@ export async function requestForMachine(
     case 'reboot':
       return (await requestReboot(writer, machine, {})).result;
     case 'forget':
-      return (await forgetMachine(writer, machine, { dropsHomes: true })).result;
+      return (await forgetMachine(writer, machine, { dropsPins: true })).result;
     case 'rebalance':
       return (await beginRebalance({ ...writer, explainer: createExplainer() }, { atOnce: 3 }))
         .result;

@@ -34,7 +34,7 @@ import { Trace } from './trace.ts';
 import { FaultHistory } from './faults/fault-history.ts';
 import { World } from './world.ts';
 import type { Assignment } from './world.ts';
-import { HomeChecker } from './checks/home-checker.ts';
+import { PinChecker } from './checks/home-checker.ts';
 import { OnceChecker } from './checks/once-checker.ts';
 import type { Outcome, SimulationOptions } from './run.ts';
 
@@ -84,7 +84,7 @@ class Simulation {
   readonly #reverts = new Set<() => void>();
   #drawn = 0;
   readonly #writes: SettledWrites;
-  readonly #homes: HomeChecker;
+  readonly #pins: PinChecker;
   readonly #once: OnceChecker;
   readonly #requests: LastRequests;
 
@@ -116,7 +116,7 @@ class Simulation {
     const checker = new Checker({ now, world, faults });
     const downUnits = new DownUnits({ now, world, faults }, checker);
     const moveChecker = new MoveChecker({ now, world, faults }, checker, downUnits);
-    this.#homes = new HomeChecker({ now, world }, checker);
+    this.#pins = new PinChecker({ now, world }, checker);
     this.#once = new OnceChecker(this.#repertoire, checker);
     this.#changes = new ChangeCheckers({ now, world, faults, shop, downUnits }, checker, count);
     const followUps = { shop, random: random.fork('follow-ups'), without: options.without };
@@ -142,7 +142,7 @@ class Simulation {
         }
         for (const text of world.moves.describeNew()) say('store', `@${revision} ${text}`);
         for (const text of world.changes.takeNews()) say('store', `@${revision} ${text}`);
-        this.#homes.committed(changes);
+        this.#pins.committed(changes);
         checker.committed(changes, by);
         moveChecker.committed(changes);
         this.#changes.committed(changes);
@@ -179,7 +179,7 @@ class Simulation {
           },
           state: (machine, unit, activeState) => {
             say(machine.id, `${unit} is ${activeState}`);
-            this.#homes.stateChanged(machine.id, unit, activeState);
+            this.#pins.stateChanged(machine.id, unit, activeState);
             checker.stateChanged(machine.id, unit, activeState);
           },
           jobRequested: (machine, unit, job) => {
@@ -350,8 +350,8 @@ class Simulation {
         ...Object.fromEntries([...this.#counts].sort(([a], [b]) => (a < b ? -1 : 1))),
         starts: checker.starts,
         moves: checker.moves,
-        'new homes by move': this.#homes.counts.move,
-        'new homes by forget': this.#homes.counts.forget,
+        'new homes by move': this.#pins.counts.move,
+        'new homes by forget': this.#pins.counts.forget,
         'runs with Once=yes': this.#once.runs,
         checks: checker.checks,
       },

@@ -71,9 +71,9 @@ export class World {
   readonly reportedAt = new Map<string, number>();
   readonly placements = new Map<string, Readonly<Record<string, unknown>>>();
   /** Unit → the machine in its `home/` record. */
-  readonly homes = new Map<string, string>();
+  readonly pins = new Map<string, string>();
   /** Unit → the last home that a user has given it while no present machine had it. */
-  readonly chosenHomes = new Map<string, { readonly machine: string; readonly at: number }>();
+  readonly chosenPins = new Map<string, { readonly machine: string; readonly at: number }>();
   /** Machine → when a user last had it forgotten. */
   readonly forgottenAt = new Map<string, number>();
   readonly moves: MoveRecords;
@@ -286,7 +286,7 @@ export class World {
         else this.placements.set(name, value);
         break;
       case 'home':
-        this.#readHome(name, value);
+        this.#readPin(name, value);
         break;
       case 'loss':
         if (value?.['isForgotten'] === true) this.forgottenAt.set(name, now);
@@ -305,12 +305,12 @@ export class World {
     }
   }
 
-  #readHome(unit: string, value: Fields | null): void {
-    if (value === null) return void this.homes.delete(unit);
+  #readPin(unit: string, value: Fields | null): void {
+    if (value === null) return void this.pins.delete(unit);
     const [machine, at] = [String(value['machine']), this.#options.now()];
-    this.homes.set(unit, machine);
+    this.pins.set(unit, machine);
     if (value['origin'] === undefined) return;
-    this.chosenHomes.set(unit, { machine, at });
+    this.chosenPins.set(unit, { machine, at });
     this.#requestedAt.set(this.groupOf(unit), at);
   }
 

@@ -1,5 +1,5 @@
 import { Listeners } from '@muster/core';
-import type { AgentSnapshot, Assignment, Credential, StickyHome } from '@muster/core';
+import type { AgentSnapshot, Assignment, Credential, StickyPin } from '@muster/core';
 import type { MachineNotes } from '@muster/core/recovery';
 import { VirtualClock } from '@muster/core/testing';
 import { MachineNoteKeeper } from './note-keeper.ts';
@@ -22,7 +22,7 @@ function start(saved: MachineNotes | null, files = new Map<string, number>()) {
   const onChange = (listener: () => void) => listeners.add(listener);
   const result = { saved, published: saved ?? undefined };
   let agent: AgentSnapshot | null = null;
-  let homes = new Map<string, StickyHome>();
+  let pins = new Map<string, StickyPin>();
   const credentials = new Map([['key', { modRevision: 10 } as Credential]]);
   const snapshot = (): AgentSnapshot => {
     if (agent === null) throw new Error('etcd does not answer');
@@ -32,7 +32,7 @@ function start(saved: MachineNotes | null, files = new Map<string, number>()) {
     machine: 'm1',
     registry: {
       agent: { snapshot, onChange },
-      homes: { snapshot: () => ({ records: homes, unreadable: [] }), onChange },
+      pins: { snapshot: () => ({ records: pins, unreadable: [] }), onChange },
       credentials: { snapshot: () => ({ records: credentials, unreadable: [] }), onChange },
     },
     saved,
@@ -43,9 +43,9 @@ function start(saved: MachineNotes | null, files = new Map<string, number>()) {
     log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
   });
   void keeper.run(new AbortController().signal);
-  return async (home: [string, number] | null, more: Partial<AgentSnapshot> = {}) => {
+  return async (pin: [string, number] | null, more: Partial<AgentSnapshot> = {}) => {
     agent = { revision: 2000, assignments: [], settings: null, unreadable: [], ...more };
-    homes = new Map(home ? [[db, { unit: db, machine: home[0], modRevision: home[1] }]] : []);
+    pins = new Map(pin ? [[db, { unit: db, machine: pin[0], modRevision: pin[1] }]] : []);
     listeners.call();
     await clock.advance(15_000);
     return result;

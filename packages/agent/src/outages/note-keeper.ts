@@ -6,18 +6,18 @@ import type {
   ClockAndLog,
   Credential,
   Revision,
-  StickyHome,
+  StickyPin,
   WatchedRecords,
 } from '@muster/core';
 import { isUndoneByRestore } from '@muster/core/recovery';
-import type { HomeNote, MachineNotes, RevisionNote } from '@muster/core/recovery';
+import type { PinNote, MachineNotes, RevisionNote } from '@muster/core/recovery';
 import type { CredentialDiskStore } from '../credentials/local-credentials.ts';
 
 export interface NoteKeeperOptions extends ClockAndLog {
   readonly machine: string;
   readonly registry: {
     readonly agent: Pick<AgentRegistry, 'snapshot' | 'onChange'>;
-    readonly homes: Pick<WatchedRecords<StickyHome>, 'snapshot' | 'onChange'>;
+    readonly pins: Pick<WatchedRecords<StickyPin>, 'snapshot' | 'onChange'>;
     readonly credentials: Pick<WatchedRecords<Credential>, 'snapshot' | 'onChange'>;
   };
   /** The notes that are on disk when musterd starts, or null if there are none. */
@@ -42,7 +42,7 @@ export class MachineNoteKeeper {
   #saved: MachineNotes;
   #published: MachineNotes;
   /** The homes of the last pass. One that has gone since was removed on purpose. */
-  #seen: ReadonlyMap<string, StickyHome> = new Map();
+  #seen: ReadonlyMap<string, StickyPin> = new Map();
 
   constructor(options: NoteKeeperOptions) {
     this.#options = options;
@@ -62,7 +62,7 @@ export class MachineNoteKeeper {
         if (failures === 30) log.warn({ err }, 'cannot update the notes of this machine');
       },
     });
-    const sources = [registry.agent, registry.homes, registry.credentials];
+    const sources = [registry.agent, registry.pins, registry.credentials];
     const unsubscribe = sources.map((source) => source.onChange(() => loop.kick()));
     await loop.run(signal);
     for (const undo of unsubscribe) undo();
@@ -72,19 +72,19 @@ export class MachineNoteKeeper {
     const { registry, save, publish } = this.#options;
     const { assignments, isOnHold, keepsUnits, acceptedAt = 0 } = registry.agent.snapshot();
     const restoredAt = keepsUnits === true ? acceptedAt : 0;
-    const { records } = registry.homes.snapshot();
+    const { records } = registry.pins.snapshot();
     // The notes stay as they are during the hold, because another backup may still be restored.
     if (isOnHold !== true) {
-      const homes = this.#nextHomes(records, restoredAt);
-      this.#notes = { ...noNotes, homes, runs: this.#nextRuns(assignments) };
+      const pins = this.#nextPins(records, restoredAt);
+      this.#notes = { ...noNotes, homes: pins, runs: this.#nextRuns(assignments) };
       this.#seen = records;
     }
     const notes = this.#notes;
-    const homes = notes.homes.filter(
+    const pins = notes.homes.filter(
       (note) => records.get(note.unit)?.modRevision !== note.revision,
     );
     const credentials = await this.#newerCredentials(restoredAt);
-    const news = { ...(isOnHold === true ? notes : { homes, runs: [] }), credentials };
+    const news = { ...(isOnHold === true ? notes : { homes: pins, runs: [] }), credentials };
     if (!isDeepStrictEqual(news, this.#published))
       publish(isDeepStrictEqual(news, noNotes) ? undefined : news);
     this.#published = news;
@@ -92,7 +92,7 @@ export class MachineNoteKeeper {
     this.#saved = notes;
   }
 
-  #nextHomes(records: ReadonlyMap<string, StickyHome>, restoredAt: Revision): HomeNote[] {
+  #nextPins(records: ReadonlyMap<string, StickyPin>, restoredAt: Revision): PinNote[] {
     const staying = this.#notes.homes.filter(
       ({ unit }) => records.has(unit) || !this.#seen.has(unit),
     );

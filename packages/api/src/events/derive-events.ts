@@ -2,7 +2,7 @@ import type { ChangeBatch, RecordChange } from '@muster/core';
 import type { EventBody, EventContent } from '@muster/protocol';
 import { brakeEvent, machineLossEvent } from './brake-events.ts';
 import { rollingChangeEvent } from './change-events.ts';
-import { credentialEvent, stickyHomeEvent } from './discovery-events.ts';
+import { credentialEvent, stickyPinEvent } from './discovery-events.ts';
 import {
   certificateEvent,
   leaderEvent,
@@ -78,7 +78,7 @@ function contentOf(change: RecordChange, transaction: EventTxnContext): EventCon
     case 'credential':
       return credentialEvent(change);
     case 'home':
-      return stickyHomeEvent(change);
+      return stickyPinEvent(change);
     case 'change':
       return rollingChangeEvent(change);
     case 'corrupt': {

@@ -24,17 +24,17 @@ export function credentialEvent(change: RecordChangeOf<'credential'>): EventCont
 }
 
 /** Returns an event if the machine that has a sticky unit's data has changed. */
-export function stickyHomeEvent(change: RecordChangeOf<'home'>): EventContent | null {
+export function stickyPinEvent(change: RecordChangeOf<'home'>): EventContent | null {
   const { unit, before, after } = change;
-  const home = after ?? before;
-  if (home === null || before?.machine === after?.machine) return null;
+  const pin = after ?? before;
+  if (pin === null || before?.machine === after?.machine) return null;
   return {
     type: 'home-changed',
     time: after?.origin?.at ?? null,
     unit,
-    machine: home.machine,
+    machine: pin.machine,
     by: after?.origin?.by ?? null,
-    text: `${unit} ${after === null ? 'no longer keeps' : 'keeps'} its data on ${shortMachineId(home.machine)}`,
+    text: `${unit} ${after === null ? 'no longer keeps' : 'keeps'} its data on ${shortMachineId(pin.machine)}`,
     details: recordTransition(change, ({ machine }) => ({ machine })),
   };
 }

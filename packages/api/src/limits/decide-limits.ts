@@ -102,7 +102,7 @@ function assertStillAllowed(limits: ProjectLimits, { name, text }: UnitNameAndFi
 
 /** Refuses limits that leave a running unit no machine. It would be stopped at once. */
 function assertNoneStranded(snapshot: ClusterSnapshot, limits: ProjectLimits): void {
-  const { machines, settings, units, assignments, homes } = snapshot;
+  const { machines, settings, units, assignments, pins } = snapshot;
   const isAllowed = (machine: Machine): boolean =>
     projectMachineMismatch(limits, mergedMetadata(machine, settings.get(machine.id))) === null;
   const allowed = [...machines.values()].filter(isAllowed).map(({ id }) => id);
@@ -111,8 +111,8 @@ function assertNoneStranded(snapshot: ClusterSnapshot, limits: ProjectLimits): v
     .map(({ name }) => name)
     .filter((name) => {
       if (![...(assignments.get(name)?.keys() ?? [])].some((id) => machines.has(id))) return false;
-      const home = homes.get(name)?.machine;
-      return home === undefined ? allowed.length === 0 : !allowed.includes(home);
+      const pin = pins.get(name)?.machine;
+      return pin === undefined ? allowed.length === 0 : !allowed.includes(pin);
     });
   if (stranded.length === 0) return;
   const why =

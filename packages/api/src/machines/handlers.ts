@@ -22,7 +22,7 @@ import {
   readMetadataPatch,
   unitNameInPath,
 } from '../v1/read-request.ts';
-import { renderHomes } from './homes.ts';
+import { renderPins } from './homes.ts';
 import { machineNamesWithoutEtcd, renderMachineNames } from './machine-names.ts';
 import { requestUnitMove } from './move-unit.ts';
 import { dataMoveQuery } from './operations.ts';
@@ -89,7 +89,7 @@ export function machineHandlers(
     },
     '/v1/units/{name}/data-move-plan': { GET: (exchange) => sendDataMovePlan(exchange, context) },
     '/v1/moves': { GET: snapshotGetHandler(context, renderMoves) },
-    '/v1/homes': { GET: snapshotGetHandler(context, renderHomes) },
+    '/v1/homes': { GET: snapshotGetHandler(context, renderPins) },
     '/v1/brake': {
       GET: snapshotGetHandler(context, (s): BrakeStatusBody => {
         return { revision: s.revision, ...renderBrake(s), absent: renderAbsentMachines(s) };
@@ -111,7 +111,7 @@ async function deleteMachine(
 ): Promise<void> {
   const machine = machineIdInPath(exchange);
   const writer = writeContextOf(exchange, context);
-  let body = await forgetMachine(writer, machine, { dropsHomes: true });
+  let body = await forgetMachine(writer, machine, { dropsPins: true });
   if (access !== undefined && machine !== context.self.machineId) {
     const { origin } = writer;
     const holder = await revokeCertificates(access, machine, { origin, why: 'forgotten' });

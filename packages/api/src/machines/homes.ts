@@ -1,8 +1,8 @@
-import type { ClusterSnapshot, StickyHome } from '@muster/core';
-import type { StickyHomesBody } from '@muster/protocol';
+import type { ClusterSnapshot, StickyPin } from '@muster/core';
+import type { StickyPinsBody } from '@muster/protocol';
 
-export function renderHomes({ revision, homes }: ClusterSnapshot): StickyHomesBody {
-  const rows = [...homes.values()].map(({ unit, machine, hostname = null }) => ({
+export function renderPins({ revision, pins }: ClusterSnapshot): StickyPinsBody {
+  const rows = [...pins.values()].map(({ unit, machine, hostname = null }) => ({
     unit,
     machine,
     hostname,
@@ -10,6 +10,6 @@ export function renderHomes({ revision, homes }: ClusterSnapshot): StickyHomesBo
   return { revision, homes: rows.sort((a, b) => (a.unit < b.unit ? -1 : 1)) };
 }
 
-export function stickyHomesOnMachine({ homes }: ClusterSnapshot, machine: string): StickyHome[] {
-  return [...homes.values()].filter((home) => home.machine === machine);
+export function stickyPinsOnMachine({ pins }: ClusterSnapshot, machine: string): StickyPin[] {
+  return [...pins.values()].filter((pin) => pin.machine === machine);
 }

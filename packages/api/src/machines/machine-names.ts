@@ -40,7 +40,7 @@ export function renderMachineNames(
   for (const { id, hostname, address } of snapshot.machines.values()) add(id, hostname, address);
   for (const { id } of renderAbsentMachines(snapshot)) add(id);
   for (const id of snapshot.settings.keys()) add(id);
-  for (const { machine, hostname } of snapshot.homes.values()) add(machine, hostname);
+  for (const { machine, hostname } of snapshot.pins.values()) add(machine, hostname);
   for (const [id, { task }] of snapshot.maintenance) {
     add(id, task?.type === 'reboot' ? task.hostname : null);
   }

@@ -6,7 +6,7 @@ import {
   parseUnitName,
 } from '@muster/core';
 import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
-import { noteAgainstHome } from '@muster/core/recovery';
+import { noteAgainstPin } from '@muster/core/recovery';
 import type { MoveBegunBody, MoveRequest } from '@muster/protocol';
 import { unitsRolledBackByMove } from '../changes/failed-file.ts';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
@@ -33,10 +33,10 @@ export async function requestUnitMove(
 ): Promise<MoveBegunBody> {
   const attempt = (snapshot: ClusterSnapshot): Promise<MoveBegunBody | null> => {
     // Writing a disputed home again records that the operator has chosen it.
-    const confirmsHome =
-      snapshot.homes.get(name)?.machine === machine && noteAgainstHome(snapshot, name) !== null;
-    const isHomeOnly = confirmsHome || isStickyAndUnplaced(snapshot, name);
-    const write = isHomeOnly && consent.unchangedSince === undefined ? writeHome : writeMove;
+    const confirmsPin =
+      snapshot.pins.get(name)?.machine === machine && noteAgainstPin(snapshot, name) !== null;
+    const isPinOnly = confirmsPin || isStickyAndUnplaced(snapshot, name);
+    const write = isPinOnly && consent.unchangedSince === undefined ? writePin : writeMove;
     return write(writer, snapshot, { name, machine, ...consent });
   };
   return retryWithSnapshot(writer, 'many units are being moved, try again', attempt, maxAttempts);
@@ -99,14 +99,14 @@ export function jobsRunAgainByMove(
 }
 
 /** Sets the home of a sticky unit that has no copy to move. The leader then places it there. */
-async function writeHome(
+async function writePin(
   { units: registry, origin }: PlanningWriteContext,
   snapshot: ClusterSnapshot,
   wish: Wish,
 ): Promise<MoveBegunBody | null> {
   const { name, machine } = wish;
   assertFeatureSupported(snapshot, 'sticky');
-  const before = snapshot.homes.get(name);
+  const before = snapshot.pins.get(name);
   const hostname = snapshot.machines.get(machine)?.hostname;
   if (hostname === undefined) throw notNow(name, `machine ${machine} is absent`);
   const corrupt = snapshot.corrupt.find(({ key }) => key.endsWith(`/home/${name}`));
@@ -116,10 +116,10 @@ async function writeHome(
     assertConsent(wish, [name], before.hostname ?? before.machine);
   // If the home stays, keep its fields: a renamed unit still has to wait for the old one.
   const kept = before?.machine === machine ? before : {};
-  const written = await registry.writeHomes([
+  const written = await registry.writePins([
     {
       unit: name,
-      home: { ...kept, machine, hostname, origin },
+      pin: { ...kept, machine, hostname, origin },
       expect: before?.modRevision ?? 0,
       placementRevision: snapshot.placements.get(name)?.modRevision ?? 0,
     },
@@ -129,9 +129,9 @@ async function writeHome(
 }
 
 /** Whether the unit is sticky. For a destroyed unit, its remaining home record decides. */
-function keepsData({ units, files, homes }: ClusterSnapshot, name: string): boolean {
+function keepsData({ units, files, pins }: ClusterSnapshot, name: string): boolean {
   const unit = units.get(name);
-  return unit === undefined ? homes.has(name) : unitFactsOf(name, files.get(unit.hash)).isSticky;
+  return unit === undefined ? pins.has(name) : unitFactsOf(name, files.get(unit.hash)).isSticky;
 }
 
 function isStickyAndUnplaced(snapshot: ClusterSnapshot, name: string): boolean {

@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { stickyHomesResponse } from '@muster/protocol/schemas/discovery-schemas';
+import { stickyPinsResponse } from '@muster/protocol/schemas/discovery-schemas';
 import * as machines from '@muster/protocol/schemas/machine-responses';
 import * as moves from '@muster/protocol/schemas/move-responses';
 import {
@@ -94,7 +94,7 @@ export const machineOperations = {
   '/v1/homes': {
     GET: snapshotGetOperation(
       'Lists the machines to which sticky units are pinned, including destroyed units.',
-      stickyHomesResponse,
+      stickyPinsResponse,
     ),
   },
   '/v1/brake': {

@@ -6,7 +6,7 @@ import {
   unitFactsIn,
 } from '@muster/core';
 import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
-import { noteAgainstHome } from '@muster/core/recovery';
+import { noteAgainstPin } from '@muster/core/recovery';
 import type { DataMovePlanBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import { HttpError } from '../http/http-error.ts';
@@ -31,7 +31,7 @@ export function planDataMove(
     throw refusal('it lacks Sticky=yes; add that, or name the sticky unit that it follows');
   const [holder] = holderAssignmentsOf(snapshot, name);
   if (holder === undefined) throw refusal('it is on no machine; load it, or see musterctl explain');
-  if (noteAgainstHome(snapshot, name) !== null)
+  if (noteAgainstPin(snapshot, name) !== null)
     throw refusal('a restore has left it with old data; see musterctl status');
   if (holder.machine === machine)
     return { from: machine, units: [], launched: [], directories: [], runAgain: [] };
@@ -75,7 +75,7 @@ function sharedDirectoryRefusal(
 ): string | null {
   for (const { name, hash } of snapshot.units.values()) {
     const machine = [from, to].find(
-      (id) => snapshot.assignments.get(name)?.has(id) || snapshot.homes.get(name)?.machine === id,
+      (id) => snapshot.assignments.get(name)?.has(id) || snapshot.pins.get(name)?.machine === id,
     );
     if (machine === undefined || units.includes(name)) continue;
     const facts = unitFactsIn(snapshot, name, hash);

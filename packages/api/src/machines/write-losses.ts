@@ -6,7 +6,7 @@ import { HttpError } from '../http/http-error.ts';
 import { retryWithSnapshot, viewCatchUpTimeoutMs } from '../http/retry.ts';
 import { waitForView } from '../lists/list-snapshot.ts';
 import { isMachineAbsent, unitsAssignedTo } from '../render/absent-machines.ts';
-import { stickyHomesOnMachine } from './homes.ts';
+import { stickyPinsOnMachine } from './homes.ts';
 
 /** How long the response waits for the leader to forget a machine. */
 const forgetMs = 10_000;
@@ -39,7 +39,7 @@ export async function declareMachinesLost(
 export async function forgetMachine(
   writer: WriteContext,
   machine: string,
-  { dropsHomes = false } = {},
+  { dropsPins = false } = {},
 ): Promise<MachineForgottenBody> {
   const view = await writer.units.cluster();
   const units = unitsAssignedTo(view.snapshot(), machine);
@@ -47,7 +47,7 @@ export async function forgetMachine(
   if (result === 'unknown') return { machine, result, units: [] };
   if (result === 'present') throw presentError(machine, view.snapshot());
   await view.atLeast(revision, viewCatchUpTimeoutMs);
-  if (dropsHomes) await removeHomes(writer, machine);
+  if (dropsPins) await removePins(writer, machine);
   await waitForView(view, () => isLossRemoved(view, machine), forgetMs, writer);
   const snapshot = view.snapshot();
   if (snapshot.losses.has(machine)) return { machine, result: 'pending', units };
@@ -56,16 +56,16 @@ export async function forgetMachine(
 }
 
 /** Unbinds sticky units from the machine. If musterd dies first, the request must be repeated. */
-async function removeHomes(writer: WriteContext, machine: string): Promise<void> {
+async function removePins(writer: WriteContext, machine: string): Promise<void> {
   await retryWithSnapshot(writer, busyMessage(machine), async (snapshot) => {
-    const writes = stickyHomesOnMachine(snapshot, machine).map(({ unit, modRevision }) => ({
+    const writes = stickyPinsOnMachine(snapshot, machine).map(({ unit, modRevision }) => ({
       unit,
-      home: null,
+      pin: null,
       expect: modRevision,
     }));
     if (writes.length === 0) return true;
     if (!isMachineAbsent(snapshot, machine)) throw presentError(machine, snapshot);
-    return (await writer.units.writeHomes(writes)).type === 'written' ? true : null;
+    return (await writer.units.writePins(writes)).type === 'written' ? true : null;
   });
 }
 
@@ -106,7 +106,7 @@ function isKnown(snapshot: ClusterSnapshot, machine: string): boolean {
   const { settings, losses, maintenance } = snapshot;
   if ([settings, losses, maintenance].some((records) => records.has(machine))) return true;
   if (snapshot.bundleReplicas?.machines.includes(machine) === true) return true;
-  if (stickyHomesOnMachine(snapshot, machine).length > 0) return true;
+  if (stickyPinsOnMachine(snapshot, machine).length > 0) return true;
   return [...snapshot.assignments.values()].some((byMachine) => byMachine.has(machine));
 }
 

@@ -114,7 +114,7 @@ export async function planProject(
       : {}),
     changes: changes.map((change) => {
       const { unit } = change;
-      const inheritsFrom = draft.homes.get(unit)?.inheritedFrom;
+      const inheritsFrom = draft.pins.get(unit)?.inheritedFrom;
       const way = preview.ways?.get(unit);
       const placed = {
         ...change,

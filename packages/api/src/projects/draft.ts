@@ -1,8 +1,8 @@
-import { dueUnitWrites, homesOfRenamedUnits, currentProjectRevision } from '@muster/core';
+import { dueUnitWrites, pinsOfRenamedUnits, currentProjectRevision } from '@muster/core';
 import type {
   ClusterSnapshot,
   DueUnitWrites,
-  StickyHomeFields,
+  StickyPinFields,
   Project,
   ProjectRevision,
 } from '@muster/core';
@@ -37,7 +37,7 @@ export interface RevisionDraft extends DueUnitWrites {
   /** The units that would be destroyed. */
   readonly destroyed: readonly string[];
   /** The homes that renamed sticky units take over from the old ones. See `homesOfRenamedUnits`. */
-  readonly homes: ReadonlyMap<string, StickyHomeFields | null>;
+  readonly pins: ReadonlyMap<string, StickyPinFields | null>;
   /** The old units whose data the renamed units take over. */
   readonly predecessors: ReadonlySet<string>;
 }
@@ -80,9 +80,9 @@ export function draftRevision(
   });
   const dropped = [...next.dropped.keys()].flatMap((unit) => snapshot.units.get(unit) ?? []);
   const content = { ...wanted, units: next.units, due: due.due, dropped };
-  const homes = homesOfRenamedUnits(snapshot, content);
-  const predecessors = new Set([...homes.values()].flatMap((home) => home?.inheritedFrom ?? []));
-  const effects = { ...due, destroyed, homes, predecessors };
+  const pins = pinsOfRenamedUnits(snapshot, content);
+  const predecessors = new Set([...pins.values()].flatMap((pin) => pin?.inheritedFrom ?? []));
+  const effects = { ...due, destroyed, pins, predecessors };
   return { snapshot, request, reader, project, last, limits, wanted, next, ...effects };
 }
 

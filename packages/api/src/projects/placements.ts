@@ -19,7 +19,7 @@ const maxReasons = 3;
 /** Previews where a draft's units would be placed if the given units were destroyed. */
 function previewDraft(
   explainer: PlacementExplainer,
-  { snapshot, project, wanted, due, homes }: RevisionDraft,
+  { snapshot, project, wanted, due, pins }: RevisionDraft,
   destroyed: readonly string[],
   destroyedLater: readonly string[] = [],
 ): PlacementPreview {
@@ -33,17 +33,17 @@ function previewDraft(
     modRevision: revision,
   }));
   const isDue = new Set(due.map(({ name }) => name));
-  const waitingHeirs = [...homes.keys()].filter((name) => !isDue.has(name));
+  const waitingRenamedUnits = [...pins.keys()].filter((name) => !isDue.has(name));
   // Leave the project out, so that the planned machines of its superseded rollout are ignored.
   const projects = new Map([...snapshot.projects].filter(([name]) => name !== project.name));
   return explainer.preview(
     { ...snapshot, projects },
     {
-      units: [...written, ...waitingHeirs.flatMap((name) => snapshot.units.get(name) ?? [])],
+      units: [...written, ...waitingRenamedUnits.flatMap((name) => snapshot.units.get(name) ?? [])],
       files: wanted.files,
       destroyed,
       destroyedLater,
-      homes,
+      pins,
       rolling: due.filter(({ current }) => current !== null).map(({ name }) => name),
     },
   );

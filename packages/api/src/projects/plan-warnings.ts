@@ -24,11 +24,11 @@ export function planWarningFinder(
   const ofLostRoutes = lostRouteWarnings(snapshot, routing);
   const ofSharedData = sharedDataDirWarner(draft);
   const ofData = ({ unit, action, to }: PlannedUnitChangeBody): string[] => {
-    const home = snapshot.homes.get(unit);
-    if (home === undefined) return [];
+    const pin = snapshot.pins.get(unit);
+    if (pin === undefined) return [];
     if (action === 'destroy') {
-      const hasNoData = home.inheritedFrom !== undefined || predecessors.has(unit);
-      return hasNoData ? [] : [destroyedDataWarning(snapshot, home)];
+      const hasNoData = pin.inheritedFrom !== undefined || predecessors.has(unit);
+      return hasNoData ? [] : [destroyedDataWarning(snapshot, pin)];
     }
     const hash = hashes.get(unit);
     if (hash === undefined || (to === 'inactive' && action === 'create')) return [];

@@ -22,7 +22,7 @@ import { isClaimedByProject } from './next-revision.ts';
 import type { RolloutForecast } from './placements.ts';
 import { containerRefusals } from '../units/container-refusals.ts';
 import { onceOptionProblem } from '../units/once-files.ts';
-import { homeMachineName } from '../units/sticky-files.ts';
+import { pinnedMachineName } from '../units/sticky-files.ts';
 import { unitFilesInUse, withLastGoodFiles } from '../limits/live-files.ts';
 import { quotaRefusals, quotaUsageOfFiles } from '../limits/quota.ts';
 import { confinedResourceConflict, projectNameConflict } from '../limits/violations.ts';
@@ -40,8 +40,8 @@ export function reasonsToRefuseApply(
   const older = draft.next.isNeeded ? olderVersionProblem(draft.snapshot, 'projects') : null;
   const reasons = [
     ...limitRefusals(draft),
-    older ?? ignoredFile(draft) ?? ignoredHeir(draft) ?? brokenOnce(draft),
-    ...firstFewSentences(strandedHeirs(draft, preview), (each) => each),
+    older ?? ignoredFile(draft) ?? ignoredRename(draft) ?? brokenOnce(draft),
+    ...firstFewSentences(strandedRenamedUnits(draft, preview), (each) => each),
     ...firstFewSentences(foreignUnits(draft), (each) => each),
     ...firstFewSentences(newTypos(draft), (each) => each),
     ...unsafeContainers(draft),
@@ -94,7 +94,7 @@ function typosIn(text: string | undefined): string[] {
   return misspeltOptionWarnings(tryParseUnitFile(text) ?? { options: [] });
 }
 
-function ignoredHeir({ snapshot, predecessors: [predecessor] }: RevisionDraft): string | null {
+function ignoredRename({ snapshot, predecessors: [predecessor] }: RevisionDraft): string | null {
   const problem = predecessor === undefined ? null : olderVersionProblem(snapshot, 'heirs');
   return problem === null
     ? null
@@ -102,20 +102,20 @@ function ignoredHeir({ snapshot, predecessors: [predecessor] }: RevisionDraft): 
 }
 
 /** Refuses to rename a sticky unit if the machine with its data cannot run the new one. */
-function strandedHeirs(
-  { snapshot, homes, destroyed }: RevisionDraft,
+function strandedRenamedUnits(
+  { snapshot, pins, destroyed }: RevisionDraft,
   { units }: PlacementPreview,
 ): string[] {
   return units.flatMap((explanation) => {
     const { unit, status, machines } = explanation;
-    const home = homes.get(unit);
-    const ended = home?.inheritedFrom?.find(
+    const pin = pins.get(unit);
+    const ended = pin?.inheritedFrom?.find(
       (name) => destroyed.includes(name) && snapshot.assignments.has(name),
     );
-    const there = machines.find(({ machine }) => machine === home?.machine);
-    if (home == null || ended === undefined) return [];
+    const there = machines.find(({ machine }) => machine === pin?.machine);
+    if (pin == null || ended === undefined) return [];
     if (status !== 'pending' || there?.verdict !== 'refuses') return [];
-    return `${unit} takes over the data of ${ended}, but cannot run on ${homeMachineName(snapshot, home)} (${there.reason}): correct its file, or first move or destroy ${ended}`;
+    return `${unit} takes over the data of ${ended}, but cannot run on ${pinnedMachineName(snapshot, pin)} (${there.reason}): correct its file, or first move or destroy ${ended}`;
   });
 }
 
@@ -214,7 +214,7 @@ function renamedCount(draft: RevisionDraft): number {
   }
   let count = 0;
   for (const name of destroyed) {
-    const leavesData = snapshot.homes.has(name) && !predecessors.has(name);
+    const leavesData = snapshot.pins.has(name) && !predecessors.has(name);
     if (leavesData || next.units.has(templateOf(name) ?? '')) continue;
     const key = keyOf(name, snapshot.units.get(name)?.hash);
     const left = successors.get(key) ?? 0;

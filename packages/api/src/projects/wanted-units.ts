@@ -58,13 +58,13 @@ export function wantedProjectContent(
   if (project.revision === 0) throw noSuchProjectError(snapshot, project.name);
   if (undo === undefined) return { units: new Map(), files: new Map() };
   const earlier = restored(snapshot, earlierRevision(snapshot, project, undo));
-  const homed = filesThatLoseHomes(snapshot, earlier);
-  if (reading.limits === null && homed.size === 0) return earlier;
+  const pinned = filesThatLosePins(snapshot, earlier);
+  if (reading.limits === null && pinned.size === 0) return earlier;
   // Check the old files again, because the limits, and so the sandbox, may have changed since.
   const again = [...earlier.units].map(([name, unit]) => ({
     ...unit,
     name,
-    file: homed.get(unit.hash) ?? earlier.files.get(unit.hash) ?? '',
+    file: pinned.get(unit.hash) ?? earlier.files.get(unit.hash) ?? '',
   }));
   return { ...earlier, ...readUnits(snapshot, again, reading) };
 }
@@ -73,13 +73,13 @@ export function wantedProjectContent(
  * Adds `Sticky=yes` to old files of units that have become sticky, so that an undo does not move a
  * unit away from its data. Returns the new texts by the old hash.
  */
-function filesThatLoseHomes(
+function filesThatLosePins(
   snapshot: ClusterSnapshot,
   { units, files }: WantedProjectContent,
 ): Map<string, string> {
   const texts = new Map<string, string>();
   for (const [name, { hash }] of units) {
-    const file = snapshot.homes.has(name) ? tryParseUnitFile(files.get(hash)) : null;
+    const file = snapshot.pins.has(name) ? tryParseUnitFile(files.get(hash)) : null;
     if (file === null || lastOption(file, 'X-Fleet', 'Sticky') !== null) continue;
     const options = [...file.options, { section: 'X-Fleet', name: 'Sticky', value: 'yes' }];
     texts.set(hash, serializeUnitFile({ options }));

@@ -53,8 +53,8 @@ export function renderUnits(snapshot: ClusterSnapshot): UnitBody[] {
     const { isGlobal } = unitFactsIn(snapshot, unit.name, unit.hash);
     const failures = failuresIn(snapshot, unit);
     const body = renderUnit(unitWithCopiesIn(snapshot, unit), { isGlobal, text, failures });
-    const home = snapshot.homes.get(unit.name)?.machine;
-    bodies.push(home === undefined ? body : { ...body, home });
+    const pin = snapshot.pins.get(unit.name)?.machine;
+    bodies.push(pin === undefined ? body : { ...body, home: pin });
   }
   return bodies.sort((a, b) => compare(a.name, b.name));
 }
@@ -331,7 +331,7 @@ function renderOlder(
 
 /** Returns the newest of the features that the cluster uses. */
 function newestFeature(snapshot: ClusterSnapshot): VersionedFeature | null {
-  const { updateGroups, maintenance, projects, moves, homes, credentials, runs, units } = snapshot;
+  const { updateGroups, maintenance, projects, moves, pins, credentials, runs, units } = snapshot;
   const hasChecks = ({ name, hash }: Unit): boolean =>
     unitFactsIn(snapshot, name, hash).checksOption !== undefined;
   // Scan all units only if there is a musterd too old for the feature.
@@ -341,7 +341,7 @@ function newestFeature(snapshot: ClusterSnapshot): VersionedFeature | null {
   if (machinesTooOldFor(snapshot, 'checks').length > 0 && [...units.values()].some(hasChecks))
     return 'checks';
   if ([...runs.keys()].some((name) => units.has(name))) return 'once';
-  if (homes.size > 0 || credentials.size > 0) return 'sticky';
+  if (pins.size > 0 || credentials.size > 0) return 'sticky';
   const hasReboots = [...maintenance.values()].some(({ task }) => task?.type === 'reboot');
   if (hasReboots || updateGroups.size > 0) return 'reboots';
   if (projects.size > 0) return 'projects';

@@ -6,8 +6,8 @@ import {
   jobsWithForgottenRun,
   keptCopiesOf,
   keptCredentials,
-  newerHomeNotes,
-  noteAgainstHome,
+  newerPinNotes,
+  noteAgainstPin,
   previewRestoreAcceptance,
   startsAfterAcceptance,
   strayMachineAddresses,
@@ -199,12 +199,12 @@ function renderStickyData(
   relocations: readonly KeptUnitRelocation[],
 ): NonNullable<RestoreStatusBody['stickyData']> {
   const following = new Map(
-    relocations.filter((each) => each.setsHome).map((each) => [each.unit, each]),
+    relocations.filter((each) => each.setsPin).map((each) => [each.unit, each]),
   );
-  const units = new Set([...following.keys(), ...newerHomeNotes(snapshot).keys()]);
+  const units = new Set([...following.keys(), ...newerPinNotes(snapshot).keys()]);
   return [...units].sort().flatMap((unit) => {
-    const machine = (following.get(unit) ?? noteAgainstHome(snapshot, unit))?.machine;
-    const inBackup = snapshot.homes.get(unit)?.machine ?? null;
+    const machine = (following.get(unit) ?? noteAgainstPin(snapshot, unit))?.machine;
+    const inBackup = snapshot.pins.get(unit)?.machine ?? null;
     return machine === undefined ? [] : { unit, machine, inBackup, follows: following.has(unit) };
   });
 }

@@ -67,8 +67,8 @@ describe('a sticky unit', () => {
   });
 
   test('is named if the backup lacks it, unless its name is invalid', async () => {
-    const homes = ['new.service', '../unit/x.service'].flatMap((unit) => dataOn(other, unit).homes);
-    expect((await note(other, { homes })).stickyData).toEqual([
+    const pins = ['new.service', '../unit/x.service'].flatMap((unit) => dataOn(other, unit).homes);
+    expect((await note(other, { homes: pins })).stickyData).toEqual([
       { unit: 'new.service', machine: other, inBackup: null, follows: true },
     ]);
   });

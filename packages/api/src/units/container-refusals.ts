@@ -154,7 +154,7 @@ function unsupportedKeys(snapshot: ClusterSnapshot, { name, text }: OwnedUnitFil
   const suitable = [...machinesForGlobalUnit(requirements, snapshot)];
   const isTiedTo = (unit: string, id: string): boolean => {
     const assignment = snapshot.assignments.get(unit)?.get(id);
-    return (assignment && isHolder(assignment)) || snapshot.homes.get(unit)?.machine === id;
+    return (assignment && isHolder(assignment)) || snapshot.pins.get(unit)?.machine === id;
   };
   const tied = suitable.filter(({ id }) =>
     [name, ...requirements.machineOf].some((unit) => isTiedTo(unit, id)),

@@ -1,7 +1,7 @@
-import type { ClusterSnapshot, StickyHome, StickyHomeFields, UnitFacts } from '@muster/core';
+import type { ClusterSnapshot, StickyPin, StickyPinFields, UnitFacts } from '@muster/core';
 
-export function destroyedDataWarning(snapshot: ClusterSnapshot, home: StickyHome): string {
-  return `its data stay on ${homeMachineName(snapshot, home)}, and only a unit of the same name returns to them`;
+export function destroyedDataWarning(snapshot: ClusterSnapshot, pin: StickyPin): string {
+  return `its data stay on ${pinnedMachineName(snapshot, pin)}, and only a unit of the same name returns to them`;
 }
 
 /** Warns if a sticky unit's new file lacks `Sticky=yes`, so that it could leave its data. */
@@ -10,13 +10,13 @@ export function stickyRemovedWarnings(
   name: string,
   next: Pick<UnitFacts, 'isSticky'>,
 ): string[] {
-  const home = snapshot.homes.get(name);
-  if (home === undefined || next.isSticky) return [];
+  const pin = snapshot.pins.get(name);
+  if (pin === undefined || next.isSticky) return [];
   return [
-    `its data are on ${homeMachineName(snapshot, home)}, and without Sticky=yes it may begin empty on another machine`,
+    `its data are on ${pinnedMachineName(snapshot, pin)}, and without Sticky=yes it may begin empty on another machine`,
   ];
 }
 
-export function homeMachineName({ machines }: ClusterSnapshot, home: StickyHomeFields): string {
-  return machines.get(home.machine)?.hostname ?? home.hostname ?? home.machine;
+export function pinnedMachineName({ machines }: ClusterSnapshot, pin: StickyPinFields): string {
+  return machines.get(pin.machine)?.hostname ?? pin.hostname ?? pin.machine;
 }

@@ -80,7 +80,7 @@ class View {
       losses: new Map(),
       maintenance: new Map(),
       addresses: new Map(),
-      homes: new Map(),
+      pins: new Map(),
       runs: new Map(),
       changes: new Map(),
       credentials: new Map(),

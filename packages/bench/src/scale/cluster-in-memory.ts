@@ -126,7 +126,7 @@ export class ClusterInMemory {
       losses: new Map(),
       maintenance: new Map(),
       addresses: new Map(),
-      homes: new Map(),
+      pins: new Map(),
       runs: new Map(),
       changes: new Map(),
       credentials: new Map(),

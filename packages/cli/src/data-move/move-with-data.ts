@@ -311,9 +311,9 @@ class DataMove {
   /** Tells by the homes whether the units have moved. @throws if they are on neither machine */
   async #hasArrived(): Promise<boolean> {
     const { from, to, units } = this.#record;
-    const homes = (await this.#client.homes()).filter(({ unit }) => units.includes(unit));
-    if (homes.every(({ machine }) => machine === from)) return false;
-    if (homes.every(({ machine }) => machine === to)) return true;
+    const pins = (await this.#client.pins()).filter(({ unit }) => units.includes(unit));
+    if (pins.every(({ machine }) => machine === from)) return false;
+    if (pins.every(({ machine }) => machine === to)) return true;
     throw new CommandFailedError(
       'the units were moved elsewhere meanwhile: see musterctl list-units',
     );

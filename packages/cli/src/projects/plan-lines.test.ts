@@ -46,12 +46,12 @@ function text(all: UnitChangeWithPath[][], isFull = false): string {
 }
 
 test('a plan says who takes over whose data', () => {
-  const heir = { action: 'create', from: null, path: null } as const;
+  const renamedUnit = { action: 'create', from: null, path: null } as const;
   expect(
     text([
-      changes('pg', { ...heir, inheritsFrom: ['db.service'] }),
-      changes('new@1', { ...heir, inheritsFrom: ['old@1.service'] }),
-      changes('new@2', { ...heir, inheritsFrom: ['old@2.service'] }),
+      changes('pg', { ...renamedUnit, inheritsFrom: ['db.service'] }),
+      changes('new@1', { ...renamedUnit, inheritsFrom: ['old@1.service'] }),
+      changes('new@2', { ...renamedUnit, inheritsFrom: ['old@2.service'] }),
       changes('old@{1,2}', { action: 'leave', hasHeir: true }),
       changes('db', { action: 'destroy', to: null, isFirst: true, hasHeir: true }),
     ])

@@ -147,7 +147,7 @@ function entryLines(entry: Entry, style: Style, namesAll: boolean): string[] {
     ...shown.flatMap((option) => optionChangeLines(option, { isFull: isWhole, isRestarted })),
     ...(more === 0 ? [] : [`… and ${pluralize(more, 'more option')}`]),
     ...bundleLines(first, style),
-    ...heirLines(entry, style),
+    ...renamedUnitLines(entry, style),
     ...dependentLines(entry, style),
     ...placementLines(entry, style),
     ...(byHand === null || isUntouched(first) ? [] : [`a change by hand is lost: ${byHand}`]),
@@ -221,7 +221,7 @@ function paceText({ unit, atOnce, isGlobal, way }: UnitChangeWithPath): string |
   return templateOf(unit) === null ? null : `${atOnce} at a time`;
 }
 
-function heirLines(entry: Entry, { isWhole }: Style): string[] {
+function renamedUnitLines(entry: Entry, { isWhole }: Style): string[] {
   const from = [...new Set(entry.flatMap(({ inheritsFrom = [] }) => inheritsFrom))];
   if (from.length === 0) return [];
   const names = shortNameList(from, isWhole ? Infinity : undefined);

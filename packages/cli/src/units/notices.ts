@@ -1,5 +1,5 @@
 import { templateOf } from '@muster/core';
-import type { FailedChangeBody, StickyHomesBody, UnitWriteResultBody } from '@muster/protocol';
+import type { FailedChangeBody, StickyPinsBody, UnitWriteResultBody } from '@muster/protocol';
 import type { CommandContext } from '../connection/context.ts';
 import { foldInstanceNames, groupInOrder, shortNameList } from '../output/fold-names.ts';
 import { escapeControls } from '../output/plain-text.ts';
@@ -101,12 +101,12 @@ export function printUnitWarnings(
  */
 export function printLeftoverDataNotice(
   { terminal }: Pick<CommandContext, 'terminal'>,
-  homes: StickyHomesBody['homes'] | null,
+  pins: StickyPinsBody['homes'] | null,
   units: readonly string[],
 ): void {
   const names = new Set(units);
   const left =
-    homes?.filter(({ unit }) => names.has(unit)) ??
+    pins?.filter(({ unit }) => names.has(unit)) ??
     units.map((unit) => ({ unit, machine: 'the machine', hostname: null }));
   for (const group of groupInOrder(left, ({ machine }) => machine)) {
     const [{ machine, hostname }] = group;

@@ -2,7 +2,7 @@ import { holderAssignmentsOf } from '../interfaces/cluster-view.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
 import { isOnceJobDone } from '../model/job-run.ts';
-import type { HomeNote } from '../model/machine-notes.ts';
+import type { PinNote } from '../model/machine-notes.ts';
 import { isCordonedOrDraining } from '../model/maintenance.ts';
 import type { Project } from '../model/project.ts';
 import type { UnitState } from '../model/unit-state.ts';
@@ -13,7 +13,7 @@ import { wasWrittenDuringHold } from '../recovery/restore.ts';
 import { isDown } from '../status/activity.ts';
 import { failureBlockingNewFile } from '../status/failed-change.ts';
 import { isKeptCopyReleased, keptCopiesOf, keptCopyDifference } from '../status/kept-copies.ts';
-import { newerHomeNotes } from '../status/noted-records.ts';
+import { newerPinNotes } from '../status/noted-records.ts';
 import { jobRunContentHash } from '../unit-facts/run-content.ts';
 import { unitFactsOf, unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { undosPendingInHold } from './pending-undos.ts';
@@ -69,7 +69,7 @@ export interface KeptUnitRelocation {
   /** The machines that lose their assignment. */
   readonly from: readonly string[];
   /** The unit's home has to be set to `machine`, because it differs or is not in the backup. */
-  readonly setsHome: boolean;
+  readonly setsPin: boolean;
 }
 
 interface RestoreAcceptancePreview {
@@ -99,12 +99,12 @@ export function previewRestoreAcceptance(snapshot: ClusterSnapshot): RestoreAcce
   const known = new Set(restore?.machines.map(({ id }) => id));
   for (const byMachine of assignments.values()) for (const id of byMachine.keys()) known.add(id);
   const missing = [...known].filter((id) => !machines.has(id)).sort();
-  const noted = newerHomeNotes(snapshot).keys();
+  const noted = newerPinNotes(snapshot).keys();
   for (const unit of [
     ...new Set([...units.keys(), ...states.keys(), ...launches, ...noted]),
   ].sort()) {
     const kept = keptCopiesOf(snapshot, unit);
-    const note = decidingHomeNote(snapshot, unit);
+    const note = decidingPinNote(snapshot, unit);
     const last = note === null ? decidingKeptCopy(snapshot, unit) : null;
     const isGlobal = isGlobalUnit(snapshot, unit);
     const ending = [...(states.get(unit)?.values() ?? [])].filter((each) =>
@@ -267,26 +267,26 @@ function keptOutcome(
  * Returns the note that gives a sticky unit another home than the backup has. Null if there is
  * none, or a kept copy decides. A note never takes a unit from a home that runs it.
  */
-function decidingHomeNote(snapshot: ClusterSnapshot, unit: string): HomeNote | null {
-  const note = newerHomeNotes(snapshot).get(unit);
-  if (note === undefined || note.machine === snapshot.homes.get(unit)?.machine) return null;
+function decidingPinNote(snapshot: ClusterSnapshot, unit: string): PinNote | null {
+  const note = newerPinNotes(snapshot).get(unit);
+  if (note === undefined || note.machine === snapshot.pins.get(unit)?.machine) return null;
   const record = snapshot.units.get(unit);
   if (record !== undefined && !unitFactsIn(snapshot, unit, record.hash).isSticky) return null;
   const last = lastLaunchedKeptCopy(snapshot, unit);
   if (last !== null && (last.machine === note.machine || last.kept.orderedAt > note.revision))
     return null;
-  const atHome = snapshot.states.get(unit)?.get(snapshot.homes.get(unit)?.machine ?? '');
-  return atHome === undefined || isDown(atHome) ? note : null;
+  const onPinnedMachine = snapshot.states.get(unit)?.get(snapshot.pins.get(unit)?.machine ?? '');
+  return onPinnedMachine === undefined || isDown(onPinnedMachine) ? note : null;
 }
 
 /** Returns the copy that was launched last, unless a home from after the restore is elsewhere. */
 function decidingKeptCopy(snapshot: ClusterSnapshot, unit: string): KeptCopy | null {
-  const [last, home] = [lastLaunchedKeptCopy(snapshot, unit), snapshot.homes.get(unit)];
-  const isDecided = (home?.modRevision ?? 0) > (snapshot.restore?.firstRevision ?? Infinity);
-  return isDecided && home?.machine !== last?.machine ? null : last;
+  const [last, pin] = [lastLaunchedKeptCopy(snapshot, unit), snapshot.pins.get(unit)];
+  const isDecided = (pin?.modRevision ?? 0) > (snapshot.restore?.firstRevision ?? Infinity);
+  return isDecided && pin?.machine !== last?.machine ? null : last;
 }
 
-function startsAtData(snapshot: ClusterSnapshot, note: HomeNote): CopyOutcomeAfterHold[] {
+function startsAtData(snapshot: ClusterSnapshot, note: PinNote): CopyOutcomeAfterHold[] {
   const { unit, machine } = note;
   if (snapshot.units.get(unit)?.desiredState !== 'launched') return [];
   return [starting(snapshot, unit, machine, snapshot.machines.has(machine) ? 'starts' : 'waits')];
@@ -306,19 +306,16 @@ function mayHaveOldData(
   return missing.length > 0 || !notes.some((note) => note.unit === unit);
 }
 
-function relocationTo(
-  snapshot: ClusterSnapshot,
-  target: KeptCopy | HomeNote,
-): KeptUnitRelocation[] {
+function relocationTo(snapshot: ClusterSnapshot, target: KeptCopy | PinNote): KeptUnitRelocation[] {
   const { unit, machine } = target;
   const from = [...(snapshot.assignments.get(unit)?.values() ?? [])]
     .filter((each) => each.machine !== machine || !isHolder(each))
     .map((each) => each.machine)
     .sort();
-  const home = snapshot.homes.get(unit)?.machine;
+  const pin = snapshot.pins.get(unit)?.machine;
   const isSticky = !('kept' in target) || unitFactsOf(unit, target.kept.excerpt).isSticky;
-  const setsHome = home === undefined ? isSticky : home !== machine;
-  return from.length === 0 && !setsHome ? [] : [{ unit, machine, from, setsHome }];
+  const setsPin = pin === undefined ? isSticky : pin !== machine;
+  return from.length === 0 && !setsPin ? [] : [{ unit, machine, from, setsPin }];
 }
 
 /**

@@ -135,8 +135,8 @@ function rootLines(
   const { root, mounts } = layout;
   if (root === null) return [];
   // `ProtectSystem=strict` would leave /root and /home writable, in spite of `ReadOnlyPaths=+/`.
-  const homes = ['/root', '/home'].filter((path) => !mounts.some(({ target }) => target === path));
-  const lines: Line[] = [['ReadOnlyPaths', ['+/', ...homes.map((path) => `-+${path}`)].join(' ')]];
+  const pins = ['/root', '/home'].filter((path) => !mounts.some(({ target }) => target === path));
+  const lines: Line[] = [['ReadOnlyPaths', ['+/', ...pins.map((path) => `-+${path}`)].join(' ')]];
   if (needsHostsFile(layout))
     lines.push(['BindReadOnlyPaths', `${hostsFile.replaceAll('%', '%%')}:/etc/hosts`]);
   // systemd opens an image read-only only if `ReadOnlyPaths=` has a plain `/`, without `+`.

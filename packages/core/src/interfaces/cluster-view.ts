@@ -4,7 +4,7 @@ import type { Assignment, Placement } from '../model/assignment.ts';
 import type { RollingChange } from '../model/change.ts';
 import type { Brake, CorruptRecord, Leader, Policy } from '../model/cluster.ts';
 import type { Credential } from '../model/credential.ts';
-import type { StickyHome } from '../model/home.ts';
+import type { StickyPin } from '../model/home.ts';
 import type { JobRuns } from '../model/job-run.ts';
 import type { StoredLimits } from '../model/limits.ts';
 import type { MachineLoss, Machine, OperatorMetadata } from '../model/machine.ts';
@@ -50,7 +50,7 @@ export interface ClusterSnapshot {
   readonly states: ByUnitAndMachine<UnitState>;
   readonly addresses: ByUnitAndMachine<Address>;
   /** By unit, including destroyed units. A home that cannot be parsed is only in `corrupt`. */
-  readonly homes: ReadonlyMap<string, StickyHome>;
+  readonly pins: ReadonlyMap<string, StickyPin>;
   /** The runs of `Once=yes` jobs by unit, including destroyed units. */
   readonly runs: ReadonlyMap<string, JobRuns>;
   readonly timers: ReadonlyMap<string, TimerRecord>;

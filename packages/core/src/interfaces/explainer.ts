@@ -1,5 +1,5 @@
 import type { ClusterSnapshot } from './cluster-view.ts';
-import type { StickyHomeFields } from '../model/home.ts';
+import type { StickyPinFields } from '../model/home.ts';
 import type { Unit } from '../model/unit.ts';
 import type { EtcdMember } from '../model/update.ts';
 import type { MoveOrder, RebalancePlan, RequestedMove } from '../model/move.ts';
@@ -198,7 +198,7 @@ export interface PlacementExplainer {
       /** Units that would be destroyed only after `units` have been placed. */
       readonly destroyedLater?: readonly string[];
       /** The homes that the change would also write. A null value removes a home. */
-      readonly homes?: ReadonlyMap<string, StickyHomeFields | null>;
+      readonly pins?: ReadonlyMap<string, StickyPinFields | null>;
       /** The names in `units` whose new file would come as a rolling change. */
       readonly rolling?: readonly string[];
     },

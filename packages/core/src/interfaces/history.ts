@@ -4,7 +4,7 @@ import type { Assignment } from '../model/assignment.ts';
 import type { Brake, Leader, Policy } from '../model/cluster.ts';
 import type { RollingChange } from '../model/change.ts';
 import type { Credential } from '../model/credential.ts';
-import type { StickyHome } from '../model/home.ts';
+import type { StickyPin } from '../model/home.ts';
 import type { MachineLoss, Machine, OperatorMetadata } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
@@ -62,7 +62,7 @@ export type RecordChange = { readonly index: number } & (
   | BeforeAndAfter<'machine', Machine, 'machine'>
   | BeforeAndAfter<'settings', OperatorMetadata, 'machine'>
   | BeforeAndAfter<'credential', Credential, 'name'>
-  | BeforeAndAfter<'home', StickyHome, 'unit'>
+  | BeforeAndAfter<'home', StickyPin, 'unit'>
   | BeforeAndAfter<'change', RollingChange, 'name'>
   | BeforeAndAfter<'holder', Identity>
   | BeforeAndAfter<'leader', Leader>

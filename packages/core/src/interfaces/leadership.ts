@@ -2,7 +2,7 @@ import type { Address } from '../model/address.ts';
 import type { Assignment, Placement } from '../model/assignment.ts';
 import type { ChangeWrite } from '../model/change.ts';
 import type { Brake } from '../model/cluster.ts';
-import type { StickyHomeFields } from '../model/home.ts';
+import type { StickyPinFields } from '../model/home.ts';
 import type { JobRuns } from '../model/job-run.ts';
 import type { MachineLoss } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
@@ -17,7 +17,7 @@ import type { KeptCopyRelease, KeptReleaseWrite } from '../recovery/kept.ts';
 import type { Restore } from '../recovery/restore.ts';
 import type { RouteCertificateStore } from './certificate-store.ts';
 import type { CredentialRegistry } from './discovery.ts';
-import type { StickyHomeWrite, UnitWrite } from './unit-registry.ts';
+import type { StickyPinWrite, UnitWrite } from './unit-registry.ts';
 
 /**
  * A new placement of one unit. It is written atomically, and only if the records that the decision
@@ -51,9 +51,9 @@ export interface PlacementChange {
    */
   readonly whileChange?: { readonly name: string; readonly modRevision: Revision };
   /** The expected mod revision of `home/<unit>`, or 0 if the record must not exist. */
-  readonly homeRevision?: Revision;
+  readonly pinRevision?: Revision;
   /** The new home, or null to remove it. The write compares `homeRevision`, which defaults to 0. */
-  readonly home?: StickyHomeFields | null;
+  readonly pin?: StickyPinFields | null;
   /** The new `runs/<unit>`. Its `modRevision` is the expected one, or 0 for a new record. */
   readonly runs?: JobRuns;
   /** The complete new record, or null to remove it because the unit is on no machine. */
@@ -85,7 +85,7 @@ export interface RebootTaskWrite {
 /** One write of a rollout. It succeeds only if the project still has `project.modRevision`. */
 export type RolloutWrite = { readonly project: Project } & (
   | { readonly type: 'units'; readonly writes: readonly UnitWrite[] }
-  | { readonly type: 'homes'; readonly writes: readonly StickyHomeWrite[] }
+  | { readonly type: 'homes'; readonly writes: readonly StickyPinWrite[] }
   /** Removes these run records, unless they have changed or their unit exists. */
   | { readonly type: 'forget-runs'; readonly records: readonly JobRuns[] }
   /** Stores the rollout's progress in the project record. */

@@ -6,7 +6,7 @@ import type { BundleRegistry } from './tree-registry.ts';
 import type { Rebalance, RequestedMove } from '../model/move.ts';
 import type { Assignment, RescheduleHistory } from '../model/assignment.ts';
 import type { RollingChange, ChangeWrite } from '../model/change.ts';
-import type { StickyHomeFields } from '../model/home.ts';
+import type { StickyPinFields } from '../model/home.ts';
 import type { MachineLoss, Machine, OperatorMetadata } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { DesiredState, Origin, Revision, Unit } from '../model/unit.ts';
@@ -70,10 +70,10 @@ export interface MachineLossWrite {
 }
 
 /** Sets or removes the home of a sticky unit, if the record still has the mod revision `expect`. */
-export interface StickyHomeWrite {
+export interface StickyPinWrite {
   readonly unit: string;
   /** Null removes the record. */
-  readonly home: StickyHomeFields | null;
+  readonly pin: StickyPinFields | null;
   readonly expect: Revision;
   /** The mod revision that `placement/<unit>` must still have, or 0 if it must not exist. */
   readonly placementRevision?: Revision;
@@ -122,7 +122,7 @@ export interface UnitRegistry {
     expect: Revision,
   ): Promise<UnitWriteResult>;
   /** Writes up to 60 homes in each transaction, and ends at the first one that has a conflict. */
-  writeHomes(homes: readonly StickyHomeWrite[]): Promise<UnitWriteResult>;
+  writePins(pins: readonly StickyPinWrite[]): Promise<UnitWriteResult>;
   writePolicy(policy: Omit<Policy, 'modRevision'>, expect: Revision): Promise<UnitWriteResult>;
   /** Writes the rebalance record, or removes it if `rebalance` is null. */
   writeRebalance(

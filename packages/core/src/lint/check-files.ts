@@ -153,9 +153,9 @@ function serviceWarnings(file: UnitFile, { mounts, root }: MountLayout): string[
     (command) =>
       destinations.length > 0 && /(?:^[-@:+!]*|[\s/;&"'])mount(?:\.\w+)?\s/.test(command),
   );
-  const protectsHome = serviceBooleanOption(file, 'ProtectHome') === true;
+  const protectsPin = serviceBooleanOption(file, 'ProtectHome') === true;
   const hidden = destinations.filter(
-    ({ target }) => protectsHome && /^\/(?:home|root|run\/user)\//.test(target),
+    ({ target }) => protectsPin && /^\/(?:home|root|run\/user)\//.test(target),
   );
   const commands = (root?.option === 'RootDirectory' ? commandSteps : []).flatMap((step) =>
     optionValues(file, 'Service', `Exec${step}`).map((command) => `Exec${step}=${command}`),

@@ -4,7 +4,7 @@ import type { Origin, Revision } from './unit.ts';
  * The machine that has the data of a unit with `Sticky=yes`, stored under `home/<unit>`. The record
  * outlives the unit, so that a unit of the same name comes back to its data.
  */
-export interface StickyHome {
+export interface StickyPin {
   readonly unit: string;
   readonly machine: string;
   /** The machine's host name, copied here because an absent machine has no record of its own. */
@@ -19,7 +19,7 @@ export interface StickyHome {
   readonly modRevision: Revision;
 }
 
-export type StickyHomeFields = Omit<StickyHome, 'unit' | 'modRevision'>;
+export type StickyPinFields = Omit<StickyPin, 'unit' | 'modRevision'>;
 
 /** The name of the global unit in which `musterctl move --with-data` runs its steps begins so. */
 export const dataMoveHelperPrefix = 'move-with-data-';

@@ -1,7 +1,7 @@
 import type { Revision } from './unit.ts';
 
 /** A copy of the last `StickyHome` that a machine has seen of a unit whose data it has or had. */
-export interface HomeNote {
+export interface PinNote {
   readonly unit: string;
   /** The machine with the current data. If it is another one, the data here were left behind. */
   readonly machine: string;
@@ -16,7 +16,7 @@ export interface RevisionNote {
 
 /** The facts that a machine keeps across reboots, because a restored backup may lack them. */
 export interface MachineNotes {
-  readonly homes: readonly HomeNote[];
+  readonly homes: readonly PinNote[];
   /** The credentials on the machine, each with the mod revision of its value. */
   readonly credentials: readonly RevisionNote[];
   /** The jobs with `Once=yes`, each with the id of its last run on the machine. */

@@ -1,6 +1,6 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
-import type { StickyHomeFields } from '../model/home.ts';
+import type { StickyPinFields } from '../model/home.ts';
 import type { RevisionContent } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
@@ -28,14 +28,14 @@ interface Predecessor {
  * unit. The function is pure, so a dry run and each step of the leader get the same result.
  * @returns the home of each renamed unit, or null if the revision wants its predecessor back
  */
-export function homesOfRenamedUnits(
+export function pinsOfRenamedUnits(
   snapshot: ClusterSnapshot,
   change: Work,
-): ReadonlyMap<string, StickyHomeFields | null> {
-  const homes = new Map<string, StickyHomeFields | null>();
-  if (change.dropped.length === 0 && snapshot.homes.size === 0) return homes;
+): ReadonlyMap<string, StickyPinFields | null> {
+  const pins = new Map<string, StickyPinFields | null>();
+  if (change.dropped.length === 0 && snapshot.pins.size === 0) return pins;
   const newcomers = newStickyUnits(snapshot, change);
-  if (newcomers.size === 0) return homes;
+  if (newcomers.size === 0) return pins;
   const index = indexByData(change.dropped.flatMap((unit) => predecessorOf(snapshot, unit) ?? []));
   const choices = [...newcomers].map(([name, data]) => {
     const candidates = sharing(index, data).filter((each) => mayPrecede(snapshot, each, name));
@@ -50,33 +50,33 @@ export function homesOfRenamedUnits(
     const chosen = namesake ?? candidates.find((each) => !taken.has(keyOf(name, each)));
     if (chosen !== undefined) {
       taken.add(keyOf(name, chosen));
-      homes.set(name, homeFrom(snapshot, name, chosen, candidates));
+      pins.set(name, pinFrom(snapshot, name, chosen, candidates));
     } else if (previousDataOwners(snapshot, name).some((each) => change.units.has(each))) {
-      homes.set(name, null);
+      pins.set(name, null);
     }
   }
-  return homes;
+  return pins;
 }
 
 /** Returns the old units that have to stop before this unit may take over their data. */
 export function previousDataOwners(
-  { homes }: Pick<ClusterSnapshot, 'homes'>,
+  { pins }: Pick<ClusterSnapshot, 'pins'>,
   name: string,
 ): readonly string[] {
-  return homes.get(name)?.inheritedFrom ?? [];
+  return pins.get(name)?.inheritedFrom ?? [];
 }
 
 /** Returns the renamed units that wait to take over this unit's data. They may not exist yet. */
-export function renamedUnitsOf({ homes }: Pick<ClusterSnapshot, 'homes'>, name: string): string[] {
-  return [...homes.values()]
-    .filter((home) => home.inheritedFrom?.includes(name))
+export function renamedUnitsOf({ pins }: Pick<ClusterSnapshot, 'pins'>, name: string): string[] {
+  return [...pins.values()]
+    .filter((pin) => pin.inheritedFrom?.includes(name))
     .map(({ unit }) => unit);
 }
 
 /** Returns the data paths of the sticky units that are new or wait to inherit, sorted by unit. */
 function newStickyUnits(snapshot: ClusterSnapshot, change: Work): Map<string, readonly string[]> {
   const created = change.due.filter(({ current }) => current === null).map(({ name }) => name);
-  const waiting = [...snapshot.homes.keys()].filter(
+  const waiting = [...snapshot.pins.keys()].filter(
     (name) => previousDataOwners(snapshot, name).length > 0,
   );
   const found = new Map<string, readonly string[]>();
@@ -92,17 +92,17 @@ function newStickyUnits(snapshot: ClusterSnapshot, change: Work): Map<string, re
 function predecessorOf(snapshot: ClusterSnapshot, unit: Unit): Predecessor | null {
   const { name, hash } = unit;
   const copies = [...(snapshot.assignments.get(name)?.values() ?? [])];
-  const machine = (snapshot.homes.get(name) ?? copies.find(isHolder))?.machine;
+  const machine = (snapshot.pins.get(name) ?? copies.find(isHolder))?.machine;
   if (machine === undefined || unitFactsIn(snapshot, name, hash).isGlobal) return null;
   const data = [unit, ...copies].flatMap((each) => unitFactsIn(snapshot, name, each.hash).data);
   return { unit, machine, data };
 }
 
 /** The choice of predecessors is stable: a unit that was passed over once is not chosen later. */
-function mayPrecede({ homes }: ClusterSnapshot, { unit }: Predecessor, renamed: string): boolean {
-  const home = homes.get(renamed);
-  if (home?.inheritedFrom === undefined) return true;
-  return home.inheritedFrom.includes(unit.name) || unit.createRevision > home.modRevision;
+function mayPrecede({ pins }: ClusterSnapshot, { unit }: Predecessor, renamed: string): boolean {
+  const pin = pins.get(renamed);
+  if (pin?.inheritedFrom === undefined) return true;
+  return pin.inheritedFrom.includes(unit.name) || unit.createRevision > pin.modRevision;
 }
 
 function isSameInstance({ unit }: Predecessor, renamed: string): boolean {
@@ -111,17 +111,17 @@ function isSameInstance({ unit }: Predecessor, renamed: string): boolean {
 }
 
 /** Builds a home that waits for all old units with the same data there, and their predecessors. */
-function homeFrom(
+function pinFrom(
   snapshot: ClusterSnapshot,
   renamed: string,
   { unit, machine }: Predecessor,
   candidates: readonly Predecessor[],
-): StickyHomeFields {
+): StickyPinFields {
   const there = candidates.filter((each) => each.machine === machine).map(({ unit }) => unit.name);
   const ending = [renamed, ...there]
     .flatMap((name) => previousDataOwners(snapshot, name))
     .filter((name) => name !== renamed && !snapshot.units.has(name));
-  const { hostname } = snapshot.machines.get(machine) ?? snapshot.homes.get(unit.name) ?? {};
+  const { hostname } = snapshot.machines.get(machine) ?? snapshot.pins.get(unit.name) ?? {};
   const inheritedFrom = [...new Set([...there, ...ending])].sort();
   return { machine, ...(hostname === undefined ? {} : { hostname }), inheritedFrom };
 }

@@ -75,7 +75,7 @@ function holdRenamedInstances(
   { revision, due, unproven }: Rollout,
   held: Map<string, string>,
 ): void {
-  const renamed = [...snapshot.homes.keys()].filter(
+  const renamed = [...snapshot.pins.keys()].filter(
     (name) => revision.units.has(name) && previousDataOwners(snapshot, name).length > 0,
   );
   const dropped = [...revision.dropped.keys()].filter((name) => snapshot.assignments.has(name));

@@ -72,19 +72,19 @@ export function reportedUnitProgress(snapshot: ClusterSnapshot, unit: Unit): Uni
 
 /** Returns how far a renamed unit's files, images and credentials are fetched. Null if done. */
 export function renamedUnitPreparation(snapshot: ClusterSnapshot, unit: Unit): UnitProgress | null {
-  const home = snapshot.homes.get(unit.name)?.machine ?? '';
-  const copy = snapshot.assignments.get(unit.name)?.get(home);
-  if (copy === undefined || !hasAgent(snapshot, home)) return progress('unplaced', []);
-  const state = snapshot.states.get(unit.name)?.get(home);
+  const pin = snapshot.pins.get(unit.name)?.machine ?? '';
+  const copy = snapshot.assignments.get(unit.name)?.get(pin);
+  if (copy === undefined || !hasAgent(snapshot, pin)) return progress('unplaced', []);
+  const state = snapshot.states.get(unit.name)?.get(pin);
   const download = describeDownload(state);
-  if (download !== null) return progress('changing', [home], download);
+  if (download !== null) return progress('changing', [pin], download);
   const isCurrent =
     copy.role === 'successor' &&
     copy.hash === unit.hash &&
     copy.incarnation === unit.createRevision;
   if (!isCurrent || !isAnswer(snapshot, state, copy))
-    return progress('changing', [home], 'its machine is at work');
-  return state.problem === null ? null : progress('failed', [home], state.problem);
+    return progress('changing', [pin], 'its machine is at work');
+  return state.problem === null ? null : progress('failed', [pin], state.problem);
 }
 
 /** Returns the progress of a copy with its assigned file, which may be a rolled-back one. */

@@ -1,5 +1,5 @@
 import { credentialNameProblem } from '../model/credential.ts';
-import type { HomeNote, MachineNotes, RevisionNote } from '../model/machine-notes.ts';
+import type { PinNote, MachineNotes, RevisionNote } from '../model/machine-notes.ts';
 import type { Revision } from '../model/unit.ts';
 import type { JsonFields } from '../text/json-fields.ts';
 import { checkUnitName } from '../unit-file/unit-name.ts';
@@ -15,7 +15,7 @@ export function isUndoneByRestore(seen: Revision, stored: Revision, acceptedAt: 
 
 /** Reads a machine's notes. Invalid names are dropped, because names become keys and paths. */
 export function readMachineNotes(f: JsonFields): MachineNotes {
-  const readHome = (note: JsonFields): HomeNote => ({
+  const readPin = (note: JsonFields): PinNote => ({
     unit: note.text('unit'),
     machine: note.matching('machine', /^\w{1,32}$/, 'an id'),
     ...note.optionalTexts('hostname'),
@@ -29,7 +29,7 @@ export function readMachineNotes(f: JsonFields): MachineNotes {
   return {
     homes: f
       .objects('homes')
-      .map(readHome)
+      .map(readPin)
       .filter(({ unit }) => checkUnitName(unit) === null),
     credentials: read('credentials', credentialNameProblem),
     runs: read('runs', checkUnitName),

@@ -144,7 +144,7 @@ export function haltedChangeFileToPlace(snapshot: ClusterSnapshot, unit: Desired
   const { name, hash } = unit;
   const change = rollingChangeOf(snapshot, name);
   const mayHaveRun =
-    snapshot.homes.has(name) ||
+    snapshot.pins.has(name) ||
     change?.good.has(name) === true ||
     change?.failures.some((failure) => failure.unit === name) === true;
   const had = snapshot.placements.get(name)?.hash ?? (mayHaveRun ? hash : null);

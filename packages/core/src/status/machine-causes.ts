@@ -106,7 +106,7 @@ function absence(
     staying && `no other machine can take ${staying}`,
     moving && `waiting for another machine: ${moving}`,
   ];
-  const host = [...snapshot.homes.values()].find(({ machine }) => machine === id)?.hostname ?? 'it';
+  const host = [...snapshot.pins.values()].find(({ machine }) => machine === id)?.hostname ?? 'it';
   const move = `To keep the data, copy them from ${host} first, and run: musterctl move UNIT MACHINE`;
   const forget = `Bring it back, or give it up for good: musterctl machine forget ${id}`;
   return {

@@ -1,25 +1,25 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
-import type { HomeNote } from '../model/machine-notes.ts';
+import type { PinNote } from '../model/machine-notes.ts';
 import { proxyCredentialPrefixes } from '../model/credential.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 
 /* These functions compare the records in etcd with the notes of the machines that are present. */
 
-type HomeNotes = ReadonlyMap<string, HomeNote>;
+type PinNotes = ReadonlyMap<string, PinNote>;
 
 /** The scheduler asks for each pair of a unit and a machine, so the result is cached. */
-const cache = new WeakMap<ClusterSnapshot, { revision: number; notes: HomeNotes }>();
+const cache = new WeakMap<ClusterSnapshot, { revision: number; notes: PinNotes }>();
 
 /** Returns the newest note of each sticky unit whose home in etcd is older or missing. */
-export function newerHomeNotes(snapshot: ClusterSnapshot): HomeNotes {
-  const { revision, machines, homes } = snapshot;
+export function newerPinNotes(snapshot: ClusterSnapshot): PinNotes {
+  const { revision, machines, pins } = snapshot;
   const cached = cache.get(snapshot);
   if (cached?.revision === revision) return cached.notes;
-  const notes = new Map<string, HomeNote>();
+  const notes = new Map<string, PinNote>();
   for (const machine of machines.values()) {
     for (const note of machine.notes?.homes ?? []) {
-      const stored = homes.get(note.unit)?.modRevision ?? -1;
+      const stored = pins.get(note.unit)?.modRevision ?? -1;
       // A note from the future must not outlast an operator's decision.
       const isNewer = stored < 0 || (stored < note.revision && note.revision <= revision);
       if (isNewer && note.revision > (notes.get(note.unit)?.revision ?? 0))
@@ -31,11 +31,11 @@ export function newerHomeNotes(snapshot: ClusterSnapshot): HomeNotes {
 }
 
 /** Returns the note by which a unit has moved away from the home that a backup has, or null. */
-export function noteAgainstHome(snapshot: ClusterSnapshot, unit: string): HomeNote | null {
-  const home = snapshot.homes.get(unit);
-  if (home === undefined || home.modRevision >= (snapshot.restore?.firstRevision ?? 0)) return null;
-  const note = newerHomeNotes(snapshot).get(unit);
-  return note === undefined || note.machine === home.machine ? null : note;
+export function noteAgainstPin(snapshot: ClusterSnapshot, unit: string): PinNote | null {
+  const pin = snapshot.pins.get(unit);
+  if (pin === undefined || pin.modRevision >= (snapshot.restore?.firstRevision ?? 0)) return null;
+  const note = newerPinNotes(snapshot).get(unit);
+  return note === undefined || note.machine === pin.machine ? null : note;
 }
 
 /** A credential of which machines keep a newer value than the restored etcd has. */

@@ -6,8 +6,8 @@ import type { CauseEvidence, CauseFinder } from './finding.ts';
 import { isKeptCopyReleased, keptCopies } from './kept-copies.ts';
 import {
   keptCredentials,
-  newerHomeNotes,
-  noteAgainstHome,
+  newerPinNotes,
+  noteAgainstPin,
   unitsWithKeptCredential,
 } from './noted-records.ts';
 import type { KeptCredential } from './noted-records.ts';
@@ -73,16 +73,16 @@ export const findKeptCredentials: CauseFinder = ({ snapshot }) =>
   });
 
 export const findOldStickyData: CauseFinder = ({ snapshot }) =>
-  [...newerHomeNotes(snapshot).keys()].sort().flatMap((unit) => {
-    const [note, home] = [noteAgainstHome(snapshot, unit), snapshot.homes.get(unit)?.machine];
-    if (note === null || home === undefined) return [];
+  [...newerPinNotes(snapshot).keys()].sort().flatMap((unit) => {
+    const [note, pin] = [noteAgainstPin(snapshot, unit), snapshot.pins.get(unit)?.machine];
+    if (note === null || pin === undefined) return [];
     return {
       subject: unit,
       title: `${unit} has newer data on ${note.machine}`,
-      why: `It had moved there since the backup, which has it on ${home}.`,
+      why: `It had moved there since the backup, which has it on ${pin}.`,
       remedy: `Choose the machine whose data count, even if the unit is there: musterctl move ${unit} MACHINE`,
       units: [unit],
-      machines: [home, note.machine],
+      machines: [pin, note.machine],
     };
   });
 

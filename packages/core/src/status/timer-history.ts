@@ -47,8 +47,8 @@ type Run = TimerHistory['run'];
 function hasLostItsData(snapshot: ClusterSnapshot, timer: string, run: Run): boolean {
   if (run?.result !== 'success' || snapshot.machines.has(run.machine)) return false;
   const { triggered } = unitFactsIn(snapshot, timer, snapshot.units.get(timer)?.hash ?? '');
-  const home = snapshot.homes.get(triggered ?? '');
-  return home !== undefined && home.machine !== run.machine;
+  const pin = snapshot.pins.get(triggered ?? '');
+  return pin !== undefined && pin.machine !== run.machine;
 }
 
 function latestRun(known: Run, states: readonly UnitState[], limit: number): Run {

@@ -90,11 +90,11 @@ export const findUnplacedUnits: CauseFinder = ({ snapshot, pending }) => {
 
 /** Returns the absent machine that has a pending unit or its data, or null if there is none. */
 export function absentMachineBlocking(
-  { homes }: ClusterSnapshot,
+  { pins }: ClusterSnapshot,
   pending: PendingUnit,
 ): string | null {
-  const home = pending.code === 'data-absent' ? homes.get(pending.unit) : undefined;
-  return home?.machine ?? pending.machine;
+  const pin = pending.code === 'data-absent' ? pins.get(pending.unit) : undefined;
+  return pin?.machine ?? pending.machine;
 }
 
 /** Groups items by their template and their kind. The largest group comes first. */

@@ -12,11 +12,11 @@ beforeEach(async () => {
   // The leader regards machines as absent only after it has been in contact with etcd for a TTL.
   await cluster.clock.advance(15_000);
   const found = [leader(), ...(await places())];
-  if (found.join() !== ['m1', ...home].join()) throw new Error(`begun with ${found.join()}`);
+  if (found.join() !== ['m1', ...pin].join()) throw new Error(`begun with ${found.join()}`);
 });
 afterEach(() => cluster.stop());
 
-const home = units.map((unit, i) => `${unit} ${i + 1}`);
+const pin = units.map((unit, i) => `${unit} ${i + 1}`);
 
 /** Returns `unit machine` for each running copy. */
 async function places(): Promise<string[]> {
@@ -78,7 +78,7 @@ test('the brake is released when the machines are back, and all units have kept 
   await mend(3, 4, 5);
   await cluster.clock.advance(60_000);
   expect(brake()).toMatchObject({ isOn: false, reason: '3 of them are back' });
-  expect(await places()).toEqual(home);
+  expect(await places()).toEqual(pin);
   expect(laterJobs()).toEqual([]);
 });
 
@@ -90,7 +90,7 @@ test('if only one machine is back, the units of the others are moved after a whi
   expect(brake()).toMatchObject({ isOn: true });
   await cluster.clock.advance(20_000);
   expect(brake()).toMatchObject({ isOn: false, reason: '1 of them is back' });
-  expect((await places()).filter((place) => !home.includes(place))).toHaveLength(2);
+  expect((await places()).filter((place) => !pin.includes(place))).toHaveLength(2);
 });
 
 test('a new leader keeps the brake on, and does not change its record', async () => {
@@ -107,7 +107,7 @@ test('a new leader keeps the brake on, and does not change its record', async ()
   expect([after === null, after === before]).toEqual([false, false]);
   expect(brake()).toMatchObject({ isOn: true });
   expect(cluster.store.value('/muster/brake')).toBe(said);
-  expect((await places()).filter((place) => !home.includes(place))).toEqual([]);
+  expect((await places()).filter((place) => !pin.includes(place))).toEqual([]);
 });
 
 test('if an operator accepts the loss of machines, their units are moved; this ends with their return', async () => {
@@ -120,7 +120,7 @@ test('if an operator accepts the loss of machines, their units are moved; this e
   await cluster.machine(1).registry.units.writeLosses(losses);
   await cluster.clock.advance(3_000);
   expect(brake()).toMatchObject({ isOn: false, reason: 'root@x accepts the loss of 3' });
-  const replaced = (await places()).filter((place) => !home.includes(place));
+  const replaced = (await places()).filter((place) => !pin.includes(place));
   expect(replaced.map((place) => place.split(' ')[0])).toEqual(units.slice(2));
   await mend(3, 4, 5);
   expect(await places()).toHaveLength(5);

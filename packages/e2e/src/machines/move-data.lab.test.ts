@@ -15,8 +15,8 @@ const data = '/var/lib/private/db-1';
 const lab = new Lab(testLabName('move'));
 let cluster: Cluster;
 /** The number of the machine that has the unit. */
-let home = 1;
-const other = (): number => 3 - home;
+let pin = 1;
+const other = (): number => 3 - pin;
 
 /** The unit confirms each line that it has stored. Each of its starts checks the other files. */
 const files = {
@@ -90,7 +90,7 @@ async function move(step = '', act: (child: ChildProcess) => unknown = () => {})
 }
 
 const ended = (status: number, text: string) => ({ status, output: expect.stringContaining(text) });
-const mainPid = (): Promise<string> => lab.sh(home, 'systemctl show -P MainPID db@1');
+const mainPid = (): Promise<string> => lab.sh(pin, 'systemctl show -P MainPID db@1');
 
 /** Checks that the units run at home with all confirmed lines, and that the move has left nothing. */
 async function expectWhole(): Promise<void> {
@@ -98,7 +98,7 @@ async function expectWhole(): Promise<void> {
   const leftovers =
     'cat /srv/partial; find /var/lib /var/lib/private -maxdepth 1 -name ".muster-move*"';
   const lost = await lab.try(
-    home,
+    pin,
     `cat - /srv/confirmed | grep . >/srv/lines; grep -vxFf ${data}/wal/log /srv/lines; ${leftovers}
      systemctl is-active db@1 job.timer; cat /var/lib/job/log; stat -c '%U' /var/lib/job; stat -c %h ${data}/link`,
     `${confirmed}\n`,
@@ -114,17 +114,17 @@ async function expectWhole(): Promise<void> {
 }
 
 async function expectMoved(): Promise<void> {
-  home = other();
+  pin = other();
   await expectWhole();
   const old = `set -e; test ! -e ${data}; cd ${data}.moved-*; cksum blob link sparse | cmp - sums`;
   await lab.sh(other(), `${old}; rm -r ${data}.moved-* /var/lib/job.moved-*`);
 }
 
 test('a drain names the command, which moves the unit with its followers and ends its runs', async () => {
-  const { name } = cluster.at(home);
+  const { name } = cluster.at(pin);
   expect(await lab.sh(1, `musterctl drain ${name}`)).toContain('musterctl move --with-data');
   const run = lab.musterctl(['run', '--nohup', 'db@1', '--', 'sleep', 'infinity']);
-  await untilText(() => lab.sh(home, 'pgrep -cf "^sleep infinity"'), '1');
+  await untilText(() => lab.sh(pin, 'pgrep -cf "^sleep infinity"'), '1');
   expect(await move()).toEqual(ended(0, `The old data stay in ${name}:${data}.moved-`));
   expect((await run).status).toBe(143);
   await expectMoved();
@@ -153,10 +153,10 @@ test('if the disk fills during the last copy, the unit starts at its old home [n
     `mount -o remount,size=${Math.ceil(megabytes * 1.1) + 4}M /var/lib/private`,
   );
   const more = 8 + Math.ceil(megabytes / 5);
-  await lab.sh(home, `echo 'head -c ${more}M /dev/urandom >${data}/more' >/srv/on-stop`);
+  await lab.sh(pin, `echo 'head -c ${more}M /dev/urandom >${data}/more' >/srv/on-stop`);
   expect(await move('Stopping')).toEqual(ended(1, 'No space left on device'));
   await expectWhole();
-  await lab.sh(home, `: >/srv/on-stop; rm ${data}/more`);
+  await lab.sh(pin, `: >/srv/on-stop; rm ${data}/more`);
   await lab.sh(other(), 'mount -o remount,size=50% /var/lib/private');
 });
 
@@ -189,16 +189,16 @@ test('a move that is killed at each step in turn is finished by the same command
 
 test('a change that keeps the size and time of a file is copied too, also after a hangup [nightly]', async () => {
   const change = `cd ${data}; touch -r file /srv/time; echo other >file; touch -r /srv/time file`;
-  await lab.sh(home, `echo '${change}; cksum blob link sparse >sums' >/srv/on-stop`);
+  await lab.sh(pin, `echo '${change}; cksum blob link sparse >sums' >/srv/on-stop`);
   const hangUp = (child: ChildProcess) => child.kill('SIGHUP');
   expect(await move('Stopping', hangUp)).toEqual(ended(0, 'Comparing the content'));
   await expectMoved();
-  expect(await lab.sh(home, `cat ${data}/file`)).toBe('other');
+  expect(await lab.sh(pin, `cat ${data}/file`)).toBe('other');
 });
 
 test('holes are not sent, a hard link may be replaced, and the logs that stay are named', async () => {
-  await lab.sh(home, `cd ${data}; truncate -s 100M image; echo old >a; ln a b`);
-  await lab.sh(home, `echo 'cd ${data}; rm b; echo newer >b' >/srv/on-stop`);
+  await lab.sh(pin, `cd ${data}; truncate -s 100M image; echo old >a; ln a b`);
+  await lab.sh(pin, `echo 'cd ${data}; rm b; echo newer >b' >/srv/on-stop`);
   const counter = `awk '$1 == "eth0:" { print $2 }' /proc/net/dev`;
   const before = Number(await lab.sh(other(), counter));
   const { status, output } = await move();
@@ -206,5 +206,5 @@ test('holes are not sent, a hard link may be replaced, and the logs that stay ar
   expect(output).toContain('with their holes');
   expect(Number(await lab.sh(other(), counter)) - before).toBeLessThan((megabytes + 20) * 1e6);
   await expectMoved();
-  expect(await lab.sh(home, `cat ${data}/a ${data}/b`)).toBe('old\nnewer');
+  expect(await lab.sh(pin, `cat ${data}/a ${data}/b`)).toBe('old\nnewer');
 });

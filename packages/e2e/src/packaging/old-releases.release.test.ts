@@ -191,7 +191,7 @@ MinReadySec=1
         expect(await cluster.running(['db.service'])).toMatchObject([{ machine: home }]);
         await cluster.settled();
         for (const via of Object.values(serverWith)) {
-          expect(await (await cluster.api(via)).homes()).toMatchObject([
+          expect(await (await cluster.api(via)).pins()).toMatchObject([
             { unit: 'db.service', machine: cluster.at(home).id },
           ]);
         }

@@ -80,7 +80,7 @@ test.each(['', 'Ports=5432'])(
     await cluster.begin(rename);
     expect(await watch(6_000)).toEqual(['db 2', 'pg 2']);
     expect(await cluster.rollout()).toMatchObject({ state: 'done' });
-    expect((await cluster.snapshot()).homes.get('pg.service')?.inheritedFrom).toBeUndefined();
+    expect((await cluster.snapshot()).pins.get('pg.service')?.inheritedFrom).toBeUndefined();
     await cluster.begin({ undo: 0, prune: true });
     expect(await watch(6_000)).toEqual(['pg 2', 'db 2']);
   },
@@ -223,8 +223,8 @@ test('a rename is refused beside a musterd that would ignore the heir', async ()
 test('the old unit runs on while the heir waits for a migration that fails', async () => {
   await startDatabase(database('db', 'Ports=5432'));
   const migration = service('migrate', 'false', '[Service]\nType=oneshot');
-  const heir = database('pg', 'Ports=5432\n[Unit]\nAfter=migrate.service');
-  expect(await cluster.apply({ units: [migration, heir], prune: true })).toMatchObject({
+  const renamedUnit = database('pg', 'Ports=5432\n[Unit]\nAfter=migrate.service');
+  expect(await cluster.apply({ units: [migration, renamedUnit], prune: true })).toMatchObject({
     state: 'stuck',
   });
   expect(await watch(5_000)).toEqual(['db 2']);
@@ -270,8 +270,10 @@ describe('a renamed container', () => {
 
 test('the old unit is not ended for an heir whose credential is not set', async () => {
   await startDatabase();
-  const heir = database('pg', '[Service]\nLoadCredential=password');
-  expect(await cluster.apply({ units: [heir], prune: true })).toMatchObject({ state: 'stuck' });
+  const renamedUnit = database('pg', '[Service]\nLoadCredential=password');
+  expect(await cluster.apply({ units: [renamedUnit], prune: true })).toMatchObject({
+    state: 'stuck',
+  });
   expect(await running()).toEqual(['db 2']);
   expect(await cluster.apply({ undo: 0, prune: true })).toMatchObject({ state: 'done' });
   expect(cluster.machine(2).systemd.asked.map(({ type }) => type)).toEqual(['start']);

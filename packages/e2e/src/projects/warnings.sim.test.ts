@@ -93,9 +93,9 @@ test('a new misspelt option is refused unless forced, and a known or foreign one
 test('an undo to a file without Sticky=yes keeps the unit with its data', async () => {
   await cluster.apply({ units: [service('db')] });
   await cluster.apply({ units: [service('db', 'v2', 'Sticky=yes')] });
-  const home = (await cluster.snapshot()).homes.get('db.service')?.machine;
-  expect(home).toBeDefined();
+  const pin = (await cluster.snapshot()).pins.get('db.service')?.machine;
+  expect(pin).toBeDefined();
   expect(await cluster.apply({ undo: 1 })).toMatchObject({ state: 'done' });
   expect(await cluster.programs()).toEqual({ db: 'v1' });
-  expect((await cluster.snapshot()).homes.get('db.service')?.machine).toBe(home);
+  expect((await cluster.snapshot()).pins.get('db.service')?.machine).toBe(pin);
 });

@@ -48,7 +48,7 @@ export const prometheusTargetsResponse = Type.Array(
   { title: 'Targets' },
 );
 
-export const stickyHomesResponse = snapshotResponse('Homes', {
+export const stickyPinsResponse = snapshotResponse('Homes', {
   homes: Type.Array(Type.Object({ unit, machine, hostname: nullable(Type.String()) })),
 });
 

@@ -89,28 +89,28 @@ export function describeDiscoveryContract(name: string, make: () => Promise<Stor
     test('a home is written with the assignment, and refuses what was decided without it', async () => {
       const leadership = await lead();
       const view = await b.units.cluster();
-      const home = { machine: 'a', hostname: 'node-a' };
+      const pin = { machine: 'a', hostname: 'node-a' };
       const first = placing(unit, 'a', { unitRevision: 0, placementRevision: 0 });
-      expect(await leadership.commit([{ ...first, home }])).toEqual(['committed']);
-      const stored = await until('the home', () => view.snapshot().homes.get(unit) ?? null);
+      expect(await leadership.commit([{ ...first, pin }])).toEqual(['committed']);
+      const stored = await until('the home', () => view.snapshot().pins.get(unit) ?? null);
       const at = view.snapshot().assignments.get(unit)?.get('a')?.modRevision ?? 0;
-      expect(stored).toEqual({ unit, ...home, modRevision: at });
+      expect(stored).toEqual({ unit, ...pin, modRevision: at });
 
-      const move = { unit, home: { machine: 'b', origin }, expect: at };
+      const move = { unit, pin: { machine: 'b', origin }, expect: at };
       const unplaced = { ...move, placementRevision: 0 };
-      expect(await b.units.writeHomes([unplaced])).toEqual({ type: 'conflict' });
-      expect(await b.units.writeHomes([move])).toMatchObject({ type: 'written' });
+      expect(await b.units.writePins([unplaced])).toEqual({ type: 'conflict' });
+      expect(await b.units.writePins([move])).toMatchObject({ type: 'written' });
       const late = { ...first, placementRevision: at };
-      expect(await leadership.commit([{ ...late, homeRevision: at }])).toEqual(['conflict']);
-      expect(await leadership.commit([{ ...late, home }])).toEqual(['conflict']);
+      expect(await leadership.commit([{ ...late, pinRevision: at }])).toEqual(['conflict']);
+      expect(await leadership.commit([{ ...late, pin }])).toEqual(['conflict']);
     });
 
     test('more homes are written than fit into one transaction', async () => {
       const view = await b.units.cluster();
-      const write = { home: { machine: 'a' }, expect: 0, placementRevision: 0 };
-      const homes = Array.from({ length: 200 }, (_, i) => ({ ...write, unit: `${i}.service` }));
-      expect(await a.units.writeHomes(homes)).toMatchObject({ type: 'written' });
-      await until('200 homes', () => view.snapshot().homes.size === 200);
+      const write = { pin: { machine: 'a' }, expect: 0, placementRevision: 0 };
+      const pins = Array.from({ length: 200 }, (_, i) => ({ ...write, unit: `${i}.service` }));
+      expect(await a.units.writePins(pins)).toMatchObject({ type: 'written' });
+      await until('200 homes', () => view.snapshot().pins.size === 200);
     });
 
     test.each([0, maxCredentialBytes])(

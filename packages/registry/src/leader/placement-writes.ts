@@ -7,7 +7,7 @@ import type {
 import { encodeAssignment, encodePlacement } from '../records/codec.ts';
 import { etcdTxnLimits, unconditionalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
-import { encodeAddress, putOrRemoveHome } from '../records/discovery-codec.ts';
+import { encodeAddress, putOrRemovePin } from '../records/discovery-codec.ts';
 import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeRuns } from '../records/run-codec.ts';
 import { newNonce } from '../store/nonce.ts';
@@ -21,13 +21,13 @@ export function placementWrite(
   at: number,
 ): ConditionalWrite {
   const placement = withTimes(change.placement, at);
-  const { unit, home, homeRevision, runs, whileChange } = change;
+  const { unit, pin, pinRevision, runs, whileChange } = change;
   // The nonce begins with the fence, so that the history shows which leader wrote the record.
   const nonce = `${fence}.${newNonce()}`;
   const key = keys.placement(unit);
   const ops: (Put | Delete)[] = [
     // A sticky unit's home comes first, so that no part of a split write assigns it without one.
-    ...(home === undefined ? [] : [putOrRemoveHome(keys.home(unit), home, nonce)]),
+    ...(pin === undefined ? [] : [putOrRemovePin(keys.home(unit), pin, nonce)]),
     ...(runs === undefined ? [] : [put(keys.runs(unit), encodeRuns(runs, nonce))]),
     ...change.assign.map((assignment): Put => {
       // `Object.assign` is used because a field after a spread is ten times slower on Node 20.
@@ -46,8 +46,8 @@ export function placementWrite(
     }),
     ...(change.lastCordon === undefined ? [] : [[keys.lastCordon, change.lastCordon] as const]),
   ]);
-  if (home !== undefined || homeRevision !== undefined) {
-    expect.set(keys.home(unit), homeRevision ?? 0);
+  if (pin !== undefined || pinRevision !== undefined) {
+    expect.set(keys.home(unit), pinRevision ?? 0);
   }
   if (runs !== undefined) expect.set(keys.runs(unit), runs.modRevision);
   if (whileChange !== undefined) expect.set(keys.change(whileChange.name), whileChange.modRevision);

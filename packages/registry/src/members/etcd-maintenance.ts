@@ -67,11 +67,11 @@ export class EtcdMaintenance {
   }
 
   /** If this member is etcd's leader, transfers that role to `heir`, which avoids an election. */
-  async resign(endpoint: string, heir: string): Promise<void> {
+  async resign(endpoint: string, nextLeader: string): Promise<void> {
     const { id, leader } = await this.status(endpoint);
     if (leader !== id) return;
     await this.#store.requestAt(endpoint, 'change its leader', ({ maintenance }) =>
-      maintenance.moveLeader({ targetID: heir }),
+      maintenance.moveLeader({ targetID: nextLeader }),
     );
   }
 

@@ -3,8 +3,8 @@ import type {
   Address,
   Credential,
   CredentialWrite,
-  StickyHome,
-  StickyHomeFields,
+  StickyPin,
+  StickyPinFields,
   ParseResult,
 } from '@muster/core';
 import { put, remove } from '../store/store.ts';
@@ -31,22 +31,22 @@ export const { encodeWithoutNonce: encodeAddress, parse: parseAddress } =
     isStandby: field.trueOrAbsent,
   });
 
-const homeCodec = namedCodec<StickyHome, 'unit'>('unit', {
+const pinCodec = namedCodec<StickyPin, 'unit'>('unit', {
   machine: (f, name) => f.matching(name, /./, 'an id'),
   hostname: field.optional(field.text),
   origin: field.optional(field.origin),
   inheritedFrom: field.optional(field.texts),
 });
 
-export const parseHome = homeCodec.parse;
+export const parsePin = pinCodec.parse;
 
 /** Returns the operation that stores a home, or removes the record if `home` is null. */
-export function putOrRemoveHome(
+export function putOrRemovePin(
   key: string,
-  home: StickyHomeFields | null,
+  pin: StickyPinFields | null,
   nonce: string,
 ): Put | Delete {
-  return home === null ? remove(key) : put(key, homeCodec.encode(home, nonce));
+  return pin === null ? remove(key) : put(key, pinCodec.encode(pin, nonce));
 }
 
 /** Encodes a credential. An absent `restartRevision` means the revision of this write itself. */

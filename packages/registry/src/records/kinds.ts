@@ -4,7 +4,7 @@ import { parseHolder } from './access-codec.ts';
 import { parseRollingChange } from './change-codec.ts';
 import { parseAudit } from './audit-codec.ts';
 import * as codec from './codec.ts';
-import { parseAddress, parseCredential, parseHome } from './discovery-codec.ts';
+import { parseAddress, parseCredential, parsePin } from './discovery-codec.ts';
 import { namedRecordKind, twoPartRecordKind, singletonRecordKind } from './kind.ts';
 import type { RecordKind } from './kind.ts';
 import { parseLeader } from './leader-codec.ts';
@@ -56,8 +56,8 @@ export const recordKinds = {
     field: 'placements',
     changed: 'units',
   }),
-  home: namedRecordKind(['home', 'unit'], parseHome, {
-    field: 'homes',
+  home: namedRecordKind(['home', 'unit'], parsePin, {
+    field: 'pins',
     changed: 'units',
     hasEvents,
   }),

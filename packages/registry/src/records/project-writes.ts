@@ -5,7 +5,7 @@ import { newNonce } from '../store/nonce.ts';
 import { put, remove } from '../store/store.ts';
 import { etcdTxnLimits, recordWrite, unconditionalWrite } from './conditional-writes.ts';
 import type { ConditionalWrite } from './conditional-writes.ts';
-import { putOrRemoveHome } from './discovery-codec.ts';
+import { putOrRemovePin } from './discovery-codec.ts';
 import type { EtcdKeyBuilder } from './keys.ts';
 import { encodeLimits, encodeProject, encodeProjectRevision } from './project-codec.ts';
 import { unitRecordWrite } from './unit-writes.ts';
@@ -84,9 +84,9 @@ export function rolloutWrites(keys: EtcdKeyBuilder, step: RolloutWrite): Conditi
         return { ...change, ops, expect: new Map([...change.expect, ...expect]) };
       });
     case 'homes':
-      return step.writes.map(({ unit, home, expect: revision }) => {
+      return step.writes.map(({ unit, pin, expect: revision }) => {
         const nonce = newNonce();
-        const ops = [putOrRemoveHome(keys.home(unit), home, nonce)];
+        const ops = [putOrRemovePin(keys.home(unit), pin, nonce)];
         return { expect: new Map([[keys.home(unit), revision], ...expect]), ops, nonce };
       });
     case 'forget-runs':

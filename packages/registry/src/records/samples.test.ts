@@ -4,7 +4,7 @@ import { encodeIdentity } from './access-codec.ts';
 import { encodeAudit } from './audit-codec.ts';
 import { encodeRollingChange } from './change-codec.ts';
 import * as codec from './codec.ts';
-import { encodeAddress, encodeCredential, putOrRemoveHome } from './discovery-codec.ts';
+import { encodeAddress, encodeCredential, putOrRemovePin } from './discovery-codec.ts';
 import { createKeyBuilder } from './keys.ts';
 import type { RecordKind, RecordOf } from './kind.ts';
 import { recordKinds } from './kinds.ts';
@@ -54,7 +54,7 @@ const encoders: {
   unit: (unit, nonce) => codec.encodeUnit({ ...unit, file }, nonce),
   file: String,
   placement: codec.encodePlacement,
-  home: (home, nonce) => valueOf(putOrRemoveHome('', home, nonce)),
+  home: (pin, nonce) => valueOf(putOrRemovePin('', pin, nonce)),
   runs: encodeRuns,
   timer: encodeTimer,
   change: encodeRollingChange,

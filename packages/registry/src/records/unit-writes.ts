@@ -1,10 +1,10 @@
-import type { StickyHomeWrite, MachineLossWrite, UnitWrite } from '@muster/core';
+import type { StickyPinWrite, MachineLossWrite, UnitWrite } from '@muster/core';
 import { newNonce } from '../store/nonce.ts';
 import { put } from '../store/store.ts';
 import { encodeLoss, encodeUnit } from './codec.ts';
 import { recordWrite } from './conditional-writes.ts';
 import type { ConditionalWrite } from './conditional-writes.ts';
-import { putOrRemoveHome } from './discovery-codec.ts';
+import { putOrRemovePin } from './discovery-codec.ts';
 import type { EtcdKeyBuilder } from './keys.ts';
 
 /** Writes a unit together with its file, or destroys it. */
@@ -29,16 +29,13 @@ export function machineLossWrite(
   return { ...write, expect: new Map([[keys.machine(loss.machine), 0], ...write.expect]) };
 }
 
-export function homesWrite(
-  keys: EtcdKeyBuilder,
-  homes: readonly StickyHomeWrite[],
-): ConditionalWrite {
+export function pinsWrite(keys: EtcdKeyBuilder, pins: readonly StickyPinWrite[]): ConditionalWrite {
   const nonce = newNonce();
   const expected = new Map<string, number>();
-  for (const { unit, expect, placementRevision } of homes) {
+  for (const { unit, expect, placementRevision } of pins) {
     expected.set(keys.home(unit), expect);
     if (placementRevision !== undefined) expected.set(keys.placement(unit), placementRevision);
   }
-  const ops = homes.map(({ unit, home }) => putOrRemoveHome(keys.home(unit), home, nonce));
+  const ops = pins.map(({ unit, pin }) => putOrRemovePin(keys.home(unit), pin, nonce));
   return { expect: expected, ops, nonce };
 }

@@ -116,7 +116,7 @@ export class PlacedCluster {
       credentials: units.credentials,
       notify: units.notify,
       bundles: units.bundles,
-      writeHomes: (homes) => units.writeHomes(homes),
+      writePins: (pins) => units.writePins(pins),
     };
   }
 

@@ -4,7 +4,7 @@ import type {
   Credential,
   Machine,
   ParseResult,
-  StickyHome,
+  StickyPin,
   WatchedRecords,
   RecordCacheSnapshot,
 } from '@muster/core';
@@ -12,7 +12,7 @@ import type { StoredLimits } from '@muster/core/confinement';
 import type { BundleReplicas, Bundle } from '@muster/core/files';
 import type { AcmeAccount, RouteHost } from '@muster/core/routes';
 import { parseMachine } from '../records/codec.ts';
-import { parseAddress, parseCredential, parseHome } from '../records/discovery-codec.ts';
+import { parseAddress, parseCredential, parsePin } from '../records/discovery-codec.ts';
 import { parseLimits } from '../records/project-codec.ts';
 import { parseAcmeAccount, parseRouteHost } from '../records/route-codec.ts';
 import { parseBundleReplicas, parseBundle } from '../records/tree-codec.ts';
@@ -37,7 +37,7 @@ const checkDelayMsPerAddress = 10;
 export class SharedRecordsView {
   readonly #addresses = new RecordSet<Address>();
   readonly #credentials = new RecordSet<Credential>();
-  readonly #homes = new RecordSet<StickyHome>();
+  readonly #pins = new RecordSet<StickyPin>();
   readonly #bundleReplicas = new RecordSet<BundleReplicas>();
   readonly #bundles = new RecordSet<Bundle>();
   readonly #routes = new RecordSet<RouteHost>();
@@ -48,7 +48,7 @@ export class SharedRecordsView {
   readonly machines: WatchedRecords<Machine>;
   readonly addresses: WatchedRecords<Address>;
   readonly credentials: WatchedRecords<Credential>;
-  readonly homes: WatchedRecords<StickyHome>;
+  readonly pins: WatchedRecords<StickyPin>;
   /** Holds at most one record, which lists the keepers. */
   readonly bundleReplicas: WatchedRecords<BundleReplicas>;
   readonly bundles: WatchedRecords<Bundle>;
@@ -74,7 +74,7 @@ export class SharedRecordsView {
     this.machines = machines.add(this.#machines, keys.range('machine'));
     this.addresses = common.add(this.#addresses, keys.range('address'));
     this.credentials = common.add(this.#credentials, keys.range('credential'));
-    this.homes = common.add(this.#homes, keys.range('home'));
+    this.pins = common.add(this.#pins, keys.range('home'));
     this.bundleReplicas = common.add(this.#bundleReplicas, singleKeyRange(keys.keepers));
     this.bundles = common.add(this.#bundles, keys.range('tree'));
     this.routes = entry.add(this.#routes, keys.range('route'));
@@ -95,7 +95,7 @@ export class SharedRecordsView {
     } else if (path.type === 'credential') {
       problem = this.#credentials.put(path.name, stored && parseCredential(path.name, stored));
     } else if (path.type === 'home') {
-      problem = this.#homes.put(path.unit, stored && parseHome(path.unit, stored));
+      problem = this.#pins.put(path.unit, stored && parsePin(path.unit, stored));
     } else if (path.type === 'keepers') {
       problem = this.#bundleReplicas.put('keepers', stored && parseBundleReplicas(stored));
     } else if (path.type === 'tree') {

@@ -34,9 +34,9 @@ function hasPlace({ assignments }: ClusterSnapshot, name: string, machine: strin
 }
 
 /** Whether the unit was renamed, and inherits its data on this machine from the old name. */
-function isInherited({ homes }: ClusterSnapshot, name: string, machine: string): boolean {
-  const home = homes.get(name);
-  return home?.inheritedFrom !== undefined && home.machine === machine;
+function isInherited({ pins }: ClusterSnapshot, name: string, machine: string): boolean {
+  const pin = pins.get(name);
+  return pin?.inheritedFrom !== undefined && pin.machine === machine;
 }
 
 /** Whether the unit returns to this machine, because it failed where a user had moved it. */

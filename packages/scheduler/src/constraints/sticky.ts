@@ -1,6 +1,6 @@
 import { movesUnderWay, previousDataOwners } from '@muster/core';
 import type { ClusterSnapshot, PlacementRefusal } from '@muster/core';
-import { newerHomeNotes, noteAgainstHome } from '@muster/core/recovery';
+import { newerPinNotes, noteAgainstPin } from '@muster/core/recovery';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { refusalBlaming } from './constraint.ts';
 import type { Constraint } from './constraint.ts';
@@ -8,16 +8,16 @@ import type { Constraint } from './constraint.ts';
 /** With `Sticky=yes`, a unit may only be where its data are, or where a user moves it. */
 export const stickyConstraint: Constraint = {
   reject: (unit, { id }, { snapshot }) => {
-    const home = stickyHomeOf(snapshot, unit);
-    if (home === id)
+    const pin = stickyPinOf(snapshot, unit);
+    if (pin === id)
       return oldDataRefusal(snapshot, unit.name, id) ?? predecessorRefusal(snapshot, unit.name, id);
-    if (home === null || requestedMoveTarget(snapshot, unit.name, home) === id) return null;
-    return { reason: describeDataLocation(snapshot, unit.name, home) };
+    if (pin === null || requestedMoveTarget(snapshot, unit.name, pin) === id) return null;
+    return { reason: describeDataLocation(snapshot, unit.name, pin) };
   },
   // A user has given the unit another home while this machine was absent.
   evict: ({ name, requirements }, { id }, { snapshot }) => {
-    const home = requirements.isSticky ? snapshot.homes.get(name)?.machine : undefined;
-    return home === undefined || home === id ? null : describeDataLocation(snapshot, name, home);
+    const pin = requirements.isSticky ? snapshot.pins.get(name)?.machine : undefined;
+    return pin === undefined || pin === id ? null : describeDataLocation(snapshot, name, pin);
   },
 };
 
@@ -27,7 +27,7 @@ function oldDataRefusal(
   name: string,
   machine: string,
 ): PlacementRefusal | null {
-  const note = noteAgainstHome(snapshot, name);
+  const note = noteAgainstPin(snapshot, name);
   if (note === null || snapshot.assignments.get(name)?.has(machine) === true) return null;
   return { reason: `its data have moved to ${note.hostname ?? note.machine} since the backup` };
 }
@@ -53,16 +53,16 @@ function predecessorRefusal(
  * unit that has just become sticky has no home record yet, so its assigned machine counts. Without
  * either, as in a new cluster on the same machines, their notes count.
  */
-export function stickyHomeOf(snapshot: ClusterSnapshot, unit: UnitSpec): string | null {
+export function stickyPinOf(snapshot: ClusterSnapshot, unit: UnitSpec): string | null {
   const { name, requirements } = unit;
   if (!requirements.isSticky) return null;
-  const stored = snapshot.homes.get(name);
+  const stored = snapshot.pins.get(name);
   if (stored !== undefined) return stored.machine;
   const assigned = [...(snapshot.assignments.get(name)?.values() ?? [])]
     .filter(({ role }) => role === 'holder')
     .map(({ machine }) => machine)
     .sort();
-  const noted = newerHomeNotes(snapshot).get(name)?.machine ?? [];
+  const noted = newerPinNotes(snapshot).get(name)?.machine ?? [];
   return assigned.concat(noted).find((id) => snapshot.losses.get(id)?.isForgotten !== true) ?? null;
 }
 
@@ -81,11 +81,11 @@ export function requestedMoveTarget(
 }
 
 export function describeDataLocation(
-  { machines, homes }: ClusterSnapshot,
+  { machines, pins }: ClusterSnapshot,
   name: string,
-  home: string,
+  pin: string,
 ): string {
-  const present = machines.get(home);
+  const present = machines.get(pin);
   if (present !== undefined) return `its data are on ${present.hostname}`;
-  return `its data are on ${homes.get(name)?.hostname ?? home}, which is absent`;
+  return `its data are on ${pins.get(name)?.hostname ?? pin}, which is absent`;
 }

@@ -95,10 +95,10 @@ function explainHost(
         return { unit: name, type: 'goes', to: to.id, order, reason };
       }
       const { type, reason } = departure;
-      const heir =
+      const nextHost =
         departure.isFinished === true ? failoverHostFor(model, departure.group, host) : null;
       const stays = { unit: name, type, to: null, order: null, reason };
-      const shown = heir === null ? stays : { ...stays, takenOverBy: heir.id };
+      const shown = nextHost === null ? stays : { ...stays, takenOverBy: nextHost.id };
       if (type !== 'stays' || isForced) return shown;
       const runs = atWork.has(name) || isUnitStarting(model, name, id);
       const rebootRefusal = runs ? 'it runs now' : budget.rebootRefusal(unit, id, leaving);

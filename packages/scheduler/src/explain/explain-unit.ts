@@ -25,7 +25,7 @@ import type { DryRun } from './dry-run.ts';
 import { describeLoad } from '../hosts/load.ts';
 import { conditionOn, isRunning, isWanted, upToDateState } from '../hosts/unit-status.ts';
 import { rejectionReason } from '../constraints/filter.ts';
-import { describeDataLocation, stickyHomeOf } from '../constraints/sticky.ts';
+import { describeDataLocation, stickyPinOf } from '../constraints/sticky.ts';
 import { chooseRestartStrategy } from '../turns/only-instance.ts';
 import type { Model } from '../model/model.ts';
 import { storedFailuresOf } from '../placement/failures.ts';
@@ -88,9 +88,9 @@ export function pendingReason(
   const absent = places.find(({ verdict }) => verdict === 'absent');
   const taker = places.find(({ verdict }) => verdict === 'takes');
   const spec = model.specs.get(name);
-  const home = spec === undefined ? null : stickyHomeOf(model.snapshot, spec);
-  if (home !== null && !model.hosts.has(home) && taker === undefined)
-    return { code: 'data-absent', reason: describeDataLocation(model.snapshot, name, home) };
+  const pin = spec === undefined ? null : stickyPinOf(model.snapshot, spec);
+  if (pin !== null && !model.hosts.has(pin) && taker === undefined)
+    return { code: 'data-absent', reason: describeDataLocation(model.snapshot, name, pin) };
   const gone = absent === undefined ? '' : `its machine ${absent.machine} is absent`;
   if (absent !== undefined && held.has(absent.machine)) {
     const reason = `${gone} and the brake is on (${brake?.reason ?? ''}): it stays there until it is back or its loss is accepted`;
@@ -219,16 +219,16 @@ function notesOn({ model, plan }: DryRun, unit: Unit, holders: PlacementVerdict[
     }
   }
   if (spec !== null) notes.push(...wayNotes(model, spec, holders));
-  const home = spec && stickyHomeOf(snapshot, spec);
-  if (home !== null && !model.hosts.has(home)) {
+  const pin = spec && stickyPinOf(snapshot, spec);
+  if (pin !== null && !model.hosts.has(pin)) {
     // Forgetting a machine removes the record of a home, but not another machine's note of it.
     const witness = [...snapshot.machines.values()].find((machine) =>
-      machine.notes?.homes.some((note) => note.unit === unit.name && note.machine === home),
+      machine.notes?.homes.some((note) => note.unit === unit.name && note.machine === pin),
     );
     notes.push(
       `if you have copied the data, musterctl move ${unit.name} MACHINE starts it there`,
-      witness === undefined || snapshot.homes.has(unit.name)
-        ? `if the data are lost for good, musterctl machine forget ${home} lets it begin empty elsewhere`
+      witness === undefined || snapshot.pins.has(unit.name)
+        ? `if the data are lost for good, musterctl machine forget ${pin} lets it begin empty elsewhere`
         : `only ${witness.hostname} remembers these data; if they do not matter, the same command starts it without them`,
     );
   }

@@ -120,17 +120,17 @@ function withoutEnding(snapshot: ClusterSnapshot): ClusterSnapshot {
 /** The snapshot with the request stored, before the leader has acted on it. */
 function withUnits(
   snapshot: ClusterSnapshot,
-  { units, files, destroyed, homes: changedHomes }: PreviewRequest,
+  { units, files, destroyed, pins: changedPins }: PreviewRequest,
 ): ClusterSnapshot {
   const wanted = new Map(snapshot.units);
   for (const name of destroyed) wanted.delete(name);
   for (const unit of units) wanted.set(unit.name, unit);
-  const homes = new Map(snapshot.homes);
-  for (const [unit, home] of changedHomes ?? []) {
-    if (home === null) homes.delete(unit);
-    else homes.set(unit, { ...home, unit, modRevision: snapshot.revision + 1 });
+  const pins = new Map(snapshot.pins);
+  for (const [unit, pin] of changedPins ?? []) {
+    if (pin === null) pins.delete(unit);
+    else pins.set(unit, { ...pin, unit, modRevision: snapshot.revision + 1 });
   }
-  return { ...snapshot, units: wanted, homes, files: new Map([...files, ...snapshot.files]) };
+  return { ...snapshot, units: wanted, pins, files: new Map([...files, ...snapshot.files]) };
 }
 
 /** Repeats dry runs and applies their changes until the plan is empty. */
@@ -153,11 +153,11 @@ function carryOut(snapshot: ClusterSnapshot, changes: readonly PlacementChange[]
   const assignments = new Map(snapshot.assignments);
   const placements = new Map(snapshot.placements);
   const states = new Map(snapshot.states);
-  const homes = new Map(snapshot.homes);
+  const pins = new Map(snapshot.pins);
   const modRevision = snapshot.revision + 1;
-  for (const { unit, assign, withdraw, placement, home } of changes) {
-    if (home === null) homes.delete(unit);
-    else if (home !== undefined) homes.set(unit, { ...home, unit, modRevision });
+  for (const { unit, assign, withdraw, placement, pin } of changes) {
+    if (pin === null) pins.delete(unit);
+    else if (pin !== undefined) pins.set(unit, { ...pin, unit, modRevision });
     const byMachine = new Map(snapshot.assignments.get(unit));
     for (const { machine } of withdraw) byMachine.delete(machine);
     for (const each of assign) byMachine.set(each.machine, { ...each, modRevision });
@@ -179,7 +179,7 @@ function carryOut(snapshot: ClusterSnapshot, changes: readonly PlacementChange[]
   }
   const runs = new Map(snapshot.runs);
   for (const change of changes) if (change.runs !== undefined) runs.set(change.unit, change.runs);
-  return { ...snapshot, assignments, placements, states, homes, runs };
+  return { ...snapshot, assignments, placements, states, pins, runs };
 }
 
 function setOrDelete<T>(

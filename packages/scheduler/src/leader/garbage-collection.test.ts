@@ -37,7 +37,7 @@ function snapshotOf(files: Record<string, Revision>, used: readonly string[]): C
     losses: new Map(),
     maintenance: new Map(),
     addresses: new Map(),
-    homes: new Map(),
+    pins: new Map(),
     runs: new Map(),
     changes: new Map(),
     credentials: new Map(),

@@ -95,13 +95,10 @@ export class RolloutController {
 }
 
 /** Whether the snapshot shows this step's writes, or the writes that conflicted with them. */
-function isOutdated(
-  step: RolloutWrite,
-  { projects, units, homes, runs }: ClusterSnapshot,
-): boolean {
+function isOutdated(step: RolloutWrite, { projects, units, pins, runs }: ClusterSnapshot): boolean {
   if (projects.get(step.project.name)?.modRevision !== step.project.modRevision) return true;
   if (step.type === 'homes')
-    return step.writes.every(({ unit, expect }) => (homes.get(unit)?.modRevision ?? 0) !== expect);
+    return step.writes.every(({ unit, expect }) => (pins.get(unit)?.modRevision ?? 0) !== expect);
   if (step.type === 'forget-runs')
     return step.records.every(
       ({ unit, modRevision }) => runs.get(unit)?.modRevision !== modRevision || units.has(unit),

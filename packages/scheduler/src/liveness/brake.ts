@@ -119,7 +119,7 @@ function isMovableFrom(model: Model, name: string, machine: string): boolean {
   const isWanted = (snapshot.units.get(name)?.desiredState ?? 'inactive') !== 'inactive';
   if (requirements === undefined || unreadableUnits.has(name) || !isWanted) return false;
   if (requirements.isGlobal || requirements.machineId !== null) return false;
-  if (requirements.isSticky && snapshot.homes.get(name)?.machine === machine) return false;
+  if (requirements.isSticky && snapshot.pins.get(name)?.machine === machine) return false;
   const assignment = snapshot.assignments.get(name)?.get(machine);
   return assignment !== undefined && isHolder(assignment);
 }

@@ -61,7 +61,7 @@ export function prepareRenamedUnit({ model, successors, renewing }: PlanState, n
   const { snapshot, hosts, pending, specs } = model;
   const predecessors = previousDataOwners(snapshot, name);
   if (predecessors.length === 0) return;
-  const to = snapshot.homes.get(name)?.machine;
+  const to = snapshot.pins.get(name)?.machine;
   const latest = pending.get(name) ?? specs.get(name);
   if (to === undefined || !hosts.has(to) || latest?.requirements.isSticky !== true) return;
   // After an undo, a former copy with the same name may still be stopping.

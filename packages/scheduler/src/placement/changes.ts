@@ -29,7 +29,7 @@ import { fileChangeNeedsRestart, withAssignedFileHash } from '../model/rolling-u
 import { copyKey } from '../hosts/copy-key.ts';
 import { decideJobRuns, isSameJobRun } from './runs.ts';
 import { latestCredentialRevision } from '../model/credential-index.ts';
-import { stickyHomeOf } from '../constraints/sticky.ts';
+import { stickyPinOf } from '../constraints/sticky.ts';
 
 type Next = Omit<Assignment, 'modRevision'>;
 
@@ -87,8 +87,8 @@ export function addPlacementChange(plan: PlanState, name: string, wanted: Desire
   const isSame =
     isSamePlacement(placement, { machines, failures, hash }) &&
     left?.length === placement?.left?.length;
-  const home = homeChange(plan, name, wanted);
-  const hasOtherRecords = home.home !== undefined || runs !== undefined;
+  const pin = pinChange(plan, name, wanted);
+  const hasOtherRecords = pin.pin !== undefined || runs !== undefined;
   if (assign.length === 0 && withdraw.length === 0 && isSame && !hasOtherRecords) return;
   const isNewSomewhere = assign.some(({ machine, isLeaving }) => {
     const stored = current?.get(machine);
@@ -107,7 +107,7 @@ export function addPlacementChange(plan: PlanState, name: string, wanted: Desire
     ...(whileAbsent.length === 0 ? {} : { whileAbsent }),
     ...(whileShutDown.size === 0 ? {} : { whileShutDown }),
     ...(isNewSomewhere ? { lastCordon: snapshot.lastCordon } : {}),
-    ...home,
+    ...pin,
     ...(runs === undefined ? {} : { runs }),
   });
 }
@@ -350,26 +350,26 @@ function startsAnew({ snapshot: { files } }: Model, stored: Assignment, next: Ne
  * transaction that assigns it, and each later change compares that record. A unit that is placed
  * without `Sticky=yes` loses its home, because it may write newer data elsewhere from then on.
  */
-function homeChange(
+function pinChange(
   { model: { snapshot, specs }, renewing }: PlanState,
   name: string,
   wanted: DesiredPlacements,
-): Pick<PlacementChange, 'home' | 'homeRevision'> {
+): Pick<PlacementChange, 'pin' | 'pinRevision'> {
   const unit = renewing.get(name) ?? specs.get(name);
-  const stored = snapshot.homes.get(name);
+  const stored = snapshot.pins.get(name);
   if (unit === undefined || (stored === undefined && !unit.requirements.isSticky)) return {};
-  const homeRevision = stored?.modRevision ?? 0;
+  const pinRevision = stored?.modRevision ?? 0;
   const holder = [...wanted.values()].find(({ role }) => role === 'holder')?.machine;
-  if (!unit.requirements.isSticky) return holder === undefined ? {} : { homeRevision, home: null };
+  if (!unit.requirements.isSticky) return holder === undefined ? {} : { pinRevision, pin: null };
   const before = holder === undefined ? undefined : snapshot.assignments.get(name)?.get(holder);
   // An existing assignment must not override a home that a user has moved or forgotten.
   const decides =
     stored === undefined ? snapshot.machines.has(holder ?? '') : before?.role !== 'holder';
-  const machine = (decides ? holder : undefined) ?? stickyHomeOf(snapshot, unit);
+  const machine = (decides ? holder : undefined) ?? stickyPinOf(snapshot, unit);
   const hasInherited = holder !== undefined && stored?.inheritedFrom !== undefined;
-  if (machine === null || (machine === stored?.machine && !hasInherited)) return { homeRevision };
+  if (machine === null || (machine === stored?.machine && !hasInherited)) return { pinRevision };
   const hostname = snapshot.machines.get(machine)?.hostname;
-  return { homeRevision, home: { machine, ...(hostname === undefined ? {} : { hostname }) } };
+  return { pinRevision, pin: { machine, ...(hostname === undefined ? {} : { hostname }) } };
 }
 
 /**

@@ -82,11 +82,11 @@ test('delays double up to the maximum, and the number of attempts is limited', (
 test('a unit that no other machine can take is started again where it failed', () => {
   const cluster = three().unit('peer.service').unit(name, `MachineOf=peer.service\n${onFailure}`);
   cluster.applyPlan();
-  const home = where(cluster);
+  const pin = where(cluster);
   fail(cluster);
   ended(cluster);
-  expect(where(cluster)).toBe(home);
-  expect(failures(cluster)).toMatchObject({ attempts: 1, machines: [home] });
+  expect(where(cluster)).toBe(pin);
+  expect(failures(cluster)).toMatchObject({ attempts: 1, machines: [pin] });
 });
 
 test('its followers move with it', () => {

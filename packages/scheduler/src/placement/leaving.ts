@@ -23,7 +23,9 @@ export function mustAwaitStopReport(plan: PlanState, stored: Assignment): boolea
   const present = model.snapshot.machines.get(machine);
   const isRenamed =
     !model.snapshot.units.has(unit) &&
-    renamedUnitsOf(model.snapshot, unit).some((heir) => model.snapshot.units.has(heir));
+    renamedUnitsOf(model.snapshot, unit).some((renamedUnit) =>
+      model.snapshot.units.has(renamedUnit),
+    );
   // The renamed unit can run only on this machine, so it has to wait for it in any case.
   if (present === undefined && isRenamed) return !isMachineForgotten(plan, machine);
   if (present === undefined) return isBound && !isMachineCertainlyGone(plan, machine);

@@ -11,7 +11,7 @@ import type { EvictionMove, PreemptionOutlook } from './preempt.ts';
 import { scoreReason } from '../selection/score.ts';
 import { chooseHost } from './choose-host.ts';
 import type { UnitToPlace } from './choose-host.ts';
-import { describeDataLocation, stickyHomeOf } from '../constraints/sticky.ts';
+import { describeDataLocation, stickyPinOf } from '../constraints/sticky.ts';
 import type { UnplacedUnit } from './plan.ts';
 import { copyKey } from '../hosts/copy-key.ts';
 
@@ -38,7 +38,7 @@ export function placeUnit(plan: PlanState, toPlace: UnitToPlace): void {
       const later = chooseHost(plan, toPlace, [], reservedHost).best;
       if (later?.availability.type === 'free') reserveHost(plan, unit, later.host);
     }
-    reserveInheritedHome(plan, unit);
+    reserveInheritedPin(plan, unit);
     return;
   }
   const { host, availability } = best;
@@ -65,17 +65,17 @@ function unplacedOf(
   unit: UnitSpec,
   machines: UnplacedUnit['machines'],
 ): UnplacedUnit {
-  const home = stickyHomeOf(model.snapshot, unit);
-  if (home === null) {
+  const pin = stickyPinOf(model.snapshot, unit);
+  if (pin === null) {
     const reason =
       model.schedulable.length === 0 ? 'there is no machine' : 'no machine can take it';
     return { unit: unit.name, reason, machines };
   }
-  const where = describeDataLocation(model.snapshot, unit.name, home);
+  const where = describeDataLocation(model.snapshot, unit.name, pin);
   return {
     unit: unit.name,
-    reason: model.hosts.has(home) ? `${where}, which cannot take it now` : where,
-    machines: machines.filter(({ machine }) => machine === home),
+    reason: model.hosts.has(pin) ? `${where}, which cannot take it now` : where,
+    machines: machines.filter(({ machine }) => machine === pin),
   };
 }
 
@@ -140,7 +140,7 @@ function isBound({ requirements }: UnitSpec, stored: Assignment): boolean {
 
 function mayReplaceHolder(plan: PlanState, unit: UnitSpec, holder: Assignment): boolean {
   const { machine } = holder;
-  if (stickyHomeOf(plan.model.snapshot, unit) === machine && !isMachineForgotten(plan, machine)) {
+  if (stickyPinOf(plan.model.snapshot, unit) === machine && !isMachineForgotten(plan, machine)) {
     plan.unplaced.push(unplacedOf(plan, unit, []));
     return false;
   }
@@ -213,9 +213,9 @@ function reserveHost(plan: PlanState, unit: UnitSpec, host: Host): void {
 }
 
 /** Reserves the home of a renamed unit, so that no other unit takes the old unit's room. */
-function reserveInheritedHome(plan: PlanState, unit: UnitSpec): void {
+function reserveInheritedPin(plan: PlanState, unit: UnitSpec): void {
   const { snapshot, hosts } = plan.model;
   if (previousDataOwners(snapshot, unit.name).length === 0) return;
-  const host = hosts.get(stickyHomeOf(snapshot, unit) ?? '');
+  const host = hosts.get(stickyPinOf(snapshot, unit) ?? '');
   if (host !== undefined) reserveHost(plan, unit, host);
 }

@@ -29,7 +29,7 @@ export function isSettled(model: Model, unit: Unit): boolean {
   const failures = storedFailuresOf(model, name);
   if (!isSamePlacement(snapshot.placements.get(name), { machines, failures })) return false;
   if (!isWanted(unit)) return machines.length === 0;
-  if (spec.requirements.isSticky !== snapshot.homes.has(name)) return false;
+  if (spec.requirements.isSticky !== snapshot.pins.has(name)) return false;
   const isEnough = spec.requirements.isGlobal
     ? machines.length > 0 && !isWantedElsewhere(model, spec)
     : machines.length === 1;

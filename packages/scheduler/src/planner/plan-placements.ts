@@ -265,8 +265,8 @@ function keepOneHolder(
  */
 function mayWait({ model, options, relocations, activeMoves }: PlanState, name: string): boolean {
   const { snapshot, specs, affinity, unreadableUnits } = model;
-  const { placements, assignments, states, addresses, homes } = snapshot;
-  const traces = [placements, assignments, states, addresses, homes, relocations, activeMoves];
+  const { placements, assignments, states, addresses, pins } = snapshot;
+  const traces = [placements, assignments, states, addresses, pins, relocations, activeMoves];
   const spec = specs.get(name);
   return (
     !traces.some((records) => records.has(name)) &&

@@ -1,7 +1,7 @@
 import { isDown, isHolder, unitFactsIn } from '@muster/core';
 import type { Assignment, ClusterSnapshot, DueUnitWrite, PlacementChange } from '@muster/core';
 import {
-  newerHomeNotes,
+  newerPinNotes,
   undosPendingInHold,
   wasStoppedDuringHold,
   previewRestoreAcceptance,
@@ -34,8 +34,8 @@ export function planRestoreAcceptance(model: Model): PlacementChange[] {
       relocation?.from.includes(machine) === true || (!isWanted && snapshot.machines.has(machine));
     const staying = stored.filter((each) => !isGone(each));
     const assign = staying.flatMap((each) => caughtUp(model, each, undos.get(unit)) ?? []);
-    const home = homeOf(snapshot, relocation);
-    const isSame = staying.length === stored.length && assign.length === 0 && !('home' in home);
+    const pin = pinOf(snapshot, relocation);
+    const isSame = staying.length === stored.length && assign.length === 0 && !('pin' in pin);
     // Skip a unit with an unreadable record: without its revision, etcd would refuse forever.
     if (isSame || snapshot.corrupt.some(({ key }) => key.endsWith(`/${unit}`))) return [];
     const machines = staying
@@ -58,22 +58,22 @@ export function planRestoreAcceptance(model: Model): PlacementChange[] {
         machines.length === 0 && left === undefined
           ? null
           : { unit, machines, ...(left && { left }) },
-      ...home,
+      ...pin,
     };
   });
 }
 
-function homeOf(
+function pinOf(
   snapshot: ClusterSnapshot,
   relocation: KeptUnitRelocation | undefined,
-): Pick<PlacementChange, 'home' | 'homeRevision'> {
-  if (relocation?.setsHome !== true) return {};
+): Pick<PlacementChange, 'pin' | 'pinRevision'> {
+  if (relocation?.setsPin !== true) return {};
   const { unit, machine } = relocation;
-  const { homes, machines } = snapshot;
-  const hostname = machines.get(machine)?.hostname ?? newerHomeNotes(snapshot).get(unit)?.hostname;
+  const { pins, machines } = snapshot;
+  const hostname = machines.get(machine)?.hostname ?? newerPinNotes(snapshot).get(unit)?.hostname;
   return {
-    homeRevision: homes.get(unit)?.modRevision ?? 0,
-    home: { machine, ...(hostname === undefined ? {} : { hostname }) },
+    pinRevision: pins.get(unit)?.modRevision ?? 0,
+    pin: { machine, ...(hostname === undefined ? {} : { hostname }) },
   };
 }
 

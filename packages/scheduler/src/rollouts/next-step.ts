@@ -4,7 +4,7 @@ import {
   groupBy,
   templateOrName,
   unitsWaitingForOrder,
-  homesOfRenamedUnits,
+  pinsOfRenamedUnits,
   isDroppedByRevision,
   isInUnfinishedChange,
   findRolloutBlockers,
@@ -25,7 +25,7 @@ import {
 import type {
   ClusterSnapshot,
   DueUnitWrite,
-  StickyHomeWrite,
+  StickyPinWrite,
   Project,
   ProjectRevision,
   RolloutScope,
@@ -133,8 +133,8 @@ function writingStep(
   unproven: ReadonlySet<string>,
 ): RolloutWrite | null {
   const { due, blocked } = dueUnitWrites(snapshot, project, revision);
-  const homes = homeWrites(snapshot, revision, due);
-  if (homes.length > 0) return { type: 'homes', project, writes: homes };
+  const pins = pinWrites(snapshot, revision, due);
+  if (pins.length > 0) return { type: 'homes', project, writes: pins };
   const held = unitsWaitingForOrder(snapshot, { project, revision, due, blocked, unproven });
   const writes = due
     .filter(({ name }) => !held.has(name))
@@ -148,21 +148,21 @@ function writingStep(
 }
 
 /** A renamed unit gets its home before it is created, so that no leader places it elsewhere. */
-function homeWrites(
+function pinWrites(
   snapshot: ClusterSnapshot,
   revision: ProjectRevision,
   due: readonly DueUnitWrite[],
-): StickyHomeWrite[] {
+): StickyPinWrite[] {
   const dropped = [...revision.dropped.keys()]
     .flatMap((name) => snapshot.units.get(name) ?? [])
     .filter((unit) => isDroppedByRevision(revision, unit));
   const change = { units: revision.units, files: snapshot.files, due, dropped };
-  return [...homesOfRenamedUnits(snapshot, change)].flatMap(([unit, home]) => {
-    const stored = snapshot.homes.get(unit);
+  return [...pinsOfRenamedUnits(snapshot, change)].flatMap(([unit, pin]) => {
+    const stored = snapshot.pins.get(unit);
     const isStored =
-      stored?.machine === home?.machine &&
-      stored?.inheritedFrom?.join() === home?.inheritedFrom?.join();
-    return isStored ? [] : [{ unit, home, expect: stored?.modRevision ?? 0 }];
+      stored?.machine === pin?.machine &&
+      stored?.inheritedFrom?.join() === pin?.inheritedFrom?.join();
+    return isStored ? [] : [{ unit, pin, expect: stored?.modRevision ?? 0 }];
   });
 }
 

@@ -9,7 +9,7 @@ import {
   unsupportedKeyReason,
   withoutSurgePrefix,
 } from '@muster/core';
-import { newerHomeNotes } from '@muster/core/recovery';
+import { newerPinNotes } from '@muster/core/recovery';
 import type { ClusterSnapshot, Preferences, SpreadPreference } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
@@ -251,7 +251,7 @@ export function scoreReason(
   if (predecessors.length > 0) return `the data of ${predecessors.join(', ')} are there`;
   if (
     unit.requirements.isSticky &&
-    newerHomeNotes(model.snapshot).get(unit.name)?.machine === host.id
+    newerPinNotes(model.snapshot).get(unit.name)?.machine === host.id
   )
     return 'its data are there';
   const load = describeLoad(host);

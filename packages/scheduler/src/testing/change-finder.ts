@@ -11,7 +11,7 @@ type Seen = Pick<
   | 'assignments'
   | 'states'
   | 'addresses'
-  | 'homes'
+  | 'pins'
   | 'runs'
   | 'changes'
   | 'credentials'
@@ -27,7 +27,7 @@ const nothing: Seen = {
   assignments: new Map(),
   states: new Map(),
   addresses: new Map(),
-  homes: new Map(),
+  pins: new Map(),
   runs: new Map(),
   changes: new Map(),
   credentials: new Map(),
@@ -62,7 +62,7 @@ export class ChangeFinder {
       units: union(
         differing(before.units, now.units),
         differing(before.placements, now.placements),
-        differing(before.homes, now.homes),
+        differing(before.pins, now.pins),
         differing(before.runs, now.runs),
       ),
       machines: union(
@@ -90,7 +90,7 @@ function copyOf(snapshot: ClusterSnapshot): Seen {
     assignments: copyOfNested(assignments),
     states: copyOfNested(states),
     addresses: copyOfNested(snapshot.addresses),
-    homes: new Map(snapshot.homes),
+    pins: new Map(snapshot.pins),
     runs: new Map(snapshot.runs),
     changes: new Map(snapshot.changes),
     credentials: new Map(snapshot.credentials),

@@ -17,7 +17,7 @@ import type {
   CorruptRecord,
   Credential,
   DrainTask,
-  StickyHome,
+  StickyPin,
   MachineLoss,
   Machine,
   OperatorMetadata,
@@ -71,7 +71,7 @@ export class PlannedCluster {
   readonly settings = new Map<string, OperatorMetadata>();
   readonly addresses = new Map<string, Map<string, Address>>();
   readonly routes = new Map<string, RouteHost>();
-  readonly homes = new Map<string, StickyHome>();
+  readonly pins = new Map<string, StickyPin>();
   readonly changes = new Map<string, RollingChange>();
   readonly credentials = new Map<string, Credential>();
   readonly corrupt: CorruptRecord[] = [];
@@ -260,7 +260,7 @@ export class PlannedCluster {
       losses: this.losses,
       maintenance: this.maintenance,
       addresses: this.addresses,
-      homes: this.homes,
+      pins: this.pins,
       runs: new Map(),
       changes: this.changes,
       credentials: this.credentials,
@@ -364,9 +364,9 @@ export class PlannedCluster {
       for (const a of change.assign) byMachine.set(a.machine, { ...a, modRevision });
       if (byMachine.size === 0) this.assignments.delete(change.unit);
       else this.assignments.set(change.unit, byMachine);
-      const { unit, home } = change;
-      if (home === null) this.homes.delete(unit);
-      else if (home !== undefined) this.homes.set(unit, { ...home, unit, modRevision });
+      const { unit, pin } = change;
+      if (pin === null) this.pins.delete(unit);
+      else if (pin !== undefined) this.pins.set(unit, { ...pin, unit, modRevision });
       if (change.placement === null) this.placements.delete(change.unit);
       else this.placements.set(change.unit, { ...change.placement, modRevision });
     }

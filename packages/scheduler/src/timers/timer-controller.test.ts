@@ -57,13 +57,13 @@ test('the next leader hands the stamp on, and a run that was under way is unknow
 
 test('a sticky job that begins without its data has no last run', async () => {
   const { cluster, clock, pass, report, stored } = scene();
-  const home = { unit: 'job.service', machine: 'm1', modRevision: 1 };
-  cluster.homes.set(home.unit, home);
+  const pin = { unit: 'job.service', machine: 'm1', modRevision: 1 };
+  cluster.pins.set(pin.unit, pin);
   await report(fired(5));
   cluster.lose('m1');
   await pass();
   expect(stored()?.run).toMatchObject({ result: 'success' });
-  cluster.homes.set(home.unit, { ...home, machine: 'm2' });
+  cluster.pins.set(pin.unit, { ...pin, machine: 'm2' });
   await clock.advance(60_000);
   await pass();
   expect(stored()).toMatchObject({ stamp: 5, run: undefined });

@@ -51,8 +51,8 @@ export async function drainSelf(
         throw new SetupError(`not every unit could move (${lines(held).join('; ')})`);
       if (units.length > 0) note('These units cannot move, and are stopped here:');
       for (const line of lines(units)) note(`  ${line}`);
-      const sticky = (await client.homes()).filter(({ machine }) => machine === facts.id);
-      if (sticky.some((home) => units.some(({ unit }) => unit === home.unit))) note(stickyHint);
+      const sticky = (await client.pins()).filter(({ machine }) => machine === facts.id);
+      if (sticky.some((pin) => units.some(({ unit }) => unit === pin.unit))) note(stickyHint);
       return;
     }
     const text = `${moved} of ${of} units have moved${why === null ? '' : `, waiting for ${why}`}`;

@@ -76,8 +76,8 @@ export class RevisionChecker {
     const stem = unit.slice(0, unit.indexOf('@') + 1);
     const stems = shop.families.find((family) => family.stems.includes(stem))?.stems;
     const newStem = stems?.find((other) => other !== stem);
-    const heirs = [...wanted.units].filter(([name]) => name.startsWith(newStem ?? ' '));
-    const [first] = heirs;
+    const renamedUnits = [...wanted.units].filter(([name]) => name.startsWith(newStem ?? ' '));
+    const [first] = renamedUnits;
     const spec = first && world.specOf(first[0], first[1].hash);
     if (newStem === undefined || spec == null || !this.#isUp(unit)) return;
     const key = `${wanted.number} ${stem}`;
@@ -90,11 +90,11 @@ export class RevisionChecker {
       .served(newStem)
       .filter((run) => (run.endedAt ?? Infinity) > wanted.storedAt);
     const filled = new Set(served.map((run) => run.spec.unit)).size;
-    const surplus = Math.max(0, freed.atFirst - heirs.length);
+    const surplus = Math.max(0, freed.atFirst - renamedUnits.length);
     const limits = [...world.specsOf(unit), spec].map((each) => mostDown(each, freed.atFirst));
     const holds = freed.units.length - filled - surplus <= Math.max(1, ...limits);
-    this.#checker.check('M2', holds || filled >= heirs.length, [stem, newStem], () => {
-      return `a rename has destroyed ${freed.units.join(', ')}, and ${filled} of ${heirs.length} new instances were up`;
+    this.#checker.check('M2', holds || filled >= renamedUnits.length, [stem, newStem], () => {
+      return `a rename has destroyed ${freed.units.join(', ')}, and ${filled} of ${renamedUnits.length} new instances were up`;
     });
   }
 

@@ -21,7 +21,7 @@ export interface ClusterView {
 /** Returns whether a machine can take the unit, next to the units that it has now. */
 export function canTake({ world }: ClusterView, machine: Machine, spec: Spec): boolean {
   if (spec.machineId !== null && spec.machineId !== machine.id) return false;
-  if ((world.homes.get(spec.unit) ?? machine.id) !== machine.id) return false;
+  if ((world.pins.get(spec.unit) ?? machine.id) !== machine.id) return false;
   if (!hasMetadata(world, machine, spec)) return false;
   const isHere = world.assignments.has(`${machine.id}/${spec.unit}`);
   if (world.moves.closed.has(machine.id) && !isHere) return false;

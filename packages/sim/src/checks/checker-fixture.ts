@@ -13,7 +13,7 @@ import type { Repertoire } from '../specs.ts';
 import { FaultHistory } from '../faults/fault-history.ts';
 import { World } from '../world.ts';
 import type { AssignmentChange } from '../world.ts';
-import { HomeChecker } from './home-checker.ts';
+import { PinChecker } from './home-checker.ts';
 
 const machines = ['m1', 'm2', 'm3'];
 
@@ -52,7 +52,7 @@ export class CheckerFixture {
   readonly checker: Checker;
   readonly downUnits: DownUnits;
   readonly #moveChecker: MoveChecker;
-  readonly #homeChecker: HomeChecker;
+  readonly #pinChecker: PinChecker;
   /** Lets a further checker see each transaction. */
   protected onCommit: (changes: readonly AssignmentChange[]) => void = () => undefined;
   readonly clock = new VirtualClock({ turns: 1 });
@@ -78,7 +78,7 @@ export class CheckerFixture {
     this.checker = new Checker(options);
     this.downUnits = new DownUnits(options, this.checker);
     this.#moveChecker = new MoveChecker(options, this.checker, this.downUnits);
-    this.#homeChecker = new HomeChecker(options, this.checker);
+    this.#pinChecker = new PinChecker(options, this.checker);
     this.writes = new SettledWrites(this.world);
     this.requests = new LastRequests(now, this.world);
     this.put('leader', { machine: 'm3' }, 'm3.1');
@@ -101,7 +101,7 @@ export class CheckerFixture {
     const changes = this.world.commit(events, by);
     this.checker.committed(changes, by);
     this.#moveChecker.committed(changes);
-    this.#homeChecker.committed(changes);
+    this.#pinChecker.committed(changes);
     this.onCommit(changes);
   }
 

@@ -4,14 +4,14 @@ import { aftermathMs } from './reasons.ts';
 
 interface History {
   /** The machine that has got the unit last. */
-  readonly home: string;
+  readonly pin: string;
   readonly since: number;
   /** All machines that it has had. One that was absent may still start its old copy. */
-  readonly homes: ReadonlySet<string>;
+  readonly pins: ReadonlySet<string>;
 }
 
 /** Checks H1 from assignments, starts and the requests of users, without the leader's `home/` records. */
-export class HomeChecker {
+export class PinChecker {
   readonly #world: World;
   readonly #now: () => number;
   readonly #checker: Checker;
@@ -32,33 +32,33 @@ export class HomeChecker {
     for (const { machine, unit, after } of changes) {
       if (after?.role !== 'holder' || after.isLeaving || !this.#world.isSticky(unit)) continue;
       const history = this.#histories.get(unit);
-      if (history?.home === machine) continue;
+      if (history?.pin === machine) continue;
       if (history !== undefined) this.#checkRequest(unit, machine, history);
-      const homes = new Set([...(history?.homes ?? []), machine]);
-      this.#histories.set(unit, { home: machine, since: this.#now(), homes });
+      const pins = new Set([...(history?.pins ?? []), machine]);
+      this.#histories.set(unit, { pin: machine, since: this.#now(), pins });
     }
   }
 
   stateChanged(machine: string, unit: string, activeState: string): void {
     if (activeState !== 'active' || !this.#world.isSticky(unit)) return;
-    const isHome = this.#histories.get(unit)?.homes.has(machine) === true;
+    const isPinnedMachine = this.#histories.get(unit)?.pins.has(machine) === true;
     this.#checker.check(
       'H1',
-      isHome,
+      isPinnedMachine,
       [unit],
       () => `${unit} runs on ${machine}, which never was its home`,
     );
   }
 
-  #checkRequest(unit: string, machine: string, { home, since }: History): void {
-    const { moves, chosenHomes, forgottenAt } = this.#world;
+  #checkRequest(unit: string, machine: string, { pin, since }: History): void {
+    const { moves, chosenPins, forgottenAt } = this.#world;
     const move = moves.moveOf(unit, aftermathMs);
-    const chosen = chosenHomes.get(unit);
-    const wanted = chosen !== undefined && chosen.at >= since ? chosen.machine : home;
+    const chosen = chosenPins.get(unit);
+    const wanted = chosen !== undefined && chosen.at >= since ? chosen.machine : pin;
     const isMoved = wanted === machine || (move?.asker === 'user' && move.to === machine);
     const isForgotten = (forgottenAt.get(wanted) ?? -Infinity) >= since;
     if (isMoved || isForgotten) this.counts[isMoved ? 'move' : 'forget'] += 1;
-    this.#checker.check('H1', isMoved || isForgotten, [unit, home], () => {
+    this.#checker.check('H1', isMoved || isForgotten, [unit, pin], () => {
       return `${unit} was assigned to ${machine}, although its data are on ${wanted}`;
     });
   }

@@ -198,17 +198,17 @@ test.each([
   await launchOn(2, 'db.service', text(1, 'Sticky=yes\nPorts=5432'));
   const backup = cluster.store.backup();
   await cluster.destroy('db.service');
-  const expected = (await cluster.snapshot()).homes.get('db.service')?.modRevision ?? 0;
+  const expected = (await cluster.snapshot()).pins.get('db.service')?.modRevision ?? 0;
   await cluster
     .machine(1)
-    .registry.units.writeHomes([{ unit: 'db.service', home: null, expect: expected }]);
+    .registry.units.writePins([{ unit: 'db.service', pin: null, expect: expected }]);
   await launchOn(3, 'db.service', text(version, 'Sticky=yes\nPorts=5432'));
   const jobs = await restore(backup);
   expect(await cluster.preview()).toEqual([`db.service m3 ${outcome}`]);
   await cluster.accept();
-  const { homes, addresses } = await cluster.snapshot();
+  const { pins, addresses } = await cluster.snapshot();
   expect([jobs(), await cluster.kept()]).toEqual([[], kept]);
-  expect(homes.get('db.service')?.machine).toBe('m3');
+  expect(pins.get('db.service')?.machine).toBe('m3');
   expect([...(addresses.get('db.service')?.values() ?? [])]).toMatchObject([
     { machine: 'm3', isUp: true },
   ]);

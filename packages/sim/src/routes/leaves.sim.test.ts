@@ -15,7 +15,7 @@ let scene: RoutesScene;
 let advance: (ms: number) => Promise<void>;
 let entry: Site;
 /** The machine on which the blog starts, with a WebSocket open. */
-let home: Site;
+let pin: Site;
 let areFilesUnreadable: boolean;
 const agents = new Map<Site, Agent>();
 
@@ -67,7 +67,7 @@ async function play(machines: number, steps: () => Promise<void>): Promise<void>
     entry = found(scene.sites[0]);
     deploy('good', false);
     await advance(20_000);
-    home = found(scene.sites.find(hasBlog));
+    pin = found(scene.sites.find(hasBlog));
     entry.haproxy.openWebSocket(found(servers()[0]));
     await steps();
   });
@@ -76,18 +76,18 @@ async function play(machines: number, steps: () => Promise<void>): Promise<void>
 
 test('a new musterd that cannot read the file of a destroyed copy at first lets the proxies leave it', () =>
   play(2, async () => {
-    home.machine.process?.kill();
-    void destroyUnits(unitsOf(found(scene.sites.find((site) => site !== home))), [blogUnit], {
+    pin.machine.process?.kill();
+    void destroyUnits(unitsOf(found(scene.sites.find((site) => site !== pin))), [blogUnit], {
       by: 'test',
     });
-    await until(() => !scene.records.has(`address/${blogUnit}/${home.id}`));
+    await until(() => !scene.records.has(`address/${blogUnit}/${pin.id}`));
     areFilesUnreadable = true;
-    home.machine.start();
+    pin.machine.start();
     await advance(5_000);
     areFilesUnreadable = false;
     await advance(15_000);
-    expect(hasBlog(home)).toBe(true);
-    await until(() => !hasBlog(home));
+    expect(hasBlog(pin)).toBe(true);
+    await until(() => !hasBlog(pin));
   }));
 
 test.each([true, false])('a stop says whether it cuts off requests: %s', (hasRequest) =>
@@ -137,20 +137,20 @@ test('a proxy that was started without etcd is not ready while its machine leave
 test('a route always has a server while the machine of its only copy leaves the cluster', () =>
   play(2, async () => {
     const writer = { units: unitsOf(entry), clock: scene.clock };
-    void requestForMachine('drain', writer, { unit: '', machine: home.id });
+    void requestForMachine('drain', writer, { unit: '', machine: pin.id });
     const seconds = await until(() => {
       expect(servers()).not.toEqual([]);
-      return !hasBlog(home) && mayGoDown(home);
+      return !hasBlog(pin) && mayGoDown(pin);
     });
     expect(seconds).toBeGreaterThanOrEqual(30);
-    agents.get(home)?.leaving.staysUp();
+    agents.get(pin)?.leaving.staysUp();
   }));
 
 test('the only copy is back before held requests fail, despite a WebSocket and a version that never passes', () =>
   play(1, async () => {
     deploy('never', true);
     await until(() => servers().length === 0);
-    const waited = await until(() => found(blogOn(home)).startedWith.includes('HEALTH=never'));
+    const waited = await until(() => found(blogOn(pin)).startedWith.includes('HEALTH=never'));
     expect(waited + (await until(() => servers().length > 0))).toBeLessThan(50);
-    expect(blogOn(home)?.startedWith).toContain('HEALTH=good');
+    expect(blogOn(pin)?.startedWith).toContain('HEALTH=good');
   }));

@@ -49,9 +49,9 @@ async function drain(
   const client = connect();
   const machine = await findMachine(client, name);
   const nameOf = await hostnameResolver(client);
-  const sticky = (await client.homes()).filter((home) => home.machine === machine);
+  const sticky = (await client.pins()).filter((pin) => pin.machine === machine);
   const hintFor = ({ units }: DrainProgressBody): string[] =>
-    units.some(({ unit }) => sticky.some((home) => home.unit === unit)) ? [stickyHint] : [];
+    units.some(({ unit }) => sticky.some((pin) => pin.unit === unit)) ? [stickyHint] : [];
   if (dryRun) {
     const plan = await client.drainStatus(machine, { isForced: force }).catch(throwUpgradeHint);
     if (output !== 'text') await printData(terminal, output, plan);

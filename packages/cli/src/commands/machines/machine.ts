@@ -31,12 +31,12 @@ async function forget(
   const { terminal } = context;
   const client = context.connect();
   const machines = await findAbsentMachines(client, names);
-  const [all, homes] = await Promise.all([client.allMachines(), client.homes()]);
+  const [all, pins] = await Promise.all([client.allMachines(), client.pins()]);
   const present = all.machines.find(({ id }) => machines.includes(id));
   if (present !== undefined) throw new CommandFailedError(refusalText(present));
   const known = machines.filter((id) => all.absent.some((absent) => absent.id === id));
   await printUnitsOfLostMachines(client, known, messagePrinter(context, options));
-  const sticky = homes.filter(({ machine }) => machines.includes(machine)).map(({ unit }) => unit);
+  const sticky = pins.filter(({ machine }) => machines.includes(machine)).map(({ unit }) => unit);
   if (sticky.length > 0) {
     const line = `These units have their data there, and will begin empty elsewhere: ${foldInstanceNames(sticky).join(', ')}`;
     messagePrinter(context, options)(line);

@@ -75,8 +75,8 @@ async function questionBeforeDestroy(
   const question = `Destroy ${shortNameList(units.map(({ name }) => name))}?`;
   const launched = units.filter(({ desiredState }) => desiredState === 'launched');
   const mayBeSticky = launched.length > 0 && programName === 'musterctl';
-  const homes = mayBeSticky ? await connect().homes().catch(nullOnErrorCode('no-such-path')) : null;
-  const withData = new Set(homes?.map(({ unit }) => unit));
+  const pins = mayBeSticky ? await connect().pins().catch(nullOnErrorCode('no-such-path')) : null;
+  const withData = new Set(pins?.map(({ unit }) => unit));
   const sticky = launched.map(({ name }) => name).filter((name) => withData.has(name));
   if (sticky.length > 0) {
     const verb = sticky.length === 1 ? 'is' : 'are';
@@ -107,7 +107,7 @@ async function destroyUnits(
   const sticky = results.filter(({ isSticky }) => isSticky === true).map(({ name }) => name);
   if (sticky.length > 0) {
     // The units are destroyed by now, so a failed read must not end the command.
-    printLeftoverDataNotice(context, await client.homes().catch(() => null), sticky);
+    printLeftoverDataNotice(context, await client.pins().catch(() => null), sticky);
   }
   const { waited, triggered } = splitWaitedAndTriggered(
     units.map((unit) => ({ ...unit, result: ended.get(unit.name) ?? 'absent' })),

@@ -62,7 +62,7 @@ async function scale(
     return context.terminal.printError(`${name} has ${count} instances already`);
   }
   if (plan.destroy.length > 0)
-    printLeftoverDataNotice(context, await context.connect().homes(), plan.destroy);
+    printLeftoverDataNotice(context, await context.connect().pins(), plan.destroy);
   if (options.dryRun === true) {
     const { destroy } = plan;
     return printPlacementDryRun(context, { args, destroy, desiredState: 'launched', options });
