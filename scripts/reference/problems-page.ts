@@ -1,11 +1,11 @@
-import { causeCodes, hiddenInHold } from '../../packages/core/src/status/causes.ts';
-import type { CauseCode } from '../../packages/core/src/status/causes.ts';
+import { clusterProblemCodes, hiddenInHold } from '../../packages/core/src/status/causes.ts';
+import type { ClusterProblemCode } from '../../packages/core/src/status/causes.ts';
 import { code, codeList, table } from './server-markdown.ts';
 
 const fix = (anchor: string): string =>
   `[How to fix it](../../guides/troubleshooting.md#${anchor}).`;
 
-const meanings: Readonly<Record<CauseCode, string>> = {
+const meanings: Readonly<Record<ClusterProblemCode, string>> = {
   'etcd-silent': `etcd does not respond. The other problems in the list are the last known ones. ${fix('a-server-is-down')}`,
   'two-clusters': `Since a restore, the old and the restored cluster are both running. Both show this until one has joined the other. ${fix('the-cluster-runs-twice')}`,
   'server-down': `A server's etcd does not respond, or is cut off from the other members. ${fix('a-server-is-down')}`,
@@ -94,7 +94,7 @@ export function problemParts(): Record<string, string> {
   return {
     codes: table(
       ['code', 'meaning'],
-      causeCodes.map((each) => [code(each), byCode[each] ?? '']),
+      clusterProblemCodes.map((each) => [code(each), byCode[each] ?? '']),
     ),
     hidden: `${codeList([...hiddenInHold])}.`,
   };

@@ -1,6 +1,6 @@
 import type { Machine } from '@muster/core';
 import { emptyAlertState } from './plan-changes.ts';
-import { absentMachineCauses } from './absent-machines.ts';
+import { absentMachineProblems } from './absent-machines.ts';
 
 test('a machine without units is missed until it is back or no member', () => {
   const open = [{ key: 'machine/reported', code: 'machine-absent', title: '' }];
@@ -9,7 +9,7 @@ test('a machine without units is missed until it is back or no member', () => {
     gone: new Map(['back', 'seen', 'left'].map((id) => [id, 'missed' as const])),
     notified: { ...emptyAlertState, open },
   };
-  const found = absentMachineCauses(snapshot, [
+  const found = absentMachineProblems(snapshot, [
     ...['back', 'seen', 'reported', 'agentless'].map((name) => ({ name, role: 'server' as const })),
     { name: 'unseen', role: 'worker' },
     { name: 'left', role: 'worker', revoked: { by: 'test' } },

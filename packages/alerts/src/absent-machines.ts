@@ -1,4 +1,4 @@
-import type { causesOf, ClusterSnapshot, Identity } from '@muster/core';
+import type { clusterProblemsOf, ClusterSnapshot, Identity } from '@muster/core';
 
 /**
  * Returns a `machine-absent` cause for each missing machine. The regular cause ends with the
@@ -6,10 +6,10 @@ import type { causesOf, ClusterSnapshot, Identity } from '@muster/core';
  * lasts until the machine is back or has been removed from the cluster.
  * @param holders - the certificate identities; null if the cluster was configured by hand
  */
-export function absentMachineCauses(
+export function absentMachineProblems(
   snapshot: Pick<ClusterSnapshot, 'machines' | 'gone' | 'notified'>,
   holders: readonly Pick<Identity, 'name' | 'role' | 'revoked'>[] | null,
-): ReturnType<typeof causesOf> {
+): ReturnType<typeof clusterProblemsOf> {
   const code = 'machine-absent';
   const seen = new Set(snapshot.gone?.keys());
   for (const open of snapshot.notified?.open ?? [])

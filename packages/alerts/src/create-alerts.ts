@@ -1,4 +1,4 @@
-import { findCauses } from '@muster/api';
+import { findClusterProblems } from '@muster/api';
 import type { TestWebhookSender } from '@muster/api';
 import { machineDisplayNames, snapshotOrNull } from '@muster/core';
 import type {
@@ -18,8 +18,8 @@ import type { ProblemSnapshot } from './plan-changes.ts';
 import { runAlertLoop } from './reporter.ts';
 import { createAlertSender } from './sender.ts';
 import type { AlertSenderOptions } from './sender.ts';
-import { groupCausesBySubject, replaceServerNamesWithIds } from './subjects.ts';
-import { absentMachineCauses } from './absent-machines.ts';
+import { groupProblemsBySubject, replaceServerNamesWithIds } from './subjects.ts';
+import { absentMachineProblems } from './absent-machines.ts';
 
 interface AlertsOptions extends Pick<AlertSenderOptions, 'runUnit'>, ClockAndLog {
   readonly units: UnitRegistry;
@@ -78,21 +78,21 @@ export function createAlerts(options: AlertsOptions): AlertsComponent {
         pending: (snapshot) => (placesAll() ? [] : options.explainer.pending(snapshot)),
       };
       metrics.setSources({
-        causes: () => {
+        problems: () => {
           const snapshot = snapshotOrNull(view);
           const known = { now: clock.now(), silentSince: view.silentSince() };
           const survey = servers.last ?? undefined;
-          return snapshot && findCauses({ ...known, survey, snapshot }, explainer);
+          return snapshot && findClusterProblems({ ...known, survey, snapshot }, explainer);
         },
       });
-      const observe = (): Promise<ProblemSnapshot> => observeCauses(view, explainer, options);
+      const observe = (): Promise<ProblemSnapshot> => observeProblems(view, explainer, options);
       await runAlertLoop({ view, leadership, observe, sender, clock, log }, signal);
-      metrics.setSources({ causes: () => null });
+      metrics.setSources({ problems: () => null });
     },
   };
 }
 
-async function observeCauses(
+async function observeProblems(
   view: View,
   explainer: PlacementExplainer,
   { access, servers, clock }: AlertsOptions,
@@ -106,11 +106,16 @@ async function observeCauses(
     ...holders.flatMap(({ name: id, hostname, revoked }) => (revoked ? [] : { id, hostname })),
   ]);
   const survey = seen === null ? undefined : replaceServerNamesWithIds(seen);
-  const causes = findCauses({ snapshot, now: clock.now(), silentSince: null, survey }, explainer);
+  const problems = findClusterProblems(
+    { snapshot, now: clock.now(), silentSince: null, survey },
+    explainer,
+  );
   if (!isRestorePending(snapshot.restore))
-    causes.push(...absentMachineCauses(snapshot, access && holders));
+    problems.push(...absentMachineProblems(snapshot, access && holders));
   return {
-    subjects: groupCausesBySubject(causes, names, (machine) => rebootsAsPlanned(snapshot, machine)),
+    subjects: groupProblemsBySubject(problems, names, (machine) =>
+      rebootsAsPlanned(snapshot, machine),
+    ),
     isPartial: isRestorePending(snapshot.restore) || (servers.isManaged && seen === null),
   };
 }

@@ -71,21 +71,21 @@ interface Moment {
 /** Queues the `began` and `ended` changes that are due. Returns `record` itself if none is. */
 export function queueDueAlerts(record: AlertState, moment: Moment): AlertState {
   const { observation, times, afterMs, revision, now } = moment;
-  const open = new Map(record.open.map((cause) => [cause.key, cause]));
+  const open = new Map(record.open.map((problem) => [problem.key, problem]));
   const changes: AlertEvent[] = [];
-  const add = (state: AlertEvent['state'], cause: OngoingAlert, why: string): void => {
+  const add = (state: AlertEvent['state'], problem: OngoingAlert, why: string): void => {
     if (changes.length === maxChangesAtOnce) return;
-    changes.push({ id: `${revision}.${changes.length + 1}`, state, ...cause, why, at: now });
-    if (state === 'began') open.set(cause.key, cause);
-    else open.delete(cause.key);
+    changes.push({ id: `${revision}.${changes.length + 1}`, state, ...problem, why, at: now });
+    if (state === 'began') open.set(problem.key, problem);
+    else open.delete(problem.key);
   };
   for (const { key, code, title, why, isExcused } of observation.subjects.values()) {
     const isDue = !open.has(key) && !isExcused && (times.get(key)?.heldMs ?? 0) >= afterMs;
     const hasRoom = open.size < maxOpen[key.startsWith('unit/') ? 'units' : 'all'];
     if (isDue && hasRoom) add('began', { key, code, title }, why);
   }
-  for (const cause of record.open)
-    if ((times.get(cause.key)?.goneMs ?? 0) >= endAfterMs) add('ended', cause, '');
+  for (const problem of record.open)
+    if ((times.get(problem.key)?.goneMs ?? 0) >= endAfterMs) add('ended', problem, '');
   if (changes.length === 0) return record;
   const all = [...record.unsent, ...changes];
   const unsent = all.slice(-maxUnsent);

@@ -5,7 +5,7 @@ import type { Registry, Store } from '@muster/registry';
 import { silentLog } from '../../registry/src/fake-registry.ts';
 import { formatAlertBody } from './message.ts';
 import { runAlertLoop } from './reporter.ts';
-import { groupCausesBySubject } from './subjects.ts';
+import { groupProblemsBySubject } from './subjects.ts';
 
 jest.setTimeout(60_000);
 
@@ -31,7 +31,7 @@ class Leaders {
   /** A step is the moment before or after a write or a call. */
   steps = 0;
   killAt = 0;
-  #causes: Parameters<typeof groupCausesBySubject>[0] = [];
+  #problems: Parameters<typeof groupProblemsBySubject>[0] = [];
   #stop = new AbortController();
   readonly #registries: Registry[] = [];
 
@@ -55,7 +55,7 @@ class Leaders {
   }
 
   fail(names: readonly string[], seconds: number, code = 'unit-failed'): Promise<void> {
-    this.#causes = names.map((title) => ({
+    this.#problems = names.map((title) => ({
       code,
       key: `${code} ${title}`,
       title,
@@ -103,7 +103,7 @@ class Leaders {
     await view.atLeast(leadership.fence, 60_000);
     const observe = async () => {
       this.looks += 1;
-      const subjects = groupCausesBySubject(this.#causes, new Map(), () => this.isRebooting);
+      const subjects = groupProblemsBySubject(this.#problems, new Map(), () => this.isRebooting);
       return { subjects, isPartial: this.isPartial };
     };
     const send = async (record: AlertState) => {

@@ -1,8 +1,8 @@
 import { templateOf } from '@muster/core';
-import type { causesOf, OngoingAlert } from '@muster/core';
+import type { clusterProblemsOf, OngoingAlert } from '@muster/core';
 import type { ServerSurvey } from '@muster/core/recovery';
 
-type Cause = ReturnType<typeof causesOf>[number];
+type ClusterProblem = ReturnType<typeof clusterProblemsOf>[number];
 
 /** The subject of an alert: a machine, a template or anything else that has a problem. */
 export interface AlertSubject extends OngoingAlert {
@@ -22,34 +22,39 @@ const maxLength = { title: 200, why: 500 };
  * Merges causes about the same thing into one subject, which gets the first cause's texts.
  * @param names - validated host names, by machine id
  */
-export function groupCausesBySubject(
-  causes: readonly Cause[],
+export function groupProblemsBySubject(
+  problems: readonly ClusterProblem[],
   names: ReadonlyMap<string, string>,
   isRebooting: (machine: string) => boolean,
 ): ReadonlyMap<string, AlertSubject> {
   const named = (text: string): string =>
     text.replaceAll(/\b[\da-f]{32}\b/g, (id) => names.get(id) ?? id);
   const subjects = new Map<string, AlertSubject>();
-  for (const cause of causes) {
-    const { code, machines = [] } = cause;
-    const key = keyOf(cause);
+  for (const problem of problems) {
+    const { code, machines = [] } = problem;
+    const key = keyOf(problem);
     // Skip `notify-failing`: that alert could only be delivered once it is no longer true.
     if (code === 'notify-failing' || subjects.get(key)?.isExcused === false) continue;
     subjects.set(key, {
       key,
       code,
       // Replace characters that chat programs could turn into links or mentions.
-      title: named(cause.title)
+      title: named(problem.title)
         .replaceAll(/[^\w .,:@*/\\'()[\]-]/g, '?')
         .slice(0, maxLength.title),
-      why: named(cause.why).slice(0, maxLength.why),
+      why: named(problem.why).slice(0, maxLength.why),
       isExcused: machines.length > 0 && machines.every(isRebooting),
     });
   }
   return subjects;
 }
 
-function keyOf({ code, key, units: [unit] = [], machines: [machine] = [] }: Cause): string {
+function keyOf({
+  code,
+  key,
+  units: [unit] = [],
+  machines: [machine] = [],
+}: ClusterProblem): string {
   if (machine !== undefined && lostMachineCodes.has(code)) return `machine/${machine}`;
   if (unit !== undefined && /^(unit|job)-/.test(code)) return `unit/${templateOf(unit) ?? unit}`;
   return key.replaceAll(' ', '/');

@@ -2,7 +2,7 @@ import { apiInfoHandlers } from './about/handlers.ts';
 import { accessHandlers } from './access/handlers.ts';
 import { backupHandlers } from './backups/handlers.ts';
 import type { BackupStreamFactory } from './backups/handlers.ts';
-import { causeHandlers } from './causes/handlers.ts';
+import { problemHandlers } from './causes/handlers.ts';
 import { failedChangeHandlers } from './changes/handlers.ts';
 import { clusterHandlers } from './cluster/handlers.ts';
 import { credentialHandlers } from './credentials/handlers.ts';
@@ -56,7 +56,7 @@ export function createApiRoutes(options: ApiRoutesOptions): readonly ApiRoute[] 
     ...apiInfoHandlers(options, apiOperations),
     ...accessHandlers(options, options.access),
     ...clusterHandlers(options),
-    ...causeHandlers(options),
+    ...problemHandlers(options),
     ...notifyHandlers(options, options.testNotify),
     ...machineHandlers(options, options.access),
     ...etcdServerHandlers(options),

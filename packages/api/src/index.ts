@@ -1,6 +1,6 @@
 export type { ClusterAuthServices, EtcdAccessHooks } from './access/cluster-access.ts';
 export type { BackupStreamFactory } from './backups/handlers.ts';
-export { findCauses } from './causes/find-causes.ts';
+export { findClusterProblems } from './causes/find-causes.ts';
 export type { TestWebhookSender } from './notify/handlers.ts';
 export { revokeCertificates } from './access/revoke.ts';
 export { createPeers, peerKeepAliveMs } from './http/peers.ts';

@@ -1,7 +1,7 @@
 import { apiInfoOperations } from './about/operations.ts';
 import { accessOperations } from './access/operations.ts';
 import { backupOperations } from './backups/operations.ts';
-import { causeOperations } from './causes/operations.ts';
+import { problemOperations } from './causes/operations.ts';
 import { failedChangeOperations } from './changes/operations.ts';
 import { clusterOperations } from './cluster/operations.ts';
 import { credentialOperations } from './credentials/operations.ts';
@@ -29,7 +29,7 @@ export const apiOperations = {
   ...apiInfoOperations,
   ...accessOperations,
   ...clusterOperations,
-  ...causeOperations,
+  ...problemOperations,
   ...notifyOperations,
   ...machineOperations,
   ...etcdServerOperations,

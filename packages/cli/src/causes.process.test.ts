@@ -18,7 +18,7 @@ afterEach(() => made.api.close());
 const status = (args: string[] = [], endpoint = made.endpoint): Promise<Ended> =>
   cli().run('musterctl', ['status', ...args], { MUSTER_ENDPOINT: endpoint });
 
-const causeLines = ({ out }: Ended): string[] =>
+const problemLines = ({ out }: Ended): string[] =>
   out.split('  What is wrong:\n')[1]?.trimEnd().split('\n') ?? [];
 
 test('status names a crash loop and a sticky unit without its machine, with what to do', async () => {
@@ -28,7 +28,7 @@ test('status names a crash loop and a sticky unit without its machine, with what
   await made.cutPower(1);
   const ended = await status();
   expect(ended).toMatchObject({ status: 0, err: '' });
-  expect(causeLines(ended)).toEqual([
+  expect(problemLines(ended)).toEqual([
     '    dub-01 is absent',
     '      it has the data of db.service',
     `      Bring it back, or give it up for good: musterctl machine forget ${idOf(1)}`,
@@ -50,7 +50,7 @@ test('a stuck rollout is one cause with its failed unit, and a drain is none', a
   made.fail('shop.service', 203);
   const ended = await status();
   expect(ended.out).toContain('  Rollout of shop, revision 1: stuck: shop.service: ');
-  expect(causeLines(ended)).toEqual([
+  expect(problemLines(ended)).toEqual([
     '    shop.service has failed on ams-01',
     '      203/EXEC: its program cannot be run',
     '      The rollout of shop is stuck at revision 1.',
@@ -68,7 +68,7 @@ test('while etcd is silent, status shows the causes that were known last and end
     return answer.out.includes('etcd does not answer') && answer;
   });
   expect(ended.status).toBe(3);
-  expect(causeLines(ended)).toContain('    web.service has ended on ams-01');
+  expect(problemLines(ended)).toContain('    web.service has ended on ams-01');
 });
 
 test('the status of a service says that it has ended', async () => {

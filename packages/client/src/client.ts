@@ -163,7 +163,7 @@ function clientOver(
       const call = { method: 'POST', path: '/v1/notify/test', silenceMs: timeoutMs + notifyTestMs };
       return parseResponse<AlertTestResultBody>(await jsonTextOf(transport, call));
     },
-    causes: () => json<ClusterProblemsBody>('GET', '/v1/causes'),
+    problems: () => json<ClusterProblemsBody>('GET', '/v1/causes'),
     servers: () => json<ServersBody>('GET', '/v1/servers'),
     etcdMaintenance: () => json<EtcdMaintenanceBody>('GET', '/v1/servers/maintenance'),
     /** Begins the next restart or defragmentation of etcd. Does not wait for its end. */

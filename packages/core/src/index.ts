@@ -427,7 +427,7 @@ export type { UnitFacts } from './unit-facts/unit-facts.ts';
 // The condition of units and of the cluster, and the host names of units.
 export { processActivityOf, isActive, isDown } from './status/activity.ts';
 export type { ActiveAndSubState } from './status/activity.ts';
-export { causeCodes, causesOf, compactionRemedy } from './status/causes.ts';
+export { clusterProblemCodes, clusterProblemsOf, compactionRemedy } from './status/causes.ts';
 export {
   describeChangeFailure,
   describeHaltedChange,

@@ -66,7 +66,7 @@ function touchAll(
       meter: { sample: async () => ({ at: 0, units: [countersOf('a.service')] }) },
       projectsOf: async () => new Map(),
     },
-    causes: () => [],
+    problems: () => [],
   });
   registry.call('read')('ok');
   bus.call('ListUnits')('ok');

@@ -62,7 +62,7 @@ async function problemsDuring(
     for (let turn = 0; !done.signal.aborted; turn++) {
       const asked = cluster.api(machines[turn % machines.length]?.machine);
       // A machine that reboots does not answer, or has only what it knew before.
-      const body = await asked.then((api) => api.causes()).catch(() => null);
+      const body = await asked.then((api) => api.problems()).catch(() => null);
       if (body !== null && body.silentSince === undefined) {
         answers += 1;
         for (const { key, title, why } of body.causes) problems.set(key, `${title}: ${why}`);

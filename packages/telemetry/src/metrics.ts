@@ -2,7 +2,7 @@ import { Registry } from 'prom-client';
 import type { AgentObserver } from '@muster/agent';
 import type { ApiMetricsObserver, PrometheusExporter } from '@muster/api';
 import type { Clock, JobEnd, StoreConnectivity } from '@muster/core';
-import { causeCodes, version } from '@muster/core';
+import { clusterProblemCodes, version } from '@muster/core';
 import type { StoreMetricsObserver } from '@muster/registry';
 import type { SchedulerGauges, SchedulerObserver } from '@muster/scheduler';
 import type { BusObserver } from '@muster/systemd';
@@ -34,7 +34,7 @@ interface MetricSources {
   readonly offlineStart: { units(): number | null };
   readonly use: UsageMetricSource;
   /** Returns null on a machine that does not lead. */
-  readonly causes: () => readonly { readonly code: string }[] | null;
+  readonly problems: () => readonly { readonly code: string }[] | null;
   readonly servers: () => ServerMetricSource;
 }
 
@@ -61,7 +61,7 @@ export function createMetrics(clock: Clock, registers = new Registry()): Metrics
   factory
     .gauge('muster_build_info', 'The version of musterd; always 1.', ['version'])
     .set({ version }, 1);
-  addCauseMetrics(factory, () => sources.causes?.() ?? null);
+  addProblemMetrics(factory, () => sources.problems?.() ?? null);
   addProcessMetrics(factory);
   const measureUnits = unitMetrics(factory);
   addServerMetrics(factory, () => sources.servers?.());
@@ -106,12 +106,12 @@ function isolationMetrics(factory: MetricFactory): Metrics['connectionsRefused']
   return (project, count) => refusals.inc({ project }, count);
 }
 
-function addCauseMetrics(factory: MetricFactory, read: MetricSources['causes']): void {
+function addProblemMetrics(factory: MetricFactory, read: MetricSources['problems']): void {
   const help = 'Current problems of the cluster, by code; only on the leader.';
   factory.computedGauges('code', { name: 'muster_causes', help }, () => {
-    const causes = read();
-    const counts = new Map(causes && causeCodes.map((code) => [code, 0]));
-    for (const { code } of causes ?? []) counts.set(code, (counts.get(code) ?? 0) + 1);
+    const problems = read();
+    const counts = new Map(problems && clusterProblemCodes.map((code) => [code, 0]));
+    for (const { code } of problems ?? []) counts.set(code, (counts.get(code) ?? 0) + 1);
     return counts;
   });
 }

@@ -17,7 +17,7 @@ import { UnitsView } from './views/units.tsx';
 export function App({ live }: { live: ClusterAutoRefresher }) {
   const { cluster, log, rights, problem, isLockedOut } = live;
   const page = cluster && log && rights && !isLockedOut ? { cluster, log, rights } : null;
-  const wrong = cluster?.answers.causes?.total;
+  const wrong = cluster?.answers.problems?.total;
   const silentSince = cluster?.answers.summary.silentSince;
   const oldSince = page && (silentSince ?? (live.isOld ? live.answeredAt : null));
   const verdict = oldSince === null ? verdictOf(wrong) : 'The data is out of date.';

@@ -25,29 +25,29 @@ async function read<Body = ClusterProblemsBody>(path = '/v1/causes'): Promise<Bo
   return JSON.parse((await made.api.request('GET', `${path}?afterRevision=${revision}`)).text);
 }
 
-const causes = async (): Promise<ClusterProblemsBody['causes']> => (await read()).causes;
-const titles = async (): Promise<string[]> => (await causes()).map(({ title }) => title);
+const problems = async (): Promise<ClusterProblemsBody['causes']> => (await read()).causes;
+const titles = async (): Promise<string[]> => (await problems()).map(({ title }) => title);
 
 describe('machines', () => {
   test('a disk that cannot be written is named with its machine', async () => {
     const diskProblem = 'cannot write /var/lib/muster: no space left on device';
     made.setMachine(1, { diskProblem });
-    expect(await causes()).toMatchObject([
+    expect(await problems()).toMatchObject([
       { code: 'disk-unwritable', why: expect.stringContaining(diskProblem), machines: [idOf(1)] },
     ]);
     made.setMachine(1);
-    expect(await causes()).toEqual([]);
+    expect(await problems()).toEqual([]);
   });
 
   test('a worker whose disk is below its reserve is named', async () => {
     made.setMachine(1, { isBelowDiskReserve: true });
-    expect(await causes()).toMatchObject([{ code: 'disk-low', machines: [idOf(1)] }]);
+    expect(await problems()).toMatchObject([{ code: 'disk-low', machines: [idOf(1)] }]);
   });
 
   test('a nearly full disk under the data of a unit names the unit', async () => {
     const units = ['db.service'];
     made.setMachine(1, { lowDataDisks: [{ path: '/var/lib/db', lacks: 'space', units }] });
-    expect(await causes()).toMatchObject([
+    expect(await problems()).toMatchObject([
       { code: 'disk-low', why: expect.stringContaining('/var/lib/db'), units, machines: [idOf(1)] },
     ]);
   });
@@ -57,7 +57,7 @@ describe('machines', () => {
     made.setMachine(1, { clockSkew });
     // This machine has not compared its clock with that of the present leader yet.
     made.setMachine(2, { clockSkew: { ...clockSkew, leader: idOf(1) } });
-    expect(await causes()).toMatchObject([
+    expect(await problems()).toMatchObject([
       {
         code: 'clock-skew',
         title: `The clock of ${idOf(1)} is behind`,
@@ -71,7 +71,7 @@ describe('machines', () => {
 
   test('units that wait for an absent machine are in its cause, and then in that of the brake', async () => {
     await made.cutPower(1);
-    expect(await causes()).toMatchObject([
+    expect(await problems()).toMatchObject([
       {
         code: 'machine-absent',
         title: `${idOf(1)} is absent`,
@@ -98,10 +98,10 @@ describe('machines', () => {
       why: 'it has the data of data.service\nwaiting for another machine: web@3.service',
       remedy: expect.stringContaining(`musterctl machine forget ${idOf(2)}\n`),
     };
-    expect(await causes()).toMatchObject([absent]);
+    expect(await problems()).toMatchObject([absent]);
     made.api.cluster.store.put(`/muster/home/${unit}`, JSON.stringify({ machine: idOf(2) }));
     await made.api.cluster.endLoss(idOf(2));
-    expect(await causes()).toMatchObject([{ ...absent, why: 'it has the data of data.service' }]);
+    expect(await problems()).toMatchObject([{ ...absent, why: 'it has the data of data.service' }]);
   });
 
   test('a machine that reboots is no cause until its update has a problem', async () => {
@@ -128,7 +128,7 @@ describe('units', () => {
   test('a start becomes stalled by time alone', async () => {
     const check = { status: 'pending', hasPassed: false } as const;
     made.report('db.service', { check, wasUp: true, since: Date.now() - 118_000 });
-    await causes();
+    await problems();
     const stalled = [`db.service does not come up again on ${idOf(1)}`];
     await until('a cause', async () => (await titles()).length > 0);
     expect(await titles()).toEqual(stalled);
@@ -138,13 +138,13 @@ describe('units', () => {
     const starting = { activeState: 'activating', subState: 'start', since: 1 };
     made.report('db.service', { ...starting, wasUp: true });
     made.reboot(1, 'checking');
-    expect(await causes()).toEqual([]);
+    expect(await problems()).toEqual([]);
     made.reboot(1, 'checking', 'not well');
-    expect(await causes()).toMatchObject([{ code: 'update-stopped' }, { code: 'unit-stalled' }]);
+    expect(await problems()).toMatchObject([{ code: 'update-stopped' }, { code: 'unit-stalled' }]);
   });
 
   test('a unit is named while a move with data keeps it stopped', async () => {
-    const moves = async () => (await causes()).filter(({ code }) => code === 'move-unfinished');
+    const moves = async () => (await problems()).filter(({ code }) => code === 'move-unfinished');
     const helper = `${file}[X-Fleet]\nGlobal=true\n[X-Move]\nLaunched=db.service\n`;
     const name = 'move-with-data-db.service';
     await client.writeUnits([{ name, file: helper, desiredState: 'loaded' }]);
@@ -167,7 +167,7 @@ describe('units', () => {
     made.fail('web@2.service', 203);
     made.report('web@3.service', { flapping: 7 });
     made.report('db.service', { ...dead, result: 'skipped' });
-    expect((await causes()).map(({ why }) => why)).toEqual([
+    expect((await problems()).map(({ why }) => why)).toEqual([
       '1/FAILURE: its program ended with an error',
       '203/EXEC: its program cannot be run',
       'flapping, 7 restarts in 10 min',
@@ -196,7 +196,7 @@ describe('units', () => {
   ])('the state %j', async (...[state, code, why]) => {
     made.report('db.service', state);
     const example = { unit: 'db.service', machine: idOf(1) };
-    expect(await causes()).toMatchObject(code === undefined ? [] : [{ code, why, example }]);
+    expect(await problems()).toMatchObject(code === undefined ? [] : [{ code, why, example }]);
   });
 
   test('the answer has at most 100 causes, with 20 units each', async () => {
@@ -253,7 +253,7 @@ describe('changes', () => {
     expect(await read('/v1/projects')).toMatchObject({
       projects: [{ state: 'stuck', stuckAt: { code: 'failed', unit: 'shop.service' } }],
     });
-    expect(await causes()).toMatchObject([
+    expect(await problems()).toMatchObject([
       {
         code: 'unit-failed',
         why: '1/FAILURE: its program ended with an error\nThe rollout of shop is stuck at revision 1.',
@@ -262,7 +262,7 @@ describe('changes', () => {
     ]);
     made.report('shop.service');
     made.setMachine(0, { recordVersion: 1 });
-    expect(await causes()).toMatchObject([
+    expect(await problems()).toMatchObject([
       { code: 'rollout-stuck', title: 'The rollout of shop is stuck at revision 1' },
     ]);
   });
@@ -277,7 +277,7 @@ describe('changes', () => {
       subState: 'failed',
       result: 'timeout',
     });
-    expect(await causes()).toMatchObject([
+    expect(await problems()).toMatchObject([
       { why: 'timeout: it took too long\nThe rolling change of web@.service is stuck.' },
     ]);
   });
@@ -285,7 +285,7 @@ describe('changes', () => {
   test('a rolling change that may not stop its unit is a cause of its own', async () => {
     made.addUnit('held.service', 0, { isPinned: true, fleet: 'MaxUnavailable=0' });
     await client.writeUnits([{ name: 'held.service', restart: true, rolling: true }]);
-    expect(await causes()).toMatchObject([
+    expect(await problems()).toMatchObject([
       { code: 'rolling-change-stuck', why: expect.stringContaining('MaxUnavailable=0') },
     ]);
   });

@@ -24,16 +24,16 @@ function deploy(at: number, holders: readonly number[]): void {
   for (const holder of holders) made.api.cluster.store.put(keys.copy(idOf(holder), shop), '{}');
 }
 
-async function causes(): Promise<ClusterProblemsBody['causes']> {
+async function problems(): Promise<ClusterProblemsBody['causes']> {
   const path = `/v1/causes?afterRevision=${made.api.cluster.store.revision}`;
   return JSON.parse((await made.api.request('GET', path)).text).causes;
 }
 
 test('a keeper that lacks a tree is a cause only when it has had time to fetch it', async () => {
   deploy(Date.now(), [0, 1]);
-  expect(await causes()).toEqual([]);
+  expect(await problems()).toEqual([]);
   deploy(longAgo, [3]);
-  expect(await causes()).toMatchObject([
+  expect(await problems()).toMatchObject([
     {
       code: 'files-few-copies',
       title: '1 file bundle has too few replicas',
@@ -42,20 +42,20 @@ test('a keeper that lacks a tree is a cause only when it has had time to fetch i
     },
   ]);
   deploy(longAgo, [2]);
-  expect(await causes()).toEqual([]);
+  expect(await problems()).toEqual([]);
 });
 
 test('the cause begins although no record changes', async () => {
   deploy(Date.now() - 59_000, [0, 1]);
-  await until('the cause', async () => (await causes()).length === 1);
+  await until('the cause', async () => (await problems()).length === 1);
 });
 
 test('a keeper that is full or absent gets no time', async () => {
   deploy(Date.now(), [0]);
   made.setMachine(1, { lacksRoomForTrees: true, at: longAgo });
   await made.cutPower(2);
-  const [cause] = await causes();
-  expect(cause?.why.split('\n').sort()).toEqual(
+  const [problem] = await problems();
+  expect(problem?.why.split('\n').sort()).toEqual(
     [
       `${idOf(1)} has no room for web@.service:/opt/shop`,
       `${idOf(2)} is absent, and stores web@.service:/opt/shop`,
@@ -69,18 +69,18 @@ test.each([[[0, 1]], [[]]])(
     deploy(longAgo, holders);
     made.reboot(2, 'rebooting');
     await made.cutPower(2);
-    expect(await causes()).toEqual([]);
+    expect(await problems()).toEqual([]);
     made.reboot(2, 'rebooting', 'it is not back');
-    expect(await causes()).toHaveLength(2);
+    expect(await problems()).toHaveLength(2);
     made.setMachine(2);
     made.reboot(2, 'checking');
-    expect(await causes()).toEqual([]);
+    expect(await problems()).toEqual([]);
   },
 );
 
 test('a tree without a copy is lost, and the cause names its units', async () => {
   deploy(longAgo, []);
-  expect(await causes()).toMatchObject([
+  expect(await problems()).toMatchObject([
     {
       code: 'files-lost',
       title: 'No machine has the files of web@.service',
@@ -90,7 +90,7 @@ test('a tree without a copy is lost, and the cause names its units', async () =>
     },
   ]);
   await made.cutPower(1);
-  expect((await causes())[0]?.remedy).toContain(`Bring back ${idOf(1)}.`);
+  expect((await problems())[0]?.remedy).toContain(`Bring back ${idOf(1)}.`);
   deploy(longAgo, [3]);
-  expect(await causes()).toMatchObject([{ code: 'files-few-copies' }]);
+  expect(await problems()).toMatchObject([{ code: 'files-few-copies' }]);
 });

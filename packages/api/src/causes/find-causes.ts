@@ -1,20 +1,23 @@
-import { causesOf, conditionOf } from '@muster/core';
+import { clusterProblemsOf, conditionOf } from '@muster/core';
 import type { PlacementExplainer } from '@muster/core';
 import { renderProjects, stuckRollingChanges } from '../projects/render-projects.ts';
 import { renderAbsentMachines } from '../render/absent-machines.ts';
 import { renderStates } from '../render/render.ts';
 
-type Known = Pick<Parameters<typeof causesOf>[0], 'snapshot' | 'now' | 'silentSince' | 'survey'>;
+type Known = Pick<
+  Parameters<typeof clusterProblemsOf>[0],
+  'snapshot' | 'now' | 'silentSince' | 'survey'
+>;
 
 /** Returns all causes of problems in the cluster. It is expensive, because it reads every unit. */
-export function findCauses(
+export function findClusterProblems(
   known: Known,
   explainer: PlacementExplainer,
   stuck = stuckRollingChanges(known.snapshot, explainer),
-): ReturnType<typeof causesOf> {
+): ReturnType<typeof clusterProblemsOf> {
   const { snapshot } = known;
   const { projects } = renderProjects(snapshot, explainer);
-  return causesOf({
+  return clusterProblemsOf({
     ...known,
     copies: renderStates(snapshot, (state) => conditionOf(state, null) !== 'up'),
     pending: explainer.pending(snapshot),

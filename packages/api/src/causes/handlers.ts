@@ -9,11 +9,11 @@ import type { HandlersOf } from '../http/router.ts';
 import { sendList } from '../lists/list-handlers.ts';
 import { snapshotForRequest } from '../lists/list-snapshot.ts';
 import { stuckRollingChanges } from '../projects/render-projects.ts';
-import { findCauses } from './find-causes.ts';
-import type { causeOperations } from './operations.ts';
+import { findClusterProblems } from './find-causes.ts';
+import type { problemOperations } from './operations.ts';
 
 /** These limits keep the response small, however much is wrong. */
-const maxCauses = 100;
+const maxProblems = 100;
 const maxNames = 20;
 const maxWhyLength = 2000;
 
@@ -42,7 +42,7 @@ interface Judged {
   readonly stuck: ReturnType<typeof stuckRollingChanges>;
 }
 
-export function causeHandlers(context: ApiContext): HandlersOf<typeof causeOperations> {
+export function problemHandlers(context: ApiContext): HandlersOf<typeof problemOperations> {
   const { units, explainer, clock } = context;
   // All snapshots of a view share the map of units, so this cache is freed with an idle view.
   const byView = new WeakMap<ClusterSnapshot['units'], Rendered>();
@@ -67,7 +67,7 @@ export function causeHandlers(context: ApiContext): HandlersOf<typeof causeOpera
       kept.survey === survey;
     if (isSame && (Math.abs(now - kept.now) < keptMs || isTimeless(snapshot))) return kept.text;
     const input = { snapshot, now, silentSince, survey, judged };
-    const text = toJsonBuffer(renderCauses(input, explainer));
+    const text = toJsonBuffer(renderProblems(input, explainer));
     byView.set(snapshot.units, { ...input, text });
     return text;
   };
@@ -97,20 +97,26 @@ function isTimeless({ bundles, routes, proxies, states }: ClusterSnapshot): bool
   return true;
 }
 
-function renderCauses(
+function renderProblems(
   { snapshot, now, silentSince, survey, judged: { stuck } }: Omit<Rendered, 'text'>,
   explainer: PlacementExplainer,
 ): ClusterProblemsBody {
-  const all = findCauses({ snapshot, now, silentSince, survey }, explainer, stuck);
-  const causes = all.slice(0, maxCauses).map(({ units = [], machines = [], ...cause }) => ({
-    ...cause,
-    why: cause.why.slice(0, maxWhyLength),
+  const all = findClusterProblems({ snapshot, now, silentSince, survey }, explainer, stuck);
+  const problems = all.slice(0, maxProblems).map(({ units = [], machines = [], ...problem }) => ({
+    ...problem,
+    why: problem.why.slice(0, maxWhyLength),
     units: units.slice(0, maxNames),
     unitCount: units.length,
     machines: machines.slice(0, maxNames),
-    since: cause.since ?? null,
+    since: problem.since ?? null,
   }));
   const silence = silentSince === null ? {} : { silentSince };
   const quorum = survey && { votes: quorumStatusOf(survey) };
-  return { revision: snapshot.revision, total: all.length, causes, ...quorum, ...silence };
+  return {
+    revision: snapshot.revision,
+    total: all.length,
+    causes: problems,
+    ...quorum,
+    ...silence,
+  };
 }

@@ -2,7 +2,7 @@ import { clusterProblemsResponse } from '@muster/protocol/schemas/cluster-respon
 import { snapshotGetOperation } from '../v1/openapi.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 
-export const causeOperations = {
+export const problemOperations = {
   '/v1/causes': {
     GET: snapshotGetOperation(
       'Lists the problems of the cluster, with their reasons and fixes.',

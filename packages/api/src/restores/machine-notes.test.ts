@@ -38,7 +38,8 @@ async function note(id: string, some: Partial<MachineNotes>, hold: 'held' | 'ove
 const dataOn = (machine: string, unit = db, revision = later) => ({
   homes: [{ unit, machine, revision }],
 });
-const codes = async (): Promise<string[]> => (await client.causes()).causes.map(({ code }) => code);
+const codes = async (): Promise<string[]> =>
+  (await client.problems()).causes.map(({ code }) => code);
 const value = async () => (await api.cluster.units.credentials.read('key'))?.value.toString();
 
 describe('a sticky unit', () => {
@@ -120,7 +121,7 @@ describe('a newer credential', () => {
       'over',
     );
     expect(
-      (await client.causes()).causes.filter(({ code }) => code === 'credential-kept'),
+      (await client.problems()).causes.filter(({ code }) => code === 'credential-kept'),
     ).toMatchObject([{ remedy: `To let the backup win: musterctl accept --replace ${name}` }]);
     await client.releaseKept([], [name]);
     await api.cluster.restore();

@@ -47,7 +47,8 @@ async function read(): Promise<RestoreStatusBody> {
   return JSON.parse((await api.request('GET', path)).text);
 }
 
-const codes = async (): Promise<string[]> => (await client.causes()).causes.map(({ code }) => code);
+const codes = async (): Promise<string[]> =>
+  (await client.problems()).causes.map(({ code }) => code);
 const seen = { restore: 'restore-1', missing: [lost], starting: [] };
 
 describe('during the hold', () => {

@@ -19,7 +19,7 @@ async function get<T>(path: string): Promise<T> {
   return JSON.parse((await made.api.request('GET', path + query)).text);
 }
 const route = async () => (await get<RoutesBody>('/v1/routes')).routes[0];
-const causes = async () =>
+const problems = async () =>
   (await get<ClusterProblemsBody>('/v1/causes')).causes.filter(({ code }) =>
     /^(?:proxy|route)-/.test(code),
   );
@@ -33,7 +33,7 @@ test('a proxy counts once it has loaded the host and its certificate', async () 
   routed.setHost();
   routed.load(1);
   expect((await route())?.servedBy).toEqual([idOf(1)]);
-  expect(await causes()).toEqual([]);
+  expect(await problems()).toEqual([]);
 });
 
 test.each<[string, () => unknown, string[]]>([
@@ -55,17 +55,17 @@ test.each<[string, () => unknown, string[]]>([
   const { routes, proxies } = await get<RoutesBody>('/v1/routes');
   expect(routes[0]?.servedBy).toEqual([idOf(0)]);
   expect(proxies.flatMap(({ notes }) => notes)).toEqual([has(idOf(1))]);
-  expect(await causes()).toMatchObject(codes.map((code) => ({ code, machines: [idOf(1)] })));
+  expect(await problems()).toMatchObject(codes.map((code) => ({ code, machines: [idOf(1)] })));
 });
 
 test('a copy that a proxy cannot reach is a cause for as long as the copy is up', async () => {
   routed.serveShop();
   routed.load(1, { unreachable: [{ unit: 'shop@2.service', machine: idOf(2), port: 20_419 }] });
-  expect(await causes()).toMatchObject([
+  expect(await problems()).toMatchObject([
     { code: 'proxy-cannot-connect', machines: [idOf(1)], why: has('port 20419 of shop@2.service') },
   ]);
   routed.setCopy(2, { isUp: false });
-  expect(await causes()).toEqual([]);
+  expect(await problems()).toEqual([]);
 });
 
 test('a copy that is newer than the probes of a proxy is listed, but is no cause', async () => {
@@ -76,7 +76,7 @@ test('a copy that is newer than the probes of a proxy is listed, but is no cause
   routed.setCopy(0, { isUp: false });
   expect(await unprobed()).toEqual([undefined, ['shop@1.service', 'shop@2.service']]);
   routed.setCopy(0, { isUp: true });
-  expect(await causes()).toEqual([]);
+  expect(await problems()).toEqual([]);
   routed.load(1, { probedRevision: (await get<RoutesBody>('/v1/routes')).revision });
   expect(await unprobed()).toEqual([undefined, undefined]);
 });
@@ -96,53 +96,53 @@ test('a unit without an address is wanted, and an unhealthy copy is the last res
 
 test('routes with copies and no proxy are one cause, unless the proxy is starting', async () => {
   routed.setHost();
-  expect(await causes()).toEqual([]);
+  expect(await problems()).toEqual([]);
   routed.startShop();
-  expect(await causes()).toMatchObject([{ code: 'proxy-down', why: has('has no proxy') }]);
+  expect(await problems()).toMatchObject([{ code: 'proxy-down', why: has('has no proxy') }]);
   for (const [at, found] of [
     [Date.now(), 0],
     [1, 1],
   ] as const) {
     new RoutedCluster(made, at).startProxies();
     for (const on of [0, 1]) routed.load(on, { hash: null });
-    expect(await causes()).toHaveLength(found);
+    expect(await problems()).toHaveLength(found);
   }
 });
 
 test('a new host has time for its certificate, until an order fails', async () => {
   routed.startProxies();
   new RoutedCluster(made, Date.now()).startShop();
-  expect(await causes()).toEqual([]);
+  expect(await problems()).toEqual([]);
   routed.setHost({ order: failedOrder });
-  expect(await causes()).toMatchObject([
+  expect(await problems()).toMatchObject([
     { code: 'route-certificate-missing', why: has('min. The last one has failed: no A record') },
   ]);
   routed.setHost({ order: failedOrder, paths: [{ path: '/', isPlain: true }] });
-  expect(await causes()).toEqual([]);
+  expect(await problems()).toEqual([]);
 });
 
 test('that time ends although no record changes', async () => {
   routed.startProxies();
   new RoutedCluster(made, Date.now() - 119_500).startShop();
-  await until('the cause', async () => (await causes()).length === 1);
+  await until('the cause', async () => (await problems()).length === 1);
 });
 
 test('a certificate is a cause in the last sixth of its life, and after it', async () => {
   routed.serveShop();
   routed.certify(15);
   routed.setHost({ order: failedOrder });
-  expect(await causes()).toEqual([]);
+  expect(await problems()).toEqual([]);
   expect((await route())?.certificate).toMatchObject({ state: 'valid', note: has('no A record') });
   routed.certify(14);
-  expect(await causes()).toMatchObject([
+  expect(await problems()).toMatchObject([
     { code: 'route-certificate-expiring', why: has('expires in 14 days') },
   ]);
   routed.certify(-3);
-  expect(await causes()).toMatchObject([
+  expect(await problems()).toMatchObject([
     { code: 'route-certificate-expired', why: has('expired 2 days ago') },
   ]);
   routed.certify(3, 'own');
-  expect(await causes()).toMatchObject([
+  expect(await problems()).toMatchObject([
     { code: 'route-certificate-expiring', remedy: has('credential set route-tls.shop') },
   ]);
 });
@@ -151,11 +151,11 @@ test('a failed order is a cause at once if the served certificate is from anothe
   const source = 'https://ca.test/directory';
   routed.serveShop();
   routed.setHost({ order: { ...failedOrder, source } });
-  expect(await causes()).toEqual([]);
+  expect(await problems()).toEqual([]);
   routed.certify(89, 'internal');
-  expect(await causes()).toMatchObject([
+  expect(await problems()).toMatchObject([
     { code: 'route-certificate-wrong-ca', why: has('no A record'), remedy: has('port 80') },
   ]);
   routed.setHost({ order: { ...failedOrder, source, problem: undefined } });
-  expect(await causes()).toEqual([]);
+  expect(await problems()).toEqual([]);
 });

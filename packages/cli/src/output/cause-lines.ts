@@ -2,7 +2,7 @@ import type { ClusterProblemsBody } from '@muster/protocol';
 import { machineLabeler, withMachineLabels } from './machine-label.ts';
 import { escapeControls } from './plain-text.ts';
 
-type Cause = ClusterProblemsBody['causes'][number];
+type ClusterProblem = ClusterProblemsBody['causes'][number];
 
 /** Causes whose reason is omitted here, because `musterctl status` prints it further up. */
 const explainedAbove = new Set([
@@ -24,17 +24,17 @@ export function clusterProblemLines({
   return ['  What is wrong:', ...lines.map(escapeControls), ...more];
 }
 
-function linesOf(cause: Cause): string[] {
-  const { code, title, why, remedy = '' } = cause;
+function linesOf(problem: ClusterProblem): string[] {
+  const { code, title, why, remedy = '' } = problem;
   const labelled = (text: string): string => withMachineLabels(text, machineLabeler([], false));
   // The remedy keeps full machine ids, so that its command can be copied and run.
-  const details = [explainedAbove.has(code) ? '' : labelled(why), hintOf(cause), remedy];
+  const details = [explainedAbove.has(code) ? '' : labelled(why), hintOf(problem), remedy];
   const lines = details.flatMap((text) => text.split('\n')).filter(Boolean);
   return [`    ${labelled(title)}`, ...lines.map((line) => `      ${line}`)];
 }
 
 /** Suggests a command that shows details of a cause, in place of the link on the web page. */
-function hintOf({ code, units, example }: Cause): string {
+function hintOf({ code, units, example }: ClusterProblem): string {
   if (code === 'unit-pending')
     return `See all reasons: musterctl explain ${forShell(units[0] ?? '')}`;
   if (example === undefined || code === 'unit-refused') return '';

@@ -31,19 +31,19 @@ export async function fetchProjectStatus(client: ApiClient, project: string) {
     client.statesAfter(0),
     client.routes().catch(nullIfOlder),
     client.timers().catch(nullIfOlder),
-    client.causes().catch(nullIfOlder),
+    client.problems().catch(nullIfOlder),
   ]);
   const units = allUnits.filter((unit) => unit.project === project);
   const names = new Set(units.map(({ name }) => name));
   const urls = projectUrls(routes, project);
-  const causes = (problems?.causes ?? []).filter(
-    (cause) =>
-      cause.project === project ||
-      cause.units.some((unit) => names.has(unit)) ||
+  const clusterProblems = (problems?.causes ?? []).filter(
+    (problem) =>
+      problem.project === project ||
+      problem.units.some((unit) => names.has(unit)) ||
       // The problems of proxies name no units, but affect all projects that have routes.
-      (urls.length > 0 && cause.code.startsWith('proxy-')),
+      (urls.length > 0 && problem.code.startsWith('proxy-')),
   );
-  const groups = withMissingInstances(unitGroupStatuses(units, states), causes);
+  const groups = withMissingInstances(unitGroupStatuses(units, states), clusterProblems);
   const isDown = groups.some(({ isHealthy }) => !isHealthy);
   return {
     project,
@@ -51,9 +51,9 @@ export async function fetchProjectStatus(client: ApiClient, project: string) {
     urls,
     units: groups,
     timers: timers?.timers.filter(({ unit }) => names.has(unit)) ?? [],
-    causes,
-    otherCauses: (problems?.total ?? 0) - causes.length,
-    hasProblems: isDown || rollout.state === 'stuck' || causes.length > 0,
+    causes: clusterProblems,
+    otherCauses: (problems?.total ?? 0) - clusterProblems.length,
+    hasProblems: isDown || rollout.state === 'stuck' || clusterProblems.length > 0,
   };
 }
 
@@ -68,10 +68,10 @@ export async function areUnitsHealthy(client: ApiClient, names: readonly string[
 /** Counts the instances that the project wants and lacks, so that it shows `2/3 healthy`. */
 function withMissingInstances(
   groups: readonly UnitGroupStatus[],
-  causes: ClusterProblemsBody['causes'],
+  clusterProblems: ClusterProblemsBody['causes'],
 ): UnitGroupStatus[] {
   const byName = new Map(groups.map((group) => [group.name, group]));
-  for (const { code, units, unitCount: missing } of causes) {
+  for (const { code, units, unitCount: missing } of clusterProblems) {
     if (code !== 'instances-missing') continue;
     const name = templateOrName(units[0] ?? '');
     const group = byName.get(name) ?? { name, conditions: {}, machines: [], since: null };

@@ -4,7 +4,7 @@ import { shortList } from '../text/first-few.ts';
 import { findFailedChanges } from './change-causes.ts';
 import { findDifferingImages, findUnkeptVolumes, findUnsupportedKeys } from './container-causes.ts';
 import { findLostBundles, findUnderReplicatedBundles } from './file-causes.ts';
-import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
+import type { ProblemEvidence, ProblemFinder, ProblemFinding } from './finding.ts';
 import {
   findAbsentMachines,
   findSkewedClocks,
@@ -41,7 +41,7 @@ import {
 } from './server-causes.ts';
 import { findLowDataDisks, findMissingInstances, findStalledStarts } from './service-causes.ts';
 import {
-  conditionCauseFinder,
+  conditionProblemFinder,
   findFailedTimerJobs,
   findNewlySkippedUnits,
   findUnfinishedDataMoves,
@@ -123,14 +123,14 @@ const finders = {
   'sticky-data-old': findOldStickyData,
   'units-kept': findKeptUnits,
   'credential-kept': findKeptCredentials,
-  'unit-failed': conditionCauseFinder('failed'),
-  'unit-refused': conditionCauseFinder('failed', { isRefused: true }),
-  'unit-flapping': conditionCauseFinder('flapping'),
-  'unit-unhealthy': conditionCauseFinder('unhealthy'),
+  'unit-failed': conditionProblemFinder('failed'),
+  'unit-refused': conditionProblemFinder('failed', { isRefused: true }),
+  'unit-flapping': conditionProblemFinder('flapping'),
+  'unit-unhealthy': conditionProblemFinder('unhealthy'),
   'unit-stalled': findStalledStarts,
-  'unit-restarting': conditionCauseFinder('restarting'),
-  'unit-ended': conditionCauseFinder('ended'),
-  'unit-unknown': conditionCauseFinder('unknown'),
+  'unit-restarting': conditionProblemFinder('restarting'),
+  'unit-ended': conditionProblemFinder('ended'),
+  'unit-unknown': conditionProblemFinder('unknown'),
   'unit-skipped': findNewlySkippedUnits,
   'job-failed': findFailedTimerJobs,
   'unit-pending': findUnplacedUnits,
@@ -178,14 +178,14 @@ const finders = {
   'volume-not-kept': findUnkeptVolumes,
   'images-differ': findDifferingImages,
   'podman-too-old': findUnsupportedKeys,
-} satisfies Record<string, CauseFinder>;
+} satisfies Record<string, ProblemFinder>;
 
-export type CauseCode = keyof typeof finders;
+export type ClusterProblemCode = keyof typeof finders;
 
-export const causeCodes: readonly string[] = Object.keys(finders);
+export const clusterProblemCodes: readonly string[] = Object.keys(finders);
 
 /** These causes are hidden during the hold after a restore, when they are expected or stale. */
-export const hiddenInHold: ReadonlySet<string> = new Set<CauseCode>([
+export const hiddenInHold: ReadonlySet<string> = new Set<ClusterProblemCode>([
   'brake-on',
   'update-stopped',
   'machine-absent',
@@ -207,32 +207,35 @@ export const hiddenInHold: ReadonlySet<string> = new Set<CauseCode>([
 ]);
 
 /** A finding with its code, and a key that no other cause has. */
-interface Cause extends Omit<CauseFinding, 'subject' | 'causedBy'> {
+interface ClusterProblem extends Omit<ProblemFinding, 'subject' | 'causedBy'> {
   readonly code: string;
   readonly key: string;
 }
 
 /** Lists the current problems of the cluster, its machines, its units and its rollouts. */
-export function causesOf(evidence: CauseEvidence): Cause[] {
-  const causes: Cause[] = [];
-  for (const [code, find] of Object.entries<CauseFinder>(finders)) {
+export function clusterProblemsOf(evidence: ProblemEvidence): ClusterProblem[] {
+  const problems: ClusterProblem[] = [];
+  for (const [code, find] of Object.entries<ProblemFinder>(finders)) {
     if (isRestorePending(evidence.snapshot.restore) && hiddenInHold.has(code)) continue;
     for (const { subject = '', causedBy, ...found } of [find(evidence)].flat()) {
-      const at = causedBy ? causes.findIndex(({ units }) => units?.includes(causedBy)) : -1;
-      const first = causes[at];
-      if (first === undefined) causes.push({ code, key: `${code} ${subject}`.trim(), ...found });
-      else causes[at] = withConsequence(first, found);
+      const at = causedBy ? problems.findIndex(({ units }) => units?.includes(causedBy)) : -1;
+      const first = problems[at];
+      if (first === undefined) problems.push({ code, key: `${code} ${subject}`.trim(), ...found });
+      else problems[at] = withConsequence(first, found);
     }
   }
-  return causes;
+  return problems;
 }
 
 /** Merges a consequence into its cause, such as a stuck rollout into the unit that has failed. */
-function withConsequence(cause: Cause, { title, remedy, project }: CauseFinding): Cause {
+function withConsequence(
+  problem: ClusterProblem,
+  { title, remedy, project }: ProblemFinding,
+): ClusterProblem {
   return {
-    ...cause,
-    why: `${cause.why}\n${title}.`,
-    ...(remedy && { remedy: cause.remedy ? `${cause.remedy}\n${remedy}` : remedy }),
+    ...problem,
+    why: `${problem.why}\n${title}.`,
+    ...(remedy && { remedy: problem.remedy ? `${problem.remedy}\n${remedy}` : remedy }),
     ...(project && { project }),
   };
 }

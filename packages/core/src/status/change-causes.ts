@@ -3,7 +3,7 @@ import type { RollingChange, ChangeFailure } from '../model/change.ts';
 import type { Unit } from '../model/unit.ts';
 import { shortList } from '../text/first-few.ts';
 import { findBlockingFailure } from './failed-change.ts';
-import type { CauseFinder } from './finding.ts';
+import type { ProblemFinder } from './finding.ts';
 
 export function describeChangeFailure({ unit, machine, reason }: ChangeFailure): string {
   return `${unit} failed on ${machine}: ${reason}`;
@@ -37,7 +37,7 @@ export function describeHaltedChange(
 }
 
 /** Finds failed rolling changes, except those that are already reported as a stuck rollout. */
-export const findFailedChanges: CauseFinder = ({ snapshot: { changes, units }, stuckRollouts }) =>
+export const findFailedChanges: ProblemFinder = ({ snapshot: { changes, units }, stuckRollouts }) =>
   [...changes.values()].flatMap(({ name, failures }) =>
     failures.flatMap((failure) => {
       const { id, unit, machine, rolledBack } = failure;

@@ -8,7 +8,7 @@ import { shortList } from '../text/first-few.ts';
 import { escapeControls } from '../text/printable.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { templateOrName } from '../unit-file/unit-name.ts';
-import type { CauseFinder } from './finding.ts';
+import type { ProblemFinder } from './finding.ts';
 
 interface Copy {
   readonly unit: string;
@@ -32,7 +32,7 @@ function affected(copies: readonly Copy[]): { units: string[]; machines: string[
 }
 
 /** Finds each `VOLUME` of an image that no mount covers, unless `Sticky=no` gives up the data. */
-export const findUnkeptVolumes: CauseFinder = ({ snapshot }) => {
+export const findUnkeptVolumes: ProblemFinder = ({ snapshot }) => {
   const losing = containersOf(snapshot).filter(
     ({ unit, hash, unkeptVolumes }) =>
       unkeptVolumes.length > 0 && !unitFactsIn(snapshot, unit, hash).mayLoseData,
@@ -50,7 +50,7 @@ export const findUnkeptVolumes: CauseFinder = ({ snapshot }) => {
 };
 
 /** Finds image names that stand for several images within one project, template or global unit. */
-export const findDifferingImages: CauseFinder = ({ snapshot }) => {
+export const findDifferingImages: ProblemFinder = ({ snapshot }) => {
   const ownerOf = (unit: string): string =>
     snapshot.units.get(unit)?.project?.name ?? templateOrName(unit);
   // An image has another id on each architecture.
@@ -83,7 +83,7 @@ function isAboutToRestart(snapshot: ClusterSnapshot, { unit: name, machine }: Co
 }
 
 /** Finds units on machines whose podman ignores or refuses one of their keys. */
-export const findUnsupportedKeys: CauseFinder = ({ snapshot }) => {
+export const findUnsupportedKeys: ProblemFinder = ({ snapshot }) => {
   const found: (Copy & { reason: string })[] = [];
   for (const [unit, copies] of snapshot.assignments) {
     for (const { machine, hash } of copies.values()) {

@@ -5,7 +5,7 @@ import { shortList } from '../text/first-few.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { templateOrName, parseUnitName } from '../unit-file/unit-name.ts';
 import { isRecent } from './finding.ts';
-import type { CauseEvidence, CauseFinder } from './finding.ts';
+import type { ProblemEvidence, ProblemFinder } from './finding.ts';
 
 /** The grace period in which a newly registered machine announces its trees. */
 const announcingMs = 10_000;
@@ -26,7 +26,7 @@ interface UsedBundle {
   since: number;
 }
 
-export const findLostBundles: CauseFinder = (evidence) => {
+export const findLostBundles: ProblemFinder = (evidence) => {
   const { bundleReplicas } = evidence.snapshot;
   if (bundleReplicas?.machines.some((id) => mayHaveMore(evidence, id))) return [];
   const lost = usedBundles(evidence.snapshot).filter((bundle) => !hasCopy(evidence, bundle));
@@ -47,7 +47,7 @@ export const findLostBundles: CauseFinder = (evidence) => {
 };
 
 /** Finds under-replicated trees. It lists no `units`, so it is not blamed for their failures. */
-export const findUnderReplicatedBundles: CauseFinder = (evidence) => {
+export const findUnderReplicatedBundles: ProblemFinder = (evidence) => {
   const { bundleReplicas, bundleCopies, bundles, machines } = evidence.snapshot;
   const used = usedBundles(evidence.snapshot).filter((bundle) => hasCopy(evidence, bundle));
   const lacks = (bundleReplicas?.machines ?? []).flatMap((id) => {
@@ -90,13 +90,13 @@ function reasonOf({ machines }: ClusterSnapshot, id: string): { why: string; rem
 }
 
 /** Whether a machine may have unannounced trees, as it is rebooting or has just registered. */
-function mayHaveMore(evidence: CauseEvidence, id: string): boolean {
+function mayHaveMore(evidence: ProblemEvidence, id: string): boolean {
   const task = evidence.snapshot.maintenance.get(id)?.task;
   if (task?.type === 'reboot' && task.state === 'rebooting') return task.problem === undefined;
   return isRecent(evidence, evidence.snapshot.machines.get(id)?.at, announcingMs);
 }
 
-function hasCopy({ snapshot }: CauseEvidence, { digest }: UsedBundle): boolean {
+function hasCopy({ snapshot }: ProblemEvidence, { digest }: UsedBundle): boolean {
   for (const copies of snapshot.bundleCopies.values()) if (copies.has(digest)) return true;
   return false;
 }

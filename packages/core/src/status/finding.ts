@@ -8,7 +8,7 @@ export type CopyStateWithCondition = StateWithCondition &
   Pick<UnitState, 'unit' | 'machine' | 'since' | 'check'>;
 
 /** Everything that is known about the cluster, as the input of the cause finders. */
-export interface CauseEvidence {
+export interface ProblemEvidence {
   readonly snapshot: ClusterSnapshot;
   /** The current time, in ms since the epoch. */
   readonly now: number;
@@ -35,7 +35,7 @@ interface StuckChange {
  * One problem of the cluster. Its texts are human-readable, and can have several lines. They
  * contain full unit names and machine ids, which the web page turns into links.
  */
-export interface CauseFinding {
+export interface ProblemFinding {
   /** Tells findings with the same code apart, and stays the same as long as the finding exists. */
   readonly subject?: string;
   readonly title: string;
@@ -54,9 +54,11 @@ export interface CauseFinding {
 }
 
 /** Returns one finding or a list of them, like a callback of `flatMap`. */
-export type CauseFinder = (evidence: CauseEvidence) => CauseFinding | readonly CauseFinding[];
+export type ProblemFinder = (
+  evidence: ProblemEvidence,
+) => ProblemFinding | readonly ProblemFinding[];
 
 /** Whether `at` is within `ms` of now. It comes from another clock, which may be far ahead. */
-export function isRecent({ now }: CauseEvidence, at: number | undefined, ms: number): boolean {
+export function isRecent({ now }: ProblemEvidence, at: number | undefined, ms: number): boolean {
   return at !== undefined && Math.abs(now - at) < ms;
 }

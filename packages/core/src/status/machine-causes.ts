@@ -4,11 +4,11 @@ import type { RebootTask } from '../model/maintenance.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { shortList } from '../text/first-few.ts';
 import { formatTimeSpan } from '../text/time-span.ts';
-import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
+import type { ProblemEvidence, ProblemFinder, ProblemFinding } from './finding.ts';
 import { absentMachineBlocking } from './unit-causes.ts';
 
 /** Finds absent machines, except planned reboots and those in a brake or update finding. */
-export const findAbsentMachines: CauseFinder = (evidence) => {
+export const findAbsentMachines: ProblemFinder = (evidence) => {
   const { snapshot, absent } = evidence;
   const waiting = waitingUnits(evidence);
   const reboots = rebootsIn(evidence);
@@ -22,7 +22,7 @@ export const findAbsentMachines: CauseFinder = (evidence) => {
   });
 };
 
-export const findHaltedOsUpdates: CauseFinder = (evidence) => {
+export const findHaltedOsUpdates: ProblemFinder = (evidence) => {
   const waiting = waitingUnits(evidence);
   return [...rebootsIn(evidence)].flatMap(([id, { problem, since, isLooping }]) => {
     if (problem === undefined) return [];
@@ -35,7 +35,7 @@ export const findHaltedOsUpdates: CauseFinder = (evidence) => {
   });
 };
 
-export const findUnwritableDisks: CauseFinder = ({ snapshot }) =>
+export const findUnwritableDisks: ProblemFinder = ({ snapshot }) =>
   [...snapshot.machines.values()].flatMap(({ id, diskProblem }) => {
     if (diskProblem === undefined) return [];
     return {
@@ -48,7 +48,7 @@ export const findUnwritableDisks: CauseFinder = ({ snapshot }) =>
   });
 
 /** Finds skewed clocks. If most machines are off in one direction, it blames the leader's clock. */
-export const findSkewedClocks: CauseFinder = ({ snapshot: { machines, leader } }) => {
+export const findSkewedClocks: ProblemFinder = ({ snapshot: { machines, leader } }) => {
   const skewed = [...machines.values()].flatMap(({ id, clockSkew }) =>
     clockSkew !== undefined && clockSkew.leader === leader?.machine ? { id, ...clockSkew } : [],
   );
@@ -66,7 +66,7 @@ function wrongClock(
   id: string,
   skew: { ms: number; isBehind?: boolean },
   others: string,
-): CauseFinding {
+): ProblemFinding {
   const span = formatTimeSpan(Math.round(skew.ms / 60_000) * 60_000);
   return {
     subject: id,
@@ -77,14 +77,14 @@ function wrongClock(
   };
 }
 
-function rebootsIn({ snapshot }: CauseEvidence): ReadonlyMap<string, RebootTask> {
+function rebootsIn({ snapshot }: ProblemEvidence): ReadonlyMap<string, RebootTask> {
   const tasks = [...snapshot.maintenance.values()];
   return new Map(
     tasks.flatMap(({ machine, task }) => (task?.type === 'reboot' ? [[machine, task]] : [])),
   );
 }
 
-function waitingUnits({ snapshot, pending }: CauseEvidence): Map<string, PendingUnit[]> {
+function waitingUnits({ snapshot, pending }: ProblemEvidence): Map<string, PendingUnit[]> {
   const byMachine = groupBy(pending, (unit) => absentMachineBlocking(snapshot, unit) ?? '');
   byMachine.delete('');
   return byMachine;
@@ -92,10 +92,10 @@ function waitingUnits({ snapshot, pending }: CauseEvidence): Map<string, Pending
 
 /** Says which units wait for an absent machine, and what can be done for those that cannot move. */
 function absence(
-  { snapshot }: CauseEvidence,
+  { snapshot }: ProblemEvidence,
   id: string,
   waiting: readonly PendingUnit[] = [],
-): Omit<CauseFinding, 'title'> {
+): Omit<ProblemFinding, 'title'> {
   const names = (...codes: PendingUnitCode[]): string =>
     shortList(waiting.filter(({ code }) => codes.includes(code)).map(({ unit }) => unit));
   const sticky = names('data-absent');

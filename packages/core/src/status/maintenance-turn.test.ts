@@ -1,7 +1,7 @@
 import type { Assignment } from '../model/assignment.ts';
 import type { DueEtcdMaintenance, ServerHealth } from '../recovery/server-health.ts';
 import type { SurveyedServer } from '../recovery/servers.ts';
-import type { CauseEvidence } from './finding.ts';
+import type { ProblemEvidence } from './finding.ts';
 import { planEtcdMaintenance } from './maintenance-turn.ts';
 import type { EtcdMaintenanceInput } from './maintenance-turn.ts';
 import { findStuckEtcdMaintenance } from './server-causes.ts';
@@ -50,7 +50,7 @@ function said(facts: EtcdMaintenanceInput, isConfirmed = false): string {
 }
 
 function titles({ snapshot, servers }: EtcdMaintenanceInput): string[] {
-  return findStuckEtcdMaintenance({ snapshot, survey: { servers } } as CauseEvidence).map(
+  return findStuckEtcdMaintenance({ snapshot, survey: { servers } } as ProblemEvidence).map(
     ({ title }) => title,
   );
 }

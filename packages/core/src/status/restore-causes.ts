@@ -2,7 +2,7 @@ import { isRestorePending } from '../recovery/restore.ts';
 import type { ServerHealth, StrayMachine } from '../recovery/server-health.ts';
 import { proxyCredentialPrefixes } from '../model/credential.ts';
 import { shortList } from '../text/first-few.ts';
-import type { CauseEvidence, CauseFinder } from './finding.ts';
+import type { ProblemEvidence, ProblemFinder } from './finding.ts';
 import { isKeptCopyReleased, keptCopies } from './kept-copies.ts';
 import {
   keptCredentials,
@@ -12,7 +12,7 @@ import {
 } from './noted-records.ts';
 import type { KeptCredential } from './noted-records.ts';
 
-export const findPendingRestore: CauseFinder = ({ snapshot: { restore, machines } }) => {
+export const findPendingRestore: ProblemFinder = ({ snapshot: { restore, machines } }) => {
   if (restore === null || !isRestorePending(restore)) return [];
   const missing = restore.machines.filter(({ id }) => !machines.has(id));
   const names = shortList(missing.map(({ hostname }) => hostname));
@@ -28,7 +28,7 @@ export const findPendingRestore: CauseFinder = ({ snapshot: { restore, machines 
   return [{ ...found, why, remedy: 'See what will happen, and confirm it: musterctl accept' }];
 };
 
-export const findKeptUnits: CauseFinder = ({ snapshot }) => {
+export const findKeptUnits: ProblemFinder = ({ snapshot }) => {
   if (isRestorePending(snapshot.restore)) return [];
   const copies = keptCopies(snapshot).filter((copy) => !isKeptCopyReleased(snapshot, copy));
   const units = [...new Set(copies.map(({ unit }) => unit))];
@@ -59,7 +59,7 @@ export function keptCredentialRemedies(kept: KeptCredential, isOnHold: boolean):
   return [`To give it to the cluster: ${read} | ${set}`, ...revert];
 }
 
-export const findKeptCredentials: CauseFinder = ({ snapshot }) =>
+export const findKeptCredentials: ProblemFinder = ({ snapshot }) =>
   keptCredentials(snapshot).map((kept) => {
     const { name, machines, isInBackup } = kept;
     const users = shortList(unitsWithKeptCredential(snapshot, kept));
@@ -72,7 +72,7 @@ export const findKeptCredentials: CauseFinder = ({ snapshot }) =>
     };
   });
 
-export const findOldStickyData: CauseFinder = ({ snapshot }) =>
+export const findOldStickyData: ProblemFinder = ({ snapshot }) =>
   [...newerPinNotes(snapshot).keys()].sort().flatMap((unit) => {
     const [note, pin] = [noteAgainstPin(snapshot, unit), snapshot.pins.get(unit)?.machine];
     if (note === null || pin === undefined) return [];
@@ -101,10 +101,10 @@ export function twoClustersRemedy(own: string): string {
   return `Decide which one stays. To keep this one, run on each server of the other: musterctl join ${own}`;
 }
 
-const reportsIn = ({ survey }: CauseEvidence): ServerHealth[] =>
+const reportsIn = ({ survey }: ProblemEvidence): ServerHealth[] =>
   (survey?.servers ?? []).flatMap(({ health }) => health ?? []);
 
-export const findDuplicateCluster: CauseFinder = (evidence) => {
+export const findDuplicateCluster: ProblemFinder = (evidence) => {
   const reports = reportsIn(evidence);
   const addresses = strayMachineAddresses(reports, 'two-clusters');
   if (addresses.length === 0) return [];
@@ -131,7 +131,7 @@ const texts = {
   },
 } as const;
 
-export const findStrayMachines: CauseFinder = (evidence) =>
+export const findStrayMachines: ProblemFinder = (evidence) =>
   (['ahead', 'older', 'unknown'] as const).flatMap((reason) => {
     const addresses = strayMachineAddresses(reportsIn(evidence), reason);
     if (addresses.length === 0) return [];

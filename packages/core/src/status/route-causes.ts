@@ -3,7 +3,7 @@ import { groupBy } from '../runtime/group-by.ts';
 import { shortList } from '../text/first-few.ts';
 import type { CertificateStatus } from './certificate-status.ts';
 import { isRecent } from './finding.ts';
-import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
+import type { ProblemEvidence, ProblemFinder, ProblemFinding } from './finding.ts';
 import { describeUnreachablePorts } from './proxy-status.ts';
 import { routesStatus } from './route-status.ts';
 import type { RoutesStatus, RouteStatus } from './route-status.ts';
@@ -21,7 +21,7 @@ const orderingMs = 120_000;
 
 const maxNotes = 5;
 
-export const findMissingProxy: CauseFinder = (evidence) => {
+export const findMissingProxy: ProblemFinder = (evidence) => {
   const { routes, proxies, proxyUnit, note } = statusOf(evidence);
   if (routes.length === 0 || hasProxy(evidence) || isProxyNew(evidence, startingMs)) return [];
   return {
@@ -32,7 +32,7 @@ export const findMissingProxy: CauseFinder = (evidence) => {
   };
 };
 
-export const findProxiesWithoutMusterd: CauseFinder = (evidence) =>
+export const findProxiesWithoutMusterd: ProblemFinder = (evidence) =>
   statusOf(evidence).proxies.flatMap(({ machine, state }) => {
     const since = evidence.snapshot.machines.get(machine)?.awaySince ?? 0;
     if (state !== 'away' || isRecent(evidence, since, startingMs)) return [];
@@ -46,7 +46,7 @@ export const findProxiesWithoutMusterd: CauseFinder = (evidence) =>
     };
   });
 
-export const findProxyProblems: CauseFinder = (evidence) =>
+export const findProxyProblems: ProblemFinder = (evidence) =>
   statusOf(evidence).proxies.flatMap(({ machine, problem }) => {
     if (problem === null) return [];
     return {
@@ -58,7 +58,7 @@ export const findProxyProblems: CauseFinder = (evidence) =>
     };
   });
 
-export const findUnreachableCopies: CauseFinder = (evidence) =>
+export const findUnreachableCopies: ProblemFinder = (evidence) =>
   statusOf(evidence).proxies.flatMap(({ machine, unreachable }) => {
     if (unreachable === undefined) return [];
     return {
@@ -71,7 +71,7 @@ export const findUnreachableCopies: CauseFinder = (evidence) =>
     };
   });
 
-export const findRefusedProxyCredentials: CauseFinder = (evidence) => {
+export const findRefusedProxyCredentials: ProblemFinder = (evidence) => {
   const all = statusOf(evidence).proxies.flatMap(({ machine, refused }) =>
     refused.map((each) => ({ ...each, machine })),
   );
@@ -88,7 +88,7 @@ export const findRefusedProxyCredentials: CauseFinder = (evidence) => {
 };
 
 /** Finds hosts without a certificate. If there is no proxy, only that is reported. */
-export const findMissingRouteCerts: CauseFinder = (evidence) => {
+export const findMissingRouteCerts: ProblemFinder = (evidence) => {
   if (!hasProxy(evidence)) return [];
   const { units } = evidence.snapshot;
   const isNew = ({ copies }: RouteStatus): boolean =>
@@ -101,7 +101,7 @@ export const findMissingRouteCerts: CauseFinder = (evidence) => {
 };
 
 /** Finds hosts that keep the certificate of another CA, because the order at the wanted one fails. */
-export const findWrongIssuerRouteCerts: CauseFinder = (evidence) => {
+export const findWrongIssuerRouteCerts: ProblemFinder = (evidence) => {
   const failing = statusOf(evidence).routes.filter(({ host, certificate }) => {
     const { problem, source } = evidence.snapshot.routes.get(host)?.order ?? {};
     if (problem === undefined || source === undefined) return false;
@@ -110,17 +110,17 @@ export const findWrongIssuerRouteCerts: CauseFinder = (evidence) => {
   return certificatesThatAre('valid', failing, 'The new CA has issued no certificate for');
 };
 
-export const findExpiredRouteCerts: CauseFinder = (evidence) =>
+export const findExpiredRouteCerts: ProblemFinder = (evidence) =>
   certificatesThatAre('expired', statusOf(evidence).routes, 'The certificate has expired for');
 
-export const findExpiringRouteCerts: CauseFinder = (evidence) =>
+export const findExpiringRouteCerts: ProblemFinder = (evidence) =>
   certificatesThatAre('expiring', statusOf(evidence).routes, 'The certificate expires soon for');
 
 function certificatesThatAre(
   state: CertificateStatus['state'],
   routes: readonly RouteStatus[],
   title: string,
-): CauseFinding | [] {
+): ProblemFinding | [] {
   const byHost = new Map<string, CertificateStatus>();
   for (const { host, certificate } of routes)
     if (certificate?.state === state) byHost.set(host, certificate);
@@ -145,19 +145,19 @@ function linesOf(notes: readonly string[]): string {
   return [...notes.slice(0, maxNotes), ...more].join('\n');
 }
 
-function hasProxy(evidence: CauseEvidence): boolean {
+function hasProxy(evidence: ProblemEvidence): boolean {
   return statusOf(evidence).proxies.some(({ state }) => state === 'up' || state === 'away');
 }
 
-function isProxyNew(evidence: CauseEvidence, ms: number): boolean {
+function isProxyNew(evidence: ProblemEvidence, ms: number): boolean {
   const unit = evidence.snapshot.units.get(statusOf(evidence).proxyUnit ?? '');
   return unit?.desiredState === 'launched' && isRecent(evidence, unit.origin.at, ms);
 }
 
-const statuses = new WeakMap<CauseEvidence, RoutesStatus>();
+const statuses = new WeakMap<ProblemEvidence, RoutesStatus>();
 
 /** Returns the status of the routes that have copies. It is computed once for all finders. */
-function statusOf(evidence: CauseEvidence): RoutesStatus {
+function statusOf(evidence: ProblemEvidence): RoutesStatus {
   const { snapshot, now } = evidence;
   if (snapshot.routes.size === 0 && snapshot.proxies.size === 0)
     return { routes: [], proxyUnit: null, proxies: [], note: null };

@@ -17,7 +17,7 @@ import {
 } from '../recovery/servers.ts';
 import type { SurveyedServer } from '../recovery/servers.ts';
 import { formatBytes } from '../text/quantities.ts';
-import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
+import type { ProblemEvidence, ProblemFinder, ProblemFinding } from './finding.ts';
 import { planEtcdMaintenance } from './maintenance-turn.ts';
 
 /** Whether a machine may be down because it reboots as planned. */
@@ -28,7 +28,7 @@ export function rebootsAsPlanned({ maintenance }: ClusterSnapshot, machine: stri
 }
 
 /** Finds servers that are down, unless that is planned or reported as `server-address`. */
-export const findDownServers: CauseFinder = (evidence) => {
+export const findDownServers: ProblemFinder = (evidence) => {
   const { survey, snapshot } = evidence;
   if (survey === undefined) return [];
   const votes = quorumStatusOf(survey);
@@ -48,7 +48,7 @@ export const findDownServers: CauseFinder = (evidence) => {
 };
 
 /** Explains why a server is down. A missing report is no proof, as an older musterd writes none. */
-function whyDown(server: SurveyedServer, { survey, snapshot }: CauseEvidence): string | null {
+function whyDown(server: SurveyedServer, { survey, snapshot }: ProblemEvidence): string | null {
   const { member, address } = server;
   if (member === null) return runs(server, snapshot) ? null : 'Its musterd does not report.';
   if (!isMemberDownOrCutOff(member, survey?.servers ?? [])) return null;
@@ -73,7 +73,9 @@ function remedyOf(server: SurveyedServer, snapshot: ClusterSnapshot, hasLeader: 
 }
 
 /** Makes a finder that looks at each server's own report. */
-function inReports(find: (health: ServerHealth, now: number) => CauseFinding | null): CauseFinder {
+function inReports(
+  find: (health: ServerHealth, now: number) => ProblemFinding | null,
+): ProblemFinder {
   return ({ survey, now }) =>
     (survey?.servers ?? []).flatMap(({ health }) => {
       const found = health && find(health, now);
@@ -116,7 +118,7 @@ const findLowServerDisks = inReports((health) => {
   };
 });
 
-export const findLowDisks: CauseFinder = (evidence) => {
+export const findLowDisks: ProblemFinder = (evidence) => {
   const servers = [findLowServerDisks(evidence)].flat();
   const others = [...evidence.snapshot.machines.values()].flatMap(({ id, isBelowDiskReserve }) => {
     if (!isBelowDiskReserve || servers.some(({ subject }) => subject === id)) return [];
@@ -153,11 +155,11 @@ export const findFailingBackups = inReports(({ hostname, backup }) => {
 const nouns = { restart: 'restart', defragment: 'defragmentation' } as const;
 
 /** Finds etcd maintenance that is stuck until an operator intervenes. */
-export function findStuckEtcdMaintenance({ snapshot, survey }: CauseEvidence): CauseFinding[] {
+export function findStuckEtcdMaintenance({ snapshot, survey }: ProblemEvidence): ProblemFinding[] {
   if (survey === undefined) return [];
   const { servers } = survey;
   const plan = planEtcdMaintenance({ snapshot, servers, leaving: new Map() }, false);
-  return servers.flatMap(({ machine, name, health }): CauseFinding[] => {
+  return servers.flatMap(({ machine, name, health }): ProblemFinding[] => {
     if (machine === null) return [];
     const about = { subject: machine, machines: [machine] };
     if (plan.type === 'failed' && plan.machine === machine) {

@@ -12,7 +12,7 @@ import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { templateOrName } from '../unit-file/unit-name.ts';
 import { withoutSurgePrefix } from '../unit-file/surge-name.ts';
 import { healthCheckNote } from './failure-phrases.ts';
-import type { CauseEvidence, CauseFinder, CauseFinding } from './finding.ts';
+import type { ProblemEvidence, ProblemFinder, ProblemFinding } from './finding.ts';
 import { rebootsAsPlanned } from './server-causes.ts';
 
 /* These problems are only reported. Nothing is restarted, moved or rolled back because of them. */
@@ -24,7 +24,7 @@ import { rebootsAsPlanned } from './server-causes.ts';
 export const stalledStartMs = 120_000;
 
 /** Finds services that were up before and do not come up again, whatever their own time limits. */
-export const findStalledStarts: CauseFinder = (evidence) => {
+export const findStalledStarts: ProblemFinder = (evidence) => {
   const { snapshot, copies, now } = evidence;
   const stalled = copies.flatMap(({ unit, machine, condition, since }) => {
     if (condition !== 'starting' || now - since < stalledStartMs) return [];
@@ -59,7 +59,7 @@ function shouldBeUpAgain(snapshot: ClusterSnapshot, state: UnitState): boolean {
 }
 
 /** Whether a reboot, move or update is waiting for this start, and will report its failure. */
-function isPlanned({ snapshot, stuckRollouts }: CauseEvidence, state: UnitState): boolean {
+function isPlanned({ snapshot, stuckRollouts }: ProblemEvidence, state: UnitState): boolean {
   if (rebootsAsPlanned(snapshot, state.machine)) return true;
   const name = withoutSurgePrefix(state.unit);
   const moves = [...movesUnderWay(snapshot.moves), ...(snapshot.rebalance?.moves ?? [])];
@@ -83,10 +83,10 @@ function isInRollout(snapshot: ClusterSnapshot, unit: Unit): boolean {
 }
 
 /** Finds the units that a project wants to run, and that were destroyed by hand. */
-export const findMissingInstances: CauseFinder = ({ snapshot }) =>
+export const findMissingInstances: ProblemFinder = ({ snapshot }) =>
   [...snapshot.projects.values()].flatMap((project) => missingInstancesOf(snapshot, project));
 
-function missingInstancesOf(snapshot: ClusterSnapshot, project: Project): CauseFinding[] {
+function missingInstancesOf(snapshot: ClusterSnapshot, project: Project): ProblemFinding[] {
   const listed = [
     ...(snapshot.projectRevisions.get(project.name)?.get(project.revision)?.units ?? []),
   ];
@@ -121,7 +121,7 @@ function missingInstancesOf(snapshot: ClusterSnapshot, project: Project): CauseF
 }
 
 /** Finds nearly full file systems on which units keep data. */
-export const findLowDataDisks: CauseFinder = ({ snapshot }) =>
+export const findLowDataDisks: ProblemFinder = ({ snapshot }) =>
   [...snapshot.machines.values()].flatMap(({ id, lowDataDisks = [] }) =>
     lowDataDisks.map(({ path, lacks, units }) => ({
       subject: `${id} ${path}`,

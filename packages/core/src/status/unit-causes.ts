@@ -10,7 +10,7 @@ import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { optionValues, tryParseUnitFile } from '../unit-file/parser.ts';
 import { templateOrName, templateOf } from '../unit-file/unit-name.ts';
 import { explainFailure, describeFailedOutcome, needsAttention } from './failure-phrases.ts';
-import type { CauseFinder, CopyStateWithCondition } from './finding.ts';
+import type { ProblemFinder, CopyStateWithCondition } from './finding.ts';
 import { mergeTimerHistory } from './timer-history.ts';
 
 /** The verb in the title of each condition's finding. */
@@ -27,10 +27,10 @@ const verbs = {
  * Creates a finder for the copies in one condition. Instances that fail alike share a finding.
  * @param isRefused - whether to take the copies that muster refuses, instead of all others
  */
-export function conditionCauseFinder(
+export function conditionProblemFinder(
   condition: keyof typeof verbs,
   { isRefused = false } = {},
-): CauseFinder {
+): ProblemFinder {
   const isMeant = (copy: CopyStateWithCondition): boolean =>
     copy.condition === condition && needsAttention(copy) && (copy.problem !== null) === isRefused;
   return ({ copies }) =>
@@ -66,7 +66,10 @@ function failureKind(copy: CopyStateWithCondition): string {
   return problem?.replaceAll(unit, '').slice(0, 500) ?? `${loadState} ${result} ${exit?.status}`;
 }
 
-export const findNewlySkippedUnits: CauseFinder = ({ snapshot: { assignments, states }, copies }) =>
+export const findNewlySkippedUnits: ProblemFinder = ({
+  snapshot: { assignments, states },
+  copies,
+}) =>
   copies.flatMap(({ unit, machine, condition, since }) => {
     const state = condition === 'skipped' && states.get(unit)?.get(machine);
     if (!state || assignments.get(unit)?.get(machine)?.wasUp !== true) return [];
@@ -75,7 +78,7 @@ export const findNewlySkippedUnits: CauseFinder = ({ snapshot: { assignments, st
   });
 
 /** Finds unplaced units. Those that wait for an absent machine or a leader are reported there. */
-export const findUnplacedUnits: CauseFinder = ({ snapshot, pending }) => {
+export const findUnplacedUnits: ProblemFinder = ({ snapshot, pending }) => {
   if (snapshot.leader === null) return [];
   const refused = pending.filter(
     (each) => each.code !== 'placing' && absentMachineBlocking(snapshot, each) === null,
@@ -113,7 +116,7 @@ function clause(unit: string, units: number, [one, several]: Verbs): string {
 }
 
 /** Finds failed runs of timer jobs that no unit state shows any more, as after a move or reboot. */
-export const findFailedTimerJobs: CauseFinder = ({ snapshot, copies, now }) => {
+export const findFailedTimerJobs: ProblemFinder = ({ snapshot, copies, now }) => {
   if (snapshot.timers.size === 0) return [];
   const shown = new Set(copies.filter(needsAttention).map(({ unit }) => unit));
   const failed = [...snapshot.timers.keys()].sort().flatMap((timer) => {
@@ -146,7 +149,7 @@ export const findFailedTimerJobs: CauseFinder = ({ snapshot, copies, now }) => {
 };
 
 /** Finds units that a move with data has stopped. Only its musterctl starts them again. */
-export const findUnfinishedDataMoves: CauseFinder = ({ snapshot: { units, files } }) =>
+export const findUnfinishedDataMoves: ProblemFinder = ({ snapshot: { units, files } }) =>
   [...units.values()].flatMap(({ name, hash, project }) => {
     if (!name.startsWith(dataMoveHelperPrefix) || project !== undefined) return [];
     const file = tryParseUnitFile(files.get(hash));

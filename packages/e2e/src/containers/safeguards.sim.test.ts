@@ -1,4 +1,4 @@
-import { findCauses } from '@muster/api';
+import { findClusterProblems } from '@muster/api';
 import { createExplainer } from '@muster/scheduler';
 import { FakeContainers } from '@muster/systemd';
 import { ProjectCluster } from '../projects/project-cluster.ts';
@@ -26,9 +26,9 @@ const unit = (name: string, lines = '', fleet = ''): Units[number] => ({
 });
 const refusals = async (project: string, ...units: Units) =>
   (await cluster.plan({ units }, project)).refusals;
-async function causes(): Promise<ReturnType<typeof findCauses>> {
+async function problems(): Promise<ReturnType<typeof findClusterProblems>> {
   const known = { snapshot: await cluster.snapshot(), now: cluster.clock.now(), silentSince: null };
-  return findCauses(known, createExplainer());
+  return findClusterProblems(known, createExplainer());
 }
 
 describe("another project's name", () => {
@@ -89,12 +89,12 @@ describe('status reports', () => {
   test('a VOLUME without a mount, also if podman answers late, until Sticky=no', async () => {
     for (const podman of podmans) podman.running.set('db.service', new Error('timeout'));
     await cluster.apply({ units: [unit('db', '', 'Sticky=yes')] });
-    expect(await causes()).toEqual([]);
+    expect(await problems()).toEqual([]);
     for (const podman of podmans) podman.running.set('db.service', running('a', '/var/db'));
     await cluster.clock.advance(65_000);
-    expect(await causes()).toMatchObject([{ code: 'volume-not-kept', title: has('/var/db') }]);
+    expect(await problems()).toMatchObject([{ code: 'volume-not-kept', title: has('/var/db') }]);
     await cluster.apply({ units: [unit('db', '', 'Sticky=no')] });
-    expect(await causes()).toEqual([]);
+    expect(await problems()).toEqual([]);
   });
 
   test('a tag with two images within a project, until a restart evens them out', async () => {
@@ -103,7 +103,7 @@ describe('status reports', () => {
     await cluster.apply({ units: [unit('other')] }, 'other');
     await cluster.apply({ units: [unit('web', '', 'Global=true')] });
     await cluster.clock.advance(1_000);
-    expect(await causes()).toMatchObject([
+    expect(await problems()).toMatchObject([
       {
         code: 'images-differ',
         title: 'shop runs different images as web:1',
@@ -113,7 +113,7 @@ describe('status reports', () => {
     for (const podman of podmans) podman.running.set('web.service', running('id2'));
     await cluster.byHand({ name: 'web.service', restart: true, rolling: true });
     for (let i = 0; i < 40; i++) {
-      expect(await causes()).toEqual([]);
+      expect(await problems()).toEqual([]);
       await cluster.clock.advance(250);
     }
   });
@@ -127,12 +127,12 @@ describe('a key that an old podman ignores', () => {
     const units = [unit('a', notify), unit('db'), unit('web', notify, 'MachineOf=db.service')];
     await cluster.apply({ units });
     for (const { name } of units) expect(await cluster.where(name)).toEqual([2]);
-    expect(await causes()).toEqual([]);
+    expect(await problems()).toEqual([]);
     await cluster.machine(2).kill();
     cluster.store.expireLease('m2');
     await cluster.clock.advance(120_000);
     expect(await cluster.machine(1).up()).toContain('a.service');
-    expect(await causes()).toContainEqual(
+    expect(await problems()).toContainEqual(
       expect.objectContaining({
         key: 'podman-too-old a.service',
         why: 'm1 has podman 4.9, and Notify=healthy needs 5.0 or later.',

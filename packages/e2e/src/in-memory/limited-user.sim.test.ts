@@ -1,4 +1,4 @@
-import { causesOf, StoreUntrustedError } from '@muster/core';
+import { clusterProblemsOf, StoreUntrustedError } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { MemoryIdentityStore, MemoryStore, openRegistryOn } from '@muster/registry';
 import type { Registry } from '@muster/registry';
@@ -69,7 +69,7 @@ test('a refused compaction is a cause as long as it lasts, and no outage', async
     compactMs: () => compactMs,
   });
   const running = collector.run(stop.signal);
-  const causesAfter = async (minutes: number): Promise<unknown[]> => {
+  const problemsAfter = async (minutes: number): Promise<unknown[]> => {
     await clock.advance(minutes * 60_000 + 1000);
     const none = {
       copies: [],
@@ -78,23 +78,23 @@ test('a refused compaction is a cause as long as it lasts, and no outage', async
       stuckRollouts: [],
       stuckRollingChanges: [],
     };
-    return causesOf({ ...none, snapshot: view.snapshot(), now: 0, silentSince: null });
+    return clusterProblemsOf({ ...none, snapshot: view.snapshot(), now: 0, silentSince: null });
   };
   const refused = [{ code: 'compaction-refused', remedy: expect.stringContaining('role root') }];
 
-  expect(await causesAfter(2)).toMatchObject(refused);
+  expect(await problemsAfter(2)).toMatchObject(refused);
   const { writes } = store;
-  expect(await causesAfter(3)).toMatchObject(refused);
+  expect(await problemsAfter(3)).toMatchObject(refused);
   expect(store.writes).toBe(writes);
   expect(warnings).toEqual(['etcd refuses to be compacted']);
   expect(registry.contact.unbrokenSince()).toBe(0);
 
   compactMs = null;
-  expect(await causesAfter(1)).toEqual([]);
+  expect(await problemsAfter(1)).toEqual([]);
   compactMs = 60_000;
-  expect(await causesAfter(2)).toMatchObject(refused);
+  expect(await problemsAfter(2)).toMatchObject(refused);
   isRefused = false;
-  expect(await causesAfter(1)).toEqual([]);
+  expect(await problemsAfter(1)).toEqual([]);
   expect(leadership.signal.aborted).toBe(false);
   stop.abort();
   await running;

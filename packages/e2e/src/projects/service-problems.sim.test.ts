@@ -1,4 +1,4 @@
-import { findCauses, requestReboot } from '@muster/api';
+import { findClusterProblems, requestReboot } from '@muster/api';
 import { createExplainer } from '@muster/scheduler';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
 import { ProjectCluster, template } from './project-cluster.ts';
@@ -21,9 +21,9 @@ const slowFile = (version = 1): string =>
 const databases = (count: number, version = 1): Units =>
   template('db', count).map((unit) => (unit.file ? { ...unit, file: slowFile(version) } : unit));
 
-async function problems(): Promise<ReturnType<typeof findCauses>> {
+async function problems(): Promise<ReturnType<typeof findClusterProblems>> {
   const known = { snapshot: await cluster.snapshot(), now: cluster.clock.now(), silentSince: null };
-  return findCauses(known, createExplainer());
+  return findClusterProblems(known, createExplainer());
 }
 
 /** Lets time pass, and returns the codes of all problems that were shown meanwhile. */

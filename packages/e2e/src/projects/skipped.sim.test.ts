@@ -1,5 +1,5 @@
 import { requestUnitMove, requestDrain } from '@muster/api';
-import { causesOf } from '@muster/core';
+import { clusterProblemsOf } from '@muster/core';
 import { createExplainer } from '@muster/scheduler';
 import { renderStates } from '../../../api/src/render/render.ts';
 import { fileOf, ProjectCluster, service, template } from './project-cluster.ts';
@@ -114,7 +114,7 @@ test('after a failover to a machine that skips the unit, the old copy is taken b
   const snapshot = await cluster.snapshot();
   const none = { pending: [], absent: [], stuckRollouts: [], stuckRollingChanges: [] };
   const evidence = { ...none, snapshot, now: 0, silentSince: null, copies: renderStates(snapshot) };
-  expect(causesOf(evidence)).toMatchObject([{ code: 'unit-skipped', why: wasUp }]);
+  expect(clusterProblemsOf(evidence)).toMatchObject([{ code: 'unit-skipped', why: wasUp }]);
   cluster.store.outage(false, cluster.machine(from).id);
   await cluster.clock.advance(60_000);
   expect(await cluster.where('api.service')).toEqual([from]);

@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import {
   accessRoles,
-  causeCodes,
+  clusterProblemCodes,
   desiredStates,
   packingStrategies,
   rebalanceEndReasons,
@@ -177,9 +177,9 @@ export const clusterResponse = Type.Object(
   { title: 'Cluster' },
 );
 
-const cause = Type.Object(
+const problem = Type.Object(
   {
-    code: enumOf(causeCodes, { description: 'Later versions may add codes.' }),
+    code: enumOf(clusterProblemCodes, { description: 'Later versions may add codes.' }),
     key: Type.String({
       description: 'Identifies the problem as long as it lasts. Do not parse it.',
     }),
@@ -201,6 +201,6 @@ const cause = Type.Object(
 
 export const clusterProblemsResponse = snapshotResponse('Causes', {
   total: uint({ description: 'The number of problems. 0: all is well.' }),
-  causes: Type.Array(cause, { description: 'The first 100, the most general one first.' }),
+  causes: Type.Array(problem, { description: 'The first 100, the most general one first.' }),
   votes: Type.Optional(votes),
 });

@@ -12,14 +12,14 @@ export const { encode: encodeNotify, parse: parseNotify } = singletonCodec<Notif
   origin: field.origin,
 });
 
-const causeFields = { key: field.text, code: field.text, title: field.text };
+const problemFields = { key: field.text, code: field.text, title: field.text };
 
 export const { encode: encodeNotified, parse: parseNotified } = singletonCodec<AlertState>({
-  open: field.objects(causeFields),
+  open: field.objects(problemFields),
   unsent: field.objects({
     id: field.text,
     state: field.oneOf(['began', 'ended']),
-    ...causeFields,
+    ...problemFields,
     why: field.text,
     at: field.amount,
   }),

@@ -56,7 +56,7 @@ const untilWorking = (member: Member, restore?: string): Promise<boolean> =>
   });
 
 const hasTwoClusters = async ({ client }: Member): Promise<boolean> =>
-  (await client.causes()).causes.some(({ code }) => code === 'two-clusters');
+  (await client.problems()).causes.some(({ code }) => code === 'two-clusters');
 
 /** Does what systemd does when musterd has ended by itself. */
 async function restartAfterExit({ daemon }: Member): Promise<void> {
@@ -125,7 +125,7 @@ test('a worker follows a restore, and the old only server steps down when it boo
     old.daemon.lines.length = 0;
     await old.daemon.start();
     expect((await old.client.version()).standing).toContain(remedy);
-    await expect(old.client.causes()).rejects.toThrow(remedy);
+    await expect(old.client.problems()).rejects.toThrow(remedy);
     await old.daemon.says(({ msg }) => msg.startsWith('the store is not trusted'));
     await until('etcd to be stopped', () => /stop .*muster-etcd/.test(old.systemctlCalls()));
     expect(await leaderKey()).toBe(0);

@@ -50,8 +50,8 @@ export class ClusterFetcher {
   async read(revision: number, isOnlyStates: boolean): Promise<ClusterResponses> {
     const query = `?afterRevision=${revision}`;
     const keepsOthers = isOnlyStates && performance.now() < this.#othersDueAt;
-    const [states, others, summary, { projects }, { changes }, causes, updates] = await Promise.all(
-      [
+    const [states, others, summary, { projects }, { changes }, problems, updates] =
+      await Promise.all([
         requestJson<UnitStatesBody>(`v1/states${query}&since=${this.#states.revision}`),
         keepsOthers
           ? null
@@ -62,10 +62,9 @@ export class ClusterFetcher {
         requestJson<ClusterBody>(`v1/cluster${query}`),
         fetchIfKnown<Pick<ClusterResponses, 'projects'>>(`v1/projects${query}`, { projects: [] }),
         fetchIfKnown(`v1/failed-changes${query}`, { changes: [] }),
-        fetchIfKnown<ClusterResponses['causes']>(`v1/causes${query}`, null),
+        fetchIfKnown<ClusterResponses['problems']>(`v1/causes${query}`, null),
         this.#readUpdates(query),
-      ],
-    );
+      ]);
     if (others !== null) {
       const [units, machines] = others;
       this.#others = {
@@ -82,7 +81,7 @@ export class ClusterFetcher {
       states: this.#states.apply(states, states.states),
       pending: states.pending ?? [],
       summary,
-      causes,
+      problems,
       projects,
       failedChanges: changes,
       updates,

@@ -29,7 +29,7 @@ async function read(more: Partial<ClusterResponses> = {}): Promise<Cluster> {
       ...lists,
       summary: await client.cluster(),
       updates: await client.updates(),
-      causes: await client.causes(),
+      problems: await client.problems(),
       projects: [],
       failedChanges: [],
       drains: [],

@@ -22,7 +22,7 @@ export interface ClusterResponses
   extends Pick<UnitStatesBody, 'states' | 'pending'>, Pick<ProjectsBody, 'projects'> {
   readonly summary: ClusterBody;
   /** Null if musterd is too old to report causes. */
-  readonly causes: ClusterProblemsBody | null;
+  readonly problems: ClusterProblemsBody | null;
   readonly failedChanges: FailedChangesBody['changes'];
   readonly machines: readonly MachineBody[];
   readonly units: readonly UnitBody[];

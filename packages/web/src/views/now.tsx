@@ -17,7 +17,7 @@ import { InProgressCard } from '../parts/step-card.tsx';
 import { Age, LinkedText, StatusIcon, Text } from '../parts/text.tsx';
 import { getUrlParam, projectHref } from '../parts/url-hash.ts';
 
-type Cause = ClusterProblemsBody['causes'][number];
+type ClusterProblem = ClusterProblemsBody['causes'][number];
 
 export function OverviewView({ verdict }: { verdict: string }) {
   const { cluster } = usePage();
@@ -28,8 +28,8 @@ export function OverviewView({ verdict }: { verdict: string }) {
         <LinkedText of={summaryOf(cluster)} />
       </p>
       <div class="causes">
-        <ShowMoreList items={cluster.answers.causes?.causes ?? []} first={6}>
-          {(cause) => <CauseCard key={cause.key} cause={cause} />}
+        <ShowMoreList items={cluster.answers.problems?.causes ?? []} first={6}>
+          {(problem) => <ProblemCard key={problem.key} problem={problem} />}
         </ShowMoreList>
       </div>
       <UnderWay />
@@ -49,7 +49,7 @@ export function OverviewView({ verdict }: { verdict: string }) {
 
 function summaryOf({ answers, copies, machines }: Cluster): string {
   const { leader, counts } = answers.summary;
-  const votes = answers.causes?.votes;
+  const votes = answers.problems?.votes;
   const changing = copies.filter(({ status }) => status === 'changing').length;
   const gone = [...machines.values()]
     .filter(({ presence }) => presence === 'gone')
@@ -76,8 +76,8 @@ const marks: Readonly<Record<string, DisplayStatus>> = {
   'unit-pending': 'pending',
 };
 
-function CauseCard({ cause }: { cause: Cause }) {
-  const { code, title, why, remedy, since, example, project } = cause;
+function ProblemCard({ problem }: { problem: ClusterProblem }) {
+  const { code, title, why, remedy, since, example, project } = problem;
   const rights = useRightsOnUnit(example?.unit);
   return (
     <article data-row>
@@ -106,7 +106,11 @@ function CauseCard({ cause }: { cause: Cause }) {
   );
 }
 
-function LastLine({ of: { unit, machine, since } }: { of: NonNullable<Cause['example']> }) {
+function LastLine({
+  of: { unit, machine, since },
+}: {
+  of: NonNullable<ClusterProblem['example']>;
+}) {
   const read = (unwanted: AbortSignal) => fetchLastLogLine({ unit, machine }, unwanted);
   const { value } = usePolling(read, `${unit} ${machine} ${since}`, 60_000);
   return value ? (

@@ -63,25 +63,25 @@ async function showCluster(context: CommandContext, { output, exitCode }: Option
       await showDaemonStatus(terminal, client);
     throw error;
   });
-  const [projects, causes] = await Promise.all([
+  const [projects, problems] = await Promise.all([
     client.projects().catch(nullIfOlder),
-    client.causes().catch(nullIfOlder),
+    client.problems().catch(nullIfOlder),
   ]);
   const rollouts = projects?.projects.filter(({ state }) => state !== 'done') ?? [];
   if (output !== 'text') {
-    const found = causes && {
-      causes: causes.causes,
-      totalCauses: causes.total,
-      votes: causes.votes,
+    const found = problems && {
+      causes: problems.causes,
+      totalCauses: problems.total,
+      votes: problems.votes,
     };
     await printData(terminal, output, { ...cluster, rollouts, ...found });
   } else {
     const updates = await client.updates().catch(nullIfOlder);
     const lines = [
-      ...clusterStatusLines(cluster, causes?.votes),
+      ...clusterStatusLines(cluster, problems?.votes),
       ...rollouts.map(unfinishedRolloutLine),
       ...(updates === null ? [] : rebootStatusLines(updates)),
-      ...(causes === null ? [] : clusterProblemLines(causes)),
+      ...(problems === null ? [] : clusterProblemLines(problems)),
     ];
     terminal.print(lines.join('\n'));
   }
@@ -91,7 +91,7 @@ async function showCluster(context: CommandContext, { output, exitCode }: Option
     await showDaemonStatus(terminal, client);
     throw error;
   }
-  const isWrong = (causes?.total ?? 0) > 0 || rollouts.some(({ state }) => state === 'stuck');
+  const isWrong = (problems?.total ?? 0) > 0 || rollouts.some(({ state }) => state === 'stuck');
   if (isWrong && exitCode === true) throw new ExitStatusError(exitStatus.needsAttention);
 }
 
