@@ -1,6 +1,6 @@
 import { createApiClient } from '@muster/client';
 import type { ChangeFailure, HealthCheckState } from '@muster/core';
-import { encodeRollingChange } from '../../registry/src/records/change-codec.ts';
+import { encodeRollingUpdate } from '../../registry/src/records/change-codec.ts';
 import { idOf, MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
 import { useCliCluster } from './testing/cli-cluster.ts';
 import type { Ended } from './testing/cli-cluster.ts';
@@ -96,8 +96,8 @@ test('a stored failure is a cause while all copies are up, and has events until 
     rolledBack: [],
   };
   const write = (...failures: ChangeFailure[]): void => {
-    const record = { good: new Map(webs.map((name) => [name, good])), failures };
-    const text = encodeRollingChange(
+    const record = { lastHealthy: new Map(webs.map((name) => [name, good])), failures };
+    const text = encodeRollingUpdate(
       { ...record, requests: [], trials: [], forgiven: [] },
       'nonce',
     );

@@ -21,7 +21,7 @@ async function failChange(invocationId: string | null = null, instances = '1,2')
   const request = { id: rolling?.id ?? '' };
   const copy = { unit: 'web@1.service', machine: m1, invocationId };
   const record = {
-    good: new Map([1, 2].map((n) => [`web@${n}.service`, old])),
+    lastHealthy: new Map([1, 2].map((n) => [`web@${n}.service`, old])),
     requests: [request],
     failures: [
       { ...request, ...copy, hash, code: 'failed' as const, reason: '1/FAILURE', rolledBack: [] },

@@ -87,8 +87,8 @@ export type {
 } from './model/assignment.ts';
 export { blueGreenStages, changeFailureCodes, waitsForTurn } from './model/change.ts';
 export type {
-  RollingChange,
-  RollingChangeFields,
+  RollingUpdate,
+  RollingUpdateFields,
   BlueGreenStage,
   ChangeFailure,
   ChangeWrite,
@@ -443,16 +443,16 @@ export {
 } from './status/condition.ts';
 export type { Condition, CopyChangeOutcome } from './status/condition.ts';
 export {
-  rollingChangeOf,
+  rollingUpdateOf,
   findBlockingFailure,
   changeFailureOfFile,
   failureBlockingNewFile,
   haltedChangeFileToPlace,
-  availableLastGoodFile,
+  availableLastHealthyVersion,
   fileDuringHaltedChange,
   blockingFailure,
   isInUnfinishedChange,
-  lastGoodFile,
+  lastHealthyVersion,
   instancesUnblockedByStop,
 } from './status/failed-change.ts';
 export {

@@ -1,6 +1,6 @@
 import type {
   RemovalAuditEntry,
-  RollingChange,
+  RollingUpdate,
   ChangeWrite,
   ClusterView,
   RecordHistory,
@@ -26,7 +26,7 @@ import { keptCopiesOf } from '@muster/core/recovery';
 import type { KeptCopy, KeptReleaseWrite, Restore } from '@muster/core/recovery';
 import type { RouteClaimWrite } from '@muster/core/routes';
 import { writeWithDomainClaim } from './records/claim-writes.ts';
-import { encodeRollingChange, parseRollingChange } from './records/change-codec.ts';
+import { encodeRollingUpdate, parseRollingUpdate } from './records/change-codec.ts';
 import {
   recordWrite,
   unconditionalWrite,
@@ -123,14 +123,14 @@ export class EtcdUnitRegistry implements UnitRegistry {
     return stored === undefined ? null : parseRouteCa(stored).cert;
   }
 
-  async changes(units: readonly string[]): Promise<ReadonlyMap<string, RollingChange>> {
+  async changes(units: readonly string[]): Promise<ReadonlyMap<string, RollingUpdate>> {
     await this.#options.identity.ensure();
     const { keys } = this.#options;
     const names = [...new Set(units.map((unit) => templateOf(unit) ?? unit))];
     const found = await this.#read(names.map((name) => keys.change(name)));
     const changes = names.flatMap(
       (name) =>
-        this.#parse(found.get(keys.change(name)), (each) => parseRollingChange(name, each)) ?? [],
+        this.#parse(found.get(keys.change(name)), (each) => parseRollingUpdate(name, each)) ?? [],
     );
     return new Map(changes.map((change) => [change.name, change]));
   }
@@ -250,7 +250,7 @@ export class EtcdUnitRegistry implements UnitRegistry {
 
   async writeChange({ name, expect, record }: ChangeWrite): Promise<UnitWriteResult> {
     const key = this.#options.keys.change(name);
-    return this.#one(recordWrite(key, expect, record, encodeRollingChange), true);
+    return this.#one(recordWrite(key, expect, record, encodeRollingUpdate), true);
   }
 
   async kept(names: readonly string[]): Promise<ReadonlyMap<string, readonly KeptCopy[]>> {
@@ -349,7 +349,7 @@ export class EtcdUnitRegistry implements UnitRegistry {
       file: found.get(keys.file(unit.hash))?.value ?? null,
       failures: placement?.failures ?? null,
       change: this.#parse(found.get(keys.change(group)), (stored) =>
-        parseRollingChange(group, stored),
+        parseRollingUpdate(group, stored),
       ),
       assignments: each(keys.assignment, parseAssignment),
       states: each(keys.state, parseUnitState),

@@ -1,6 +1,6 @@
 import { clusterProblemsOf, conditionOf } from '@muster/core';
 import type { PlacementExplainer } from '@muster/core';
-import { renderProjects, stuckRollingChanges } from '../projects/render-projects.ts';
+import { renderProjects, stuckRollingUpdates } from '../projects/render-projects.ts';
 import { renderAbsentMachines } from '../render/absent-machines.ts';
 import { renderStates } from '../render/render.ts';
 
@@ -13,7 +13,7 @@ type Known = Pick<
 export function findClusterProblems(
   known: Known,
   explainer: PlacementExplainer,
-  stuck = stuckRollingChanges(known.snapshot, explainer),
+  stuck = stuckRollingUpdates(known.snapshot, explainer),
 ): ReturnType<typeof clusterProblemsOf> {
   const { snapshot } = known;
   const { projects } = renderProjects(snapshot, explainer);
@@ -23,6 +23,6 @@ export function findClusterProblems(
     pending: explainer.pending(snapshot),
     absent: renderAbsentMachines(snapshot),
     stuckRollouts: projects.filter(({ state }) => state === 'stuck'),
-    stuckRollingChanges: stuck,
+    stuckRollingUpdates: stuck,
   });
 }

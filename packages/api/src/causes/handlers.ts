@@ -8,7 +8,7 @@ import { toJsonBuffer } from '../http/response-cache.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { sendList } from '../lists/list-handlers.ts';
 import { snapshotForRequest } from '../lists/list-snapshot.ts';
-import { stuckRollingChanges } from '../projects/render-projects.ts';
+import { stuckRollingUpdates } from '../projects/render-projects.ts';
 import { findClusterProblems } from './find-causes.ts';
 import type { problemOperations } from './operations.ts';
 
@@ -39,7 +39,7 @@ interface Judged {
   readonly snapshot: ClusterSnapshot;
   /** Until this time, in boot-clock ms, the result is reused for newer snapshots. */
   readonly until: number;
-  readonly stuck: ReturnType<typeof stuckRollingChanges>;
+  readonly stuck: ReturnType<typeof stuckRollingUpdates>;
 }
 
 export function problemHandlers(context: ApiContext): HandlersOf<typeof problemOperations> {
@@ -57,7 +57,7 @@ export function problemHandlers(context: ApiContext): HandlersOf<typeof problemO
     if (judged === undefined || isStale) {
       const until =
         clock.monotonic() + Math.floor(snapshot.units.size / 1000) * judgedMsPerThousandUnits;
-      judged = { snapshot, until, stuck: stuckRollingChanges(snapshot, explainer) };
+      judged = { snapshot, until, stuck: stuckRollingUpdates(snapshot, explainer) };
     }
     const now = clock.now();
     const isSame =

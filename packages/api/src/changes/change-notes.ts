@@ -1,6 +1,6 @@
 import { instancesUnblockedByStop, templateOf } from '@muster/core';
 import type {
-  RollingChange,
+  RollingUpdate,
   ChangeFailure,
   ClusterSnapshot,
   Unit,
@@ -8,7 +8,7 @@ import type {
 } from '@muster/core';
 import type { FailedChangeBody, FailedChangesBody, UnitWriteResultBody } from '@muster/protocol';
 import { viewCatchUpTimeoutMs } from '../http/retry.ts';
-import { getsLastGoodFile, storedFailureOfUnitFile } from './failed-file.ts';
+import { getsLastHealthyVersion, storedFailureOfUnitFile } from './failed-file.ts';
 
 type ChangeNote = Pick<UnitWriteResultBody, 'failedChange' | 'getsGoodFile'>;
 
@@ -19,7 +19,7 @@ type ChangeNote = Pick<UnitWriteResultBody, 'failedChange' | 'getsGoodFile'>;
  */
 export async function failedChangeFields(
   registry: UnitRegistry,
-  changes: ReadonlyMap<string, RollingChange>,
+  changes: ReadonlyMap<string, RollingUpdate>,
   units: readonly Pick<Unit, 'name' | 'hash' | 'rolling' | 'desiredState'>[],
 ): Promise<ReadonlyMap<string, ChangeNote>> {
   const held = units.flatMap((unit) => {
@@ -35,7 +35,8 @@ export async function failedChangeFields(
       const group = templateOf(unit.name) ?? unit.name;
       const failedChange = bodies.get(failure) ?? renderFailedChange(snapshot, group, failure);
       bodies.set(failure, failedChange);
-      const isGood = unit.desiredState === 'launched' && getsLastGoodFile(snapshot, unit, failure);
+      const isGood =
+        unit.desiredState === 'launched' && getsLastHealthyVersion(snapshot, unit, failure);
       return [unit.name, { failedChange, getsGoodFile: isGood }];
     }),
   );

@@ -1,5 +1,5 @@
 import {
-  rollingChangeOf,
+  rollingUpdateOf,
   changeFailureOfFile,
   failureBlockingNewFile,
   haltedChangeFileToPlace,
@@ -23,7 +23,7 @@ export function storedFailureOfUnitFile(
 ): ChangeFailure | null {
   const own = blockingFailure(records, unit);
   if (own !== null && own.isRestart !== true) return own;
-  const change = rollingChangeOf(records, unit.name);
+  const change = rollingUpdateOf(records, unit.name);
   return change && changeFailureOfFile(change, unit.hash);
 }
 
@@ -31,7 +31,7 @@ export function storedFailureOfUnitFile(
  * Whether the leader runs a unit of a failed change with another file than the failed one.
  * @param snapshot - the cluster before the request
  */
-export function getsLastGoodFile(
+export function getsLastHealthyVersion(
   snapshot: ClusterSnapshot,
   unit: Wanted & Pick<Unit, 'desiredState'>,
   failure: ChangeFailure,

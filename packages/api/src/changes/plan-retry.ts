@@ -1,5 +1,5 @@
 import {
-  rollingChangeOf,
+  rollingUpdateOf,
   bumpRestartsOnMachines,
   templateOrName,
   hasCurrentCounters,
@@ -58,7 +58,7 @@ export function planChangeRetry(
   const kept = moves.filter(
     (move) => move.isOver !== true || !move.units.some((name) => names.has(name)),
   );
-  const changes = new Set(members.flatMap(({ name }) => rollingChangeOf(snapshot, name) ?? []));
+  const changes = new Set(members.flatMap(({ name }) => rollingUpdateOf(snapshot, name) ?? []));
   return {
     units: units.map(({ name }) => name).sort(),
     restarts: units.flatMap((unit) => restartOf(snapshot, unit, origin) ?? []),
@@ -88,7 +88,7 @@ function scopeOf(
     const exists = members.some(({ name }) => [name, templateOrName(name)].includes(target.unit));
     if (!exists) throw new NotFoundError(`unit "${target.unit}" does not exist`);
     const isOpen =
-      rollingChangeOf(snapshot, target.unit) !== null ||
+      rollingUpdateOf(snapshot, target.unit) !== null ||
       members.some((unit) =>
         holderAssignmentsOf(snapshot, unit.name).some((copy) => waitsForTurn(unit, copy)),
       );
@@ -132,7 +132,7 @@ function hasToRestart(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
   const outcome = outcomeOf(state, copy, facts);
   // Unhealthy copies may still serve, as with a wrong health check. Restart only the first one.
   const failsCheck = outcome === 'failed' && state.check?.status === 'failing';
-  if (failsCheck && rollingChangeOf(snapshot, unit.name) !== null) {
+  if (failsCheck && rollingUpdateOf(snapshot, unit.name) !== null) {
     const failure = blockingFailure(snapshot, unit);
     return failure?.unit === unit.name && (!facts.isGlobal || failure.machine === copy.machine);
   }

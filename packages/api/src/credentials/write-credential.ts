@@ -51,9 +51,9 @@ export async function setCredential(
       return revision === null ? null : { revision, ...about, result: 'unchanged' };
     }
     // A value that is still on trial must not replace the last good one as the rollback target.
-    const isUnproven = previous?.isOnTrial === true;
-    const former = keepsPrevious ? (isUnproven ? 'same' : stored?.value) : undefined;
-    const isOnTrial = former !== undefined && (mayBeTried || (isUnproven && restartsUnits));
+    const wasOnTrial = previous?.isOnTrial === true;
+    const former = keepsPrevious ? (wasOnTrial ? 'same' : stored?.value) : undefined;
+    const isOnTrial = former !== undefined && (mayBeTried || (wasOnTrial && restartsUnits));
     spend(budget, value.length);
     const written = await registry.credentials.set({ ...write, former, isOnTrial, previous });
     const result = stored === null ? 'created' : 'updated';

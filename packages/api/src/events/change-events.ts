@@ -5,7 +5,7 @@ import type { EventContent } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns an event if a failure was added or cleared, or more copies were rolled back. */
-export function rollingChangeEvent(change: RecordChangeOf<'change'>): EventContent | null {
+export function rollingUpdateEvent(change: RecordChangeOf<'change'>): EventContent | null {
   const { name, before, after } = change;
   const [then, now] = [before?.failures ?? [], after?.failures ?? []];
   const event = (

@@ -1,7 +1,7 @@
 import type { ChangeBatch, RecordChange } from '@muster/core';
 import type { EventBody, EventContent } from '@muster/protocol';
 import { brakeEvent, machineLossEvent } from './brake-events.ts';
-import { rollingChangeEvent } from './change-events.ts';
+import { rollingUpdateEvent } from './change-events.ts';
 import { credentialEvent, stickyPinEvent } from './discovery-events.ts';
 import {
   certificateEvent,
@@ -80,7 +80,7 @@ function contentOf(change: RecordChange, transaction: EventTxnContext): EventCon
     case 'home':
       return stickyPinEvent(change);
     case 'change':
-      return rollingChangeEvent(change);
+      return rollingUpdateEvent(change);
     case 'corrupt': {
       const { key, problem } = change;
       const text = `the record ${key} does not parse: ${problem}`;

@@ -310,7 +310,7 @@ test('in a failed change only another file is forced, although each request has 
   const copy = { unit: 'web@1.service', machine: 'm1', invocationId: null, rolledBack: [] };
   const failure = { ...copy, id: 'r', hash: 'bad', code: 'failed', reason: '' } as const;
   const revisions = { createRevision: 1, modRevision: 1 };
-  const record = { ...revisions, good: new Map(), requests: [], trials: [], forgiven: [] };
+  const record = { ...revisions, lastHealthy: new Map(), requests: [], trials: [], forgiven: [] };
   const changes = new Map([
     ['web@.service', { ...record, name: 'web@.service', failures: [failure] }],
   ]);

@@ -6,7 +6,7 @@ import {
   reservedNameProblem,
   serializeUnitFile,
 } from '@muster/core';
-import type { RollingChange, Origin, Unit, UnitFile, UnitWrite } from '@muster/core';
+import type { RollingUpdate, Origin, Unit, UnitFile, UnitWrite } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import { checkUnitFileLeniently } from '../files/check-texts.ts';
 import { storedFailureOfUnitFile } from '../changes/failed-file.ts';
@@ -73,7 +73,7 @@ export function decideFleetPut(
     readonly templateProject?: Unit['project'];
     /** Where the unit runs now. Only needed when a launched unit is to be launched again. */
     readonly placements?: UnitPlacements;
-    readonly changes?: ReadonlyMap<string, RollingChange>;
+    readonly changes?: ReadonlyMap<string, RollingUpdate>;
     readonly origin: Origin;
   },
 ): PutDecision {

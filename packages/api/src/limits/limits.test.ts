@@ -1,4 +1,4 @@
-import { hashUnitFile, lastGoodFile, parseUnitFile, recordVersion } from '@muster/core';
+import { hashUnitFile, lastHealthyVersion, parseUnitFile, recordVersion } from '@muster/core';
 import { confineUnit } from '@muster/core/confinement';
 import { keptUnitFileExcerpt } from '@muster/core/recovery';
 import { VirtualClock } from '@muster/core/testing';
@@ -145,10 +145,12 @@ test('an added instance gets the last good file of another one only without limi
   const name = 'shop-a@.service';
   const good = new Map([['shop-a@1.service', 'old']]);
   const lists = { requests: [], failures: [], trials: [], forgiven: [] };
-  const changes = new Map([[name, { name, good, ...lists, createRevision: 1, modRevision: 1 }]]);
+  const changes = new Map([
+    [name, { name, lastHealthy: good, ...lists, createRevision: 1, modRevision: 1 }],
+  ]);
   const added = { name: 'shop-a@2.service', hash: units.get('shop-a@1.service')?.hash ?? '' };
-  expect(lastGoodFile({ units, changes, limits }, added)).toBeNull();
-  expect(lastGoodFile({ units, changes, limits: new Map() }, added)).toBe('old');
+  expect(lastHealthyVersion({ units, changes, limits }, added)).toBeNull();
+  expect(lastHealthyVersion({ units, changes, limits: new Map() }, added)).toBe('old');
 });
 
 test('limits that a restore has lost can be set again while confined units are kept', async () => {

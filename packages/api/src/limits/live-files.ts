@@ -40,17 +40,17 @@ export function unitFilesInUse(snapshot: ClusterSnapshot, project?: string): Uni
     for (const { name, hash } of due) add(name, hash);
     for (const name of blocked.keys()) add(name, revision.units.get(name)?.hash);
   }
-  return withLastGoodFiles(snapshot, [...found.values()]);
+  return withLastHealthyVersions(snapshot, [...found.values()]);
 }
 
 /** Adds each unit's last good file, which a rollback would use. It can outlast a destroyed unit. */
-export function withLastGoodFiles(
+export function withLastHealthyVersions(
   snapshot: ClusterSnapshot,
   units: readonly UnitNameAndFile[],
 ): UnitNameAndFile[] {
-  const good = units.flatMap(({ name }) => {
-    const hash = snapshot.changes.get(templateOf(name) ?? name)?.good.get(name);
+  const lastHealthy = units.flatMap(({ name }) => {
+    const hash = snapshot.changes.get(templateOf(name) ?? name)?.lastHealthy.get(name);
     return hash === undefined ? [] : { name, text: snapshot.files.get(hash) ?? '' };
   });
-  return [...units, ...good];
+  return [...units, ...lastHealthy];
 }

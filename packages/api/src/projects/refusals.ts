@@ -23,7 +23,7 @@ import type { RolloutForecast } from './placements.ts';
 import { containerRefusals } from '../units/container-refusals.ts';
 import { onceOptionProblem } from '../units/once-files.ts';
 import { pinnedMachineName } from '../units/sticky-files.ts';
-import { unitFilesInUse, withLastGoodFiles } from '../limits/live-files.ts';
+import { unitFilesInUse, withLastHealthyVersions } from '../limits/live-files.ts';
 import { quotaRefusals, quotaUsageOfFiles } from '../limits/quota.ts';
 import { confinedResourceConflict, projectNameConflict } from '../limits/violations.ts';
 import { unitFilesOfRevision } from './wanted-units.ts';
@@ -252,7 +252,7 @@ function limitRefusals(draft: RevisionDraft): string[] {
     ...firstFewSentences(ofUnlisted, String),
     ...quotaRefusals(limits, {
       before: quotaUsageOfFiles(live),
-      during: quotaUsageOfFiles([...live, ...withLastGoodFiles(snapshot, written)]),
+      during: quotaUsageOfFiles([...live, ...withLastHealthyVersions(snapshot, written)]),
       after: quotaUsageOfFiles(listed),
     }),
   ];

@@ -49,7 +49,7 @@ export function renderProjects(
 }
 
 /** Returns the rolling changes outside of rollouts that are stuck, by the rule for rollouts. */
-export function stuckRollingChanges(
+export function stuckRollingUpdates(
   snapshot: ClusterSnapshot,
   explainer: PlacementExplainer,
 ): (Status & { readonly group: string })[] {

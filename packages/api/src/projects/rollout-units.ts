@@ -8,11 +8,11 @@ import {
   isInUnfinishedChange,
   isRolledOut,
   isServing,
-  lastGoodFile,
+  lastHealthyVersion,
   movesUnderWay,
   planEarlyDestroys,
   removalProgress,
-  rollingChangeOf,
+  rollingUpdateOf,
   rolloutScope,
   templateOf,
   templateOrName,
@@ -91,8 +91,14 @@ export function rolloutProgressByUnit(
     const onTrial = changed.filter(
       (unit) => openGroups.has(templateOrName(unit.name)) && isInUnfinishedChange(snapshot, unit),
     );
-    const unproven = new Set([...notUp, ...onTrial.map(({ name }) => name)]);
-    const held = unitsWaitingForOrder(snapshot, { project, revision, due, blocked, unproven });
+    const notYetAvailable = new Set([...notUp, ...onTrial.map(({ name }) => name)]);
+    const held = unitsWaitingForOrder(snapshot, {
+      project,
+      revision,
+      due,
+      blocked,
+      notYetAvailable,
+    });
     for (const { name, desiredState } of due) {
       const first = held.get(name);
       if (first === undefined) set(name, 'changing', 'it is next', desiredState);
@@ -190,7 +196,7 @@ function withFailureDetails(
   if (row.state !== 'failed' && row.state !== 'waiting') return row;
   const unit = snapshot.units.get(row.unit);
   const stored = storedFailure(snapshot, revision, row.unit);
-  const isGood = stored !== null && unit !== undefined && runsLastGoodFile(snapshot, unit);
+  const isGood = stored !== null && unit !== undefined && runsLastHealthyVersion(snapshot, unit);
   const marked = isGood ? { ...row, hasLastGoodFile: true as const } : row;
   const [machine] = row.machines;
   if (row.state !== 'failed' || machine === undefined) return marked;
@@ -229,7 +235,7 @@ function storedFailure(
   { units }: ProjectRevision,
   name: string,
 ): ChangeFailure | null {
-  const change = rollingChangeOf(snapshot, name);
+  const change = rollingUpdateOf(snapshot, name);
   if (change === null) return null;
   const unit = snapshot.units.get(name);
   const wanted = units.get(name) ?? units.get(templateOf(name) ?? '');
@@ -264,8 +270,10 @@ function rollbackOf(
   return null;
 }
 
-function runsLastGoodFile(snapshot: ClusterSnapshot, unit: Unit): boolean {
-  const good = lastGoodFile(snapshot, unit);
+function runsLastHealthyVersion(snapshot: ClusterSnapshot, unit: Unit): boolean {
+  const lastHealthy = lastHealthyVersion(snapshot, unit);
   const states = [...(snapshot.states.get(unit.name)?.values() ?? [])];
-  return states.length > 0 && states.every((state) => state.hash === good && isServing(state));
+  return (
+    states.length > 0 && states.every((state) => state.hash === lastHealthy && isServing(state))
+  );
 }

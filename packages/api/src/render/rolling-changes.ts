@@ -15,7 +15,7 @@ const keptReasons = new WeakMap<
  * Sums up the rolling changes in which copies still wait for their turn, by template or unit.
  * @param now - boot-clock ms
  */
-export function renderRollingChanges(
+export function renderRollingUpdates(
   snapshot: ClusterSnapshot,
   explainer: PlacementExplainer,
   now: number,

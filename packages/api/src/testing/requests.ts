@@ -168,7 +168,7 @@ const shaped: fc.Arbitrary<unknown> = fc.oneof(
 );
 
 const goodName = constantFrom('a.service', 'b.service', 't@1.service', 'x.target');
-const goodFile = constantFrom(
+const lastHealthyVersion = constantFrom(
   '[Service]\nExecStart=/bin/true\n',
   '[Service]\nExecStart=/bin/false\n',
 );
@@ -181,7 +181,7 @@ const goodOption = fc.record({
 const goodUnit = fc.record(
   {
     name: goodName,
-    file: goodFile,
+    file: lastHealthyVersion,
     desiredState: goodState,
     restart: fc.boolean(),
     replace: fc.constant(true),

@@ -7,7 +7,7 @@ import {
   tryParseUnitFile,
 } from '@muster/core';
 import type {
-  RollingChange,
+  RollingUpdate,
   ChangeFailure,
   DesiredState,
   Origin,
@@ -72,7 +72,7 @@ export interface UnitWriteContext {
   /** Where the unit runs now. It is `noPlacements` unless `writeNeedsPlacements` is true. */
   readonly placements: UnitPlacements;
   /** The records of rolling changes, by `RollingChange.name`. */
-  readonly changes: ReadonlyMap<string, RollingChange>;
+  readonly changes: ReadonlyMap<string, RollingUpdate>;
   /** The copies of the unit that machines keep since a restore, if there are any. */
   readonly kept?: readonly KeptCopy[] | undefined;
   readonly origin: Origin;

@@ -1,5 +1,5 @@
 import {
-  rollingChangeOf,
+  rollingUpdateOf,
   blockingFailure,
   isInUnfinishedChange,
   movesUnderWay,
@@ -69,9 +69,9 @@ export class RollingFailureDetector {
     return this.#snapshot.states.get(name)?.get(machine)?.invocationId ?? null;
   }
 
-  #changeOf(name: string): ReturnType<typeof rollingChangeOf> {
+  #changeOf(name: string): ReturnType<typeof rollingUpdateOf> {
     return leaderSupportsChangeRecords(this.#snapshot)
-      ? rollingChangeOf(this.#snapshot, name)
+      ? rollingUpdateOf(this.#snapshot, name)
       : null;
   }
 
@@ -83,7 +83,7 @@ export class RollingFailureDetector {
   #awaitsRollback({ name, hash, rolling }: Unit): boolean {
     const change = this.#changeOf(name);
     if (change?.requests.some(({ id }) => id === rolling?.id) !== true) return false;
-    if ((change.good.get(name) ?? hash) === hash) return false;
+    if ((change.lastHealthy.get(name) ?? hash) === hash) return false;
     return unitFactsIn(this.#snapshot, name, hash).requirements.replacement.goesBack === 'at-once';
   }
 

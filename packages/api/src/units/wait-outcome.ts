@@ -186,8 +186,8 @@ function onMachine(
     return pending(`it waits for a restart on ${state.machine}, because its files were replaced`);
   const failure = until === 'launched' ? unitFailureReason(state) : unitRefusalReason(state);
   if (failure !== null) return failed(state.machine, failure);
-  const unproven = until === 'launched' ? checkOutcome(state, hasCheck) : null;
-  if (unproven !== null) return unproven;
+  const ofCheck = until === 'launched' ? checkOutcome(state, hasCheck) : null;
+  if (ofCheck !== null) return ofCheck;
   if (hasReached(state, until)) return null;
   return pending(`${state.activeState} (${state.subState}) on ${state.machine}`);
 }

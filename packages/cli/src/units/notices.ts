@@ -58,7 +58,7 @@ export function printFailedChangeNotice(
 }
 
 /** Notes which units fall back to their last good file because of a move or drain. */
-export function printGoodFileFallbackNotice(
+export function printLastHealthyVersionNotice(
   terminal: CommandContext['terminal'],
   { getGoodFile = [] }: { readonly getGoodFile?: readonly string[] },
 ): void {

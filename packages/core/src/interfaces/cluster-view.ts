@@ -1,7 +1,7 @@
 import type { Address } from '../model/address.ts';
 import { isHolder } from '../model/assignment.ts';
 import type { Assignment, Placement } from '../model/assignment.ts';
-import type { RollingChange } from '../model/change.ts';
+import type { RollingUpdate } from '../model/change.ts';
 import type { Brake, CorruptRecord, Leader, Policy } from '../model/cluster.ts';
 import type { Credential } from '../model/credential.ts';
 import type { StickyPin } from '../model/home.ts';
@@ -55,7 +55,7 @@ export interface ClusterSnapshot {
   readonly runs: ReadonlyMap<string, JobRuns>;
   readonly timers: ReadonlyMap<string, TimerRecord>;
   /** The rolling changes, by template, or by unit name for a unit that is not an instance. */
-  readonly changes: ReadonlyMap<string, RollingChange>;
+  readonly changes: ReadonlyMap<string, RollingUpdate>;
   readonly credentials: ReadonlyMap<string, Credential>;
   /** The routed hosts, by host name. */
   readonly routes: ReadonlyMap<string, RouteHost>;

@@ -2,7 +2,7 @@ import { MusterError } from '../runtime/errors.ts';
 import type { Identity } from '../model/access.ts';
 import type { Assignment } from '../model/assignment.ts';
 import type { Brake, Leader, Policy } from '../model/cluster.ts';
-import type { RollingChange } from '../model/change.ts';
+import type { RollingUpdate } from '../model/change.ts';
 import type { Credential } from '../model/credential.ts';
 import type { StickyPin } from '../model/home.ts';
 import type { MachineLoss, Machine, OperatorMetadata } from '../model/machine.ts';
@@ -63,7 +63,7 @@ export type RecordChange = { readonly index: number } & (
   | BeforeAndAfter<'settings', OperatorMetadata, 'machine'>
   | BeforeAndAfter<'credential', Credential, 'name'>
   | BeforeAndAfter<'home', StickyPin, 'unit'>
-  | BeforeAndAfter<'change', RollingChange, 'name'>
+  | BeforeAndAfter<'change', RollingUpdate, 'name'>
   | BeforeAndAfter<'holder', Identity>
   | BeforeAndAfter<'leader', Leader>
   | BeforeAndAfter<'brake', Brake>

@@ -5,7 +5,7 @@ import type { ProjectRegistry } from './projects.ts';
 import type { BundleRegistry } from './tree-registry.ts';
 import type { Rebalance, RequestedMove } from '../model/move.ts';
 import type { Assignment, RescheduleHistory } from '../model/assignment.ts';
-import type { RollingChange, ChangeWrite } from '../model/change.ts';
+import type { RollingUpdate, ChangeWrite } from '../model/change.ts';
 import type { StickyPinFields } from '../model/home.ts';
 import type { MachineLoss, Machine, OperatorMetadata } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
@@ -27,7 +27,7 @@ export interface StoredUnitDetail {
   /** The unit's failures, as in `Placement`, or null if there are none. */
   readonly failures: RescheduleHistory | null;
   /** The rolling change of the unit or of its template, or null if there is none. */
-  readonly change: RollingChange | null;
+  readonly change: RollingUpdate | null;
   readonly assignments: readonly Assignment[];
   readonly states: readonly UnitState[];
 }
@@ -89,7 +89,7 @@ export interface UnitRegistry {
     names: readonly string[],
   ): Promise<ReadonlyMap<string, { readonly unit: Unit; readonly file: string | null }>>;
   /** Reads the records of the rolling changes that concern these units, by `RollingChange.name`. */
-  changes(units: readonly string[]): Promise<ReadonlyMap<string, RollingChange>>;
+  changes(units: readonly string[]): Promise<ReadonlyMap<string, RollingUpdate>>;
   /** Whether the cached cluster view, which may be stale, lacks the unit. False without a view. */
   seemsAbsent(name: string): boolean;
   /** Reads one unit by single keys, which is cheap in any cluster. Null if it does not exist. */

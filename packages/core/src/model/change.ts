@@ -8,11 +8,11 @@ import type { Revision, Unit } from './unit.ts';
  * record alive while other instances complete a change, their good files are updated. The API only
  * removes failures, for `rollout retry`.
  */
-export interface RollingChange {
+export interface RollingUpdate {
   /** The name of the template, or of the unit if it is not an instance. */
   readonly name: string;
   /** The hash of each unit's last good file. Missing if no instance was up with its old file. */
-  readonly good: ReadonlyMap<string, string>;
+  readonly lastHealthy: ReadonlyMap<string, string>;
   /** The requests whose units are not all updated and available yet. */
   readonly requests: readonly RollingRequestGroup[];
   /** At most one for each request. */
@@ -78,12 +78,12 @@ export interface ChangeFailure extends Omit<RollingRequestGroup, 'stage'> {
 export interface ChangeWrite {
   readonly name: string;
   /** Null removes the record. */
-  readonly record: RollingChangeFields | null;
+  readonly record: RollingUpdateFields | null;
   /** The mod revision that the record must have, or 0 if it must not exist. */
   readonly expect: Revision;
 }
 
-export type RollingChangeFields = Omit<RollingChange, 'name' | 'createRevision' | 'modRevision'>;
+export type RollingUpdateFields = Omit<RollingUpdate, 'name' | 'createRevision' | 'modRevision'>;
 
 /** Whether the copy still waits for its turn in a rolling change, and so is not updated yet. */
 export function waitsForTurn(unit: Unit, { hash, restarts }: Assignment): boolean {

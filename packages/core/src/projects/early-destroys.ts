@@ -37,9 +37,9 @@ export function planEarlyDestroys(
   snapshot: ClusterSnapshot,
   revision: ProjectRevision,
   scope: RolloutScope,
-  unproven: ReadonlySet<string>,
+  notYetAvailable: ReadonlySet<string>,
 ): EarlyDestroyPlan {
-  const decision = new Decision(snapshot, revision, scope, unproven);
+  const decision = new Decision(snapshot, revision, scope, notYetAvailable);
   for (const handover of handoversOf(revision)) decision.advance(handover);
   for (const unit of scope.toDestroy) decision.consider(unit);
   return decision;
@@ -52,7 +52,7 @@ class Decision implements EarlyDestroyPlan {
   readonly #snapshot: ClusterSnapshot;
   readonly #revision: ProjectRevision;
   readonly #scope: RolloutScope;
-  readonly #unproven: ReadonlySet<string>;
+  readonly #notYetAvailable: ReadonlySet<string>;
   readonly #unwritten: ReadonlySet<string>;
   readonly #toDestroy: ReadonlyMap<string, Unit>;
   #sizeOf: ((unit: string) => number) | undefined;
@@ -61,12 +61,12 @@ class Decision implements EarlyDestroyPlan {
     snapshot: ClusterSnapshot,
     revision: ProjectRevision,
     scope: RolloutScope,
-    unproven: ReadonlySet<string>,
+    notYetAvailable: ReadonlySet<string>,
   ) {
     this.#snapshot = snapshot;
     this.#revision = revision;
     this.#scope = scope;
-    this.#unproven = unproven;
+    this.#notYetAvailable = notYetAvailable;
     this.#unwritten = new Set(snapshot.projects.get(revision.project)?.unwritten);
     this.#toDestroy = new Map(scope.toDestroy.map((unit) => [unit.name, unit]));
   }
@@ -165,7 +165,7 @@ class Decision implements EarlyDestroyPlan {
           found.down.unshift(name);
       } else if (state === 'unplaced' && places.get(templateOrName(name))?.pop() !== undefined) {
         found.needRoom.push(name);
-      } else if (this.#unproven.has(name)) found.down.unshift(name);
+      } else if (this.#notYetAvailable.has(name)) found.down.unshift(name);
     }
     return { ...found, failed };
   }
@@ -181,7 +181,7 @@ class Decision implements EarlyDestroyPlan {
     if (missing !== undefined || unit.desiredState === 'inactive') return true;
     // The new copy may be what made the machine vanish, so the handover waits.
     if (freed.some(({ machine }) => machine !== undefined && !machines.has(machine))) return true;
-    return copies !== undefined && this.#unproven.has(unit.name);
+    return copies !== undefined && this.#notYetAvailable.has(unit.name);
   }
 
   /** Reports a credential that a new unit lacks, unless an old unit already runs without it. */

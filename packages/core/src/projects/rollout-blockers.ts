@@ -4,7 +4,7 @@ import { formatUnitFailure } from '../model/exit-status.ts';
 import type { Project, ProjectRevision, RevisionUnitEntry } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
 import { groupBy } from '../runtime/group-by.ts';
-import { rollingChangeOf, changeFailureOfFile, blockingFailure } from '../status/failed-change.ts';
+import { rollingUpdateOf, changeFailureOfFile, blockingFailure } from '../status/failed-change.ts';
 import { formatTimeSpan } from '../text/time-span.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { templateOrName, parseUnitName } from '../unit-file/unit-name.ts';
@@ -127,7 +127,7 @@ function lateCrashes({ snapshot, revision, scope, known }: Context): Entry[] {
     );
     if (crashed?.crash === undefined || desiredState !== 'launched') return [];
     const isNew = !known.has(templateOrName(name)) && !revision.adopted.has(name);
-    if (!isNew || rollingChangeOf(snapshot, name) !== null) return [];
+    if (!isNew || rollingUpdateOf(snapshot, name) !== null) return [];
     const { availability, check } = unitFactsIn(snapshot, name, hash).requirements;
     const { upMs, result, exit = null, invocationId } = crashed.crash;
     if (upMs === 0 || upMs < availability.minReadyMs) return [];
@@ -145,7 +145,7 @@ function storedFailures({ snapshot, scope, written }: Context): Entry[] {
   const failures = [
     ...launched.map((unit) => blockingFailure(snapshot, unit)),
     ...written.map(([name, { hash }]) => {
-      const change = rollingChangeOf(snapshot, name);
+      const change = rollingUpdateOf(snapshot, name);
       const isForced = snapshot.units.get(name)?.desiredState === 'launched';
       return change === null || isForced ? null : changeFailureOfFile(change, hash);
     }),

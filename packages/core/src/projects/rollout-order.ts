@@ -15,7 +15,7 @@ interface Rollout extends DueUnitWrites {
   readonly project: Project;
   readonly revision: ProjectRevision;
   /** The units that this rollout has written, and that have not been up for `MinReadySec=` yet. */
-  readonly unproven: ReadonlySet<string>;
+  readonly notYetAvailable: ReadonlySet<string>;
 }
 
 /**
@@ -47,7 +47,7 @@ export function unitsWaitingForOrder(
       const isTied =
         !first.isOneshot && (isFollowed || isNamedByMachineOf(own.requirements.machineOf, other));
       const isOpen =
-        changing.has(other) || rollout.blocked.has(other) || rollout.unproven.has(other);
+        changing.has(other) || rollout.blocked.has(other) || rollout.notYetAvailable.has(other);
       if (changing.has(other) && (needsPlace || isTied)) {
         // Both units are on one machine, so its systemd enforces their order.
         companions.set(other, [...(companions.get(other) ?? []), name]);
@@ -72,7 +72,7 @@ export function unitsWaitingForOrder(
  */
 function holdRenamedInstances(
   snapshot: ClusterSnapshot,
-  { revision, due, unproven }: Rollout,
+  { revision, due, notYetAvailable }: Rollout,
   held: Map<string, string>,
 ): void {
   const renamed = [...snapshot.pins.keys()].filter(
@@ -91,7 +91,7 @@ function holdRenamedInstances(
     const ready = due.filter(({ name }) => isInstance(name) && !held.has(name));
     const created = ready.filter(({ current }) => current === null).map(({ name }) => name);
     const first =
-      [...unproven].find(isInstance) ??
+      [...notYetAvailable].find(isInstance) ??
       ready.find(({ current }) => current !== null)?.name ??
       created.find((name) => successors.has(name));
     for (const name of created) if (first !== undefined && name !== first) held.set(name, first);
@@ -114,13 +114,13 @@ function hasToBeOrdered(
 /** Returns the facts of all units that have changed since the last completed revision. */
 function factsByName(
   snapshot: ClusterSnapshot,
-  { project, revision, due, unproven }: Rollout,
+  { project, revision, due, notYetAvailable }: Rollout,
 ): Map<string, UnitFacts> {
   const lastDone = lastCompletedRevision(project, revision);
   const listed = [...revision.units]
     .filter(([, { since }]) => since > lastDone)
     .map(([name, { hash }]) => ({ name, hash }));
-  const written = [...unproven].flatMap((name) => snapshot.units.get(name) ?? []);
+  const written = [...notYetAvailable].flatMap((name) => snapshot.units.get(name) ?? []);
   const all: Pick<Unit, 'name' | 'hash'>[] = [...listed, ...written, ...due];
   return new Map(all.map((unit) => [unit.name, unitFactsIn(snapshot, unit.name, unit.hash)]));
 }

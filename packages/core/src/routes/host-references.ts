@@ -57,7 +57,7 @@ export function routeHostRefsOf(snapshot: ClusterSnapshot, name: string): RouteH
   for (const { hash } of snapshot.assignments.get(name)?.values() ?? []) add(hash, 'copy');
   add(snapshot.placements.get(name)?.hash, 'copy');
   if (snapshot.changes.size > 0)
-    add(snapshot.changes.get(templateOrName(name))?.good.get(name), 'rollback');
+    add(snapshot.changes.get(templateOrName(name))?.lastHealthy.get(name), 'rollback');
   return uses;
 }
 

@@ -165,8 +165,8 @@ const finders = {
       causedBy: stuckAt?.unit ?? null,
     })),
   'change-failed': findFailedChanges,
-  'rolling-change-stuck': ({ snapshot: { changes }, stuckRollingChanges }) =>
-    stuckRollingChanges
+  'rolling-change-stuck': ({ snapshot: { changes }, stuckRollingUpdates }) =>
+    stuckRollingUpdates
       .filter(({ group }) => (changes.get(group)?.failures.length ?? 0) === 0)
       .map(({ group, why, stuckAt }) => ({
         subject: group,

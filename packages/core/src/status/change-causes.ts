@@ -1,5 +1,5 @@
 import type { Assignment } from '../model/assignment.ts';
-import type { RollingChange, ChangeFailure } from '../model/change.ts';
+import type { RollingUpdate, ChangeFailure } from '../model/change.ts';
 import type { Unit } from '../model/unit.ts';
 import { shortList } from '../text/first-few.ts';
 import { findBlockingFailure } from './failed-change.ts';
@@ -20,7 +20,7 @@ export function describeRollback(copies: ChangeFailure['rolledBack']): string | 
  * @param change - the record of the unit's template, or of the unit itself
  */
 export function describeHaltedChange(
-  change: RollingChange | null,
+  change: RollingUpdate | null,
   unit: Unit,
   { hash }: Pick<Assignment, 'hash'>,
 ): string | null {
@@ -32,7 +32,9 @@ export function describeHaltedChange(
       ? `its rolling restart has failed: ${why}`
       : `it has the new file, whose rolling change has failed: ${why}`;
   }
-  const which = [...change.good.values()].includes(hash) ? 'its last good file' : 'an earlier file';
+  const which = [...change.lastHealthy.values()].includes(hash)
+    ? 'its last good file'
+    : 'an earlier file';
   return `it runs ${which}, ${hash.slice(0, 7)}, because the new one has failed: ${why}`;
 }
 

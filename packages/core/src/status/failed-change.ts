@@ -3,7 +3,7 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
 import type { Assignment } from '../model/assignment.ts';
 import { waitsForTurn } from '../model/change.ts';
-import type { RollingChange, ChangeFailure } from '../model/change.ts';
+import type { RollingUpdate, ChangeFailure } from '../model/change.ts';
 import type { Unit } from '../model/unit.ts';
 import { maxUnavailableCount } from '../options/availability.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
@@ -13,10 +13,10 @@ import { isServing } from './condition.ts';
 type Records = Pick<ClusterSnapshot, 'changes' | 'units'>;
 
 /** Returns the rolling change of a unit or its template, or null if there is none. */
-export function rollingChangeOf(
+export function rollingUpdateOf(
   { changes }: Pick<Records, 'changes'>,
   name: string,
-): RollingChange | null {
+): RollingUpdate | null {
   return changes.size === 0 ? null : (changes.get(templateOrName(name)) ?? null);
 }
 
@@ -28,13 +28,13 @@ export function blockingFailure(
   records: Pick<Records, 'changes'>,
   unit: Pick<Unit, 'name' | 'hash' | 'rolling'>,
 ): ChangeFailure | null {
-  const change = unit.rolling === undefined ? null : rollingChangeOf(records, unit.name);
+  const change = unit.rolling === undefined ? null : rollingUpdateOf(records, unit.name);
   return change && findBlockingFailure(change.failures, unit);
 }
 
 /** Like `blockingFailure`, for failures that may not be stored yet. */
 export function findBlockingFailure(
-  failures: RollingChange['failures'],
+  failures: RollingUpdate['failures'],
   { hash, rolling }: Pick<Unit, 'hash' | 'rolling'>,
 ): ChangeFailure | null {
   if (rolling === undefined) return null;
@@ -43,7 +43,7 @@ export function findBlockingFailure(
 
 /** Returns the failure recorded for this new file, or null. Failed restarts do not count. */
 export function changeFailureOfFile(
-  { failures }: Pick<RollingChange, 'failures'>,
+  { failures }: Pick<RollingUpdate, 'failures'>,
   hash: string,
 ): ChangeFailure | null {
   return failures.find((each) => each.hash === hash && each.isRestart !== true) ?? null;
@@ -54,16 +54,16 @@ export function changeFailureOfFile(
  * older instance with the same target file. In a confined project it does not, because that file
  * was neither checked for the new name nor counted in the quota.
  */
-export function lastGoodFile(
+export function lastHealthyVersion(
   records: Records & Pick<ClusterSnapshot, 'limits'>,
   { name, hash }: Pick<Unit, 'name' | 'hash'>,
 ): string | null {
-  const good = rollingChangeOf(records, name)?.good;
-  if (good === undefined) return null;
-  const own = good.get(name);
+  const lastHealthy = rollingUpdateOf(records, name)?.lastHealthy;
+  if (lastHealthy === undefined) return null;
+  const own = lastHealthy.get(name);
   if (own !== undefined) return own;
   if (confinedProjectOf(name, records.units, records.limits.keys()) !== null) return null;
-  for (const [other, file] of good) if (records.units.get(other)?.hash === hash) return file;
+  for (const [other, file] of lastHealthy) if (records.units.get(other)?.hash === hash) return file;
   return null;
 }
 
@@ -73,7 +73,7 @@ export function lastGoodFile(
  */
 export function isInUnfinishedChange(records: Pick<Records, 'changes'>, unit: Unit): boolean {
   const isRolling = unit.rolling !== undefined && unit.desiredState === 'launched';
-  const change = isRolling ? rollingChangeOf(records, unit.name) : null;
+  const change = isRolling ? rollingUpdateOf(records, unit.name) : null;
   if (change === null) return false;
   return change.failures.length === 0 || blockingFailure(records, unit) !== null;
 }
@@ -97,13 +97,16 @@ export function failureBlockingNewFile(
 function fileForStart(snapshot: ClusterSnapshot, unit: DesiredUnit, had: string | null): string {
   const { replacement } = unitFactsIn(snapshot, unit.name, had ?? unit.hash).requirements;
   if (had !== null && replacement.goesBack === 'never') return had;
-  return availableLastGoodFile(snapshot, unit) ?? had ?? unit.hash;
+  return availableLastHealthyVersion(snapshot, unit) ?? had ?? unit.hash;
 }
 
 /** Like `lastGoodFile`, but also null if the text is gone, as when an older leader deleted it. */
-export function availableLastGoodFile(snapshot: ClusterSnapshot, unit: DesiredUnit): string | null {
-  const good = lastGoodFile(snapshot, unit);
-  return good !== null && snapshot.files.has(good) ? good : null;
+export function availableLastHealthyVersion(
+  snapshot: ClusterSnapshot,
+  unit: DesiredUnit,
+): string | null {
+  const lastHealthy = lastHealthyVersion(snapshot, unit);
+  return lastHealthy !== null && snapshot.files.has(lastHealthy) ? lastHealthy : null;
 }
 
 /**
@@ -133,7 +136,8 @@ export function fileDuringHaltedChange(
     return isLaunchedAnew || isRestarted ? fileForStart(snapshot, unit, stored.hash) : stored.hash;
   const isThis = (other: { unit: string; machine: string }): boolean =>
     other.unit === unit.name && (!isGlobal || other.machine === stored.machine);
-  if (failure.rolledBack.some(isThis)) return availableLastGoodFile(snapshot, unit) ?? stored.hash;
+  if (failure.rolledBack.some(isThis))
+    return availableLastHealthyVersion(snapshot, unit) ?? stored.hash;
   // A unit that was stopped before the failure has got the new file, but has never run it.
   const isUntried = isLaunchedAnew && !isThis(failure);
   return isUntried ? fileForStart(snapshot, unit, stored.hash) : stored.hash;
@@ -142,10 +146,10 @@ export function fileDuringHaltedChange(
 /** Chooses the file for an unplaced unit while its rolling change is halted by a failure. */
 export function haltedChangeFileToPlace(snapshot: ClusterSnapshot, unit: DesiredUnit): string {
   const { name, hash } = unit;
-  const change = rollingChangeOf(snapshot, name);
+  const change = rollingUpdateOf(snapshot, name);
   const mayHaveRun =
     snapshot.pins.has(name) ||
-    change?.good.has(name) === true ||
+    change?.lastHealthy.has(name) === true ||
     change?.failures.some((failure) => failure.unit === name) === true;
   const had = snapshot.placements.get(name)?.hash ?? (mayHaveRun ? hash : null);
   return fileForStart(snapshot, unit, had);

@@ -20,7 +20,7 @@ export interface ProblemEvidence {
   readonly absent: readonly { readonly id: string; readonly isHeldBack: boolean }[];
   readonly stuckRollouts: readonly (StuckChange & { project: string; number: number })[];
   /** Rolling changes outside a rollout. `group` is a template, or a unit that is no instance. */
-  readonly stuckRollingChanges: readonly (StuckChange & { group: string })[];
+  readonly stuckRollingUpdates: readonly (StuckChange & { group: string })[];
   /** Absent if nothing is known about the servers and etcd's members. */
   readonly survey?: ServerSurvey | undefined;
 }

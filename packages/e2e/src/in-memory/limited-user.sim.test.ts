@@ -76,7 +76,7 @@ test('a refused compaction is a cause as long as it lasts, and no outage', async
       pending: [],
       absent: [],
       stuckRollouts: [],
-      stuckRollingChanges: [],
+      stuckRollingUpdates: [],
     };
     return clusterProblemsOf({ ...none, snapshot: view.snapshot(), now: 0, silentSince: null });
   };

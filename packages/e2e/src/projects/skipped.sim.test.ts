@@ -112,7 +112,7 @@ test('after a failover to a machine that skips the unit, the old copy is taken b
   ];
   expect((await copies()).map(({ role }) => role).sort()).toEqual(['holder', 'released']);
   const snapshot = await cluster.snapshot();
-  const none = { pending: [], absent: [], stuckRollouts: [], stuckRollingChanges: [] };
+  const none = { pending: [], absent: [], stuckRollouts: [], stuckRollingUpdates: [] };
   const evidence = { ...none, snapshot, now: 0, silentSince: null, copies: renderStates(snapshot) };
   expect(clusterProblemsOf(evidence)).toMatchObject([{ code: 'unit-skipped', why: wasUp }]);
   cluster.store.outage(false, cluster.machine(from).id);

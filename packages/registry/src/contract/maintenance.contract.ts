@@ -57,7 +57,13 @@ export function describeMaintenanceContract(name: string, make: () => Promise<St
       const view = await b.units.cluster();
       const name = 'x.service';
       const good = new Map([[name, 'a'.repeat(40)]]);
-      const record = { good, requests: [{ id: '1' }], failures: [], trials: ['a'], forgiven: [] };
+      const record = {
+        lastHealthy: good,
+        requests: [{ id: '1' }],
+        failures: [],
+        trials: ['a'],
+        forgiven: [],
+      };
       expect(await leadership?.writeChanges([{ name, record, expect: 0 }])).toBe('committed');
       const seen = await until('the record', () => view.snapshot().changes.get(name) ?? null);
       expect(seen).toMatchObject(record);

@@ -30,7 +30,7 @@ import {
   commitWritesInBatches,
 } from '../records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from '../records/conditional-writes.ts';
-import { encodeRollingChange } from '../records/change-codec.ts';
+import { encodeRollingUpdate } from '../records/change-codec.ts';
 import { encodeBrake } from '../records/codec.ts';
 import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeLeader } from '../records/leader-codec.ts';
@@ -194,7 +194,7 @@ export class EtcdLeadership implements Leadership {
   async writeChanges(writes: readonly ChangeWrite[]): Promise<CommitResult> {
     const { keys } = this.#options;
     const changes = writes.map(({ name, expect, record }) =>
-      recordWrite(keys.change(name), expect, record, encodeRollingChange),
+      recordWrite(keys.change(name), expect, record, encodeRollingUpdate),
     );
     return this.#all(changes);
   }

@@ -6,8 +6,8 @@ import {
   escapeControls,
 } from '@muster/core';
 import type {
-  RollingChange,
-  RollingChangeFields,
+  RollingUpdate,
+  RollingUpdateFields,
   ChangeFailure,
   JsonFields,
   ParseResult,
@@ -15,19 +15,19 @@ import type {
 } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 
-export function encodeRollingChange(change: RollingChangeFields, nonce: string): string {
-  const { good, requests, failures, trials, forgiven } = change;
+export function encodeRollingUpdate(change: RollingUpdateFields, nonce: string): string {
+  const { lastHealthy, requests, failures, trials, forgiven } = change;
   // Thousands of instances can share a unit file, so each hash is stored once with its units.
-  const files = [...groupBy([...good], ([, hash]) => hash)].map(([hash, entries]) => {
+  const files = [...groupBy([...lastHealthy], ([, hash]) => hash)].map(([hash, entries]) => {
     return { hash, units: entries.map(([unit]) => unit) };
   });
   return JSON.stringify({ good: files, requests, failures, trials, forgiven, nonce });
 }
 
-export function parseRollingChange(name: string, stored: StoredKey): ParseResult<RollingChange> {
+export function parseRollingUpdate(name: string, stored: StoredKey): ParseResult<RollingUpdate> {
   return parseRecord(stored.value, (f) => ({
     name,
-    good: new Map(
+    lastHealthy: new Map(
       f.objects('good').flatMap((file) => {
         const hash = file.text('hash');
         return file.listOfTexts('units').map((unit) => [unit, hash] as const);

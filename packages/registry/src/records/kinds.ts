@@ -1,7 +1,7 @@
 import type { ParseResult, RecordChange } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 import { parseHolder } from './access-codec.ts';
-import { parseRollingChange } from './change-codec.ts';
+import { parseRollingUpdate } from './change-codec.ts';
 import { parseAudit } from './audit-codec.ts';
 import * as codec from './codec.ts';
 import { parseAddress, parseCredential, parsePin } from './discovery-codec.ts';
@@ -63,7 +63,7 @@ export const recordKinds = {
   }),
   runs: namedRecordKind(['runs', 'unit'], parseRuns, { field: 'runs', changed: 'units' }),
   timer: namedRecordKind(['timer', 'unit'], (_, s) => parseTimer(s), { field: 'timers' }),
-  change: namedRecordKind(['change', 'name'], parseRollingChange, {
+  change: namedRecordKind(['change', 'name'], parseRollingUpdate, {
     field: 'changes',
     changed: 'changes',
     hasEvents,

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { recordVersion } from '@muster/core';
 import { encodeIdentity } from './access-codec.ts';
 import { encodeAudit } from './audit-codec.ts';
-import { encodeRollingChange } from './change-codec.ts';
+import { encodeRollingUpdate } from './change-codec.ts';
 import * as codec from './codec.ts';
 import { encodeAddress, encodeCredential, putOrRemovePin } from './discovery-codec.ts';
 import { createKeyBuilder } from './keys.ts';
@@ -57,7 +57,7 @@ const encoders: {
   home: (pin, nonce) => valueOf(putOrRemovePin('', pin, nonce)),
   runs: encodeRuns,
   timer: encodeTimer,
-  change: encodeRollingChange,
+  change: encodeRollingUpdate,
   assignment: codec.encodeAssignment,
   state: encodeUnitState,
   address: encodeAddress,

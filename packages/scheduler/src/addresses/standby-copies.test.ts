@@ -32,7 +32,7 @@ function mixed(versions: readonly string[], serving: string | null): PlannedClus
   cluster.changes.set('web@.service', {
     name: 'web@.service',
     requests: [{ id: 'a', stage: 'starting' }],
-    good: new Map(),
+    lastHealthy: new Map(),
     failures: [],
     trials: [],
     forgiven: [],

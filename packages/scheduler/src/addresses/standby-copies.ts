@@ -2,7 +2,7 @@ import {
   blockingFailure,
   groupBy,
   isSurgeName,
-  rollingChangeOf,
+  rollingUpdateOf,
   surgeNameOf,
   surgeSourceHash,
   templateOrName,
@@ -52,7 +52,7 @@ export class StandbyMarker {
 export function isInBlueGreenUpdate(snapshot: ClusterSnapshot, name: string): boolean {
   return (
     isSurgeName(name) ||
-    rollingChangeOf(snapshot, name)?.requests.some(({ stage }) => stage !== undefined) === true ||
+    rollingUpdateOf(snapshot, name)?.requests.some(({ stage }) => stage !== undefined) === true ||
     [...(snapshot.addresses.get(name)?.values() ?? [])].some(({ isStandby }) => isStandby)
   );
 }
@@ -73,7 +73,7 @@ function servingVersions(model: Model, group: string): ReadonlySet<string> {
 function intendedVersions(model: Model, target: string, units: readonly Unit[]): string[] {
   const { snapshot } = model;
   const stages = new Set(
-    units.map((unit) => blueGreenStageIn(rollingChangeOf(snapshot, unit.name)?.requests, unit)),
+    units.map((unit) => blueGreenStageIn(rollingUpdateOf(snapshot, unit.name)?.requests, unit)),
   );
   if (stages.has('switched') || stages.has('restarting')) return [target];
   const isUpdating = stages.has('starting') || units.some(({ name }) => model.pending.has(name));

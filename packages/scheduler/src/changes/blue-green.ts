@@ -4,7 +4,7 @@ import type {
   Assignment,
   BlueGreenStage,
   ClusterSnapshot,
-  RollingChangeFields,
+  RollingUpdateFields,
   RollingRequestGroup,
   Unit,
 } from '@muster/core';
@@ -14,7 +14,7 @@ import { hasClients, hasFailedOn, holderOf, isRunning } from '../hosts/unit-stat
 import type { Model } from '../model/model.ts';
 import { needsSurgeCopy } from '../model/rolling-units.ts';
 import type { PlanState } from '../placement/plan-state.ts';
-import { rollingChangeFaultOf } from './faults.ts';
+import { rollingUpdateFaultOf } from './faults.ts';
 import type { ChangeFault } from './faults.ts';
 import { hasRunningAgent } from './members.ts';
 import { instancesOf } from '../model/workload.ts';
@@ -72,7 +72,7 @@ export function isCoveredByEarlierSurgeCopy(
 export function advanceBlueGreenStages(
   plan: PlanState,
   members: ChangeMembers,
-  record: RollingChangeFields,
+  record: RollingUpdateFields,
 ): RollingRequestGroup[] {
   return record.requests.map((request) => {
     // Requests with the same file switch together, because requests are routed by version.
@@ -96,7 +96,7 @@ function nextStage(
   { model, upTimer }: PlanState,
   stage: BlueGreenStage | undefined,
   { waiting, updated }: Omit<ChangeMembers, 'units'>,
-  { failures, good }: RollingChangeFields,
+  { failures, lastHealthy }: RollingUpdateFields,
 ): BlueGreenStage {
   const { snapshot } = model;
   const all = [...waiting, ...updated];
@@ -128,12 +128,12 @@ function nextStage(
     return ready.length === all.length && areNewRulesLoaded(model, waiting, ready)
       ? 'switched'
       : stage;
-  const proven = ready.filter(({ unit: { name, hash }, address }) => {
+  const available = ready.filter(({ unit: { name, hash }, address }) => {
     const { availability, replacement } = unitFactsIn(snapshot, name, hash).requirements;
-    const ms = good.get(name) === hash ? availability.minReadyMs : replacement.canaryMs;
+    const ms = lastHealthy.get(name) === hash ? availability.minReadyMs : replacement.canaryMs;
     return address.isStandby !== true && upTimer.hasLasted(snapshot, address, ms);
   });
-  return proven.length === all.length ? 'restarting' : stage;
+  return available.length === all.length ? 'restarting' : stage;
 }
 
 /**
@@ -181,7 +181,7 @@ export function surgeFaultOf(
   }
   const copy = currentSurgeCopy(model.snapshot, unit);
   if (copy !== undefined && model.hosts.has(copy.machine)) {
-    const fault = rollingChangeFaultOf(model, copy);
+    const fault = rollingUpdateFaultOf(model, copy);
     return fault && { ...fault, machine: copy.machine, reason: `as a surge copy, ${fault.reason}` };
   }
   const [spec, host] = [model.specs.get(surgeNameOf(unit.name)), model.hosts.get(own.machine)];

@@ -38,9 +38,9 @@ function crash(label: string, upMs: number, more: Partial<Crash> = {}): void {
 describe('the record of a change', () => {
   test('has the good files from before the first turn until the last instance is proven', () => {
     begin('');
-    const good = cluster.units.get(first)?.hash;
+    const lastHealthy = cluster.units.get(first)?.hash;
     const { changeWrites, changes } = roll('v2').plan();
-    expect(changeWrites.map(({ record }) => record?.good.get(last))).toEqual([good]);
+    expect(changeWrites.map(({ record }) => record?.lastHealthy.get(last))).toEqual([lastHealthy]);
     expect(changes.map(({ unit }) => unit)).toEqual([first]);
     cluster.run(7_000);
     expect([cluster.versions(), cluster.changes.size]).toEqual([['v2', 'v2', 'v2', 'v2'], 1]);
@@ -77,7 +77,7 @@ describe('the record of a change', () => {
     for (const name of web) cluster.file(name, versionOf('broken', checked));
     cluster.run(1_000).lose(machineOf(last));
     const { changeWrites } = roll('v2').plan(false);
-    expect(changeWrites.map(({ record }) => record?.good.size)).toEqual([0]);
+    expect(changeWrites.map(({ record }) => record?.lastHealthy.size)).toEqual([0]);
   });
 
   test('does not judge an instance for an earlier change', () => {

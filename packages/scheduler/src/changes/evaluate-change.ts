@@ -8,8 +8,8 @@ import {
 } from '@muster/core';
 import type {
   Assignment,
-  RollingChange,
-  RollingChangeFields,
+  RollingUpdate,
+  RollingUpdateFields,
   ChangeFailure,
   RollingRequestGroup,
   Unit,
@@ -31,7 +31,7 @@ import {
   hasSurgeCopies,
   surgeFaultOf,
 } from './blue-green.ts';
-import { crashDuringChange, crashFaultOf, requirementsOf, rollingChangeFaultOf } from './faults.ts';
+import { crashDuringChange, crashFaultOf, requirementsOf, rollingUpdateFaultOf } from './faults.ts';
 import type { ChangeFault } from './faults.ts';
 import { wasFailedCopyStopped, recoveredFailedCopy } from './failure-recovery.ts';
 import { hasRunningAgent, isAssignmentCurrent } from './members.ts';
@@ -40,8 +40,8 @@ import type { ChangeMember, ChangeMembers } from '../model/workload.ts';
 import { markForRollback, mayRollBack } from './rollbacks.ts';
 
 /** The status of the rolling change of one template or unit, before this plan gives turns. */
-export interface RollingChangeStatus {
-  readonly record: RollingChangeFields;
+export interface RollingUpdateStatus {
+  readonly record: RollingUpdateFields;
   /** Whether all copies on machines with an agent are updated, and at least one is available. */
   readonly isComplete: boolean;
   /** Whether the change still needs a new copy that has been up for `CanarySec=`. */
@@ -50,17 +50,17 @@ export interface RollingChangeStatus {
   readonly rollbacks: readonly ChangeMember[];
 }
 
-type GoodFiles = RollingChange['good'];
+type LastHealthyVersions = RollingUpdate['lastHealthy'];
 
 /** The most forgiven crashes to store. The oldest are of invocations that no state mentions. */
 const maxForgiven = 64;
 
 /** Evaluates one rolling change. `stored` is null if the change is only beginning. */
-export function evaluateRollingChange(
+export function evaluateRollingUpdate(
   plan: PlanState,
   name: string,
-  stored: RollingChange | null,
-): RollingChangeStatus {
+  stored: RollingUpdate | null,
+): RollingUpdateStatus {
   const { model } = plan;
   const all = workloadOf(model, name);
   const requests = requestsOf(model, all.units, stored);
@@ -70,18 +70,21 @@ export function evaluateRollingChange(
     waiting: all.waiting,
     updated: all.updated.filter(({ unit }) => isLive(unit)),
   };
-  const good = withoutOutdated(model, stored?.good ?? goodFiles(model, all));
+  const lastHealthy = withoutOutdated(
+    model,
+    stored?.lastHealthy ?? lastHealthyVersions(model, all),
+  );
   const remaining = withoutClearedFailures(plan, all, stored);
   const trials = (stored?.trials ?? []).filter((id) => isOnTrial(plan, members, id));
-  const before = { good, requests, trials, ...remaining };
+  const before = { lastHealthy, requests, trials, ...remaining };
   // The snapshot still has a failure that is cleared here, so leave new faults to the next plan.
   const isClearing = remaining.failures.length < (stored?.failures.length ?? 0);
   const { failures, rollbacks } = isClearing
     ? { failures: remaining.failures, rollbacks: [] }
     : withFaults(plan, members, { record: before, since: stored?.createRevision ?? Infinity });
   const { isAvailable, awaitsCanary } = availabilityOf(plan, members, before);
-  const isProven = failures.length === 0 && !isClearing && isAvailable && !awaitsCanary;
-  const isComplete = isProven && !hasSurgeCopies(model, name);
+  const hasSucceeded = failures.length === 0 && !isClearing && isAvailable && !awaitsCanary;
+  const isComplete = hasSucceeded && !hasSurgeCopies(model, name);
   const staged = advanceBlueGreenStages(plan, members, { ...before, failures });
   const evaluated = { ...before, failures, requests: staged };
   const record =
@@ -96,8 +99,8 @@ export function evaluateRollingChange(
 function withoutCompleted(
   plan: PlanState,
   members: ChangeMembers,
-  record: RollingChangeFields,
-): RollingChangeFields {
+  record: RollingUpdateFields,
+): RollingUpdateFields {
   const { model } = plan;
   const isHeld = (unit: Unit): boolean => findBlockingFailure(record.failures, unit) !== null;
   const requests = record.requests.filter(({ id }) => {
@@ -109,24 +112,25 @@ function withoutCompleted(
     const { isAvailable, awaitsCanary } = availabilityOf(plan, { units, waiting, updated }, record);
     return !isAvailable || awaitsCanary;
   });
-  const newer = [...record.good].flatMap(([name, good]) => {
+  const newer = [...record.lastHealthy].flatMap(([name, lastHealthy]) => {
     const unit = model.snapshot.units.get(name);
-    if (unit === undefined || unit.hash === good || model.pending.has(name)) return [];
+    if (unit === undefined || unit.hash === lastHealthy || model.pending.has(name)) return [];
     const isOpen = requests.some(({ id }) => id === unit.rolling?.id);
     if (isOpen || changeFailureOfFile(record, unit.hash) !== null) return [];
     const copies = [...(model.snapshot.assignments.get(name)?.values() ?? [])];
     const works = copies.some((copy) => copy.hash === unit.hash && hasBeenUp(model, copy));
     return works ? [[name, unit.hash] as const] : [];
   });
-  const good = newer.length === 0 ? record.good : new Map([...record.good, ...newer]);
-  return { ...record, requests, good };
+  const lastHealthy =
+    newer.length === 0 ? record.lastHealthy : new Map([...record.lastHealthy, ...newer]);
+  return { ...record, requests, lastHealthy };
 }
 
 /** Lists the active requests. A unit's `rolling.id` cannot tell, because it is never cleared. */
 function requestsOf(
   model: Model,
   units: readonly Unit[],
-  stored: RollingChange | null,
+  stored: RollingUpdate | null,
 ): RollingRequestGroup[] {
   const ids = new Set(units.map(({ rolling }) => rolling?.id));
   const known = (stored?.requests ?? []).filter(({ id }) => ids.has(id));
@@ -136,7 +140,7 @@ function requestsOf(
     if (known.some(({ id }) => id === rolling.id)) continue;
     // Restarting with a file that is not known to be good yet counts as a change of the file.
     const isSame =
-      model.specs.get(name)?.hash === hash && (stored?.good.get(name) ?? hash) === hash;
+      model.specs.get(name)?.hash === hash && (stored?.lastHealthy.get(name) ?? hash) === hash;
     added.set(rolling.id, added.get(rolling.id) !== false && isSame);
   }
   const requests = [...added].map(([id, isRestart]): RollingRequestGroup => {
@@ -149,7 +153,10 @@ function requestsOf(
  * Finds the file to roll each waiting instance back to: its old one, if some instance has been up
  * with it. A file of which no copy has a state is assumed to be good, as for `Assignment.wasUp`.
  */
-function goodFiles(model: Model, { units, waiting, updated }: ChangeMembers): Map<string, string> {
+function lastHealthyVersions(
+  model: Model,
+  { units, waiting, updated }: ChangeMembers,
+): Map<string, string> {
   const copies = [...waiting, ...updated].map(({ copy }) => copy);
   const working = new Set(
     [...groupBy(copies, ({ hash }) => hash)].flatMap(([hash, same]) => {
@@ -168,12 +175,15 @@ function goodFiles(model: Model, { units, waiting, updated }: ChangeMembers): Ma
 }
 
 /** Drops rollback targets of kept units, whose file from the backup may be long outdated. */
-function withoutOutdated({ snapshot, kept }: Model, good: GoodFiles): GoodFiles {
-  if (kept.size === 0) return good;
-  const rest = [...good].filter(([name, hash]) =>
+function withoutOutdated(
+  { snapshot, kept }: Model,
+  lastHealthy: LastHealthyVersions,
+): LastHealthyVersions {
+  if (kept.size === 0) return lastHealthy;
+  const rest = [...lastHealthy].filter(([name, hash]) =>
     keptCopiesOf(snapshot, name).every((copy) => copy.hash === hash),
   );
-  return rest.length === good.size ? good : new Map(rest);
+  return rest.length === lastHealthy.size ? lastHealthy : new Map(rest);
 }
 
 function hasBeenUp(model: Model, { unit, machine }: Assignment): boolean {
@@ -184,8 +194,8 @@ function hasBeenUp(model: Model, { unit, machine }: Assignment): boolean {
 function withoutClearedFailures(
   plan: PlanState,
   { units }: ChangeMembers,
-  stored: RollingChange | null,
-): Pick<RollingChange, 'failures' | 'forgiven'> {
+  stored: RollingUpdate | null,
+): Pick<RollingUpdate, 'failures' | 'forgiven'> {
   const { model } = plan;
   const all = stored?.failures ?? [];
   const forgiven = [...(stored?.forgiven ?? [])];
@@ -228,8 +238,8 @@ function isOnTrial(plan: PlanState, members: ChangeMembers, id: string): boolean
 function withFaults(
   plan: PlanState,
   members: ChangeMembers,
-  { record, since }: { readonly record: RollingChangeFields; readonly since: number },
-): Pick<RollingChangeStatus, 'rollbacks'> & Pick<RollingChange, 'failures'> {
+  { record, since }: { readonly record: RollingUpdateFields; readonly since: number },
+): Pick<RollingUpdateStatus, 'rollbacks'> & Pick<RollingUpdate, 'failures'> {
   const { model } = plan;
   let { failures } = record;
   const rollbacks: ChangeMember[] = [];
@@ -239,7 +249,7 @@ function withFaults(
     if (found === undefined || findBlockingFailure(failures, unit) !== null) return;
     const { stage: _stage, ...request } = found;
     // An instance never fails the last good file, so that a rollback to it stays possible.
-    if (!isOfSurge && request.isRestart !== true && record.good.get(name) === hash) return;
+    if (!isOfSurge && request.isRestart !== true && record.lastHealthy.get(name) === hash) return;
     failures = [...failures, { ...request, hash, unit: name, machine, ...fault, rolledBack: [] }];
   };
   for (const member of members.updated.filter(isAssignmentCurrent)) {
@@ -266,7 +276,7 @@ function withFaults(
 
 function vanishingOf(
   { model, options }: PlanState,
-  { trials }: RollingChangeFields,
+  { trials }: RollingUpdateFields,
   machine: string,
 ): ChangeFault | null {
   if (!options.absentSince.has(machine) || !trials.includes(machine)) return null;
@@ -281,7 +291,7 @@ function faultOfMember(model: Model, { unit, copy }: ChangeMember): ChangeFault 
     return asker.type === 'rolling' && units.includes(unit.name);
   });
   if (!isTriedElsewhere || requirementsOf(model, copy).check !== null)
-    return rollingChangeFaultOf(model, copy);
+    return rollingUpdateFaultOf(model, copy);
   const crash = crashFaultOf(model, copy);
   return crash?.code === 'crashed' ? crash : null;
 }
@@ -289,7 +299,7 @@ function faultOfMember(model: Model, { unit, copy }: ChangeMember): ChangeFault 
 function availabilityOf(
   { model, upTimer }: PlanState,
   { units, waiting, updated }: ChangeMembers,
-  { good, trials, failures, requests }: RollingChangeFields,
+  { lastHealthy, trials, failures, requests }: RollingUpdateFields,
 ): { readonly isAvailable: boolean; readonly awaitsCanary: boolean } {
   const { snapshot } = model;
   const hasLasted = (member: ChangeMember, ms: number): boolean => {
@@ -311,7 +321,7 @@ function availabilityOf(
     // The surge copies have served for `CanarySec=` already.
     if (blueGreenStageIn(requests, unit) === 'restarting') return false;
     const { availability, replacement } = unitFactsIn(snapshot, name, hash).requirements;
-    return replacement.canaryMs > availability.minReadyMs && good.get(name) !== hash;
+    return replacement.canaryMs > availability.minReadyMs && lastHealthy.get(name) !== hash;
   });
   const hasCanary = (): boolean =>
     available.some((each) =>

@@ -9,7 +9,7 @@ import type { Assignment, ChangeFailure } from '@muster/core';
 import { hasReachedDesiredState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { PlanState } from '../placement/plan-state.ts';
-import { crashFaultOf, requirementsOf, rollingChangeFaultOf } from './faults.ts';
+import { crashFaultOf, requirementsOf, rollingUpdateFaultOf } from './faults.ts';
 
 /** How long a copy that crashed after `MinReadySec=` has to stay up to count as recovered. */
 const afterCrashMs = 10 * 60_000;
@@ -58,5 +58,5 @@ export function mayFailureClearSoon(model: Model, failure: ChangeFailure): boole
   const unit = model.snapshot.units.get(copy.unit);
   if (unit !== undefined && !hasCurrentCounters(unit, copy)) return true;
   if (hasReachedDesiredState(model, copy.unit, copy.machine)) return true;
-  return rollingChangeFaultOf(model, copy) === null;
+  return rollingUpdateFaultOf(model, copy) === null;
 }

@@ -1,5 +1,5 @@
 import {
-  rollingChangeOf,
+  rollingUpdateOf,
   describeFailedOutcome,
   formatUnitFailure,
   formatTimeSpan,
@@ -18,7 +18,7 @@ export function requirementsOf({ snapshot }: Model, { unit, hash }: Assignment):
 }
 
 /** Returns how an updated copy has failed the rolling change, or null if it has not so far. */
-export function rollingChangeFaultOf(model: Model, copy: Assignment): ChangeFault | null {
+export function rollingUpdateFaultOf(model: Model, copy: Assignment): ChangeFault | null {
   const { unit, machine } = copy;
   const state = upToDateState(model, unit, machine);
   if (state === null) return null;
@@ -54,7 +54,7 @@ export function crashFaultOf(model: Model, copy: Assignment): ChangeFault | null
 /** Returns the copy's last crash, unless it was forgiven or predates the current rolling change. */
 export function crashDuringChange(model: Model, copy: Assignment): Crash | null {
   const crash = upToDateState(model, copy.unit, copy.machine)?.crash;
-  const change = rollingChangeOf(model.snapshot, withoutSurgePrefix(copy.unit));
+  const change = rollingUpdateOf(model.snapshot, withoutSurgePrefix(copy.unit));
   if (crash === undefined || crash.result === 'success' || change === null) return null;
   if (copy.modRevision < change.createRevision) return null;
   return change.forgiven.includes(crash.invocationId ?? '') ? null : crash;

@@ -1,11 +1,11 @@
 import {
-  rollingChangeOf,
+  rollingUpdateOf,
   findBlockingFailure,
   isHolder,
   templateOf,
   waitsForTurn,
 } from '@muster/core';
-import type { RollingChange, RollingChangeFields, ChangeWrite } from '@muster/core';
+import type { RollingUpdate, RollingUpdateFields, ChangeWrite } from '@muster/core';
 import { copyKey, parseCopyKey } from '../hosts/copy-key.ts';
 import { hasReachedDesiredState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -15,27 +15,27 @@ import { hasRunningAgent } from './members.ts';
 import { workloadOf } from '../model/workload.ts';
 import type { ChangeMember } from '../model/workload.ts';
 import { truncateChangeRecord } from './record-size.ts';
-import { evaluateRollingChange } from './evaluate-change.ts';
-import type { RollingChangeStatus } from './evaluate-change.ts';
+import { evaluateRollingUpdate } from './evaluate-change.ts';
+import type { RollingUpdateStatus } from './evaluate-change.ts';
 import { copiesRestartedWith, markForRollback } from './rollbacks.ts';
 
 /** The evaluations of rolling changes, by the name of the template or unit. */
-type StatusByName = ReadonlyMap<string, RollingChangeStatus>;
+type StatusByName = ReadonlyMap<string, RollingUpdateStatus>;
 
 /**
  * Evaluates the rolling changes that are in progress or about to begin. It has to run before moves
  * and turns are decided, and `planChangeRecordWrites` after them.
  */
-export function evaluateRollingChanges(plan: PlanState): StatusByName {
+export function evaluateRollingUpdates(plan: PlanState): StatusByName {
   const { pending, snapshot } = plan.model;
-  const reviews = new Map<string, RollingChangeStatus>();
+  const reviews = new Map<string, RollingUpdateStatus>();
   const waiting = [...pending.keys()].map((unit) => templateOf(unit) ?? unit);
   for (const name of [...new Set([...snapshot.changes.keys(), ...waiting])].sort()) {
     // A record that cannot be parsed is left alone, and the change goes on without one.
     if (snapshot.corrupt.some(({ key }) => key.endsWith(`/change/${name}`))) continue;
     const stored = snapshot.changes.get(name) ?? null;
     if (stored === null && !canBegin(plan.model, name)) continue;
-    const review = evaluateRollingChange(plan, name, stored);
+    const review = evaluateRollingUpdate(plan, name, stored);
     reviews.set(name, review);
     plan.changeRequests.set(name, review.record.requests);
     if (review.awaitsCanary) plan.canaries.add(name);
@@ -90,7 +90,7 @@ function updateLostCopies({ model, options, turns }: PlanState, name: string): v
 
 function rollBackCompanions(
   model: Model,
-  reviews: Map<string, RollingChangeStatus>,
+  reviews: Map<string, RollingUpdateStatus>,
   failed: ChangeMember,
 ): void {
   for (const member of copiesRestartedWith(model, failed)) {
@@ -129,7 +129,7 @@ export function planChangeRecordWrites(
   const writes: ChangeWrite[] = [];
   let findsFailure = false;
   for (const [name, review] of reviews) {
-    const stored = rollingChangeOf(snapshot, name);
+    const stored = rollingUpdateOf(snapshot, name);
     const tried = [...new Set([...review.record.trials, ...(trials.get(name) ?? [])])].sort();
     const record = review.isComplete
       ? null
@@ -144,9 +144,9 @@ export function planChangeRecordWrites(
 }
 
 /** Compares `good` by identity, because that map is replaced only when it changes. */
-function isSame(stored: RollingChange | null, next: RollingChangeFields | null): boolean {
+function isSame(stored: RollingUpdate | null, next: RollingUpdateFields | null): boolean {
   if (stored === null || next === null) return stored === next;
-  const textOf = ({ requests, failures, trials, forgiven }: RollingChangeFields): string =>
+  const textOf = ({ requests, failures, trials, forgiven }: RollingUpdateFields): string =>
     JSON.stringify([requests, failures, trials, forgiven]);
-  return stored.good === next.good && textOf(stored) === textOf(next);
+  return stored.lastHealthy === next.lastHealthy && textOf(stored) === textOf(next);
 }

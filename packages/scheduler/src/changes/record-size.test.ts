@@ -1,14 +1,14 @@
-import type { RollingChangeFields } from '@muster/core';
+import type { RollingUpdateFields } from '@muster/core';
 import { truncateChangeRecord } from './record-size.ts';
 
 /** Each instance has a file of its own, and all are rolled back. */
-function recordOf(count: number, stem: string): RollingChangeFields {
+function recordOf(count: number, stem: string): RollingUpdateFields {
   const units = Array.from({ length: count }, (_, i) => `${stem}@${i}.service`);
   const [hash, machine] = ['a'.repeat(40), 'b'.repeat(32)];
   const rolledBack = units.map((unit) => ({ unit, machine }));
   const failed = { id: 'a', hash, unit: stem, machine, invocationId: null, reason: '', rolledBack };
   return {
-    good: new Map(units.map((unit) => [unit, hash])),
+    lastHealthy: new Map(units.map((unit) => [unit, hash])),
     requests: [{ id: 'a' }],
     failures: [{ ...failed, code: 'unhealthy' }],
     trials: [],
@@ -23,7 +23,7 @@ test('the record of 5,000 instances is whole', () => {
 
 test('the record of the largest template fits into etcd, and is not cut again', () => {
   const record = truncateChangeRecord(recordOf(10_000, 'w'.repeat(240)));
-  const good = [...record.good].map(([unit, hash]) => ({ hash, units: [unit] }));
-  expect(JSON.stringify({ ...record, good }).length).toBeLessThan(1_400_000);
-  expect(truncateChangeRecord(record).good).toBe(record.good);
+  const lastHealthy = [...record.lastHealthy].map(([unit, hash]) => ({ hash, units: [unit] }));
+  expect(JSON.stringify({ ...record, lastHealthy }).length).toBeLessThan(1_400_000);
+  expect(truncateChangeRecord(record).lastHealthy).toBe(record.lastHealthy);
 });

@@ -1,4 +1,4 @@
-import type { RollingChangeFields } from '@muster/core';
+import type { RollingUpdateFields } from '@muster/core';
 
 /** etcd limits a write to 1.4 MB, and a record that it refuses would block every plan. */
 const maxListBytes = 600_000;
@@ -9,8 +9,8 @@ const entryBytes = 64;
  * Truncates `good` and `rolledBack` beyond about 7,500 instances. An instance without an entry in
  * `good` uses that of another one. A copy that is not in `rolledBack` is not rolled back.
  */
-export function truncateChangeRecord(record: RollingChangeFields): RollingChangeFields {
-  const good = [...record.good].filter(takesUpToLimit(([unit]) => unit));
+export function truncateChangeRecord(record: RollingUpdateFields): RollingUpdateFields {
+  const lastHealthy = [...record.lastHealthy].filter(takesUpToLimit(([unit]) => unit));
   const fits = takesUpToLimit(({ unit }: { readonly unit: string }) => unit);
   const failures = record.failures.map((failure) => {
     const rolledBack = failure.rolledBack.filter(fits);
@@ -19,7 +19,8 @@ export function truncateChangeRecord(record: RollingChangeFields): RollingChange
   return {
     ...record,
     failures,
-    good: good.length < record.good.size ? new Map(good) : record.good,
+    lastHealthy:
+      lastHealthy.length < record.lastHealthy.size ? new Map(lastHealthy) : record.lastHealthy,
   };
 }
 

@@ -1,6 +1,6 @@
 import {
   findBlockingFailure,
-  availableLastGoodFile,
+  availableLastHealthyVersion,
   movesUnderWay,
   maxUnavailableCount,
 } from '@muster/core';
@@ -64,7 +64,7 @@ export function isMarkedForRollback(
 }
 
 function hasWayBack({ snapshot }: Model, { unit }: ChangeMember): boolean {
-  return (availableLastGoodFile(snapshot, unit) ?? unit.hash) !== unit.hash;
+  return (availableLastHealthyVersion(snapshot, unit) ?? unit.hash) !== unit.hash;
 }
 
 function isUnhealthy(model: Model, { copy: { unit, machine } }: ChangeMember): boolean {

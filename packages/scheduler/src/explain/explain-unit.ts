@@ -1,5 +1,5 @@
 import {
-  rollingChangeOf,
+  rollingUpdateOf,
   healthCheckNote,
   formatUnitFailure,
   formatTimeSpan,
@@ -209,7 +209,7 @@ function notesOn({ model, plan }: DryRun, unit: Unit, holders: PlacementVerdict[
     const check = healthCheckNote(snapshot.states.get(unit.name)?.get(machine) ?? {});
     if (check !== null) notes.push(`on ${machine}: ${check}`);
     const copy = snapshot.assignments.get(unit.name)?.get(machine);
-    const heldBack = copy && describeHaltedChange(rollingChangeOf(snapshot, unit.name), unit, copy);
+    const heldBack = copy && describeHaltedChange(rollingUpdateOf(snapshot, unit.name), unit, copy);
     // The copies of a global unit share one note for each file.
     if (heldBack != null && !notes.includes(heldBack)) notes.push(heldBack);
     if (isTriggerUnit(unit.name) && copy?.isPaused === true)

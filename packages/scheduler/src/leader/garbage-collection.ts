@@ -37,8 +37,8 @@ export function unusedUnitFiles(
     for (const assignment of byMachine.values()) used.add(assignment.hash);
   }
   for (const { hash } of keptCopies(snapshot)) used.add(hash);
-  for (const { good } of snapshot.changes.values())
-    for (const hash of good.values()) used.add(hash);
+  for (const { lastHealthy } of snapshot.changes.values())
+    for (const hash of lastHealthy.values()) used.add(hash);
   for (const revisions of snapshot.projectRevisions.values()) {
     for (const { units } of revisions.values())
       for (const { hash } of units.values()) used.add(hash);

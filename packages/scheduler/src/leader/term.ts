@@ -36,12 +36,12 @@ import { Rebalancer } from '../moves/rebalancer.ts';
 import type { RebalanceStep } from '../moves/rebalancer.ts';
 import {
   endCredentialTrials,
-  guardByRollingChanges,
+  guardByRollingUpdates,
   writeAddresses,
   writeBrakeAndLosses,
   writeMoves,
   writeRebalanceRecord,
-  writeRollingChanges,
+  writeRollingUpdates,
 } from './write-records.ts';
 
 const resyncMs = 30_000;
@@ -182,7 +182,7 @@ export class LeaderTerm {
     await writeBrakeAndLosses(context, brake, decided.endedLosses, revisions.brake);
     await this.#timers.write(decided.timers);
     // The plan depends on the records of rolling changes and moves, so it is dropped without them.
-    if (!(await writeRollingChanges(context, plan)) || plan.findsFailure) return this.#loop.kick();
+    if (!(await writeRollingUpdates(context, plan)) || plan.findsFailure) return this.#loop.kick();
     await this.#restores.write(releases);
     if (decided.surges.writes.length > 0) await this.#surges.write(decided.surges.writes);
     if (!(await writeRebalanceRecord(context, decided.rebalance, revisions.rebalance)))
@@ -209,7 +209,7 @@ export class LeaderTerm {
     const writtenAt = clock.monotonic();
     this.#readYourWrites.begin();
     const ordered = this.#timers.stamped(orderChangesForCommit(plan.changes));
-    const changes = guardByRollingChanges(view.snapshot(), ordered);
+    const changes = guardByRollingUpdates(view.snapshot(), ordered);
     const results = await this.#launches.commit(changes);
     observer?.committed(results);
     const committed = changes.filter((_, i) => results[i] === 'committed');

@@ -1,4 +1,4 @@
-import { rollingChangeOf, StoreFullError } from '@muster/core';
+import { rollingUpdateOf, StoreFullError } from '@muster/core';
 import type {
   UnitAddressesWrite,
   ChangeWrite,
@@ -21,7 +21,7 @@ import type { Model } from '../model/model.ts';
  * Writes the records of rolling changes, and waits until the snapshot contains them.
  * @returns false after a conflict, or if another daemon leads
  */
-export async function writeRollingChanges(
+export async function writeRollingUpdates(
   context: TermContext,
   { changeWrites: writes, changes }: Pick<Plan, 'changeWrites' | 'changes'>,
 ): Promise<boolean> {
@@ -49,13 +49,13 @@ export async function writeRollingChanges(
  * Makes each change conditional on the record of its rolling change being unchanged.
  * @param snapshot - has to contain the records that this pass has written
  */
-export function guardByRollingChanges(
+export function guardByRollingUpdates(
   snapshot: ClusterSnapshot,
   changes: readonly PlacementChange[],
 ): readonly PlacementChange[] {
   if (snapshot.changes.size === 0) return changes;
   return changes.map((change) => {
-    const record = change.assign.length === 0 ? null : rollingChangeOf(snapshot, change.unit);
+    const record = change.assign.length === 0 ? null : rollingUpdateOf(snapshot, change.unit);
     if (record === null) return change;
     return { ...change, whileChange: { name: record.name, modRevision: record.modRevision } };
   });

@@ -4,7 +4,7 @@ import {
   isDroppedByRevision,
   isHolder,
   parseUnitName,
-  rollingChangeOf,
+  rollingUpdateOf,
   waitsForTurn,
 } from '@muster/core';
 import type { Assignment, ClusterSnapshot, RemovalPolicy, Unit } from '@muster/core';
@@ -75,7 +75,7 @@ function classify(model: Model, name: string): Workload {
 }
 
 function awaitsSwitch(model: Model, { name, rolling }: Unit): boolean {
-  const request = rollingChangeOf(model.snapshot, name)?.requests.find(
+  const request = rollingUpdateOf(model.snapshot, name)?.requests.find(
     ({ id }) => id === rolling?.id,
   );
   if (request?.stage === 'starting' || request?.stage === 'switched') return true;

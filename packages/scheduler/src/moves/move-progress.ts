@@ -1,5 +1,5 @@
 import {
-  rollingChangeOf,
+  rollingUpdateOf,
   describeFailedOutcome,
   isActive,
   isHolder,
@@ -189,7 +189,7 @@ function stepOf(model: Model, move: StartedMove, unit: string, i: number): Step 
 
 /** A stored failure counts even if systemd has started the copy again. */
 function hasFailedItsChange({ snapshot }: Model, { unit, machine, hash }: Assignment): boolean {
-  const failures = rollingChangeOf(snapshot, unit)?.failures ?? [];
+  const failures = rollingUpdateOf(snapshot, unit)?.failures ?? [];
   return failures
     .filter(({ isRestart }) => isRestart !== true)
     .some((each) => each.unit === unit && each.machine === machine && each.hash === hash);

@@ -75,7 +75,11 @@ class Mover {
     ];
     const changing = plan.changes.map(({ unit }) => unit);
     this.#busy = new Set([...changing, ...underWay.flatMap(({ units }) => units)]);
-    const stopping = new Set([...unitsStoppedBy(underWay), ...changing, ...plan.rolling.settling]);
+    const stopping = new Set([
+      ...unitsStoppedBy(underWay),
+      ...changing,
+      ...plan.rolling.notYetAvailable,
+    ]);
     this.#budget = disruptionBudget(model, 'move', stopping);
   }
 

@@ -6,7 +6,7 @@ import {
   isHolder,
   isTriggerUnit,
   restartCountersFor,
-  rollingChangeOf,
+  rollingUpdateOf,
   unitFactsIn,
   waitsForTurn,
 } from '@muster/core';
@@ -179,7 +179,7 @@ function keptContent({ model, turns }: PlanState, unit: Unit | undefined): strin
   // Record that the unit has run with the new file, which matters if the change fails.
   const hasRun =
     snapshot.assignments.has(unit.name) || snapshot.placements.get(unit.name)?.hash === hash;
-  return hasRun && unit.rolling !== undefined && rollingChangeOf(snapshot, unit.name) !== null
+  return hasRun && unit.rolling !== undefined && rollingUpdateOf(snapshot, unit.name) !== null
     ? hash
     : undefined;
 }

@@ -95,7 +95,7 @@ export interface Plan {
 /** The effects of a plan's rolling changes on moves. */
 export interface RollingMoveDemands {
   /** Units that were just updated, and count as down until they have lasted `MinReadySec=`. */
-  readonly settling: ReadonlySet<string>;
+  readonly notYetAvailable: ReadonlySet<string>;
   /**
    * Units whose turn has come, but that have to get the update on another machine: they may not be
    * down, or the new file does not suit their machine.

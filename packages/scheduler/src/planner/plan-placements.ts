@@ -1,6 +1,6 @@
 import { previousDataOwners } from '@muster/core';
 import type { Assignment, PlacementRefusal, Unit } from '@muster/core';
-import { evaluateRollingChanges, planChangeRecordWrites } from '../changes/plan-changes.ts';
+import { evaluateRollingUpdates, planChangeRecordWrites } from '../changes/plan-changes.ts';
 import { addPlacementChange } from '../placement/changes.ts';
 import { assignmentsOf, isMachineForgotten } from '../placement/plan-state.ts';
 import type { DesiredPlacements, PlanState } from '../placement/plan-state.ts';
@@ -67,7 +67,7 @@ export function planPlacements(
     deadlines: [...failing.deadlines],
   };
   withdrawDestroyed(plan);
-  const reviews = evaluateRollingChanges(plan);
+  const reviews = evaluateRollingUpdates(plan);
   const moves = continueMoves(plan);
   const rolling = decideTurns(plan, steady);
   decideCheckRestarts(plan);

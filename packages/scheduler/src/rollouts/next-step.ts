@@ -13,7 +13,7 @@ import {
   unitFactsIn,
   unitProgress,
   currentProjectRevision,
-  rollingChangeOf,
+  rollingUpdateOf,
   bumpRestartCounter,
   changeFailureOfFile,
   blockingFailure,
@@ -130,12 +130,12 @@ function writingStep(
   snapshot: ClusterSnapshot,
   project: Project,
   revision: ProjectRevision,
-  unproven: ReadonlySet<string>,
+  notYetAvailable: ReadonlySet<string>,
 ): RolloutWrite | null {
   const { due, blocked } = dueUnitWrites(snapshot, project, revision);
   const pins = pinWrites(snapshot, revision, due);
   if (pins.length > 0) return { type: 'homes', project, writes: pins };
-  const held = unitsWaitingForOrder(snapshot, { project, revision, due, blocked, unproven });
+  const held = unitsWaitingForOrder(snapshot, { project, revision, due, blocked, notYetAvailable });
   const writes = due
     .filter(({ name }) => !held.has(name))
     .map((unit) => rolloutUnitWrite(snapshot, revision, unit));
@@ -265,7 +265,7 @@ function heldBack(
   snapshot: ClusterSnapshot,
   { name, current, hash, desiredState }: DueUnitWrite,
 ): Pick<Unit, 'rolling'> | null {
-  const change = rollingChangeOf(snapshot, name);
+  const change = rollingUpdateOf(snapshot, name);
   if (change === null || desiredState === 'inactive') return null;
   if (desiredState === 'launched' && current?.desiredState === 'launched') return null;
   const own = current?.hash === hash ? blockingFailure(snapshot, current) : null;

@@ -2,7 +2,7 @@ import {
   blockingFailure,
   deriveSurgeFile,
   hashUnitFile,
-  rollingChangeOf,
+  rollingUpdateOf,
   serializeUnitFile,
   surgeNameOf,
   templateOrName,
@@ -76,7 +76,7 @@ function unitsWithoutSurgeCopy(model: Model): Unit[] {
     .filter(({ requests }) => requests.some(({ stage }) => stage !== undefined))
     .flatMap(({ name }) => workloadOf(model, name).waiting)
     .filter(({ unit, copy }) => {
-      const stage = blueGreenStageIn(rollingChangeOf(snapshot, unit.name)?.requests, unit);
+      const stage = blueGreenStageIn(rollingUpdateOf(snapshot, unit.name)?.requests, unit);
       if (stage !== 'starting' && stage !== 'switched') return false;
       if (!hasRunningAgent(model, copy.machine) || !needsSurgeCopy(model, copy)) return false;
       return blockingFailure(snapshot, unit) === null && isGone(model, surgeNameOf(unit.name));
@@ -124,7 +124,7 @@ function outlastsItsUpdate(model: Model, unit: Unit): boolean {
   const [version, own] = [surgeVersionOf(snapshot, name), holderOf(snapshot, name)?.hash];
   const isAbandoned = workloadOf(model, templateOrName(name)).abandoned.has(name);
   if (version === own || (version === hash && !isAbandoned)) return false;
-  const stage = blueGreenStageIn(rollingChangeOf(snapshot, name)?.requests, unit);
+  const stage = blueGreenStageIn(rollingUpdateOf(snapshot, name)?.requests, unit);
   const orOnStandby = own === hash && (stage === 'starting' || stage === 'switched');
   return isSurgeCopyServing(snapshot, name, { orOnStandby });
 }

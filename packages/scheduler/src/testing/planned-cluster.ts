@@ -12,7 +12,7 @@ import type {
   Assignment,
   Brake,
   Capacity,
-  RollingChange,
+  RollingUpdate,
   ClusterSnapshot,
   CorruptRecord,
   Credential,
@@ -72,7 +72,7 @@ export class PlannedCluster {
   readonly addresses = new Map<string, Map<string, Address>>();
   readonly routes = new Map<string, RouteHost>();
   readonly pins = new Map<string, StickyPin>();
-  readonly changes = new Map<string, RollingChange>();
+  readonly changes = new Map<string, RollingUpdate>();
   readonly credentials = new Map<string, Credential>();
   readonly corrupt: CorruptRecord[] = [];
   brake: Brake | null = null;

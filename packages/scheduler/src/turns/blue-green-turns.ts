@@ -1,4 +1,4 @@
-import { blockingFailure, rollingChangeOf, templateOrName } from '@muster/core';
+import { blockingFailure, rollingUpdateOf, templateOrName } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { blueGreenStageIn, isCoveredByEarlierSurgeCopy } from '../changes/blue-green.ts';
 import { workloadOf } from '../model/workload.ts';
@@ -21,7 +21,7 @@ export function blueGreenBlocker(
   const isBroken = isDownOn(model, name, machine) || hasFailedOn(model, name, machine);
   if (isBroken && !hasClients(model, name, machine)) return null;
   const requests =
-    changeRequests?.get(templateOrName(name)) ?? rollingChangeOf(model.snapshot, name)?.requests;
+    changeRequests?.get(templateOrName(name)) ?? rollingUpdateOf(model.snapshot, name)?.requests;
   const stage = (unit && blueGreenStageIn(requests, unit)) ?? 'starting';
   const isCovered = unit && isCoveredByEarlierSurgeCopy(model.snapshot, { unit, copy });
   const reason =

@@ -1,4 +1,4 @@
-import { rollingChangeOf, templateOf, maxUnavailableCount } from '@muster/core';
+import { rollingUpdateOf, templateOf, maxUnavailableCount } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { copyKey } from '../hosts/copy-key.ts';
 import { conditionOn, healthStatusOn, isRunning, upToDateState } from '../hosts/unit-status.ts';
@@ -65,7 +65,7 @@ function decideGroup(plan: PlanState, names: readonly string[]): void {
     const limit = assignedSpecOn(model, unit, machine)?.requirements.availability.maxUnavailable;
     if (run === null || limit === undefined || hasTurn(plan, copy)) continue;
     // A rollback restarts the copy in any case.
-    if (isMarkedForRollback(rollingChangeOf(model.snapshot, unit)?.failures ?? [], copy)) continue;
+    if (isMarkedForRollback(rollingUpdateOf(model.snapshot, unit)?.failures ?? [], copy)) continue;
     // The copy counts as down already, so `MaxUnavailable=0` does not forbid its restart.
     const most = Math.max(1, maxUnavailableCount(limit, copies.length));
     const rank = taken.has(copy) ? [...taken].indexOf(copy) : taken.size;

@@ -28,7 +28,7 @@ interface CredentialTurns {
   /** Units that may not be down, and so get the new values by moving to another machine. */
   readonly toMove: readonly string[];
   /** Units that count as down, because they have not been up for long enough since a change. */
-  readonly settling: ReadonlySet<string>;
+  readonly notYetAvailable: ReadonlySet<string>;
   /** For each waiting unit, why one of its copies has to wait. */
   readonly blockers: ReadonlyMap<string, TurnBlocker>;
 }
@@ -43,15 +43,15 @@ interface CredentialTurns {
  */
 export function decideCredentialTurns(
   context: TurnDecisionInput,
-  settling: ReadonlySet<string>,
+  notYetAvailable: ReadonlySet<string>,
   sample?: CredentialRestartUnits,
 ): CredentialTurns {
   if (sample !== undefined) {
-    const decision = new Decision(context, settling, sample);
+    const decision = new Decision(context, notYetAvailable, sample);
     const turns = decision.decide();
     if (!decision.passedOver.some((unit) => sample.firsts.has(unit))) return turns;
   }
-  return new Decision(context, settling).decide();
+  return new Decision(context, notYetAvailable).decide();
 }
 
 /** The blockers that apply to all copies which use one credential. */
@@ -72,7 +72,7 @@ class Decision {
   readonly #queues = new Map<string, Queue>();
   readonly #turns = new Set<CopyKey>();
   readonly #toMove: string[] = [];
-  readonly #settling: Set<string>;
+  readonly #notYetAvailable: Set<string>;
   readonly #blockers = new Map<string, TurnBlocker>();
   /** Units that move, or have their turn in a rolling change. */
   readonly #busy: ReadonlySet<string>;
@@ -80,17 +80,17 @@ class Decision {
 
   constructor(
     context: TurnDecisionInput,
-    settling: ReadonlySet<string>,
+    notYetAvailable: ReadonlySet<string>,
     sample?: CredentialRestartUnits,
   ) {
     const { model, turns } = context;
     this.#context = context;
     this.#model = model;
     this.#units = sample ?? model.credentials;
-    this.#settling = new Set(settling);
+    this.#notYetAvailable = new Set(notYetAvailable);
     const updated = [...turns].map((turn) => parseCopyKey(turn).unit);
     this.#busy = new Set([...movingUnits(model.snapshot), ...updated]);
-    const charged = [...updated, ...settling];
+    const charged = [...updated, ...notYetAvailable];
     this.#budget = disruptionBudget(model, 'credential', charged, sample?.instancesOf);
   }
 
@@ -123,7 +123,7 @@ class Decision {
     return {
       turns: this.#turns,
       toMove: this.#toMove,
-      settling: this.#settling,
+      notYetAvailable: this.#notYetAvailable,
       blockers: this.#blockers,
     };
   }
@@ -266,7 +266,7 @@ class Decision {
       else if (isRunning(model, unit, machine) && this.#context.isAvailable(unit, machine))
         isAnyAvailable = true;
       else {
-        this.#settling.add(unit);
+        this.#notYetAvailable.add(unit);
         blocker ??= trialBlocker(unit);
       }
     }

@@ -1,4 +1,4 @@
-import { rollingChangeOf, waitsForTurn } from '@muster/core';
+import { rollingUpdateOf, waitsForTurn } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -50,7 +50,7 @@ export function decideGlobalUnitTurns(
   // The next plan decides the remaining copies, when these count as updated.
   if (withoutRestart.length > 0) return machineByMachine;
   // Wait for an updated machine that has vanished, because the new file may be the cause.
-  const unseen = rollingChangeOf(model.snapshot, name)?.trials.find((id) => {
+  const unseen = rollingUpdateOf(model.snapshot, name)?.trials.find((id) => {
     return all.some(
       (copy) => copy.machine === id && !copies.includes(copy) && !waitsForTurn(unit, copy),
     );
@@ -69,17 +69,18 @@ function restartCopies(
   { updated, waiting }: Readonly<Record<'updated' | 'waiting', readonly Assignment[]>>,
 ): TurnBlocker {
   const { name } = next;
-  const settling = updated.filter(({ machine }) => !isAvailable(name, machine));
-  const stopping = new Set(settling.map(({ machine }) => copyKey(name, machine)));
+  const notYetAvailable = updated.filter(({ machine }) => !isAvailable(name, machine));
+  const stopping = new Set(notYetAvailable.map(({ machine }) => copyKey(name, machine)));
   const budget = disruptionBudget(model, 'global-update', stopping);
   // A copy that hangs while starting must not block the change that fixes it.
   const starting = waiting.find(({ machine }) => isStartingOn(model, name, machine));
-  if (starting !== undefined && settling.length === 0) turns.add(copyKey(name, starting.machine));
+  if (starting !== undefined && notYetAvailable.length === 0)
+    turns.add(copyKey(name, starting.machine));
   const size = updated.length + waiting.length;
   const others = waiting.filter(({ machine }) => !turns.has(copyKey(name, machine)));
   let given = waiting.length - others.length;
   const isStopping = (id: string): boolean =>
-    turns.has(copyKey(name, id)) || settling.some(({ machine }) => machine === id);
+    turns.has(copyKey(name, id)) || notYetAvailable.some(({ machine }) => machine === id);
   let forRoutes: string | null = null;
   for (const { machine } of others) {
     const refusal =
@@ -90,8 +91,10 @@ function restartCopies(
     const hasCanary = canaries?.has(name) === true && updated.length + given > 0;
     if (hasCanary && isUpOn(model, name, machine)) continue;
     const isNext =
-      decideUnhealthyUpdate(model, next, machine, { size, busy: settling.length + given }) ===
-      'goes';
+      decideUnhealthyUpdate(model, next, machine, {
+        size,
+        busy: notYetAvailable.length + given,
+      }) === 'goes';
     if (!isNext && !budget.spendCopy(next, machine)) continue;
     turns.add(copyKey(name, machine));
     given += 1;

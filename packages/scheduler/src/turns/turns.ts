@@ -69,7 +69,7 @@ export function decideTurns(
 ): RollingMoveDemands {
   const { model, activeMoves, turns, canaries, changeRequests } = plan;
   if (model.pending.size + model.credentials.outdated.size === 0)
-    return { settling: new Set(), toMove: [] };
+    return { notYetAvailable: new Set(), toMove: [] };
   const context: TurnDecisionInput = {
     model,
     activeMoves,
@@ -81,15 +81,18 @@ export function decideTurns(
   const rolling = new Turns(context).decide();
   // The sample checks only `MinReadySec=`, which is not enough while a canary is pending.
   const sample = canaries.size === 0 ? steady?.sample(model, plan.upTimer) : undefined;
-  const credentials = decideCredentialTurns(context, rolling.settling, sample);
+  const credentials = decideCredentialTurns(context, rolling.notYetAvailable, sample);
   for (const turn of credentials.turns) plan.credentialTurns.add(turn);
-  return { settling: credentials.settling, toMove: [...rolling.toMove, ...credentials.toMove] };
+  return {
+    notYetAvailable: credentials.notYetAvailable,
+    toMove: [...rolling.toMove, ...credentials.toMove],
+  };
 }
 
 /** Decides like `decideTurns`, and returns why each waiting unit does not get its turn now. */
 export function findTurnBlockers(context: TurnDecisionInput): ReadonlyMap<string, TurnBlocker> {
-  const { settling, blockers } = new Turns(context).decide();
-  const credentials = decideCredentialTurns(context, settling);
+  const { notYetAvailable, blockers } = new Turns(context).decide();
+  const credentials = decideCredentialTurns(context, notYetAvailable);
   for (const turn of credentials.turns) context.turns.add(turn);
   return new Map([...credentials.blockers, ...blockers]);
 }
@@ -117,7 +120,7 @@ class Turns {
   /** The waiting units by name. A unit is removed when it gets its turn. */
   readonly #waiting = new Map<string, Waiting>();
   readonly #blockers = new Map<string, TurnBlocker>();
-  readonly #settling = new Set<string>();
+  readonly #notYetAvailable = new Set<string>();
   readonly #toMove: string[] = [];
   /** Hosts on which a turn changes reservations. Further such turns wait for the next plan. */
   readonly #resized = new Set<Host>();
@@ -145,11 +148,15 @@ class Turns {
           : this.#admit(next, moved);
       if (blocker !== null) this.#blockers.set(next.name, blocker);
     }
-    const budget = disruptionBudget(this.#model, 'update', this.#settling);
+    const budget = disruptionBudget(this.#model, 'update', this.#notYetAvailable);
     for (const template of new Set([...this.#waiting.keys()].flatMap((n) => templateOf(n) ?? [])))
       for (const name of spareInstances(this.#model, template)) budget.spare(name);
     for (const group of this.#groups.values()) this.#decideGroup(group, budget);
-    return { settling: this.#settling, toMove: this.#toMove, blockers: this.#blockers };
+    return {
+      notYetAvailable: this.#notYetAvailable,
+      toMove: this.#toMove,
+      blockers: this.#blockers,
+    };
   }
 
   /**
@@ -220,7 +227,7 @@ class Turns {
         return;
       }
       if (this.#context.isAvailable(name, holder.machine)) return;
-      this.#settling.add(name);
+      this.#notYetAvailable.add(name);
       group.busy.add(name);
     }
     if (unit.createRevision === unit.modRevision) group.added.add(name);

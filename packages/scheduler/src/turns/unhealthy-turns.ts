@@ -1,4 +1,4 @@
-import { lastGoodFile, templateOf, maxUnavailableCount } from '@muster/core';
+import { lastHealthyVersion, templateOf, maxUnavailableCount } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { healthStatusOn, servesWhileUnhealthy } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -27,7 +27,7 @@ export function decideUnhealthyUpdate(
 /** Whether the copy is to get a file that has worked before. */
 function isWayBack({ snapshot }: Model, { name, hash }: UnitSpec, machine: string): boolean {
   if (snapshot.assignments.get(name)?.get(machine)?.hash === hash) return false;
-  if (lastGoodFile(snapshot, { name, hash }) === hash) return true;
+  if (lastHealthyVersion(snapshot, { name, hash }) === hash) return true;
   // A completed change forgets its good files, so consult the project's revisions instead.
   const owner = snapshot.units.get(name)?.project;
   if (owner === undefined) return false;

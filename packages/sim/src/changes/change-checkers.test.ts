@@ -7,7 +7,7 @@ import type { Shop } from './shop.ts';
 
 const web = (number: number, stem = 'web@'): string => `${stem}${number}.service`;
 /** The versions of each unit. */
-const [good, next, kept] = [0, 1, 2];
+const [lastHealthy, next, kept] = [0, 1, 2];
 
 function makeShop(): Shop {
   const stems = ['web@', 'www@'] as const;
@@ -46,7 +46,7 @@ class History extends CheckerFixture {
       this.submit(web(i));
       this.assign(`m${i}`, web(i));
       this.now += 1_000;
-      this.run(i, good);
+      this.run(i, lastHealthy);
       this.pass(i);
       this.list(i, true);
     }
@@ -127,7 +127,7 @@ const histories: [Invariant, string, (h: History, isWrong: boolean) => void][] =
         [`assignment/m1/${web(1)}`]: h.assignmentOf(web(1), { role: 'released' }),
         [`assignment/m4/${web(1)}`]: h.assignmentOf(web(1)),
       });
-      h.run(1, good, 'm4');
+      h.run(1, lastHealthy, 'm4');
       if (!isWrong) h.pass(1, 'm4');
       h.now += 5_000;
       h.put(`assignment/m1/${web(1)}`, null);
@@ -172,7 +172,7 @@ const histories: [Invariant, string, (h: History, isWrong: boolean) => void][] =
     'a failed file comes to another machine',
     (h, isWrong) => {
       h.fail(next);
-      const hash = h.hash(web(2), isWrong ? next : good);
+      const hash = h.hash(web(2), isWrong ? next : lastHealthy);
       h.faults.begin('m2', 'power-cut');
       h.assign('m4', web(2), { hash });
     },
@@ -182,7 +182,7 @@ const histories: [Invariant, string, (h: History, isWrong: boolean) => void][] =
     'an instance with Rollback=no goes back',
     (h, isWrong) => {
       h.fail(isWrong ? kept : next);
-      h.give(1, good);
+      h.give(1, lastHealthy);
     },
   ],
   [
@@ -190,11 +190,11 @@ const histories: [Invariant, string, (h: History, isWrong: boolean) => void][] =
     'an instance goes back twice without a retry',
     (h, isWrong) => {
       h.fail(next);
-      h.give(1, good);
+      h.give(1, lastHealthy);
       if (!isWrong) h.changes.failures.retryRequested();
       h.put('change/web@.service', null);
       h.fail(next);
-      h.give(1, good);
+      h.give(1, lastHealthy);
     },
   ],
   [
@@ -202,18 +202,18 @@ const histories: [Invariant, string, (h: History, isWrong: boolean) => void][] =
     'an instance goes back to a file that was never up',
     (h, isWrong) => {
       h.fail(next);
-      h.give(1, isWrong ? kept : good);
+      h.give(1, isWrong ? kept : lastHealthy);
     },
   ],
   [
     'C5',
     'a second copy is restarted before the first one is up again',
     (h, isWrong) => {
-      h.give(1, good, { restartOf: 'a' });
+      h.give(1, lastHealthy, { restartOf: 'a' });
       h.now += 1_000;
-      h.run(1, good);
+      h.run(1, lastHealthy);
       if (!isWrong) h.pass(1);
-      h.give(2, good, { restartOf: 'b' });
+      h.give(2, lastHealthy, { restartOf: 'b' });
     },
   ],
   [
@@ -232,9 +232,9 @@ const histories: [Invariant, string, (h: History, isWrong: boolean) => void][] =
     'M2',
     'a rename destroys a second instance before a new one is up',
     (h, isWrong) => {
-      h.revise('www@', good);
+      h.revise('www@', lastHealthy);
       h.put(`unit/${web(1)}`, null);
-      h.run(1, good, 'm1', web(1, 'www@'));
+      h.run(1, lastHealthy, 'm1', web(1, 'www@'));
       if (!isWrong) h.pass(1, 'm1', web(1, 'www@'));
       h.put(`unit/${web(2)}`, null);
     },

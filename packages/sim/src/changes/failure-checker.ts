@@ -51,7 +51,7 @@ export class FailureChecker {
   /** Called for each transaction. */
   committed(changes: readonly AssignmentChange[]): void {
     this.#noteFailures();
-    this.#noteGoodFiles();
+    this.#noteLastHealthyVersions();
     this.#checkNewRecords();
     for (const change of changes) {
       const { machine, unit, before, after } = change;
@@ -88,16 +88,16 @@ export class FailureChecker {
       wayBackOf(spec) === 'never'
         ? had === hash || isCreatedAgain === true
         : had === hash && before?.role === 'holder';
-    this.#checker.check('C3', keepsIt || !this.#hasGoodFile(unit, hash), [unit], () => {
+    this.#checker.check('C3', keepsIt || !this.#hasLastHealthyVersion(unit, hash), [unit], () => {
       return `${unit} gets release ${spec.release} on ${machine}, with which ${failure.unit} has failed`;
     });
   }
 
-  #hasGoodFile(unit: string, hash: string): boolean {
+  #hasLastHealthyVersion(unit: string, hash: string): boolean {
     const { world } = this.#options;
-    const good = world.changes.records.get(changeNameOf(unit))?.good ?? [];
+    const lastHealthy = world.changes.records.get(changeNameOf(unit))?.good ?? [];
     const isAlike = (other: string): boolean => world.units.get(other)?.hash === hash;
-    return good.some((file) => file.hash !== hash && file.units.some(isAlike));
+    return lastHealthy.some((file) => file.hash !== hash && file.units.some(isAlike));
   }
 
   /** C4, for a copy that had the wanted file and gets another one. */
@@ -105,11 +105,11 @@ export class FailureChecker {
     const { machine, unit, before } = change;
     const { world, faults, now } = this.#options;
     const { runs: history } = this.#checker;
-    const [bad, good] = [desired, after].map(({ hash }) => world.specOf(unit, hash));
-    if (bad == null || good == null) return;
+    const [bad, lastHealthy] = [desired, after].map(({ hash }) => world.specOf(unit, hash));
+    if (bad == null || lastHealthy == null) return;
     const expect = (holds: boolean, what: string): void =>
       this.#checker.check('C4', holds, [unit], () => {
-        return `${unit} goes back from release ${bad.release} to ${good.release} on ${machine}, ${what}`;
+        return `${unit} goes back from release ${bad.release} to ${lastHealthy.release} on ${machine}, ${what}`;
       });
     const isRollback = before?.role === 'holder' && runs(before);
     const way = wayBackOf(bad);
@@ -124,7 +124,7 @@ export class FailureChecker {
       'although no failure is stored',
     );
     const served = history.served(changeNameOf(unit).replace(/@.*/, '@'));
-    const wasUp = served.some(({ spec }) => spec.release === good.release);
+    const wasUp = served.some(({ spec }) => spec.release === lastHealthy.release);
     expect(wasUp || this.#presumed.get(after.hash) === true, 'with which no instance was ever up');
     if (!isRollback) return;
     this.#count('rollbacks');
@@ -175,13 +175,14 @@ export class FailureChecker {
     }
   }
 
-  #noteGoodFiles(): void {
+  #noteLastHealthyVersions(): void {
     const { world, now } = this.#options;
-    const good = [...world.changes.records.values()].flatMap((one) =>
+    const lastHealthy = [...world.changes.records.values()].flatMap((one) =>
       one.good.map(({ hash }) => hash),
     );
-    for (const hash of this.#presumed.keys()) if (!good.includes(hash)) this.#presumed.delete(hash);
-    for (const hash of good.filter((each) => !this.#presumed.has(each))) {
+    for (const hash of this.#presumed.keys())
+      if (!lastHealthy.includes(hash)) this.#presumed.delete(hash);
+    for (const hash of lastHealthy.filter((each) => !this.#presumed.has(each))) {
       const isKnown = [...world.assignments].some(([key, copy]) => {
         const answers = Number(world.states.get(key)?.['answers'] ?? 0) >= copy.revision;
         return (

@@ -51,7 +51,7 @@ export class NameChecker {
     const { runs } = this.#checker;
     for (const [key, { isUp }] of world.changes.listings) {
       const { machine, name: unit } = split(key);
-      if (!isUp || !runs.isUnproven(machine, unit)) continue;
+      if (!isUp || !runs.isNotYetAvailable(machine, unit)) continue;
       // The listing may still be that of an earlier run.
       const until = runs.servedUntil(machine, unit);
       const isOld = until > now() - reportMs || (until > -Infinity && this.#isBehind(machine));

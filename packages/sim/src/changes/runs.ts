@@ -54,7 +54,7 @@ export class Runs {
   }
 
   /** Whether the copy is active, and has a check that this run has never passed. */
-  isUnproven(machine: string, unit: string): boolean {
+  isNotYetAvailable(machine: string, unit: string): boolean {
     const run = this.active(machine, unit);
     return run !== null && !this.hasServed(run);
   }

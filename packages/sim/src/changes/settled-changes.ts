@@ -50,8 +50,8 @@ function missingRollbacks({ world, downUnits }: ClusterView): Difference[] {
     if (isWell || spec === null || changes.failureOfFile(name, hash)?.unit !== name) return [];
     const desired = world.units.get(name);
     if (desired?.hash !== hash || !desired.isRolling || wayBackOf(spec) !== 'at-once') return [];
-    const good = changes.records.get(changeNameOf(name))?.good ?? [];
-    if (!good.some((file) => file.hash !== hash && file.units.includes(name))) return [];
+    const lastHealthy = changes.records.get(changeNameOf(name))?.good ?? [];
+    if (!lastHealthy.some((file) => file.hash !== hash && file.units.includes(name))) return [];
     const old = holders.filter(
       (o) => changeNameOf(o.name) === changeNameOf(name) && o.hash !== hash,
     );

@@ -69,7 +69,7 @@ export class Checker {
   isReady(machine: string, unit: string): boolean {
     const { world } = this.#options;
     const state = this.#states.get(`${machine}/${unit}`);
-    if (state === 'active') return !this.runs.isUnproven(machine, unit);
+    if (state === 'active') return !this.runs.isNotYetAvailable(machine, unit);
     return state === 'inactive' && world.isOneshot(machine, unit);
   }
 

@@ -123,7 +123,7 @@ export class DownUnits {
   /** Whether the leader may not know yet that this copy has come up. */
   mayLookDown(machine: string, unit: string): boolean {
     const { world, faults, now } = this.#options;
-    if (this.#checker.runs.isUnproven(machine, unit) || this.isUnhealthy(machine, unit))
+    if (this.#checker.runs.isNotYetAvailable(machine, unit) || this.isUnhealthy(machine, unit))
       return true;
     const run = this.#checker.runs.last(machine, unit);
     const hasCheck = world.specsOf(unit).some(({ check }) => check !== null);

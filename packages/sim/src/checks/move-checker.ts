@@ -92,8 +92,10 @@ export class MoveChecker {
       const isReady = this.#checker.isReady(other, unit);
       return isReady || this.#downUnits.mayLookUp(other, unit, assignment);
     });
-    const isUnproven = others.some((other) => this.#checker.runs.isUnproven(other.machine, unit));
-    this.#checker.check(isUnproven ? 'C1' : 'M1', isElsewhere, [unit], () => {
+    const isNotYetAvailable = others.some((other) =>
+      this.#checker.runs.isNotYetAvailable(other.machine, unit),
+    );
+    this.#checker.check(isNotYetAvailable ? 'C1' : 'M1', isElsewhere, [unit], () => {
       return `${unit} has to end on ${machine}, and its new copy is not up`;
     });
   }

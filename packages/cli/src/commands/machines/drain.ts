@@ -16,7 +16,7 @@ import {
   pollOperationOrThrow,
 } from '../../progress/poll-operation.ts';
 import type { WaitContext, WaitOptions } from '../../progress/poll-operation.ts';
-import { printGoodFileFallbackNotice } from '../../units/notices.ts';
+import { printLastHealthyVersionNotice } from '../../units/notices.ts';
 
 interface Options extends OutputOptions, WaitOptions {
   readonly dryRun?: boolean;
@@ -63,7 +63,7 @@ async function drain(
   }
   const begun = await client.drain(machine, force ? { force } : {}).catch(throwUpgradeHint);
   if (!begun.isPresent) terminal.printError(`warning: machine ${machine} is not present now`);
-  printGoodFileFallbackNotice(terminal, begun);
+  printLastHealthyVersionNotice(terminal, begun);
   if (!block) {
     if (output !== 'text') return printData(terminal, output, begun);
     return terminal.print(`${nameOf(machine)} is being drained.`);

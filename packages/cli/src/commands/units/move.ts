@@ -16,7 +16,7 @@ import type { OutputOptions } from '../../output/print-data.ts';
 import { createUnitReporter, waitTimeoutMs } from '../../progress/change-options.ts';
 import type { WaitOptions } from '../../progress/poll-operation.ts';
 import { waitForMove } from '../../progress/wait-for-move.ts';
-import { printGoodFileFallbackNotice } from '../../units/notices.ts';
+import { printLastHealthyVersionNotice } from '../../units/notices.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
 
 type Options = OutputOptions & ConfirmOptions & WaitOptions & { readonly withData?: boolean };
@@ -80,7 +80,7 @@ async function move(context: CommandContext, request: Request): Promise<void> {
     terminal.printError(
       `warning: ${job} has finished, and will run again there; Once=yes prevents that`,
     );
-  printGoodFileFallbackNotice(terminal, begun);
+  printLastHealthyVersionNotice(terminal, begun);
   const print = async (text: string): Promise<void> => {
     if (request.output === 'text') terminal.print(text);
     else await printData(terminal, request.output, { ...begun, machine });
