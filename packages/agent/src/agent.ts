@@ -77,7 +77,7 @@ interface AssignmentSource {
   readonly reader: AssignmentReader;
   readonly plan: typeof planUnitTask;
   /** Returns whether the assignments are still valid. */
-  readonly isHeld: () => boolean;
+  readonly isLeaseValid: () => boolean;
 }
 
 /** The data that a pass reads before it lists the units. */
@@ -307,7 +307,7 @@ export class Agent {
   /** Runs the fast path: reports the units that it started last time, and plans new starts. */
   async #planFirstStarts(pass: Pass): Promise<readonly UnitTask[]> {
     const { source, snapshot, checkpoints, endedBefore: ended, texts } = pass;
-    const known = { checkpoints, files: this.#files, isHeld: source.isHeld };
+    const known = { checkpoints, files: this.#files, isLeaseValid: source.isLeaseValid };
     const finished = this.#firstStarts.takeFinished(snapshot, ended);
     if (finished.length > 0) {
       await this.#jobs.record(ended, checkpoints);
@@ -329,7 +329,12 @@ export class Agent {
     const { registry, systemd, keptFiles } = this.#options;
     this.#hasSystemdChanged = false;
     const listed = await systemd.listUnits();
-    const passInputs = { snapshot, listed, session: registry.session(), isHeld: this.#isHeld() };
+    const passInputs = {
+      snapshot,
+      listed,
+      session: registry.session(),
+      isLeaseValid: this.#isLeaseValid(),
+    };
     const hasWork = endedBefore.length > 0 || this.#areFilesDue();
     if (!hasWork && isSamePassInputs(this.#settled, passInputs)) return null;
     this.#settled = null;
@@ -346,7 +351,7 @@ export class Agent {
     const inputs = this.#inputs.read(snapshot, loaded, checkpoints, this.#files);
     this.#applier.keepOnly(this.#inputs);
     await this.#healing.read(inputs, source.reader);
-    const texts = source.isHeld() ? (keptFiles?.addTo(source.reader) ?? source.reader) : null;
+    const texts = source.isLeaseValid() ? (keptFiles?.addTo(source.reader) ?? source.reader) : null;
     if (texts !== null) await this.#comparison.read(inputs, texts);
     return { passInputs, loaded, ended, inputs, texts, isBusy: this.#inputs.hasNewAssignments };
   }
@@ -376,8 +381,12 @@ export class Agent {
       this.#loop.kick();
       return null;
     }
-    const facts = { isStopping, isHeld: this.#isHeld(), fenced: new Set(fenced.keys()) };
-    if (facts.isHeld && fenced.size > 0) {
+    const facts = {
+      isStopping,
+      isLeaseValid: this.#isLeaseValid(),
+      fenced: new Set(fenced.keys()),
+    };
+    if (facts.isLeaseValid && fenced.size > 0) {
       // Units that were up at the start of the pass may have been fenced since, so list them again.
       await clearFencedMarks(systemd, fenced, indexUnitsByName(await systemd.listUnits()));
     }
@@ -416,7 +425,7 @@ export class Agent {
       files: this.#files,
       awaited: this.#jobs.awaited,
       marksAtRequest: this.#jobs.marksAtRequest,
-      isHeld: source.isHeld,
+      isLeaseValid: source.isLeaseValid,
       beforeStops: (units) => this.#publisher.announceStops(units, this.leaving.cut),
     });
     this.#healed = new Set(outcome.healed);
@@ -439,7 +448,7 @@ export class Agent {
       !this.#applier.hasDelays();
     if (!isIdle) return;
     if (!isBusy && !this.#hasNews) this.#settled = passInputs;
-    if (plan.facts.isHeld && plan.facts.fenced.size === 0 && this.#preparations.isIdle())
+    if (plan.facts.isLeaseValid && plan.facts.fenced.size === 0 && this.#preparations.isIdle())
       this.#firstStarts.allow(plan.snapshot);
   }
 
@@ -476,16 +485,18 @@ export class Agent {
       offlineStart?.forbid('it is registered');
     }
     if (!this.#wasRegistered) return null;
-    return { reader: registry, plan: planUnitTask, isHeld: () => this.#isHeld() };
+    return { reader: registry, plan: planUnitTask, isLeaseValid: () => this.#isLeaseValid() };
   }
 
   /** Returns the cached assignments, or null if units may not be started without etcd now. */
   async #offlineSource(): Promise<AssignmentSource | null> {
     const reader = (await this.#options.offlineStart?.reader()) ?? null;
-    return reader === null ? null : { reader, plan: planOfflineUnitStart, isHeld: () => true };
+    return reader === null
+      ? null
+      : { reader, plan: planOfflineUnitStart, isLeaseValid: () => true };
   }
 
-  #isHeld(): boolean {
+  #isLeaseValid(): boolean {
     const { registry, clock } = this.#options;
     return hasLease(registry.lease(), clock.monotonic());
   }

@@ -8,7 +8,7 @@ import { parseRequirements } from './options/requirements.ts';
 import { reservedNameProblem } from './unit-file/reserved-names.ts';
 import {
   hashUnitFile,
-  jsonOptionProblem,
+  whyOptionIsNotSerializable,
   parseUnitFile,
   serializeUnitFile,
 } from './unit-file/parser.ts';
@@ -150,7 +150,7 @@ test('every text that can be in a unit file survives encoding and decoding', () 
   fc.assert(
     fc.property(text, text, (name, value) => {
       const option = { section: 'A', name, value };
-      fc.pre(jsonOptionProblem(option) === null);
+      fc.pre(whyOptionIsNotSerializable(option) === null);
       const written = Buffer.from(serializeUnitFile({ options: [option] }), 'utf8');
       expect(parseUnitFile(written.toString('utf8')).options).toEqual([option]);
     }),

@@ -56,7 +56,7 @@ export {
   isCertificateExpiring,
   isDatabaseFull,
   isDiskLow,
-  strayMachineReasons,
+  unrestoredMachineReasons,
   serverInMaintenance,
 } from './recovery/server-health.ts';
 export type {
@@ -66,7 +66,7 @@ export type {
   ExtraServerHealth,
   ServerHealth,
   EtcdMaintenanceLock,
-  StrayMachine,
+  UnrestoredMachine,
 } from './recovery/server-health.ts';
 export {
   quorumStatusOf,
@@ -107,8 +107,8 @@ export {
   noteAgainstPin,
 } from './status/noted-records.ts';
 export {
-  keptCredentialRemedies,
-  strayMachineAddresses,
+  adviceForKeptCredential,
+  unrestoredMachineAddresses,
   twoClustersRemedy,
 } from './status/restore-causes.ts';
 export { rebootsAsPlanned } from './status/server-causes.ts';

@@ -305,9 +305,15 @@ test('a failed change that is remembered does not hold up the change of other in
   const { cluster } = world;
   const [first = '', ...others] = names;
   const unitRevision = cluster.units.get(first)?.modRevision ?? 0;
-  const asker = { type: 'rolling', unitRevision } as const;
+  const requester = { type: 'rolling', unitRevision } as const;
   const move = { units: [first], revisions: [0], from: 'm1', to: 'm2', reason: 'new content' };
-  const failed = { ...move, order: 'stop-first', asker, failedOn: ['m2'], isOver: true } as const;
+  const failed = {
+    ...move,
+    order: 'stop-first',
+    asker: requester,
+    failedOn: ['m2'],
+    isOver: true,
+  } as const;
   cluster.moves = { moves: [failed], modRevision: cluster.revision++ };
   for (const name of others) cluster.roll(name, next('OnPartition=stop'));
   expect(mostDown(world)).toBe(1);

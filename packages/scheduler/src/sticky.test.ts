@@ -26,9 +26,9 @@ function visited(world: MovingCluster): string[] {
 function move({ cluster }: MovingCluster, name: string, to: string): void {
   const found = createExplainer().move(cluster.snapshot(), name, to);
   if (typeof found === 'string') throw new Error(found);
-  const asker = { type: 'user' as const, by: 'kim' };
+  const requester = { type: 'user' as const, by: 'kim' };
   cluster.moves = {
-    moves: [{ ...found, reason: 'moved', asker, failedOn: [] }],
+    moves: [{ ...found, reason: 'moved', asker: requester, failedOn: [] }],
     modRevision: cluster.revision++,
   };
 }

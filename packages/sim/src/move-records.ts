@@ -116,7 +116,7 @@ function readDrain(task: Fields): Drain {
 
 function readMove(fields: Fields, since: number): Move {
   const units = fields['units'] as readonly { readonly unit: string }[];
-  const asker = (fields['asker'] ?? { type: 'rebalance' }) as {
+  const requester = (fields['asker'] ?? { type: 'rebalance' }) as {
     readonly type: Move['asker'];
     readonly machine?: string;
   };
@@ -125,8 +125,8 @@ function readMove(fields: Fields, since: number): Move {
     from: String(fields['from']),
     to: String(fields['to']),
     isSuccessorFirst: fields['order'] === 'successor-first',
-    asker: asker.type,
-    drained: asker.machine ?? null,
+    asker: requester.type,
+    drained: requester.machine ?? null,
     isOver: fields['isOver'] === true,
     since,
   };

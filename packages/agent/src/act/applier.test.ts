@@ -41,9 +41,9 @@ async function apply(task: UnitTask, lostWith: Step): Promise<string[]> {
   const clock = new VirtualClock();
   const systemd = new FakeSystemd(clock);
   const notes = new MemoryCheckpointStore('b');
-  let isHeld = true;
+  let isLeaseValid = true;
   const take = (step: Step): void => {
-    if (step === lostWith) isHeld = false;
+    if (step === lostWith) isLeaseValid = false;
   };
   const written = systemd.writeFile.bind(systemd);
   systemd.writeFile = (...args) => {
@@ -64,7 +64,7 @@ async function apply(task: UnitTask, lostWith: Step): Promise<string[]> {
     files: new Map(),
     awaited: new Map(),
     marksAtRequest: new Map(),
-    isHeld: () => isHeld,
+    isLeaseValid: () => isLeaseValid,
   });
   expect(applier.problems).toEqual(new Map());
   return systemd.asked.map(({ type }) => type);

@@ -36,7 +36,7 @@ export interface MutableAgentState {
   /** The hash of each unit file that muster has on disk, by unit name. */
   readonly files: Map<string, string>;
   /** Returns whether the assignments behind the tasks are still valid. */
-  readonly isHeld: () => boolean;
+  readonly isLeaseValid: () => boolean;
   /** Called with the units that are about to be stopped or restarted. Never rejects. */
   readonly beforeStops?: (units: readonly string[]) => Promise<void>;
   /** The latest job of each unit, until that job has ended. */
@@ -160,7 +160,7 @@ export class Applier {
     const failed = new Set<string>();
     const attempt = async (task: UnitTask, step: () => Promise<void>): Promise<void> => {
       try {
-        assertHeld(task, state);
+        assertLeaseValid(task, state);
         await step();
       } catch (error) {
         failed.add(task.unit);
@@ -296,7 +296,7 @@ export class Applier {
       state.awaited.set(task.unit, { type: task.job, since, revision: task.revision });
       state.marksAtRequest.set(task.unit, fenced.get(task.unit) ?? null);
       try {
-        assertHeld(task, state);
+        assertLeaseValid(task, state);
         await this.#requestJob(task);
       } catch (error) {
         state.awaited.delete(task.unit);
@@ -368,8 +368,11 @@ export class Applier {
  * Throws if the lease has ended since the task was decided, as after a suspend. Another machine may
  * have the unit by now.
  */
-function assertHeld({ isHealing, hasBegun }: UnitTask, { isHeld }: MutableAgentState): void {
-  if (isHealing || hasBegun === true || isHeld()) return;
+function assertLeaseValid(
+  { isHealing, hasBegun }: UnitTask,
+  { isLeaseValid }: MutableAgentState,
+): void {
+  if (isHealing || hasBegun === true || isLeaseValid()) return;
   throw new StoreUnavailableError('the lease of this machine has ended since the task was decided');
 }
 

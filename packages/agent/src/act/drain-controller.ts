@@ -126,10 +126,10 @@ export class ClientDrainController {
     this.#wakeAt(waitsEnd);
     if (goesDown && this.#downAt !== null) this.#downAt = Math.max(0, ...waitsEnd);
     if (held.size === 0) return sorted;
-    const isHeld = ({ unit, job }: UnitTask): boolean => job !== null && held.has(unit);
+    const isDraining = ({ unit, job }: UnitTask): boolean => job !== null && held.has(unit);
     return {
-      ready: sorted.ready.filter((task) => !isHeld(task)),
-      waiting: [...sorted.waiting, ...sorted.ready.filter(isHeld)],
+      ready: sorted.ready.filter((task) => !isDraining(task)),
+      waiting: [...sorted.waiting, ...sorted.ready.filter(isDraining)],
       failed: sorted.failed,
     };
   }

@@ -14,7 +14,7 @@ interface FastPathOptions {
   readonly bootId: string;
 }
 
-export type FastPathContext = Pick<MutableAgentState, 'checkpoints' | 'files' | 'isHeld'>;
+export type FastPathContext = Pick<MutableAgentState, 'checkpoints' | 'files' | 'isLeaseValid'>;
 
 /** With more new units than this, the fast path saves little compared to a complete pass. */
 const maxUnits = 10;
@@ -66,7 +66,13 @@ export class NewUnitFastPath {
     ]);
     if (registry.snapshot() !== snapshot) return [];
     const fenced = new Set<string>();
-    const facts = { bootId, isStopping, isHeld: known.isHeld(), fenced, mustStayUp: () => false };
+    const facts = {
+      bootId,
+      isStopping,
+      isLeaseValid: known.isLeaseValid(),
+      fenced,
+      mustStayUp: () => false,
+    };
     const tasks = inputs.filter(isUnknown).flatMap((input) => {
       const task = planUnitTask(input, facts);
       const text = texts?.get(task?.write ?? '');

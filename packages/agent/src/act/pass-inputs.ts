@@ -16,7 +16,7 @@ export interface PassInputs {
   readonly snapshot: AgentSnapshot;
   readonly listed: readonly LoadedUnit[];
   readonly session: string | null;
-  readonly isHeld: boolean;
+  readonly isLeaseValid: boolean;
 }
 
 export function isSamePassInputs(a: PassInputs | null, b: PassInputs): boolean {
@@ -24,7 +24,7 @@ export function isSamePassInputs(a: PassInputs | null, b: PassInputs): boolean {
     a?.snapshot === b.snapshot &&
     a.listed === b.listed &&
     a.session === b.session &&
-    a.isHeld === b.isHeld
+    a.isLeaseValid === b.isLeaseValid
   );
 }
 

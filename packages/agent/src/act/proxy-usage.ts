@@ -76,9 +76,9 @@ export class ProxyUsagePoller {
     for (const [unit, wait] of waits) {
       const before = this.usage(unit);
       const isUnused = out.has(unit) && wait.routes.every(({ port }) => used?.has(port) === false);
-      const isHeld = out.has(unit) && addresses?.holdsRequests(wait.routes) === true;
+      const holdsRequests = out.has(unit) && addresses?.holdsRequests(wait.routes) === true;
       wait.unusedAt = isUnused ? now : -Infinity;
-      wait.heldSince = isHeld ? (wait.heldSince ?? now) : null;
+      wait.heldSince = holdsRequests ? (wait.heldSince ?? now) : null;
       const after = this.usage(unit);
       if (after.isUsed !== before.isUsed || after.heldSince !== before.heldSince) this.#onChange();
     }

@@ -31,7 +31,7 @@ const pass = fc.record({
   checkpoint: mostly<UnitCheckpoint>(done, { ...done, pending: 'restart' }),
   fileHash: mostly('h1', ''),
   activeState: mostly('active', 'inactive'),
-  isHeld: mostly(true, false),
+  isLeaseValid: mostly(true, false),
   isStopping: mostly(false, true),
   fenced: mostly(new Set<string>(), new Set([unit])),
   heals: fc.boolean(),

@@ -21,7 +21,7 @@ export class TaskPlanner {
   /** Units without an assignment come first, then the others in the order of their assignments. */
   tasks(inputs: readonly UnitInput[], facts: MachineFacts, plan: typeof planUnitTask): UnitTask[] {
     const isOrdinary =
-      facts.isHeld && !facts.isStopping && facts.isOnHold !== true && facts.fenced.size === 0;
+      facts.isLeaseValid && !facts.isStopping && facts.isOnHold !== true && facts.fenced.size === 0;
     const found: { task: UnitTask; revision: number }[] = [];
     for (const input of inputs) {
       if (isOrdinary && this.#steady.get(input) === plan) continue;

@@ -25,7 +25,13 @@ function plan(over: Partial<UnitInput>, activeState = 'active'): UnitTask | null
   const loaded = { name: unit, loadState: 'loaded', activeState, subState: '', job: null };
   return planUnitTask(
     { unit, assignment, checkpoint, fileHash: 'h', loaded, invocationId: 'run-1', ...over },
-    { bootId: 'b', isStopping: false, isHeld: true, fenced: new Set(), mustStayUp: () => false },
+    {
+      bootId: 'b',
+      isStopping: false,
+      isLeaseValid: true,
+      fenced: new Set(),
+      mustStayUp: () => false,
+    },
   );
 }
 

@@ -6,7 +6,7 @@ import type { MachineFacts, UnitInput } from './unit-task.ts';
 const facts: MachineFacts = {
   bootId: 'b',
   isStopping: false,
-  isHeld: true,
+  isLeaseValid: true,
   fenced: new Set(),
   mustStayUp: () => false,
 };
@@ -495,7 +495,7 @@ test('no running unit is removed, and no released unit is started, nor any durin
 });
 
 describe('a machine without a lease', () => {
-  const unheld = { isHeld: false };
+  const withoutLease = { isLeaseValid: false };
 
   test.each<[string, Partial<UnitInput>]>([
     ['starts nothing', fresh],
@@ -506,28 +506,33 @@ describe('a machine without a lease', () => {
     ['does not stop a leaving unit', { assignment: assignment({ isLeaving: true }) }],
   ])('%s', (_, over) => {
     expect(gist(over)).not.toBeNull();
-    expect(gist(over, unheld)).toBeNull();
+    expect(gist(over, withoutLease)).toBeNull();
   });
 
   test('starts a unit with Restart=always again that went down', () => {
-    expect(gist({ loaded: null }, { ...unheld, mustStayUp: () => true })).toBe('start save');
+    expect(gist({ loaded: null }, { ...withoutLease, mustStayUp: () => true })).toBe('start save');
   });
 });
 
 describe('a unit with OnPartition=stop', () => {
   const bound = assignment({ onPartition: 'stop', modRevision: 11 });
-  const unheld = { isHeld: false };
+  const withoutLease = { isLeaseValid: false };
   const fenced = { fenced: new Set(['a.service']) };
   const down = { loaded: null };
 
   test.each<[string, Partial<UnitInput>, Partial<MachineFacts>, string | null]>([
-    ['is not started without a lease', { ...fresh, assignment: bound }, unheld, null],
+    ['is not started without a lease', { ...fresh, assignment: bound }, withoutLease, null],
     ['is started with a lease', { ...fresh, assignment: bound }, {}, 'write start save'],
-    ['is not restarted without a lease', { assignment: { ...bound, restarts: 1 } }, unheld, null],
+    [
+      'is not restarted without a lease',
+      { assignment: { ...bound, restarts: 1 } },
+      withoutLease,
+      null,
+    ],
     [
       'is not healed without a lease',
       { assignment: bound, ...down },
-      { ...unheld, mustStayUp: () => true },
+      { ...withoutLease, mustStayUp: () => true },
       null,
     ],
     [

@@ -22,12 +22,12 @@ import type { JobType, MachineFacts, UnitInput, UnitTask } from './unit-task.ts'
 export function planUnitTask(input: UnitInput, facts: MachineFacts): UnitTask | null {
   if (facts.isOnHold === true) return null;
   if (input.adopted !== undefined)
-    return facts.isHeld ? planAdoptionAfterRestore(input, input.adopted) : null;
+    return facts.isLeaseValid ? planAdoptionAfterRestore(input, input.adopted) : null;
   if (input.kept !== undefined) return null;
   const task = withMark(nextStep(input, facts), input, facts);
   if (task?.job === 'stop' && input.checkpoint?.leavesUntil !== undefined)
     return { ...task, hasBegun: true };
-  return facts.isHeld || task?.isHealing === true ? task : null;
+  return facts.isLeaseValid || task?.isHealing === true ? task : null;
 }
 
 /** Adds the next mark of a `Once=yes` job to its task, creating a task if there is none. */
@@ -59,7 +59,7 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
   const { unit, loaded } = input;
   const starts = startsUnit(job);
   const isBound = assignment.onPartition === 'stop';
-  const mayStart = !facts.isStopping && (facts.isHeld || !isBound);
+  const mayStart = !facts.isStopping && (facts.isLeaseValid || !isBound);
   if (starts && !mayStart) return null;
 
   const checkpoint = checkpointAfter(input, assignment, facts, job);

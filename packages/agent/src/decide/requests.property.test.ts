@@ -52,7 +52,7 @@ function jobFor(
     active === null
       ? null
       : { name: unit, loadState: 'loaded', activeState: active, subState: '', job };
-  const facts = { bootId: 'b', isStopping: false, isHeld: true, fenced: new Set<string>() };
+  const facts = { bootId: 'b', isStopping: false, isLeaseValid: true, fenced: new Set<string>() };
   const input = { unit, assignment, checkpoint, fileHash: 'h1', loaded };
   return planUnitTask(input, { ...facts, mustStayUp: () => mustStayUp })?.job ?? null;
 }

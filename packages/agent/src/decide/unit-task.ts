@@ -42,7 +42,7 @@ export interface MachineFacts {
    * Whether the machine has its lease, and read the assignments under it. If not, the leader may
    * have withdrawn them long ago, so the agent only restarts units that went down by themselves.
    */
-  readonly isHeld: boolean;
+  readonly isLeaseValid: boolean;
   /** The etcd revision at which this machine began to trust a restored etcd. */
   readonly acceptedAt?: Revision | undefined;
   /** The hold after a restore is in effect. */

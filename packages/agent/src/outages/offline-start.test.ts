@@ -15,7 +15,7 @@ const facts: MachineFacts = {
   bootId: 'b',
   isStopping: false,
   mustStayUp: () => true,
-  isHeld: false,
+  isLeaseValid: false,
   fenced: new Set(),
 };
 

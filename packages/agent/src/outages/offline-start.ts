@@ -57,7 +57,7 @@ export function planOfflineUnitStart(input: UnitInput, facts: MachineFacts): Uni
   const isOfAnother = answers !== 0 && answers !== assignment.modRevision;
   if (isOfAnother) return null;
   // `mayStartOffline` excludes units with `OnPartition=stop`, so the missing lease does not matter.
-  const task = planUnitTask(input, { ...facts, isHeld: true });
+  const task = planUnitTask(input, { ...facts, isLeaseValid: true });
   return task === null || task.job === null || task.job === 'start' ? task : null;
 }
 

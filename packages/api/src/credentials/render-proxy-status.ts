@@ -23,12 +23,12 @@ export function renderProxyCredentialStatus(
   if (isRestorePending(snapshot.restore)) return unused('the cluster is on hold after a restore');
   const proxy = findProxyUnit(snapshot);
   if (proxy?.unit.desiredState !== 'launched') return unused('no unit with Proxy= is launched');
-  if (proxy.entryMachines.length === 0) return unused(`no machine has ${proxy.unit.name}`);
+  if (proxy.ingressMachines.length === 0) return unused(`no machine has ${proxy.unit.name}`);
   const hosts = hostsThatUse(snapshot, credential, now);
   if (typeof hosts === 'string') return unused(hosts);
   // HAProxy gets the value only together with its hosts, whose records may be newer.
   const revision = Math.max(valueRevision, ...hosts.map(({ modRevision }) => modRevision));
-  const machines = proxy.entryMachines.map((machine) => ({
+  const machines = proxy.ingressMachines.map((machine) => ({
     machine,
     hostname: snapshot.machines.get(machine)?.hostname ?? null,
     ...progressOf(snapshot, machine, credential.name, revision),

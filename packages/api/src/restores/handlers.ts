@@ -10,7 +10,7 @@ import {
   noteAgainstPin,
   previewRestoreAcceptance,
   startsAfterAcceptance,
-  strayMachineAddresses,
+  unrestoredMachineAddresses,
   twoClustersRemedy,
 } from '@muster/core/recovery';
 import type { KeptUnitRelocation } from '@muster/core/recovery';
@@ -215,7 +215,7 @@ async function restoreAcceptanceBlocker(
 ): Promise<string | null> {
   const survey = await servers?.recent(surveyLimitMs);
   const reports = (survey?.servers ?? []).flatMap(({ health }) => health ?? []);
-  const addresses = strayMachineAddresses(reports, 'two-clusters');
+  const addresses = unrestoredMachineAddresses(reports, 'two-clusters');
   if (addresses.length === 0) return null;
   const remedy = twoClustersRemedy(reports[0]?.address ?? 'ADDRESS');
   return `another copy of this cluster works on ${shortList(addresses)}, so units would run twice. ${remedy}`;

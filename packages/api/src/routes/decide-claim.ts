@@ -19,7 +19,7 @@ import { hasRouteOrProxyUnit, routeCheckInputOfRevision } from './routing-change
 import type { RouteCheckInput, PendingUnitWrite } from './routing-change.ts';
 
 const maxRoutes = 2000;
-const maxEntryMachines = 20;
+const maxIngressMachines = 20;
 
 interface ClaimDecision extends Pick<RouteClaimWrite, 'owners'> {
   /** One sentence for each reason why the change must not be stored. */
@@ -202,7 +202,7 @@ function tooManyEntries(snapshot: ClusterSnapshot, unit: PendingUnitWrite): stri
   const { length } = [...machinesForGlobalUnit(facts.requirements, snapshot)].filter(
     ({ haproxy }) => haproxyMismatch(facts.routing, haproxy) === null,
   );
-  const present = findProxyUnit(snapshot, [name])?.entryMachines.length ?? 0;
-  if (length <= Math.max(maxEntryMachines, present)) return null;
-  return `${name} would run on ${length} machines, and a proxy can have ${maxEntryMachines}: choose its entry machines with MachineMetadata=`;
+  const present = findProxyUnit(snapshot, [name])?.ingressMachines.length ?? 0;
+  if (length <= Math.max(maxIngressMachines, present)) return null;
+  return `${name} would run on ${length} machines, and a proxy can have ${maxIngressMachines}: choose its entry machines with MachineMetadata=`;
 }

@@ -245,10 +245,11 @@ class Wait {
     const unit = snapshot.units.get(name) ?? null;
     const facts = unitFactsIn(snapshot, name, unit?.hash ?? '');
     const { rolling } = this.#options.request;
-    const isHeld = unit?.rolling !== undefined && storedFailureOfUnitFile(snapshot, unit) !== null;
+    const isHalted =
+      unit?.rolling !== undefined && storedFailureOfUnitFile(snapshot, unit) !== null;
     return {
       keepsFile:
-        rolling !== true && (unit?.rolling?.isFileOnly === true || (rolling === false && isHeld)),
+        rolling !== true && (unit?.rolling?.isFileOnly === true || (rolling === false && isHalted)),
       hasCheck: (hash) => unitFactsIn(snapshot, name, hash).requirements.check !== null,
       unit,
       assignments: snapshot.assignments.get(name) ?? none,

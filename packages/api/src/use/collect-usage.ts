@@ -10,7 +10,7 @@ import { getFromPeer } from '../http/peers.ts';
 import type { PeerContext } from '../http/peers.ts';
 import { matchesSchema } from '../v1/check-body.ts';
 
-type Asker = PeerContext & Pick<ApiContext, 'clock' | 'self' | 'meter'>;
+type Requester = PeerContext & Pick<ApiContext, 'clock' | 'self' | 'meter'>;
 type Gap = Omit<UsageBody['missing'][number], 'machine'>;
 
 const machinesAtOnce = 32;
@@ -24,7 +24,7 @@ const silent: Gap = { code: 'silent', why: `does not answer within ${silenceMs /
 const notAsked: Gap = { code: 'not-asked', why: 'was not asked, because the others took too long' };
 const failed = (why: string): Gap => ({ code: 'failed', why });
 
-export async function localUsageSample({ meter, clock }: Asker): Promise<UsageSample> {
+export async function localUsageSample({ meter, clock }: Requester): Promise<UsageSample> {
   return meter?.sample() ?? { at: clock.monotonic(), units: [] };
 }
 
@@ -34,15 +34,15 @@ export async function localUsageSample({ meter, clock }: Asker): Promise<UsageSa
  */
 export async function collectUsage(
   chosen: readonly UsageSourceMachine[],
-  asker: Asker,
+  requester: Requester,
   signal: AbortSignal,
 ): Promise<UsageBody> {
   const machines: UsageBody['machines'][number][] = [];
   const missing: UsageBody['missing'][number][] = [];
-  const deadline = asker.clock.monotonic() + roundMs;
+  const deadline = requester.clock.monotonic() + roundMs;
   await forEachLimited(chosen, machinesAtOnce, async (next) => {
-    const isOver = signal.aborted || asker.clock.monotonic() > deadline;
-    const answer = isOver ? notAsked : await askInTime(next, asker);
+    const isOver = signal.aborted || requester.clock.monotonic() > deadline;
+    const answer = isOver ? notAsked : await askInTime(next, requester);
     const { machine } = next;
     if ('code' in answer) missing.push({ machine, ...answer });
     else {
@@ -54,10 +54,17 @@ export async function collectUsage(
   return { machines, missing };
 }
 
-async function askInTime(chosen: UsageSourceMachine, asker: Asker): Promise<UsageSample | Gap> {
+async function askInTime(
+  chosen: UsageSourceMachine,
+  requester: Requester,
+): Promise<UsageSample | Gap> {
   const late = new AbortController();
   try {
-    const answer = await withTimeout(ask(chosen, asker, late.signal), silenceMs, asker.clock);
+    const answer = await withTimeout(
+      ask(chosen, requester, late.signal),
+      silenceMs,
+      requester.clock,
+    );
     if (answer === null) late.abort();
     return answer ?? silent;
   } catch (error) {
@@ -69,16 +76,16 @@ async function askInTime(chosen: UsageSourceMachine, asker: Asker): Promise<Usag
 
 async function ask(
   { machine, presence }: UsageSourceMachine,
-  asker: Asker,
+  requester: Requester,
   signal: AbortSignal,
 ): Promise<UsageSample | Gap> {
-  if (machine === asker.self.machineId) return localUsageSample(asker);
+  if (machine === requester.self.machineId) return localUsageSample(requester);
   if (presence === undefined) return { code: 'absent', why: 'is absent' };
   const { apiUrl } = presence;
   if (apiUrl === null) return failed('has no API that other machines can reach');
   // `top` asks every machine again and again, so these connections are kept.
   const call = { machine, apiUrl, path: '/v1/local/counters', signal, usesPool: true };
-  const { status, body } = await getFromPeer(asker, call);
+  const { status, body } = await getFromPeer(requester, call);
   const pieces: Uint8Array[] = [];
   let size = 0;
   for await (const piece of body) {

@@ -47,7 +47,7 @@ function checkAssignment(
 ): void {
   const { name, apart, follows, only } = unit;
   const where = `${name} was put on machine ${machines.get(machine)}`;
-  const holds = (other: string): boolean => isHeld(moment, other, machine);
+  const holds = (other: string): boolean => isAssigned(moment, other, machine);
   for (const other of cast) {
     if (apart === null || other.apart !== apart || other.name === name) continue;
     if (holds(other.name)) report(`${where}, which has ${other.name}`);
@@ -60,7 +60,7 @@ function checkAssignment(
   }
 }
 
-function isHeld({ records }: StoreMoment, unit: string, machine: string): boolean {
+function isAssigned({ records }: StoreMoment, unit: string, machine: string): boolean {
   const role = records.get(`assignment/${machine}/${unit}`)?.record?.['role'];
   return role !== undefined && role !== 'released';
 }

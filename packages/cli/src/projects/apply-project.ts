@@ -49,8 +49,8 @@ export async function applyProject(
 ): Promise<void> {
   const client = context.connect();
   const planned = await fetchPlan(context.terminal, client, change, options);
-  const isHeld = planned.plan.isHeld === true;
-  const block = options.block && !isHeld;
+  const isSchedulingPaused = planned.plan.isHeld === true;
+  const block = options.block && !isSchedulingPaused;
   const apply = { ...context, ...change, ...planned, client, options: { ...options, block } };
   const { plan, project, terminal, programName } = apply;
   if (options.output === 'text') printPlan(terminal, planned, options);
@@ -69,7 +69,7 @@ export async function applyProject(
   for (const warning of applied.warnings ?? [])
     terminal.printError(escapeControls(`warning: ${warning}`));
   if (block) return followRollout(apply, applied, beganAt);
-  if (isHeld) terminal.printError(restoreHoldNotice);
+  if (isSchedulingPaused) terminal.printError(restoreHoldNotice);
   if (options.output !== 'text') return printResult(apply, 'begun');
   terminal.print(
     `Revision ${applied.number} is stored. \`${programName} rollout ${project}\` shows how far it is.`,

@@ -1,4 +1,4 @@
-import { describeRevocations, keptCredentialRemedies } from '@muster/core/recovery';
+import { describeRevocations, adviceForKeptCredential } from '@muster/core/recovery';
 import type { RestoreStatusBody } from '@muster/protocol';
 import { shortNameList } from '../output/fold-names.ts';
 import { escapeControls } from '../output/plain-text.ts';
@@ -29,7 +29,7 @@ export function keptCredentialLines(body: RestoreStatusBody): string[] {
     isInBackup
       ? `The credential ${name} is newer on ${machineList(body, machines)}, and stays so there. Other machines get the old value.`
       : `The credential ${name} is only on ${machineList(body, machines)}, and stays there. Other machines get no value.`,
-    ...keptCredentialRemedies({ name, machines, isInBackup }, isRestoreOnHold(body)).map(
+    ...adviceForKeptCredential({ name, machines, isInBackup }, isRestoreOnHold(body)).map(
       (line) => `  ${line}`,
     ),
   ]);

@@ -72,7 +72,7 @@ export async function syncProjectFromGit(
   try {
     await syncOnce(context, client, options);
   } catch (error) {
-    if (!isHeldError(error)) throw error;
+    if (!isSchedulingPausedError(error)) throw error;
     const { terminal } = context;
     terminal.printError(`waiting: ${error.message}`);
     const { timeout = defaultTimeoutSeconds } = options;
@@ -81,7 +81,7 @@ export async function syncProjectFromGit(
   }
 }
 
-function isHeldError(error: unknown): error is ApiError {
+function isSchedulingPausedError(error: unknown): error is ApiError {
   return error instanceof ApiError && error.code === 'restore-held';
 }
 
@@ -150,7 +150,7 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
     if (!isDue) await storeAfterBundleUpload(senderOf(sync), change.bundles, async () => {});
     await report(sync, content, { plan: isDue ? await apply(sync, change, content) : null, drift });
   } catch (error) {
-    if (isHeldError(error)) throw error;
+    if (isSchedulingPausedError(error)) throw error;
     terminal.printError(escapeControls(`Cannot apply commit ${id.slice(0, 7)} "${subject}".`));
     if (options.path === undefined)
       terminal.printError('Without --path, its top directory is read.');

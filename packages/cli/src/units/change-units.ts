@@ -65,7 +65,7 @@ export async function stopUnloadOrRestart(
   const chosen = await choose(context, reporter, plan);
   await plan.approve?.(chosen.requests);
   const written = await writeAccepted(client, reporter, chosen.requests);
-  const { revision, isHeld } = written;
+  const { revision, isHeld: isSchedulingPaused } = written;
   const results = written.results.map((each) => {
     const hasRequestedState = each.result === 'updated' && chosen.inRequestedState.has(each.name);
     return hasRequestedState ? { ...each, result: 'unchanged' as const } : each;
@@ -74,10 +74,10 @@ export async function stopUnloadOrRestart(
   else printManualChangeNotice(context, results);
   printFailedChangeNotice(context, results);
   const mayWait = ({ name }: UnitWriteResultBody): boolean =>
-    options.block && !isHeld && !chosen.unplaced.has(name);
+    options.block && !isSchedulingPaused && !chosen.unplaced.has(name);
   const { waited, triggered } = splitWaitedAndTriggered(results, programName, mayWait);
   for (const unit of triggered) reporter.triggered(unit, verb);
-  if (isHeld) terminal.printError(restoreHoldNotice);
+  if (isSchedulingPaused) terminal.printError(restoreHoldNotice);
   await waitForUnits(context, reporter, {
     units: waited,
     until,
@@ -91,7 +91,7 @@ export async function stopUnloadOrRestart(
   if (problems > 0) {
     throw alreadyReportedError(programName, `${problems} of the arguments could not be done`);
   }
-  if (!isHeld) reporter.finished(waited, verb);
+  if (!isSchedulingPaused) reporter.finished(waited, verb);
 }
 
 /** @throws {CommandFailedError} if the server gave up on a unit because others kept changing it */

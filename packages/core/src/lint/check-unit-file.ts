@@ -17,7 +17,7 @@ import { overriddenOptionWarnings } from '../unit-file/manual-jobs.ts';
 import { credentialWarnings } from '../unit-file/named-credentials.ts';
 import {
   lastOption,
-  jsonOptionProblem,
+  whyOptionIsNotSerializable,
   optionValues,
   serializeUnitFile,
 } from '../unit-file/parser.ts';
@@ -42,7 +42,7 @@ export function checkUnitFile(file: UnitFile, name: string): UnitFileCheck {
   return {
     // Problems that fleet also reported come first, in fleet's wording.
     problems: [
-      ...file.options.map(jsonOptionProblem).filter((problem) => problem !== null),
+      ...file.options.map(whyOptionIsNotSerializable).filter((problem) => problem !== null),
       ...problems,
       ...contentProblems(file, name),
       ...install.problems,

@@ -113,13 +113,13 @@ export interface MetadataConditions {
 export function metadataMismatch(
   { metadata: conditions, metadataTests }: MetadataConditions,
   metadata: Metadata,
-  asker = 'MachineMetadata',
+  requester = 'MachineMetadata',
 ): string | null {
   for (const [key, allowed] of conditions) {
     const value = metadataValue(metadata, key);
     if (value === undefined || !allowed.includes(value)) {
       const wanted = allowed.map((v) => `${key}=${v}`).join(' or ');
-      return `${asker} wants ${wanted}, the machine has ${present(key, value)}`;
+      return `${requester} wants ${wanted}, the machine has ${present(key, value)}`;
     }
   }
   const missed = metadataTests.find((test) => !meetsMetadataTest(test, metadata));
@@ -127,7 +127,7 @@ export function metadataMismatch(
   const value = metadataValue(metadata, missed.key);
   const isOdd = isComparison(missed.type) && value !== undefined && !numberForm.test(value);
   const has = `${present(missed.key, value)}${isOdd ? ', which is not a number' : ''}`;
-  return `${asker} wants ${formatMetadataTest(missed)}, the machine has ${has}`;
+  return `${requester} wants ${formatMetadataTest(missed)}, the machine has ${has}`;
 }
 
 /** Returns the value of a metadata key, ignoring inherited properties such as `constructor`. */

@@ -39,7 +39,7 @@ export interface ExtraServerHealth {
   /** The pending restart or defragmentation of the server's etcd member, if any. */
   readonly due?: DueEtcdMaintenance | undefined;
   /** The first few machines that the server found not to follow a restore. Absent if none. */
-  readonly strays?: readonly StrayMachine[] | undefined;
+  readonly strays?: readonly UnrestoredMachine[] | undefined;
 }
 
 /**
@@ -49,10 +49,10 @@ export interface ExtraServerHealth {
  * - `older`: its musterd is too old for restore notices.
  * - `unknown`: its certificate is newer than the backup.
  */
-export const strayMachineReasons = ['two-clusters', 'ahead', 'older', 'unknown'] as const;
+export const unrestoredMachineReasons = ['two-clusters', 'ahead', 'older', 'unknown'] as const;
 
-export interface StrayMachine {
-  readonly reason: (typeof strayMachineReasons)[number];
+export interface UnrestoredMachine {
+  readonly reason: (typeof unrestoredMachineReasons)[number];
   readonly address: string;
 }
 

@@ -9,7 +9,7 @@ export interface IngressProxyUnit {
   /** The certificate issuer: `internal`, or the URL of an ACME directory. */
   readonly certificates: string;
   /** The machines that are assigned to run the proxy, including absent ones. Sorted. */
-  readonly entryMachines: readonly string[];
+  readonly ingressMachines: readonly string[];
 }
 
 /**
@@ -28,10 +28,10 @@ export function findProxyUnit(
   found.sort((a, b) => a.unit.createRevision - b.unit.createRevision);
   const proxy = found.find(({ unit }) => unit.desiredState === 'launched') ?? found[0];
   if (proxy === undefined) return null;
-  const entryMachines = [...(snapshot.assignments.get(proxy.unit.name)?.values() ?? [])]
+  const ingressMachines = [...(snapshot.assignments.get(proxy.unit.name)?.values() ?? [])]
     .filter((copy) => isHolder(copy) && copy.desiredState === 'launched')
     .map(({ machine }) => machine);
-  return { ...proxy, entryMachines: entryMachines.sort() };
+  return { ...proxy, ingressMachines: ingressMachines.sort() };
 }
 
 /**

@@ -17,7 +17,7 @@ import {
   findKeptUnits,
   findOldStickyData,
   findPendingRestore,
-  findStrayMachines,
+  findUnrestoredMachines,
 } from './restore-causes.ts';
 import {
   findExpiredRouteCerts,
@@ -105,7 +105,7 @@ const finders = {
   },
   'maintenance-waits': findStuckEtcdMaintenance,
   'update-stopped': findHaltedOsUpdates,
-  'machine-stray': findStrayMachines,
+  'machine-stray': findUnrestoredMachines,
   'machine-absent': findAbsentMachines,
   'disk-unwritable': findUnwritableDisks,
   'clock-skew': findSkewedClocks,

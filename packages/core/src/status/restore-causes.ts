@@ -1,5 +1,5 @@
 import { isRestorePending } from '../recovery/restore.ts';
-import type { ServerHealth, StrayMachine } from '../recovery/server-health.ts';
+import type { ServerHealth, UnrestoredMachine } from '../recovery/server-health.ts';
 import { proxyCredentialPrefixes } from '../model/credential.ts';
 import { shortList } from '../text/first-few.ts';
 import type { ProblemEvidence, ProblemFinder } from './finding.ts';
@@ -45,7 +45,7 @@ export const findKeptUnits: ProblemFinder = ({ snapshot }) => {
 };
 
 /** The operator passes the value on, because a worker's word alone must not change a secret. */
-export function keptCredentialRemedies(kept: KeptCredential, isOnHold: boolean): string[] {
+export function adviceForKeptCredential(kept: KeptCredential, isOnHold: boolean): string[] {
   const {
     name,
     machines: [machine],
@@ -67,7 +67,7 @@ export const findKeptCredentials: ProblemFinder = ({ snapshot }) =>
       subject: name,
       title: `The credential ${name} is newer on ${shortList(machines, 2)} than in the backup`,
       why: `${users && `It is used there by ${users}.\n`}Other machines get ${isInBackup ? 'the old value' : 'no value'}.`,
-      remedy: keptCredentialRemedies(kept, false).join('\n'),
+      remedy: adviceForKeptCredential(kept, false).join('\n'),
       machines,
     };
   });
@@ -87,12 +87,14 @@ export const findOldStickyData: ProblemFinder = ({ snapshot }) =>
   });
 
 /** Returns the addresses of the machines that, for this reason, do not follow a restore. */
-export function strayMachineAddresses(
+export function unrestoredMachineAddresses(
   reports: Iterable<ServerHealth | null>,
-  reason: StrayMachine['reason'],
+  reason: UnrestoredMachine['reason'],
 ): string[] {
-  const strays = [...reports].flatMap((health) => health?.strays ?? []);
-  const found = strays.filter((stray) => stray.reason === reason).map(({ address }) => address);
+  const unrestoredMachines = [...reports].flatMap((health) => health?.strays ?? []);
+  const found = unrestoredMachines
+    .filter((unrestored) => unrestored.reason === reason)
+    .map(({ address }) => address);
   return [...new Set(found)].sort();
 }
 
@@ -106,7 +108,7 @@ const reportsIn = ({ survey }: ProblemEvidence): ServerHealth[] =>
 
 export const findDuplicateCluster: ProblemFinder = (evidence) => {
   const reports = reportsIn(evidence);
-  const addresses = strayMachineAddresses(reports, 'two-clusters');
+  const addresses = unrestoredMachineAddresses(reports, 'two-clusters');
   if (addresses.length === 0) return [];
   return {
     title: 'This cluster runs twice',
@@ -131,9 +133,9 @@ const texts = {
   },
 } as const;
 
-export const findStrayMachines: ProblemFinder = (evidence) =>
+export const findUnrestoredMachines: ProblemFinder = (evidence) =>
   (['ahead', 'older', 'unknown'] as const).flatMap((reason) => {
-    const addresses = strayMachineAddresses(reportsIn(evidence), reason);
+    const addresses = unrestoredMachineAddresses(reportsIn(evidence), reason);
     if (addresses.length === 0) return [];
     const title = `Machines cannot follow the cluster: ${shortList(addresses)}`;
     return { subject: reason, title, ...texts[reason] };

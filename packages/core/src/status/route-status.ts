@@ -56,7 +56,7 @@ export function routesStatus(snapshot: ClusterSnapshot, now: number): RoutesStat
   const names = candidatesIn(snapshot);
   const proxy = findProxyUnit(snapshot, names);
   const proxies =
-    proxy?.entryMachines.map((id) => proxyStatus(snapshot, proxy.unit.name, id)) ?? [];
+    proxy?.ingressMachines.map((id) => proxyStatus(snapshot, proxy.unit.name, id)) ?? [];
   const refs = names.flatMap((name) => routeHostRefsOf(snapshot, name));
   const stored = refs.filter(({ source }) => source === 'unit');
   const uses = groupBy(stored, routeKey);

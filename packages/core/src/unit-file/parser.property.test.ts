@@ -3,7 +3,12 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { checkUnitFile } from '../lint/check-unit-file.ts';
 import { UnitFileSyntaxError } from '../runtime/errors.ts';
-import { hashUnitFile, jsonOptionProblem, parseUnitFile, serializeUnitFile } from './parser.ts';
+import {
+  hashUnitFile,
+  whyOptionIsNotSerializable,
+  parseUnitFile,
+  serializeUnitFile,
+} from './parser.ts';
 import type { UnitFile } from './parser.ts';
 
 /** Text made of pieces of the grammar. It is valid far more often than arbitrary text. */
@@ -48,7 +53,7 @@ const options = fc
       value: fc.array(word, { minLength: 1, maxLength: 3 }).map((lines) => lines.join('\\\n')),
     }),
   )
-  .map((all) => all.filter((option) => jsonOptionProblem(option) === null));
+  .map((all) => all.filter((option) => whyOptionIsNotSerializable(option) === null));
 
 function parseOrNull(text: string): UnitFile | null {
   try {
@@ -90,7 +95,7 @@ test('a parsed unit file can be written and read again unchanged, with the same 
       expect(again).toEqual(file);
       expect(serializeUnitFile(again)).toBe(serializeUnitFile(file));
       expect(hashUnitFile(again)).toBe(hashUnitFile(file));
-      expect(file.options.map(jsonOptionProblem)).toEqual(file.options.map(() => null));
+      expect(file.options.map(whyOptionIsNotSerializable)).toEqual(file.options.map(() => null));
     }),
     { numRuns: 2000 },
   );

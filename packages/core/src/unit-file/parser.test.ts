@@ -2,7 +2,7 @@ import { UnitFileSyntaxError } from '../runtime/errors.ts';
 import {
   hashUnitFile,
   lastOption,
-  jsonOptionProblem,
+  whyOptionIsNotSerializable,
   optionValues,
   parseUnitFile,
   serializeUnitFile,
@@ -205,5 +205,5 @@ test.each([
     'option "B" in section "A]": garbage after section [A]: "]"',
   ],
 ])('option that was not parsed: %s', (_, section, name, value, expected) => {
-  expect(jsonOptionProblem({ section, name, value })).toBe(expected);
+  expect(whyOptionIsNotSerializable({ section, name, value })).toBe(expected);
 });

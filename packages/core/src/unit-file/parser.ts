@@ -119,7 +119,7 @@ export function parseSystemdBoolean(value: string | null): boolean | null {
  * value could smuggle in other options, for example. Returns null if the option can be written to a
  * unit file and read again unchanged.
  */
-export function jsonOptionProblem(option: UnitOption): string | null {
+export function whyOptionIsNotSerializable(option: UnitOption): string | null {
   if (isPlain(option)) return null;
   const where = `option ${excerpt(option.name)} in section ${excerpt(option.section)}`;
   try {

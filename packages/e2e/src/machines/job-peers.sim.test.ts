@@ -48,8 +48,8 @@ describe.each<[string, () => unknown]>([
   test('keeps its process in a move', async () => {
     const move = createExplainer().move(await snapshot(), app, 'm2');
     if (typeof move === 'string') throw new Error(move);
-    const asker = { type: 'user', by: 'test' } as const;
-    await units().writeMoves([{ ...move, reason: 'moved', asker, failedOn: [] }], 0);
+    const requester = { type: 'user', by: 'test' } as const;
+    await units().writeMoves([{ ...move, reason: 'moved', asker: requester, failedOn: [] }], 0);
     await cluster.clock.advance(120_000);
     expect(await cluster.where(app)).toEqual([1]);
     expect(asked()).toEqual([{ type: 'start', unit: app }]);

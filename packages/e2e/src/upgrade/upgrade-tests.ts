@@ -20,7 +20,7 @@ export function testUpgradeFrom(release: string, { knowsAccessRules = true } = {
   /** In the mixed cluster, each rack has an old and a new machine. */
   const [oldServer, newServer, otherOldServer, newWorker] = [1, 2, 3, 4];
   const servers = [oldServer, newServer, otherOldServer];
-  const entryMachines = [oldServer, newServer];
+  const ingressMachines = [oldServer, newServer];
   const services = ['proxy', 'web@1', 'web@2', 'team-app@1', 'team-app@2'].map(
     (n) => `${n}.service`,
   );
@@ -91,7 +91,7 @@ MinReadySec=0
   /** Expects the current version in all instances, and that the job has run only once. */
   async function expectCurrentVersion(): Promise<void> {
     const page = `v${current.version} p${current.password}`;
-    for (const machine of entryMachines) {
+    for (const machine of ingressMachines) {
       const resolve = `shop.test:443:${cluster.at(machine).address}`;
       const curl = ['curl', '-qksS', '--noproxy', '*', '--resolve', resolve, 'https://shop.test/'];
       // The proxy takes the two instances in turn.
@@ -122,7 +122,7 @@ MinReadySec=0
   /** Installs a version on machines, and expects that only their musterd is restarted. */
   async function install(version: 'old' | 'new', ...machines: readonly number[]): Promise<void> {
     const before = await processes();
-    expect(before).toHaveLength(services.length + entryMachines.length - 1);
+    expect(before).toHaveLength(services.length + ingressMachines.length - 1);
     for (const machine of machines) {
       const musterd = (): Promise<string> => lab.sh(machine, 'systemctl show -P MainPID musterd');
       const earlier = await musterd();

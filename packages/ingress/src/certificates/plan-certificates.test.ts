@@ -44,7 +44,7 @@ function plan(
   };
   return planCertificates(
     records,
-    { certificates: directory, entryMachines: ['m1', 'm2', 'm3'] },
+    { certificates: directory, ingressMachines: ['m1', 'm2', 'm3'] },
     now,
   );
 }

@@ -9,7 +9,7 @@ type Records = Pick<ClusterSnapshot, 'routes' | 'credentials' | 'acme' | 'proxie
 
 interface Proxy {
   readonly certificates: string;
-  readonly entryMachines: readonly string[];
+  readonly ingressMachines: readonly string[];
 }
 
 interface HostNeed {
@@ -88,10 +88,10 @@ function fittingOrder(
 /** Whether all, some or no proxies can respond to ACME challenges, according to their reports. */
 function answeringProxies(
   { acme, proxies, machines }: Records,
-  { certificates, entryMachines }: Proxy,
+  { certificates, ingressMachines }: Proxy,
 ): 'all' | 'some' | 'none' {
   if (acme?.directory !== certificates) return 'none';
-  const answers = entryMachines
+  const answers = ingressMachines
     .filter((machine) => machines.has(machine))
     .map((machine) => proxies.get(machine))
     .map((report) => report?.thumbprint === acme.thumbprint && report.hash !== null);

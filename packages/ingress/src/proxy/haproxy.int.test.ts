@@ -9,7 +9,7 @@ import { networkInterfaces } from 'node:os';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createKey, createRouteCa, issueDomainCertificate, publicKeyOf } from '@muster/trust';
-import { EntryMachine, haproxies } from '../testing/entry-machine.ts';
+import { IngressMachine, haproxies } from '../testing/entry-machine.ts';
 import type { ProxyRecords } from '../testing/proxy-records.ts';
 
 jest.setTimeout(120_000);
@@ -18,7 +18,7 @@ const a = 'http://a.test/';
 const ready = 'http://any/.well-known/muster/ready';
 const loopback6 = networkInterfaces()['lo']?.find(({ address }) => address === '::1')?.address;
 
-let entry: EntryMachine;
+let entry: IngressMachine;
 let records: ProxyRecords;
 
 async function certificate(host: string): Promise<{ ca: string; key: string; pem: string }> {
@@ -60,10 +60,10 @@ async function severalLooks(): Promise<void> {
 }
 
 describe.each(haproxies())('HAProxy of $system', ({ command }) => {
-  let first: Awaited<ReturnType<EntryMachine['program']>>;
+  let first: Awaited<ReturnType<IngressMachine['program']>>;
 
   beforeEach(async () => {
-    entry = new EntryMachine(command);
+    entry = new IngressMachine(command);
     ({ records } = entry);
     first = await entry.program('first');
     records.route('a.test');

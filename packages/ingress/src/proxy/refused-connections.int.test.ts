@@ -2,17 +2,17 @@
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { surgeNameOf } from '@muster/core';
-import { EntryMachine, haproxies } from '../testing/entry-machine.ts';
+import { IngressMachine, haproxies } from '../testing/entry-machine.ts';
 import type { ProxyRecords } from '../testing/proxy-records.ts';
 
 jest.setTimeout(120_000);
 
-type Program = Awaited<ReturnType<EntryMachine['program']>>;
+type Program = Awaited<ReturnType<IngressMachine['program']>>;
 
 const a = 'http://a.test/';
 const instances = ['web@1.service', 'web@2.service'];
 
-let entry: EntryMachine;
+let entry: IngressMachine;
 let records: ProxyRecords;
 let old: Program[];
 
@@ -36,7 +36,7 @@ async function switchOver(): Promise<Program[]> {
 
 describe.each(haproxies())('HAProxy of $system', ({ command }) => {
   beforeEach(async () => {
-    entry = new EntryMachine(command);
+    entry = new IngressMachine(command);
     ({ records } = entry);
     old = [await entry.program('old'), await entry.program('old')];
     records.route('a.test');

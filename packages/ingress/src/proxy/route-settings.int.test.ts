@@ -6,7 +6,7 @@ import * as http2 from 'node:http2';
 import { connect } from 'node:net';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { EntryMachine, haproxies } from '../testing/entry-machine.ts';
+import { IngressMachine, haproxies } from '../testing/entry-machine.ts';
 import type { ProxyRecords } from '../testing/proxy-records.ts';
 
 jest.setTimeout(120_000);
@@ -18,9 +18,9 @@ const ann =
 const bob = 'bob:$2y$05$abcdefghijklmnopqrstuuOQiyCxlgf/oeuTqixKmWdcYUh4Hjl0a';
 const [balancer, office, stranger] = ['127.0.0.2', '127.0.0.3', '127.0.0.4'];
 
-let entry: EntryMachine;
+let entry: IngressMachine;
 let records: ProxyRecords;
-let first: Awaited<ReturnType<EntryMachine['program']>>;
+let first: Awaited<ReturnType<IngressMachine['program']>>;
 
 async function respond(url: string, options?: RequestOptions): Promise<IncomingMessage> {
   const [response] = (await once(entry.request(url, options).end(), 'response')) as [
@@ -54,7 +54,7 @@ function call(session: http2.ClientHttp2Session): http2.ClientHttp2Stream {
 
 describe.each(haproxies())('HAProxy of $system', ({ command }) => {
   beforeEach(async () => {
-    entry = new EntryMachine(command);
+    entry = new IngressMachine(command);
     ({ records } = entry);
     first = await entry.program('first');
     records.route('a.test');

@@ -101,7 +101,7 @@ export class CertificateCluster {
       stopSignal,
     });
     const real = await registry.units.cluster();
-    const view = { ...real, snapshot: () => withEntryMachine(real.snapshot()) };
+    const view = { ...real, snapshot: () => withIngressMachine(real.snapshot()) };
     const campaign = registry.campaign({ machine, apiUrl: null });
     for (;;) {
       const leadership = await campaign.lead(stopSignal);
@@ -145,7 +145,7 @@ export class CertificateCluster {
   }
 }
 
-function withEntryMachine(snapshot: ClusterSnapshot): ClusterSnapshot {
+function withIngressMachine(snapshot: ClusterSnapshot): ClusterSnapshot {
   const copy = { machine: 'entry', role: 'holder', desiredState: 'launched' } as Assignment;
   return {
     ...snapshot,

@@ -62,7 +62,7 @@ interface Copy {
 }
 
 /** The real keeper with a real HAProxy and copies on loopback. */
-export class EntryMachine {
+export class IngressMachine {
   /** The user haproxy has to reach it, which TMPDIR does not promise. */
   readonly directory = fs.mkdtempSync('/tmp/muster-proxy-');
   readonly files = join(this.directory, 'state-proxy');

@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { serverBusyReasons, strayMachineReasons } from '@muster/core/recovery';
+import { serverBusyReasons, unrestoredMachineReasons } from '@muster/core/recovery';
 import { machine, reason } from './common-responses.ts';
 import {
   enumOf,
@@ -54,7 +54,7 @@ const report = Type.Object(
       'The maintenance that its member needs.',
     ),
     strays: optionalList(
-      Type.Object({ reason: enumOf(strayMachineReasons), address: Type.String() }),
+      Type.Object({ reason: enumOf(unrestoredMachineReasons), address: Type.String() }),
       'Machines that respond to it, but cannot follow its notice.',
     ),
   },

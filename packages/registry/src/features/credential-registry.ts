@@ -128,7 +128,7 @@ export class EtcdCredentialRegistry implements CredentialRegistry {
 }
 
 /** Returns the leader's access to credentials. @param write - fails if the leadership was lost */
-export function leaderCredentialRegistry(
+export function createCredentialRegistryForLeader(
   { store, keys }: { readonly store: Store; readonly keys: EtcdKeyBuilder },
   write: (changes: readonly ConditionalWrite[]) => Promise<readonly WriteOutcome[]>,
 ): CredentialRegistry {

@@ -22,7 +22,7 @@ import type { Digest } from '@muster/core/files';
 import type { KeptCopyRelease, KeptReleaseWrite, Restore } from '@muster/core/recovery';
 import { proxyCredentialPrefixes } from '@muster/core/routes';
 import type { RouteHost } from '@muster/core/routes';
-import { leaderCredentialRegistry } from '../features/credential-registry.ts';
+import { createCredentialRegistryForLeader } from '../features/credential-registry.ts';
 import {
   etcdTxnLimits,
   recordWrite,
@@ -101,7 +101,9 @@ export class EtcdLeadership implements Leadership {
     this.#record = options.record;
     this.fence = options.fence;
     this.certificates = routeCertificateStore(options, (change) => this.#one(change));
-    this.credentials = leaderCredentialRegistry(options, (changes) => this.#enqueueWrites(changes));
+    this.credentials = createCredentialRegistryForLeader(options, (changes) =>
+      this.#enqueueWrites(changes),
+    );
   }
 
   get signal(): AbortSignal {

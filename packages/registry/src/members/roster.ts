@@ -1,7 +1,7 @@
 import { ConflictError, InvalidInputError, parseRecord } from '@muster/core';
 import type { JsonFields, Revision } from '@muster/core';
 import type { ServerHealth, EtcdMaintenanceLock } from '@muster/core/recovery';
-import { strayMachineReasons } from '@muster/core/recovery';
+import { unrestoredMachineReasons } from '@muster/core/recovery';
 import { parsePolicy } from '../records/codec.ts';
 import { createKeyBuilder } from '../records/keys.ts';
 import { parseServerTurn } from '../records/maintenance-codec.ts';
@@ -233,7 +233,7 @@ export const parseServerHealth: (f: JsonFields) => ServerHealth = field.tableRea
   lacksAddress: field.trueOrAbsent,
   fullBackupAt: field.optional(field.amount),
   strays: field.optional(
-    field.objects({ reason: field.oneOf(strayMachineReasons), address: field.text }),
+    field.objects({ reason: field.oneOf(unrestoredMachineReasons), address: field.text }),
   ),
   backup: field.optional(
     field.object({ savedAt: field.nullable(field.amount), problem: field.optional(field.text) }),

@@ -50,7 +50,7 @@ function readRequestedMove(f: JsonFields): RequestedMove {
   const failure = f.optionalText('failure');
   return {
     ...readMove(f),
-    asker: readAsker(f.object('asker')),
+    asker: readRequester(f.object('asker')),
     failedOn: f.listOfTexts('failedOn'),
     ...(f.isMarked('wasDown') ? { wasDown: true } : {}),
     ...f.optionalLists('down'),
@@ -59,7 +59,7 @@ function readRequestedMove(f: JsonFields): RequestedMove {
   };
 }
 
-function readAsker(f: JsonFields): MoveRequester {
+function readRequester(f: JsonFields): MoveRequester {
   const type = f.oneOf('type', ['drain', 'user', 'rolling']);
   switch (type) {
     case 'drain':

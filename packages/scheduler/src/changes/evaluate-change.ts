@@ -102,11 +102,11 @@ function withoutCompleted(
   record: RollingUpdateFields,
 ): RollingUpdateFields {
   const { model } = plan;
-  const isHeld = (unit: Unit): boolean => findBlockingFailure(record.failures, unit) !== null;
+  const isHalted = (unit: Unit): boolean => findBlockingFailure(record.failures, unit) !== null;
   const requests = record.requests.filter(({ id }) => {
     const isOwn = ({ rolling }: Unit): boolean => rolling?.id === id;
     const units = members.units.filter(isOwn);
-    if (units.some(isHeld)) return true;
+    if (units.some(isHalted)) return true;
     const waiting = members.waiting.filter(({ unit }) => isOwn(unit));
     const updated = members.updated.filter(({ unit }) => isOwn(unit));
     const { isAvailable, awaitsCanary } = availabilityOf(plan, { units, waiting, updated }, record);

@@ -153,10 +153,10 @@ export function explainMove(
 }
 
 function withUserMove(model: Model, route: Pick<RequestedMove, 'units' | 'from' | 'to'>): Model {
-  const asker = { type: 'user' as const, by: '' };
+  const requester = { type: 'user' as const, by: '' };
   const move: RequestedMove = {
     ...route,
-    asker,
+    asker: requester,
     order: 'stop-first',
     reason: '',
     revisions: [],
@@ -176,8 +176,8 @@ export function explainTurns(
     const unit = model.pending.get(name);
     if (unit === undefined) continue;
     const refusal = unit.requirements.isGlobal ? null : budget.refusal(unit);
-    const isHeld = unit.requirements.availability.maxUnavailable.amount === 0;
-    if (!isHeld) {
+    const mustStayUp = unit.requirements.availability.maxUnavailable.amount === 0;
+    if (!mustStayUp) {
       const others = refusal === null ? '' : `: ${refusal.reason}`;
       reasons.set(name, `it waits for its turn${others}`);
       continue;

@@ -3,14 +3,14 @@ import type { Clock, ClusterView, PlacementChange, Revision } from '@muster/core
 import type { TermContext } from './scheduler-options.ts';
 
 /** The timeout for the leader's snapshot to show one of its own writes. */
-export const catchUpTimeoutMs = 2_000;
+export const ownWriteVisibleTimeoutMs = 2_000;
 const seenEveryMs = 5;
 /** Each attempt begins the read anew, so one must have the time for a large and busy cluster. */
 const refreshTimeoutMs = 60_000;
 
 /** The larger the cluster, the longer it pays to wait for the watch instead of reading it all. */
 function watchTimeoutMs(view: Pick<ClusterView, 'snapshot'>): number {
-  return catchUpTimeoutMs + 1000 * Math.floor(view.snapshot().units.size / 1000);
+  return ownWriteVisibleTimeoutMs + 1000 * Math.floor(view.snapshot().units.size / 1000);
 }
 
 interface ViewContext extends Pick<TermContext, 'clock' | 'signal'> {

@@ -2,7 +2,7 @@ import { linkSignals } from '@muster/core';
 import type { ClusterView, Leadership, Revision } from '@muster/core';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { extendLeaseIfLarge } from './launch-pacer.ts';
-import { catchUpTimeoutMs } from './read-your-writes.ts';
+import { ownWriteVisibleTimeoutMs } from './read-your-writes.ts';
 import { PlanProblemLog } from './plan-problem-log.ts';
 import type { SchedulerOptions } from './scheduler-options.ts';
 import { LeaderTerm } from './term.ts';
@@ -86,7 +86,7 @@ export class Scheduler {
     let isLogged = false;
     while (!signal.aborted) {
       try {
-        await view.atLeast(fence, catchUpTimeoutMs);
+        await view.atLeast(fence, ownWriteVisibleTimeoutMs);
         return !signal.aborted;
       } catch (err) {
         const message =

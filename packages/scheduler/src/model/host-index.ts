@@ -107,8 +107,8 @@ export class HostIndex implements HostChangeListener {
     const suitable = this.#suitableFor(unit);
     if (suitable === null) return;
     // The index cannot exclude the unit itself, so a placed unit could seem to conflict.
-    const isHeld = this.hostsOf(unit.name).size > 0;
-    const hasConflict = isHeld ? null : this.conflicts.against(unit, this.#hostCount);
+    const isAssigned = this.hostsOf(unit.name).size > 0;
+    const hasConflict = isAssigned ? null : this.conflicts.against(unit, this.#hostCount);
     if (hasConflict === 'everywhere') return;
     const fullHosts = this.#capacity.fullHostsFor(unit);
     if (fullHosts?.isEverywhere === true) {

@@ -15,9 +15,9 @@ test.each(['peer.service', 'side.service'])(
     const fleet = changed === 'peer.service' ? '' : options['side.service'];
     cluster.roll(changed, textOf(`${fleet}\nMinReadySec=0`));
     world.finish();
-    const asker = { type: 'user' as const, by: 'kim' };
+    const requester = { type: 'user' as const, by: 'kim' };
     cluster.moves = {
-      moves: [{ ...move, reason: 'moved', asker, failedOn: [] }],
+      moves: [{ ...move, reason: 'moved', asker: requester, failedOn: [] }],
       modRevision: cluster.revision++,
     };
     const places = new Set<string>();
@@ -45,9 +45,9 @@ test.each(['', 'Global=true'])(
     world.finish();
     const move = createExplainer().move(cluster.snapshot(), 'side.service', 'm2');
     if (typeof move === 'string') throw new Error(move);
-    const asker = { type: 'user' as const, by: 'kim' };
+    const requester = { type: 'user' as const, by: 'kim' };
     cluster.moves = {
-      moves: [{ ...move, reason: 'moved', asker, failedOn: [] }],
+      moves: [{ ...move, reason: 'moved', asker: requester, failedOn: [] }],
       modRevision: cluster.revision++,
     };
     world.lead();

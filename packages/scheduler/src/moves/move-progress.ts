@@ -101,7 +101,7 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DisruptionBudg
   if (at('waits').length > 0) {
     const isUntouched = at('leaves', 'arrives', 'there').length === 0;
     // Cancel the move if a changed unit would stay behind, or `MachineOf=` would stop a unit.
-    const staysBehind = at('gone').some((unit) => isHeldOn(model, unit, move.from));
+    const staysBehind = at('gone').some((unit) => isAssignedTo(model, unit, move.from));
     if (isUntouched && staysBehind) return { type: 'void' };
     const progress = tryToBegin(plan, move, at('waits'), { isUntouched, budget });
     if (progress !== null) return progress;
@@ -281,7 +281,7 @@ function isWanted({ snapshot }: Model, name: string): boolean {
 }
 
 /** Whether the unit is wanted, and has a holder assignment on this machine. */
-function isHeldOn(model: Model, name: string, machine: string): boolean {
+function isAssignedTo(model: Model, name: string, machine: string): boolean {
   const assignment = model.snapshot.assignments.get(name)?.get(machine);
   return isWanted(model, name) && assignment !== undefined && isHolder(assignment);
 }

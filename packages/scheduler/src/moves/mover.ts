@@ -183,8 +183,12 @@ class Mover {
     const options = { budget: this.#budget, busy: this.#busy };
     const departure = decideMove(this.#model, this.#groupOf(spec, from, true), from, options);
     if (departure.type !== 'goes') return;
-    const asker = { type: 'rolling' as const, unitRevision };
-    this.#begin(departure, from, { asker, failedOn: [], reason: 'it gets its new content there' });
+    const requester = { type: 'rolling' as const, unitRevision };
+    this.#begin(departure, from, {
+      asker: requester,
+      failedOn: [],
+      reason: 'it gets its new content there',
+    });
   }
 
   /** @param isRolling - whether the move gives the units their new files */
@@ -228,8 +232,12 @@ class Mover {
       if (group.some(({ name }) => Object.hasOwn(task.failed ?? {}, name))) continue;
       const departure = decideMove(this.#model, group, host, options);
       if (departure.type === 'goes') {
-        const asker = { type: 'drain' as const, machine };
-        this.#begin(departure, host, { asker, failedOn: [], reason: `${machine} is drained` });
+        const requester = { type: 'drain' as const, machine };
+        this.#begin(departure, host, {
+          asker: requester,
+          failedOn: [],
+          reason: `${machine} is drained`,
+        });
       }
       hasMore ||= departure.type === 'goes' || departure.type === 'waits';
     }

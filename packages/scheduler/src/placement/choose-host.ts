@@ -99,8 +99,8 @@ export function chooseHost(
 /** Whether the host only prepared the unit for a rename. Such a copy must not attract the unit. */
 function wasOnlyPrepared({ model }: PlanState, { name }: UnitSpec, { id }: Host): boolean {
   const state = model.snapshot.states.get(name)?.get(id);
-  const isHeld = model.snapshot.assignments.get(name)?.get(id)?.role === 'holder';
-  return !isHeld && state?.loadState === 'not-found' && isDown(state);
+  const isAssigned = model.snapshot.assignments.get(name)?.get(id)?.role === 'holder';
+  return !isAssigned && state?.loadState === 'not-found' && isDown(state);
 }
 
 /** Makes a unit wait for its planned machine while a destroyed unit there still blocks it. */

@@ -89,8 +89,8 @@ function isRestartOver(plan: PlanState, copy: Assignment): boolean {
     return restartMsOf(model, copy) === null || isUpAgain(plan, copy);
   // The old invocation runs on while its restart is blocked, as by a tree that cannot be fetched.
   const state = upToDateState(model, unit, machine);
-  const isHeldUp = state?.problem != null && state.invocationId === restartOf;
-  return !isHeldUp && isUpAgain(plan, copy);
+  const isBlocked = state?.problem != null && state.invocationId === restartOf;
+  return !isBlocked && isUpAgain(plan, copy);
 }
 
 /**

@@ -66,7 +66,7 @@ function statesOf(health: ServerHealth): string {
     member && [member.version, member.isLearner, member.quotaBytes],
     backup && [backup.savedAt, backup.problem],
     due && [due.work, due.problem],
-    health.strays?.map((stray) => [stray.reason, stray.address]),
+    health.strays?.map((unrestored) => [unrestored.reason, unrestored.address]),
     [isDatabaseFull(health), isDiskLow(health)],
   ]);
 }

@@ -54,7 +54,7 @@ test('a machine gets the notice until it has it, and soon again while it is unsu
   expect(await round(['a', 'b'])).toEqual({ asked: ['a', 'b'], sent: ['a'], isUrgent: true });
   answers.set('a', answerOf({ notice, restore: notice.restore, servers: notice.servers }));
   expect(await round(['a', 'b'])).toEqual({ asked: ['a', 'b'], sent: [], isUrgent: false });
-  expect(sender.strays()).toEqual([]);
+  expect(sender.unrestoredMachines()).toEqual([]);
 });
 
 test('a server gets the notice again until it has stepped down or uses the new address', async () => {
@@ -70,7 +70,7 @@ test('a machine for which this server is revoked belongs to another copy of the 
   answers.set('revoked', answerOf({ ...withheld, machine: 'out' }));
   answers.set('just-joined', answerOf({ ...withheld, servers: notice.servers }));
   await round([...answers.keys()]);
-  expect(sender.strays()).toEqual([{ reason: 'two-clusters', address: 'a' }]);
+  expect(sender.unrestoredMachines()).toEqual([{ reason: 'two-clusters', address: 'a' }]);
 });
 
 test('silent machines take turns, and those that answer do not wait for them', async () => {
@@ -98,7 +98,7 @@ test.each([
 ])('a machine strays for the reason %s', async (reason, answer) => {
   answers.set('a', answer);
   await round(['a']);
-  expect(sender.strays()[0]?.reason).toBe(reason);
+  expect(sender.unrestoredMachines()[0]?.reason).toBe(reason);
 });
 
 test('a finding outlasts one lost call, and ends with silence or another answer', async () => {
@@ -107,10 +107,10 @@ test('a finding outlasts one lost call, and ends with silence or another answer'
   answers.delete('a');
   answers.set('b', answerOf());
   await round(['a', 'b']);
-  expect(sender.strays()).toEqual([{ reason: 'two-clusters', address: 'a' }]);
+  expect(sender.unrestoredMachines()).toEqual([{ reason: 'two-clusters', address: 'a' }]);
   await round(['a', 'b']);
   await round(['a', 'b']);
-  expect(sender.strays()).toEqual([]);
+  expect(sender.unrestoredMachines()).toEqual([]);
 });
 
 test('the answers lead to another restore, and to machines that are newer than the backup', async () => {

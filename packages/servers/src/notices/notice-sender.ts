@@ -1,7 +1,7 @@
 import type { Clock, Identity } from '@muster/core';
 import { forEachLimited, isRevoked } from '@muster/core';
 import { isSameRestore } from '@muster/core/recovery';
-import type { RestoreNotice, RestoreNoticeOutcome, StrayMachine } from '@muster/core/recovery';
+import type { RestoreNotice, RestoreNoticeOutcome, UnrestoredMachine } from '@muster/core/recovery';
 import { maxConcurrentCalls } from './ask-machines.ts';
 import type { VerifiedEtcdReport } from './ask-machines.ts';
 import { isEquivalentNotice } from './follow-notices.ts';
@@ -27,16 +27,16 @@ interface Target {
   isSilent: boolean;
   /** The machine uses this store although it has no presence, as one without an agent does. */
   isSettled: boolean;
-  stray: (StrayMachine & { readonly seenAt: number }) | null;
+  unrestored: (UnrestoredMachine & { readonly seenAt: number }) | null;
 }
 
 const settledMs = 300_000;
 /** How long a stray is remembered. It outlasts a failed poll, so that `accept` stays blocked. */
-const strayTtlMs = 25_000;
+const unrestoredTtlMs = 25_000;
 /** How long an address that other machines have reported is polled after its last sign of life. */
 const hintTtlMs = 3_600_000;
 const maxHints = 4096;
-const maxStrays = 20;
+const maxUnrestoredMachines = 20;
 
 /**
  * Sends the restore notice to absent machines, and finds strays: machines that cannot follow it. A
@@ -67,14 +67,16 @@ export class RestoreNoticeSender {
   }
 
   /** Returns the machines recently found unable to follow the restore, `two-clusters` first. */
-  strays(): StrayMachine[] {
-    const since = this.#clock.monotonic() - strayTtlMs;
-    const rank = ({ reason }: StrayMachine): number => (reason === 'two-clusters' ? 0 : 1);
+  unrestoredMachines(): UnrestoredMachine[] {
+    const since = this.#clock.monotonic() - unrestoredTtlMs;
+    const rank = ({ reason }: UnrestoredMachine): number => (reason === 'two-clusters' ? 0 : 1);
     return [...this.#targets.values()]
-      .flatMap(({ stray }) => (stray !== null && stray.seenAt > since ? [stray] : []))
+      .flatMap(({ unrestored }) =>
+        unrestored !== null && unrestored.seenAt > since ? [unrestored] : [],
+      )
       .map(({ reason, address }) => ({ reason, address }))
       .sort((a, b) => rank(a) - rank(b) || a.address.localeCompare(b.address))
-      .slice(0, maxStrays);
+      .slice(0, maxUnrestoredMachines);
   }
 
   /** @returns whether the next round should come soon */
@@ -83,12 +85,17 @@ export class RestoreNoticeSender {
     await forEachLimited(this.#due(round), maxConcurrentCalls, async (address) => {
       const answer = await calls.ask(address);
       const now = this.#clock.monotonic();
-      const before = this.#targets.get(address)?.stray ?? null;
-      const target = { askedAt: now, isSilent: answer === null, isSettled: false, stray: before };
+      const before = this.#targets.get(address)?.unrestored ?? null;
+      const target = {
+        askedAt: now,
+        isSilent: answer === null,
+        isSettled: false,
+        unrestored: before,
+      };
       this.#targets.set(address, target);
       if (answer === null) return;
-      const reason = answer === 'older' ? answer : strayReason(answer, round);
-      target.stray = reason && { reason, address, seenAt: now };
+      const reason = answer === 'older' ? answer : unrestoredReason(answer, round);
+      target.unrestored = reason && { reason, address, seenAt: now };
       if (answer === 'older') return;
       target.isSettled =
         answer.isStoreWorking && isSameRestore(answer.restore, round.notice.restore);
@@ -124,10 +131,10 @@ export class RestoreNoticeSender {
 }
 
 /** Returns why a responding machine does not use this store and cannot follow it, or null. */
-function strayReason(
+function unrestoredReason(
   answer: VerifiedEtcdReport,
   { notice, holders }: { readonly notice: RestoreNotice; readonly holders: Round['holders'] },
-): StrayMachine['reason'] | null {
+): UnrestoredMachine['reason'] | null {
   const holder = holders.get(answer.machine) ?? null;
   const isOut = isRevoked(holder, answer.generation);
   // Ignore a revoked worker. A revoked server still matters, because it may run units.

@@ -189,11 +189,14 @@ export class RestoreNoticeService implements LocalEtcdStatusApi {
     if (this.refusal !== null) return this.#stopEtcd();
     // Probe rarely: lease renewals show that etcd works, and a failed probe counts as an outage.
     const isQuiet = registry.agent.session() === null;
-    const isHeld = (await registry.identity.known())?.actedOn !== undefined;
+    const isSchedulingPaused = (await registry.identity.known())?.actedOn !== undefined;
     // A full disk must not block the notices. The next tick tries to save the revocations again.
     if (this.#holders !== null && this.#storeState() === 'works')
-      await this.#revocations.save(this.#holders.holders().values(), isHeld).catch(() => undefined);
-    const isDue = this.#watch.state() === 'works' && (isHeld || this.#storeState() === 'unsure');
+      await this.#revocations
+        .save(this.#holders.holders().values(), isSchedulingPaused)
+        .catch(() => undefined);
+    const isDue =
+      this.#watch.state() === 'works' && (isSchedulingPaused || this.#storeState() === 'unsure');
     if (this.#isProbing || !(isQuiet || isDue || this.#holders === null)) return;
     this.#isProbing = true;
     void this.#probe()
@@ -237,8 +240,10 @@ export class RestoreNoticeService implements LocalEtcdStatusApi {
       sender: this.#sender,
       isLeading,
       keep: (notice) => this.#follower.take(notice, () => 'works'),
-      report: (strays) =>
-        this.#options.health.report({ strays: strays.length === 0 ? undefined : strays }),
+      report: (unrestoredMachines) =>
+        this.#options.health.report({
+          strays: unrestoredMachines.length === 0 ? undefined : unrestoredMachines,
+        }),
     });
   }
 

@@ -1,6 +1,6 @@
 import type { IdentityView, Machine } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
-import type { RestoreNotice, Restore, StrayMachine } from '@muster/core/recovery';
+import type { RestoreNotice, Restore, UnrestoredMachine } from '@muster/core/recovery';
 import { readApiTls, tlsPaths } from '@muster/host';
 import type { MemberContext } from '../members/member-context.ts';
 import { etcdEndpointAddresses } from '../members/plan-members.ts';
@@ -18,7 +18,7 @@ interface RoundOptions extends MemberContext {
   readonly isLeading: () => boolean;
   /** Stores the notice on this server, so that it can pass it on to other machines. */
   readonly keep: (notice: VerifiedNotice) => Promise<unknown>;
-  readonly report: (strays: readonly StrayMachine[]) => void;
+  readonly report: (unrestoredMachines: readonly UnrestoredMachine[]) => void;
 }
 
 /** The request timeout. It exceeds the 3 s that an older musterd without etcd needs to refuse. */
@@ -75,7 +75,7 @@ export class RestoreNoticeLoop {
         send: (address, { signed }) => sendRestoreNotice(address, signed, options),
       },
     );
-    report(sender.strays());
+    report(sender.unrestoredMachines());
     return isUrgent || isJoining;
   }
 

@@ -4,7 +4,7 @@ import { EtcdIdentityFile, writeMembership } from '@muster/host';
 import { lastActedOnRevision } from '@muster/registry';
 import { trustRestoredEtcd, LocalEtcd, stepDownMarkerFile } from '@muster/servers';
 import { etcdMemberOfMachine } from '../address/record-address.ts';
-import { connectToEtcd, falseIfUntrusted } from '../setup/connection.ts';
+import { connectToEtcd, catchUntrustedStore } from '../setup/connection.ts';
 import type { EtcdConnection } from '../setup/connection.ts';
 import type { Setup } from '../setup/setup.ts';
 import type { RejoinDecisionInput } from './evaluate-rejoin.ts';
@@ -16,7 +16,7 @@ import type { RejoinDecisionInput } from './evaluate-rejoin.ts';
 export async function isStoreTrusted(setup: Setup, cluster: Membership): Promise<boolean> {
   const known = await new EtcdIdentityFile(setup.config.state).load();
   const { registry } = await connectToEtcd(setup, cluster, { known });
-  return registry.access.holder(cluster.machine).then(() => true, falseIfUntrusted);
+  return registry.access.holder(cluster.machine).then(() => true, catchUntrustedStore);
 }
 
 /** Returns the state of the store that this machine has used so far. */

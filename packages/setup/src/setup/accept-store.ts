@@ -12,7 +12,7 @@ import {
 import type { Store, UnverifiedStoreRead } from '@muster/registry';
 import { stepDownMarkerFile, steppedDownMessage } from '@muster/servers';
 import { FileCheckpointStore } from '@muster/systemd';
-import { falseIfUntrusted } from './connection.ts';
+import { catchUntrustedStore } from './connection.ts';
 import { localApiClient, musterdService } from './services.ts';
 import { SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
@@ -43,7 +43,7 @@ export async function trustConfiguredEtcd(
   step('reading the store');
   const peek = await readStore(setup);
   const isTrusted =
-    known != null && (await checkStore(setup, known).then(() => true, falseIfUntrusted));
+    known != null && (await checkStore(setup, known).then(() => true, catchUntrustedStore));
   if (isTrusted) say('This machine has accepted its store, but musterd does not work with it.');
   else
     for (const line of [storeSentence(known ?? null, peek), ...keptLines(units, peek)]) say(line);

@@ -42,7 +42,7 @@ export async function connectToEtcd(
 }
 
 /** Turns the error of a store that fails the identity check into `false`, and rethrows others. */
-export function falseIfUntrusted(error: unknown): false {
+export function catchUntrustedStore(error: unknown): false {
   if (error instanceof StoreUntrustedError) return false;
   throw error;
 }

@@ -64,8 +64,8 @@ export class FailureChecker {
       const ranOn = before !== null && (runs(before) || before.role === 'released');
       if (ranOn && before.hash === after.hash) continue;
       if (before !== null && before.incarnation !== after.incarnation) continue;
-      const isHeld = this.#options.world.changes.failureOfFile(unit, desired.hash) !== null;
-      if (isHeld && (before === null || !runs(before)))
+      const isHalted = this.#options.world.changes.failureOfFile(unit, desired.hash) !== null;
+      if (isHalted && (before === null || !runs(before)))
         this.#count('new copies while a failure is stored');
       if (after.hash === desired.hash) this.#checkNewFile(change, desired, had);
       else if (had === desired.hash) this.#checkWayBack(change, desired, after);

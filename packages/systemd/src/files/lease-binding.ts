@@ -16,7 +16,7 @@ export function isLeaseBound(name: string, text: string): boolean {
 }
 
 /** Adds the lines that bind a unit to the lease, if it has `OnPartition=stop`. */
-export function addLeaseBinding(name: string, text: string, directory: string): string {
+export function addLeaseGuardDependency(name: string, text: string, directory: string): string {
   if (!isLeaseBound(name, text)) return text;
   const lines = ['[Unit]', `BindsTo=${leaseGuardUnitName}`, `After=${leaseGuardUnitName}`];
   if (unitType(name) === 'service') {
@@ -26,7 +26,7 @@ export function addLeaseBinding(name: string, text: string, directory: string): 
 }
 
 /** Whether a file on disk binds its unit to the lease. */
-export function hasLeaseBinding(composed: string): boolean {
+export function hasLeaseGuardDependency(composed: string): boolean {
   return composed.includes(leaseBindingHeader);
 }
 

@@ -24,8 +24,8 @@ import { matchesUnitFileHash } from './generated-text.ts';
 import { describeHostUnitConflict, hostUnitConflict } from './host-units.ts';
 import { InstallLinks } from './install-links.ts';
 import {
-  addLeaseBinding,
-  hasLeaseBinding,
+  addLeaseGuardDependency,
+  hasLeaseGuardDependency,
   leaseBindingHeader,
   leaseGuardUnitName,
 } from './lease-binding.ts';
@@ -111,7 +111,7 @@ export class ManagedUnitFiles {
     const text = stripMusterLines(written);
     const composed = addMusterLines(name, text, this.#guardDirectory);
     // Skip a file that would become lease-bound, because that needs the guard to run first.
-    const isSameOtherwise = hasLeaseBinding(composed) === hasLeaseBinding(written);
+    const isSameOtherwise = hasLeaseGuardDependency(composed) === hasLeaseGuardDependency(written);
     if (!matchesUnitFileHash(text, hash) || composed === written || !isSameOtherwise) return;
     try {
       this.#replace(path, markerLine(hash) + composed);
@@ -161,7 +161,7 @@ export class ManagedUnitFiles {
     if (hash !== file.hash) {
       const composed = addMusterLines(name, file.text, this.#guardDirectory);
       this.#replace(path, markerLine(file.hash) + composed);
-      const isBound = hasLeaseBinding(composed);
+      const isBound = hasLeaseGuardDependency(composed);
       this.#remember(name, { stamp: stampOf(lstatSync(path)), hash: file.hash, isBound });
     }
     if (!areLinked) this.#links.removeExcept(name, links);
@@ -294,7 +294,7 @@ export class ManagedUnitFiles {
     const isIntact =
       matchesUnitFileHash(text, hash) &&
       addMusterLines(name, text, this.#guardDirectory) === composed;
-    return { hash: isIntact ? hash : '', isBound: hasLeaseBinding(composed) };
+    return { hash: isIntact ? hash : '', isBound: hasLeaseGuardDependency(composed) };
   }
 
   #replace(path: string, content: string): void {
@@ -350,7 +350,7 @@ const manualJobsHeader = '\n# Added by muster: it has to start and stop this uni
 /** Returns what follows the first line of a unit file: the original text and what muster adds. */
 export function addMusterLines(name: string, text: string, guardDirectory: string): string {
   const gated = addOnceGuardLines(name, allowManualJobs(text), guardDirectory);
-  return addLeaseBinding(name, addPortEnvFile(name, gated, guardDirectory), guardDirectory);
+  return addLeaseGuardDependency(name, addPortEnvFile(name, gated, guardDirectory), guardDirectory);
 }
 
 /** Returns the original text, without the lines that `addMusterLines` adds. */

@@ -108,14 +108,14 @@ export class ServiceExecWaiter {
 
   async #wait(unit: string, ends: JobEnd[], awaitsExec: boolean): Promise<void> {
     const { mainPid, isBeforeExec, skips, clock, log } = this.#options;
-    const isHeld = (): boolean => this.#held.get(unit) === ends;
+    const isCurrentWait = (): boolean => this.#held.get(unit) === ends;
     const began = clock.monotonic();
     try {
       if (skips.holds(unit) && (await skips.wasSkipped(unit))) {
         for (const [i, end] of ends.entries()) ends[i] = { ...end, result: skippedStartResult };
       }
       const pid = awaitsExec ? await mainPid(unit) : 0;
-      while (pid > 0 && isHeld() && isBeforeExec(pid)) {
+      while (pid > 0 && isCurrentWait() && isBeforeExec(pid)) {
         const waitedMs = clock.monotonic() - began;
         if (waitedMs >= limitMs) break;
         await clock.sleep(Math.max(1, Math.floor(waitedMs / 10)), new AbortController().signal);
@@ -123,7 +123,7 @@ export class ServiceExecWaiter {
     } catch (err) {
       log.debug({ err, unit }, 'cannot see whether the program has been executed');
     }
-    if (isHeld()) this.#release(unit);
+    if (isCurrentWait()) this.#release(unit);
   }
 }
 

@@ -47,7 +47,7 @@ export class ExecSession {
   #inputHeld: Promise<void> | undefined;
   #pause = new AbortController();
   #looks = 0;
-  #isHeld = false;
+  #isReferenced = false;
   #isStopSent = false;
   /** Whether systemd accepted the start and has responded ever since, so no run was missed. */
   #isWatched = false;
@@ -242,7 +242,7 @@ export class ExecSession {
       await units.remove(stdinKeeperScopeName(service));
       removeExecSockets(this.#directory);
     }
-    if (this.#isHeld) await units.release(service);
+    if (this.#isReferenced) await units.release(service);
     this.#update({ clearedAt: Math.ceil(clock.monotonic()) });
   }
 
@@ -261,10 +261,10 @@ export class ExecSession {
   }
 
   async #hold(): Promise<void> {
-    if (this.#isHeld) return;
+    if (this.#isReferenced) return;
     try {
       await this.#parts.units.hold(this.#note.service);
-      this.#isHeld = true;
+      this.#isReferenced = true;
     } catch (error) {
       // systemd refuses this if the unit's file is gone. The run must still be able to finish.
       if (!(error instanceof SystemdRefusedError)) throw error;

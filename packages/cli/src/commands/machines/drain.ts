@@ -82,10 +82,10 @@ async function drain(
 type NameOf = (id: string) => string;
 
 function planLines(plan: DrainProgressBody, nameOf: NameOf, hasColour: boolean): string[] {
-  const isHeld = plan.units.some(({ type }) => type === 'held');
+  const needsForce = plan.units.some(({ type }) => type === 'held');
   return [
     ...drainPlanLines(plan, nameOf, hasColour),
-    ...(isHeld ? ['The drain would fail: only --force stops units that are held.'] : []),
+    ...(needsForce ? ['The drain would fail: only --force stops units that are held.'] : []),
     ...drainBlockerLines('drain', plan, nameOf),
   ];
 }
@@ -114,8 +114,8 @@ function throwIfHeld({ machine, units }: DrainProgressBody, nameOf: NameOf): voi
   const left = units.filter(({ type }) => type === 'held' || type === 'failed');
   if (left.length === 0) return;
   const why = firstFewSentences(left, ({ unit, reason }) => `${unit}: ${reason ?? ''}`);
-  const isHeld = left.some(({ type }) => type === 'held');
-  const hint = isHeld ? `\n\`musterctl drain --force ${nameOf(machine)}\` stops them` : '';
+  const needsForce = left.some(({ type }) => type === 'held');
+  const hint = needsForce ? `\n\`musterctl drain --force ${nameOf(machine)}\` stops them` : '';
   const text = `not every unit could leave ${nameOf(machine)}:\n  ${why.join('\n  ')}${hint}`;
   throw new CommandFailedError(withMachineLabels(text, nameOf));
 }

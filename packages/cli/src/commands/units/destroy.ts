@@ -101,7 +101,7 @@ async function destroyUnits(
     if (question !== null) await confirm(terminal, options, question);
   }
   const destroyed = names.length === 0 ? null : await client.destroyUnits(names);
-  const { revision = 0, units: results = [], isHeld } = destroyed ?? {};
+  const { revision = 0, units: results = [], isHeld: isSchedulingPaused } = destroyed ?? {};
   printManualChangeNotice(context, results);
   const ended = new Map(results.map(({ name, result }) => [name, result]));
   const sticky = results.filter(({ isSticky }) => isSticky === true).map(({ name }) => name);
@@ -112,10 +112,10 @@ async function destroyUnits(
   const { waited, triggered } = splitWaitedAndTriggered(
     units.map((unit) => ({ ...unit, result: ended.get(unit.name) ?? 'absent' })),
     programName,
-    () => options.block && !isHeld,
+    () => options.block && !isSchedulingPaused,
   );
   for (const unit of triggered) reporter.triggered(unit, 'destroy');
-  if (isHeld) terminal.printError(restoreHoldNotice);
+  if (isSchedulingPaused) terminal.printError(restoreHoldNotice);
   const wait = { units: waited, afterRevision: revision, limitMs: waitTimeoutMs(options) };
   await waitForUnits(context, reporter, { ...wait, until: 'absent' });
   throwOnConflicts(results);
